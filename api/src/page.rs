@@ -20,8 +20,19 @@ pub(crate) mod peer_assets;
 pub(crate) mod peers;
 
 /// The first path segments that the page's own router handles.
-const SCREENS: [&str; 9] =
-    ["f", "favourites", "recent", "search", "links", "contacts", "activity", "me", "admin"];
+const SCREENS: [&str; 11] = [
+    "f",
+    "cells",
+    "bin",
+    "favourites",
+    "recent",
+    "search",
+    "links",
+    "contacts",
+    "activity",
+    "me",
+    "admin",
+];
 const INDEX: &str = "index.html";
 /// The folder of the files whose names contain a hash of their content.
 const HASHED: &str = "_/a/";

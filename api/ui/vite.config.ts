@@ -23,11 +23,22 @@ const compress: Plugin = {
   },
 };
 
+/** These stay in a file of their own, or the manifest would have no entry for the page. */
+const ENTRY = /\/(index\.html|src\/main\.ts)$/;
+
 export default defineConfig(({ mode }) => ({
   plugins: [svelte(), inlineIcons, compress],
   build: {
     assetsDir: '_/a',
     manifest: true,
+    // The first paint's modules share one file, because many small ones compress much worse.
+    rolldownOptions: {
+      output: {
+        codeSplitting: {
+          groups: [{ name: 'page', tags: ['$initial'], test: (id) => !ENTRY.test(id) }],
+        },
+      },
+    },
     // `--mode quick` skips the compression, and keeps old files for pages that are still open.
     emptyOutDir: mode === 'production',
     reportCompressedSize: false,

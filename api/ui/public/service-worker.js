@@ -2,7 +2,7 @@
 // scripts come from the browser's own cache. Nothing about a user is ever stored here.
 
 const SHELL = '/f';
-const SCREENS = /^\/(f|favourites|recent|search|links|contacts|activity|me|admin)(\/|$)/;
+const SCREENS = /^\/(f|cells|bin|favourites|recent|search|links|contacts|activity|me|admin)(\/|$)/;
 
 self.addEventListener('install', (event) => event.waitUntil(load(SHELL)));
 

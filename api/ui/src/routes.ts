@@ -8,6 +8,8 @@ export const screens: Record<string, () => Promise<{ default: Component }>> = {
   f: async () => ({ default: Files }),
   favourites: async () => ({ default: Favourites }),
   search: async () => ({ default: Search }),
+  cells: () => import('./sharing/Cells.svelte'),
+  bin: () => import('./files/Bin.svelte'),
   recent: () => import('./files/Recent.svelte'),
   links: () => import('./sharing/Links.svelte'),
   contacts: () => import('./people/Contacts.svelte'),

@@ -27,7 +27,7 @@ test('a chat shows who is online, what is unread, files and changes @long', asyn
   await expect(badge).toHaveAccessibleName('2 unread messages');
   await expect(names(page)).toHaveText(['pier (2).jpg', 'pier.jpg']);
   await expect(page.locator('.online')).toHaveText(`Online: ${ben.name}`);
-  await expect(page.getByRole('log')).toContainText(`${ana.login} changed 1 item`);
+  await expect(page.getByRole('log')).toContainText(`${ana.name} changed 1 item`);
   await checkAccessibility(page);
 
   await goTo(bens, 'Piers');

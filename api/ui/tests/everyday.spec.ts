@@ -104,7 +104,7 @@ test('a chat is read in all browsers, and tells of changes and members @long', a
     `${ben.name} got access (can view)`,
     'Hello',
     `${cleo.name} got access (can view)`,
-    `${ana.login} changed 1 item`,
+    `${ana.name} changed 1 item`,
   ]);
   await checkAccessibility(page);
 

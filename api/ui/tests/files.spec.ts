@@ -167,7 +167,7 @@ test('all but three items are deleted, and a right click elsewhere selects one @
   await expect(page.locator('[aria-selected=true] .file')).toHaveText(['f']);
 
   await page.goto(`/f/${folder}/a`);
-  await expect(page.getByRole('main')).toContainText('Deleted by admin');
+  await expect(page.getByRole('main')).toContainText('Deleted by Administrator');
   await page.getByRole('link', { name: 'View or restore it' }).click();
   await expect(names(page)).toHaveText(['x']);
 });

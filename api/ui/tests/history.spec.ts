@@ -28,7 +28,7 @@ test('time travel shows a folder as it was, and restores from it', async ({ page
   await signIn(page, admin, `/f/${folder}`);
   await button(page, 'Previous change').click();
   await expect(names(page)).toHaveText(['In', 'edited', 'lost', 'moved']);
-  await expect(row(page, 'lost')).toContainText('Deleted by admin');
+  await expect(row(page, 'lost')).toContainText('Deleted by Administrator');
   await expect(row(page, 'moved')).toContainText('Moved to In');
   await expect(page.getByText('1 deleted, 2 changed, 1 moved and 1 added')).toBeVisible();
   await checkAccessibility(page);

@@ -6,6 +6,7 @@ const SCREENS: Record<string, string[]> = {
   '/f/common-files': ['Time travel'],
   '/f/common-files?at=1700000000': [],
   '/f/common-files/recycle_bin': [],
+  '/cells': [],
   '/favourites': [],
   '/recent': [],
   '/search?q=folder': [],

@@ -3,16 +3,19 @@
   import { plural } from '../core/format';
   import { itemUrl } from '../core/router.svelte';
   import { nameOf } from '../files/item';
-  import { authorOf, type Change } from '../files/time/history.svelte';
+  import { authorOf, isByVisitor, type Change } from '../files/time/history.svelte';
   import { t } from '../language/language';
   import Icon from '../ui/Icon.svelte';
 
   let { changes }: { changes: Change[] } = $props();
 
   const SHOWN_MAX = 20;
+  // Two people may have the same name. All visitors of links share one line.
+  const keyOf = (change: Change) => (isByVisitor(change) ? 'link:' : change.Login);
 </script>
 
-{#each Map.groupBy(changes, authorOf) as [author, own] (author)}
+{#each Map.groupBy(changes, keyOf) as [key, own] (key)}
+  {const author = $derived(authorOf(own[0]))}
   {const latest = $derived([...new Map(own.map((change) => [change.Uuid, change])).values()])}
   <details class="event-fold">
     <summary class="event">

@@ -18,6 +18,7 @@ function dates(options: Intl.DateTimeFormatOptions) {
 export const formatTime = dates({ timeStyle: 'short' });
 export const formatExactTime = dates({ timeStyle: 'medium' });
 export const formatDay = dates({ day: 'numeric', month: 'short' });
+export const formatMonth = dates({ month: 'long', year: 'numeric' });
 export const formatDate = dates({ dateStyle: 'medium' });
 export const formatMoment = dates({ dateStyle: 'medium', timeStyle: 'short' });
 export const formatNumber = (value: number) => numbers.format(value);

@@ -163,7 +163,8 @@
     {:else if isBin}
       <span class="clip">{locationOf(deletedFrom(item))}</span>
     {:else if history.authorOf(item)}
-      <Avatar name={history.authorOf(item)} /><span class="clip">{history.authorOf(item)}</span>
+      {const author = $derived(history.authorOf(item))}
+      <Avatar name={author} /><bdi class="clip" title={author}>{author}</bdi>
     {/if}
   {/snippet}
 

@@ -24,6 +24,7 @@
   import Outcome from '../ui/Outcome.svelte';
   import SelectField from '../ui/SelectField.svelte';
   import TextField from '../ui/TextField.svelte';
+  import { turnOff } from './ending';
   import LinkAddress from './LinkAddress.svelte';
   import { downloadsOf, lastName, reread, type Link } from './shares';
 
@@ -209,4 +210,9 @@
         )} so far.`}{/if}
     {:else}{t`Choose what people can do with the link.`}{/if}
   </Outcome>
+  {#snippet footer()}
+    {#if link}<button class="btn btn-quiet btn-bad" onclick={() => turnOff(link!, onclose)}>
+        {t`Turn off link`}
+      </button>{/if}
+  {/snippet}
 </Dialog>

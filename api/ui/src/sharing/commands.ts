@@ -1,14 +1,12 @@
 // The actions on a cell or public link, for every menu that offers them.
 
-import { del, post, put } from '../core/api';
-import { changed } from '../core/changes.svelte';
+import { put } from '../core/api';
 import type { MenuEntry } from '../core/overlays.svelte';
 import { copyText, openDialog } from '../core/overlays.svelte';
-import { navigate, route } from '../core/router.svelte';
 import { session } from '../core/session.svelte';
 import { t } from '../language/language';
 import VisibilityDialog from '../people/VisibilityDialog.svelte';
-import Confirm from '../ui/Confirm.svelte';
+import { deleteCell, leave, turnOff } from './ending';
 import LinkDialog from './LinkDialog.svelte';
 import ShareDialog from './ShareDialog.svelte';
 import { addressOf, isLink, reread, type Cell, type Link } from './shares';
@@ -71,40 +69,5 @@ function showVisibility(share: Cell | Link) {
       : t`the cell’s name and members`,
     load: async () => (await reread(share)).share,
     save: (Policies) => put('/a/share/policies', { Uuid: share.Uuid, Policies }),
-  });
-}
-
-const turnOff = (link: Link) =>
-  end(
-    link,
-    t`Turn off link`,
-    t`The address stops working at once. The files stay where they are.`,
-    () => del(`/a/share/link/${link.Uuid}`),
-  );
-
-const deleteCell = (cell: Cell) =>
-  end(
-    cell,
-    t`Delete cell`,
-    t`Its members lose access and its chat is deleted. The files stay where they are.`,
-    () => del(`/a/share/cell/${cell.Uuid}`),
-  );
-
-const leave = (cell: Cell) =>
-  end(cell, t`Leave cell`, t`You lose access until ${cell.Owner.Label} invites you again.`, () =>
-    post(`/a/skep/share/cell/${cell.Uuid}/leave`, {}),
-  );
-
-function end(share: Cell | Link, action: string, text: string, send: () => Promise<unknown>) {
-  openDialog(Confirm, {
-    title: t`${action} “${share.Label}”?`,
-    text,
-    action,
-    danger: true,
-    async onsubmit() {
-      await send();
-      if (route.parts[1] === share.Slug) navigate('/f');
-      changed();
-    },
   });
 }

@@ -1,6 +1,7 @@
 <!-- A list or grid of any length. It keeps the focus itself, and its active row stays mounted. -->
 <script lang="ts">
   import { onMount, untrack, type Snippet } from 'svelte';
+  import { formatMonth, plural } from '../../core/format';
   import { openDialog } from '../../core/overlays.svelte';
   import { preferences } from '../../core/preferences.svelte';
   import { workspaceOf } from '../../core/session.svelte';
@@ -13,7 +14,9 @@
   import type { Paging } from '../paging';
   import { isSaving, pendingText } from '../pending';
   import type { Selection } from '../selection.svelte';
+  import { layoutOf } from './layout';
   import { pagedList } from './paged.svelte';
+  import { periodsOf, type Period } from './periods';
   import RowCells from './RowCells.svelte';
   import TileCell from './TileCell.svelte';
   import ViewDialog from './ViewDialog.svelte';
@@ -53,6 +56,7 @@
   const TILE_WIDTH_MIN = 176;
   const ALL_COLUMNS_WIDTH_MIN = 620;
   const CAPTION_HEIGHT = 52;
+  const HEADING_HEIGHT = 32;
   const REST_MS = 100;
   const TYPING_MS = 1000;
   const SORTABLE = [
@@ -84,19 +88,28 @@
   const lineHeight = $derived(
     isGrid ? Math.round((width / perLine) * 0.75) + CAPTION_HEIGHT : rowHeight || 40,
   );
-  const lineOf = (index: number) => Math.floor(index / perLine);
+  const periods = $derived(
+    isGrid && shownOrder
+      ? periodsOf(items, { ...shownOrder, isMixed: !preferences.foldersFirst }, new Date())
+      : undefined,
+  );
+  const heading = $derived(periods ? HEADING_HEIGHT / lineHeight : 0);
+  const layout = $derived(
+    layoutOf({ groups: periods ?? [{ start: 0, end: total }], perLine, heading }),
+  );
   const view = $derived(
     windowOf({
-      lines: Math.ceil(total / perLine),
+      lines: layout.lines,
       lineHeight,
       height: height - headHeight,
       scrollTop,
     }),
   );
+  const near = $derived(layout.itemsIn(view));
   const slotsFor = slotKeeper();
   const drawn = $derived.by(() => {
-    const first = Math.max(view.first * perLine, skip);
-    const end = Math.min(view.end * perLine, skip + items.length);
+    const first = Math.max(near.start, skip);
+    const end = Math.min(near.end, skip + items.length);
     const indexes = new Set(Array.from({ length: end - first }, (_, offset) => first + offset));
     if (active >= 0) indexes.add(active);
     const ordered = [...indexes].sort((a, b) => a - b);
@@ -115,7 +128,7 @@
   const paged = pagedList({
     paging: () => paging,
     items: () => items,
-    inView: () => [view.first * perLine, view.end * perLine],
+    inView: () => [near.start, near.end],
     reveal,
     select: (item) => selection.only(item),
   });
@@ -132,10 +145,15 @@
     else isScrolling = false;
   }
 
-  const isNear = (index: number) => lineOf(index) >= view.first && lineOf(index) < view.end;
+  const isNear = (index: number) => index >= near.start && index < near.end;
+
+  function titleOf({ key, start }: Period) {
+    if (key === 'folders') return t`Folders`;
+    return key === 'week' ? t`This week` : formatMonth(items[start].modified);
+  }
 
   function reveal(index = active) {
-    if (index >= 0) scrollTop = grid.scrollTop = view.scrollTopFor(lineOf(index));
+    if (index >= 0) scrollTop = grid.scrollTop = view.scrollTopFor(layout.lineOf(index), heading);
   }
 
   // Live updates change the active row's index, but must not move the view. Neither must a
@@ -171,21 +189,19 @@
 
   function indexAfter(key: string) {
     const page = Math.max(1, Math.floor(height / lineHeight) - 1) * perLine;
-    const forward = !isGrid ? 0 : grid.matches(':dir(rtl)') ? -1 : 1;
-    const down = selection.active < 0 ? 1 : perLine;
+    const forward = grid.matches(':dir(rtl)') ? -1 : 1;
     const step = {
-      ArrowUp: -down,
-      ArrowDown: down,
+      ArrowUp: active < 0 ? -1 : layout.neighbourOf(active, 'above') - active,
+      ArrowDown: active < 0 ? 1 : layout.neighbourOf(active, 'below') - active,
       PageUp: -page,
       PageDown: page,
       Home: -Infinity,
       End: Infinity,
-      ArrowLeft: -forward,
-      ArrowRight: forward,
+      ...(isGrid && { ArrowLeft: -forward, ArrowRight: forward }),
     }[key];
-    if (!step) return;
+    if (step === undefined) return;
     typedAt = -Infinity;
-    const from = paging && active < 0 ? view.first * perLine - 1 : active;
+    const from = paging && active < 0 ? near.start - 1 : active;
     return Math.max(0, Math.min(from + step, total - 1));
   }
 
@@ -280,9 +296,19 @@
     </span>
   </div>
   <div class="lines" role="rowgroup" style:block-size="{view.scrollHeight}px">
+    <!-- A grid may contain only rows, and a heading among them would upset their numbers. -->
+    {#each periods?.filter(({ start }) => isNear(start)) ?? [] as period (period.start)}
+      <p
+        class="group"
+        aria-hidden="true"
+        style:inset-block-start="{view.offsetOf(layout.lineOf(period.start) - heading)}px"
+      >
+        <b>{titleOf(period)}</b> · {plural(period.end - period.start, 'item')}
+      </p>
+    {/each}
     {#each drawn as row (row.slot)}
       {const { item, index } = $derived(row)}
-      {const top = $derived(view.offsetOf(lineOf(index)))}
+      {const top = $derived(view.offsetOf(layout.lineOf(index)))}
       {const isSelected = $derived(selection.has(item))}
       {const folder = $derived(item.isFolder && !item.at ? item.path : undefined)}
       <!-- svelte-ignore a11y_click_events_have_key_events, a11y_interactive_supports_focus -->
@@ -298,7 +324,7 @@
         aria-selected={isSelected}
         draggable="true"
         style:inset-block-start="{top}px"
-        style:inset-inline-start="{((index % perLine) * 100) / perLine}%"
+        style:inset-inline-start="{(layout.columnOf(index) * 100) / perLine}%"
         style:inline-size="{100 / perLine}%"
         style:block-size="{lineHeight}px"
         onclick={(event) => click(event, item)}
@@ -322,7 +348,7 @@
     block-size: var(--row);
   }
   .list {
-    --last: 96px;
+    --last: 128px;
     --cols: 30px minmax(0, 1fr) var(--size, 86px) var(--when, 116px) var(--last) 30px;
     display: block;
     overflow-anchor: none;
@@ -355,6 +381,10 @@
     margin-inline: var(--s2);
     overflow: clip;
   }
+  .group {
+    padding: var(--s3) var(--s2) 0;
+  }
+  .group,
   .row,
   .tile {
     position: absolute;

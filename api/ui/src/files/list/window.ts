@@ -22,9 +22,10 @@ export function windowOf({ lines, lineHeight, height, scrollTop }: Viewport) {
     first: Math.max(0, Math.floor((top - SPARE) / lineHeight)),
     end: Math.min(lines, Math.ceil((top + height + SPARE) / lineHeight)),
     offsetOf: (line: number) => Math.round(line * lineHeight - top + scrolled),
-    /** Returns the nearest scroll position at which the whole line is visible. */
-    scrollTopFor: (line: number) =>
-      Math.min(line * lineHeight, Math.max(top, (line + 1) * lineHeight - height)) / scale,
+    /** Returns the nearest scroll position at which the line and `above` more are visible. */
+    scrollTopFor: (line: number, above = 0) =>
+      Math.min((line - above) * lineHeight, Math.max(top, (line + 1) * lineHeight - height)) /
+      scale,
   };
 }
 

@@ -5,6 +5,7 @@ import { formatWhen, plural } from '../../core/format';
 import { resource } from '../../core/resource.svelte';
 import type { Schema } from '../../core/schema';
 import { t } from '../../language/language';
+import { displayNameOf } from '../../people/names.svelte';
 import { watchFolder } from '../changes';
 import { isWithin, labelOf, parentOf, RECYCLE_BIN, type Item } from '../item';
 import { ifMissing, list } from '../listing';
@@ -22,7 +23,9 @@ export const SECOND = 1_000_000;
 
 export const stampOf = (at: string) => Math.round(Number(at) * SECOND) || Date.parse(at) * 1000;
 export const instantOf = (stamp: number) => String(Math.round(stamp)).replace(/\d{6}$/, '.$&');
-export const authorOf = (change?: Change) => change?.Login.replace(/^link:.*/, t`visitor`) ?? '';
+export const isByVisitor = ({ Login }: Change) => Login.startsWith('link:');
+export const authorOf = (change?: Change) =>
+  !change?.Login ? '' : isByVisitor(change) ? t`visitor` : displayNameOf(change.Login);
 export const isDeletion = ({ From, To }: Change) =>
   !!From && (!To || To.includes(`/${RECYCLE_BIN}/`));
 
@@ -108,6 +111,6 @@ export function departure(change?: Change): Difference {
   return {
     kind: 'deleted',
     icon: 'bin',
-    text: t`Deleted by ${change.Login || 'Skep'} · ${formatWhen(change.Stamp / SECOND)}`,
+    text: t`Deleted by ${authorOf(change) || 'Skep'} · ${formatWhen(change.Stamp / SECOND)}`,
   };
 }
