@@ -1,7 +1,8 @@
 //! Refuses to bring an entry back to its old path if that would give it new readers by accident.
 //!
-//! Restores, restores from a recycle bin, and copies from the past to their own path all use these
-//! checks. A *namesake* is a current entry that has the path of a former one of another lineage.
+//! Restores, restores from a recycle bin, and copies from the past into their own folder all use
+//! these checks. A *namesake* is a current entry that has the path of a former one of another
+//! lineage.
 
 use std::collections::BTreeSet;
 
@@ -17,17 +18,17 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::request_context::RequestContext;
 
 impl Service {
-    /// Checks the folders above the target, if a copy from the past goes to its source's own path.
+    /// Checks the folders above the target, if a copy from the past goes into its source's folder.
     pub(super) async fn check_return_of_copy(
         &self,
         from: &mut Authorized<ReadContent, Place>,
         to: &Place,
         context: &RequestContext,
     ) -> Result<(), Failure> {
-        if !is_own_past(from.subject(), to) {
+        if !returns_to_folder(from.subject(), to) {
             return Ok(());
         }
-        let (path, at) = (Some(to.entry()), from.subject().instant());
+        let (path, at) = (Some(from.subject().entry()), from.subject().instant());
         let question = DiffQuery { path, at, limit: 1, shallow: true, ..DiffQuery::default() };
         let found = self.query(from, query::What::Diff(question), &context.continued()).await?;
         // Without a comparison, the path leads through a file, and the copy itself will fail.
@@ -112,29 +113,59 @@ impl Service {
         Err(Failure::new(ErrorCode::Conflict, why))
     }
 
-    /// Fails if one of the `receivers` of a restore was shared after the stamp `at`. The failure
-    /// does not name the share, which may be hidden from the caller.
-    pub(super) async fn refuse_later_shares(
+    /// Returns the stamp at which one of the `receivers` of a restore was last shared, or 0.
+    pub(super) async fn last_shared_at(
         &self,
         place: &Place,
         receivers: &[Bytes],
-        at: u64,
         context: &RequestContext,
-    ) -> Result<(), Failure> {
+    ) -> Result<u64, Failure> {
         let view = self.metadata().system(context.continued().deadline()).await?;
+        let mut last = 0;
         for receiver in receivers {
             let entry = EntryId::try_from(receiver.as_ref()).unwrap_or_default();
             let shares = view.workspaces_at(place.datasource(), entry)?;
-            let mut roots = shares.iter().flat_map(|share| &share.roots);
-            if roots.any(|root| root.entry == *receiver && root.shared_at > at) {
-                let why = "the restore would put contents into a cell or link that was created \
-                           after that time, and its users may never have seen them; to allow this, \
-                           send intoShares, or use `skep restore --into-shares`";
-                return Err(Failure::new(ErrorCode::IntoShares, why));
+            let roots = shares.iter().flat_map(|share| &share.roots);
+            for root in roots.filter(|root| root.entry == *receiver) {
+                last = last.max(root.shared_at);
             }
         }
-        Ok(())
+        Ok(last)
     }
+
+    /// Returns the lineages that a copy keeps even under another name.
+    pub(super) fn kept_lineages(
+        &self,
+        (source, target): (&Place, &Place),
+    ) -> Result<KeptLineages, Failure> {
+        if !returns_to_folder(source, target) {
+            return Ok(KeptLineages::default());
+        }
+        // This view is at least as recent as the one that authorized the copy.
+        let restricted = rights::restrictions(&self.metadata().system_stale())?.entries;
+        Ok(KeptLineages(restricted.iter().map(|named| lineage::of(named).to_vec()).collect()))
+    }
+}
+
+/// The restricted lineages, for a copy from the past into its source's folder. Its other entries
+/// start new ones, so that a later restriction on the copy does not affect the original.
+#[derive(Default)]
+pub(super) struct KeptLineages(BTreeSet<Vec<u8>>);
+
+impl KeptLineages {
+    /// Returns true if the copy of this entry gets its lineage.
+    pub(super) fn contains(&self, entry: &[u8]) -> bool {
+        self.0.contains(lineage::of(entry))
+    }
+}
+
+/// Returns true if `source` is in the past, and has the path of `target` except for the last name.
+fn returns_to_folder(source: &Place, target: &Place) -> bool {
+    let (mut from, mut to) = (source.entry(), target.entry());
+    source.instant() != 0
+        && source.datasource() == target.datasource()
+        && from.names.pop().is_some() == to.names.pop().is_some()
+        && from == to
 }
 
 /// Returns true if `source` is the path of `target` at a past instant.

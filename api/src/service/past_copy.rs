@@ -4,7 +4,7 @@
 //! Invariant: the copy is atomic and reflects exactly that instant. Notes have no history, so files
 //! get their latest ones. A copy to its source's own path is a restore: its entries keep the
 //! lineage of the originals (the id prefix to which access restrictions are tied), so all
-//! restrictions still apply.
+//! restrictions still apply. Under another name in the same folder, the restricted entries do.
 
 use bytes::Bytes;
 use skep_metadata::query::path_bytes;
@@ -69,7 +69,7 @@ impl Service {
                 &below,
                 there.as_ref(),
                 request.target_condition.as_ref(),
-            );
+            )?;
             let steps = steps.into_iter().map(|what| BatchStep { what: Some(what) }).collect();
             match self
                 .propose_transfer(
@@ -169,12 +169,13 @@ impl Service {
         below: &[WalkEntry],
         there: Option<&Entry>,
         condition: Option<&Precondition>,
-    ) -> (Vec<batch_step::What>, usize) {
+    ) -> Result<(Vec<batch_step::What>, usize), Failure> {
         let path = target.entry();
         let is_restore = keeps_lineage((source, target), was, there);
+        let kept = self.kept_lineages((source, target))?;
         let id_for = |of: &Entry| {
-            let drawn = self.draw_entry().0;
-            id_bytes(if is_restore { lineage::successor(&of.entry, drawn) } else { drawn })
+            let (drawn, is_kept) = (self.draw_entry().0, is_restore || kept.contains(&of.entry));
+            id_bytes(if is_kept { lineage::successor(&of.entry, drawn) } else { drawn })
         };
         let mut steps = Vec::with_capacity(below.len() + 3);
         if let Some(condition) = condition {
@@ -202,6 +203,7 @@ impl Service {
                     ..Precondition::default()
                 }),
                 recursive_forbidden: false,
+                stays_in_bin: false,
                 replaced: true,
                 replaced_by: if is_restore { was.entry.clone() } else { Bytes::new() },
             }));
@@ -214,7 +216,7 @@ impl Service {
             let path = EntryPath { base: item.clone(), names: walked.names.clone() };
             steps.push(self.recreate_step(path, id_for(entry), entry));
         }
-        (steps, at)
+        Ok((steps, at))
     }
 
     fn recreate_step(&self, path: EntryPath, entry: Bytes, was: &Entry) -> batch_step::What {

@@ -71,6 +71,8 @@ pub struct RestorePoint {
 pub(super) struct RestoreSettings {
     at: u64,
     into_shares: bool,
+    /// The stamp of the newest share that the restore is known to fill, or `at` if that is later.
+    shared_at: u64,
     dry_run: bool,
     /// True if moved entries are moved back. If that fails, this becomes false and they are
     /// recreated instead.
@@ -87,6 +89,7 @@ impl RestoreSettings {
         Self {
             at,
             into_shares,
+            shared_at: at,
             dry_run: false,
             moves: true,
             in_steps: false,
@@ -134,12 +137,9 @@ impl Service {
         let mut failure = Failure::new(ErrorCode::Conflict, why);
         for _ in 0..TRIES {
             let once = context.continued().once();
-            let planned = match self.differences(proof, settings, &once).await {
-                Ok(page) => self.plan(&place, settings, &page, &once).await,
-                Err(refusal) => Err(refusal),
-            };
-            let (steps, restored) = match planned {
-                Ok(planned) => planned,
+            let (steps, restored) = match self.compare_and_plan(proof, settings, &once).await {
+                Ok(Some(planned)) => planned,
+                Ok(None) => continue,
                 Err(refusal) => {
                     failure = refusal;
                     break;
@@ -195,6 +195,28 @@ impl Service {
         Err(failure.at(&place.path().to_string()))
     }
 
+    /// Plans the next step. Returns `None` if the comparison must be repeated, because it has found
+    /// a newer share than it allowed for.
+    async fn compare_and_plan(
+        &self,
+        proof: &mut Authorized<WriteTree, Place>,
+        settings: &mut RestoreSettings,
+        context: &RequestContext,
+    ) -> Result<Option<(Vec<BatchStep>, Restored)>, Failure> {
+        let page = self.differences(proof, settings, context).await?;
+        let planned = self.plan(proof.subject(), settings, &page, context).await;
+        let shared_at = self.last_shared_at(proof.subject(), &page.receivers, context).await?;
+        if shared_at <= settings.shared_at {
+            return planned.map(Some);
+        }
+        if !settings.into_shares {
+            // Consent does not help against the other refusals, so they come first.
+            return planned.and(Err(needs_consent()));
+        }
+        settings.shared_at = shared_at;
+        Ok(None)
+    }
+
     /// Queries the differences in the subtree of the proof's place.
     async fn differences(
         &self,
@@ -205,7 +227,7 @@ impl Service {
         let view = self.metadata().system(context.deadline()).await?;
         let restricted = rights::restrictions(&view)?.entries;
         drop(view);
-        let RestoreSettings { at, moves, in_steps, step_size, .. } = *settings;
+        let RestoreSettings { at, shared_at, moves, in_steps, step_size, .. } = *settings;
         // Restoring a whole workspace leaves its recycle bin as it is.
         let without_bin = proof.subject().is_workspace_root();
         let question = DiffQuery {
@@ -213,7 +235,7 @@ impl Service {
             at,
             moves,
             limit: u32::try_from(step_size).unwrap_or(u32::MAX),
-            restore: Some(RestoreOptions { restricted, without_bin, in_steps }),
+            restore: Some(RestoreOptions { restricted, without_bin, in_steps, shared_at }),
             ..DiffQuery::default()
         };
         match self.query_creating_home(proof, query::What::Diff(question), context).await?.what {
@@ -261,9 +283,6 @@ impl Service {
             return Err(Failure::new(ErrorCode::Conflict, why));
         }
         self.refuse_publication(place, &namesakes, context).await?;
-        if !settings.into_shares {
-            self.refuse_later_shares(place, &page.receivers, settings.at, context).await?;
-        }
         self.recycle_removed(place, page, &mut steps);
         let as_compared = match &page.folder {
             Some(folder) => {
@@ -293,7 +312,8 @@ impl Service {
             .collect();
         for step in steps {
             let batch_step::What::DeleteEntry(delete) = step else { continue };
-            delete.permanently = false;
+            // The newer members of a deleted folder are removed before it leaves the bin.
+            (delete.permanently, delete.stays_in_bin) = (false, true);
             (delete.recycle_root, delete.bin) = (Some(root.clone()), bin.clone());
             if let Some(&names) = delete.path.as_ref().and_then(|path| paths.get(&path.base))
                 && let Ok(path) = place.path().descendant(names)
@@ -351,6 +371,15 @@ fn may_be_caused_by_moves(code: ErrorCode) -> bool {
         code,
         E::IntoItself | E::NotFound | E::AlreadyExists | E::IsAFolder | E::NotAFolder | E::Conflict
     )
+}
+
+/// Returns the failure of a restore that would fill a later share. It does not name the share,
+/// which may be hidden from the caller.
+fn needs_consent() -> Failure {
+    let why = "the restore would put contents into a cell or link that was created after that \
+               time, and its users may never have seen them; to allow this, send intoShares, or \
+               use `skep restore --into-shares`";
+    Failure::new(ErrorCode::IntoShares, why)
 }
 
 /// Returns the failure of a restore whose last step may have been applied.

@@ -214,6 +214,7 @@ impl Service {
         let place = proof.subject();
         self.chunks().check_upload(place.datasource(), id.upload).await?;
         let context = &context.continued();
+        let pin = self.pin_of(&progress, place, &request, context).await?;
         let from = Some(new_content::From::Upload(id.upload));
         let put = tree_command::What::PutFile(PutFile {
             path: Some(place.entry()),
@@ -222,7 +223,7 @@ impl Service {
             size: progress.size,
             blake3: Bytes::copy_from_slice(&blake3),
             mtime: request.mtime,
-            condition: self.pinned(pin_of(&progress, place, &request), request.condition)?,
+            condition: self.pinned(pin, request.condition)?,
             content: Some(NewContent { from, key_version: 0 }),
             recursive: request.recursive,
             parents: self.parent_ids(place, request.recursive),
@@ -231,6 +232,35 @@ impl Service {
         let what = command::What::Tree(TreeCommand { what: Some(put) });
         let proposed = self.propose(proof, place.group(), what, context).await;
         entry_of(proposed.map_err(|failure| failure.at(&place.path().to_string()))?, place)
+    }
+
+    /// Returns the part of an upload's pin that applies to a commit. A commit that names the file's
+    /// folder, or says which file it expects, replaces that part. Otherwise the upload could never
+    /// be committed after a change that its client has seen. Naming a higher folder is not enough,
+    /// because a restricted one below it would be recreated without its restriction.
+    async fn pin_of(
+        &self,
+        progress: &UploadProgress,
+        place: &Place,
+        request: &PutRequest,
+        context: &RequestContext,
+    ) -> Result<UploadPin, Failure> {
+        let (mut pin, sent) = (progress.pin, request.condition.clone().unwrap_or_default());
+        if place.name() != Some(&progress.name) || sent.must_not_exist || !sent.etags_any.is_empty()
+        {
+            pin.file = None;
+        }
+        if !sent.within.is_empty()
+            && pin.folder.is_some_and(|folder| !sent.within.contains(&id_bytes(folder)))
+        {
+            let mut parent = place.entry();
+            parent.names.pop();
+            let found = self.entries_at(place, &[parent], context).await?;
+            if found.iter().flatten().any(|parent| sent.within.contains(&parent.entry)) {
+                pin.folder = None;
+            }
+        }
+        Ok(pin)
     }
 
     /// Frees the parts of an upload that has not been committed.
@@ -248,19 +278,6 @@ impl Service {
             .await
             .map_err(upload_failure)?;
         Ok(())
-    }
-}
-
-/// Returns the part of an upload's pin that applies to a commit. A commit that names its folders,
-/// or says which file it expects, replaces that part. Otherwise the upload could never be committed
-/// after a change that its client has seen.
-fn pin_of(progress: &UploadProgress, place: &Place, request: &PutRequest) -> UploadPin {
-    let sent = request.condition.clone().unwrap_or_default();
-    let is_same_file =
-        place.name() == Some(&progress.name) && !sent.must_not_exist && sent.etags_any.is_empty();
-    UploadPin {
-        folder: progress.pin.folder.filter(|_| sent.within.is_empty()),
-        file: progress.pin.file.filter(|_| is_same_file),
     }
 }
 

@@ -181,6 +181,7 @@ impl Service {
             recycle_note_json: if permanently { String::new() } else { note_of_place(place) },
             condition: request.condition,
             recursive_forbidden: false,
+            stays_in_bin: false,
             ..DeleteEntry::default()
         }
     }

@@ -43,6 +43,8 @@ pub(crate) struct JobPosition {
     pub built: u64,
     /// True if the item is a copy from the past whose entries get the lineage of their sources.
     pub keeps_lineage: bool,
+    /// True if the item itself gets the lineage of its source, to keep a restriction on it.
+    pub keeps_restriction: bool,
 }
 
 /// Returns true if a move to another datasource may have reached the phase in which it makes its

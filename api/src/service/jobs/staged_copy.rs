@@ -30,6 +30,7 @@ use super::steps::{step, transfer_step};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::id_bytes;
+use crate::service::new_readers::KeptLineages;
 use crate::service::past_copy::is_of_bin;
 use crate::service::place::RECYCLE_BIN;
 use crate::service::tree::{entry_id, is_folder};
@@ -68,6 +69,9 @@ fn staged_id(
 /// Returns the id of the staged copy of the item at `position`.
 pub(super) fn staged_root(job: &JobRecord, position: &JobPosition) -> EntryId {
     let derived = derived_id(super::job_id(job), position.item, "item", b"");
+    if position.keeps_restriction {
+        return EntryId(lineage::successor(&position.source_bytes(), derived));
+    }
     EntryId(staged_id(job, position, &position.source_bytes(), derived))
 }
 
@@ -84,6 +88,9 @@ pub(super) struct StagedCopy<'a> {
     same_datasource: bool,
     item: usize,
     planned: room::PlannedSize,
+    /// The lineages that the item's members keep. They may differ after a retry, which recognizes
+    /// staged members by their paths.
+    kept: KeptLineages,
 }
 
 impl<'a> StagedCopy<'a> {
@@ -111,6 +118,7 @@ impl<'a> StagedCopy<'a> {
             same_datasource,
             item: position.item,
             planned: room::PlannedSize::default(),
+            kept: KeptLineages::default(),
         }
     }
 
@@ -125,6 +133,8 @@ impl<'a> StagedCopy<'a> {
     /// then another node may resume it, and that node assumes that all entries up to the saved
     /// position are already staged.
     pub(super) async fn build(mut self, position: &mut JobPosition) -> Result<(), Failure> {
+        let ends = (self.endpoints.source.subject(), self.endpoints.target.subject());
+        self.kept = self.running.service().kept_lineages(ends)?;
         self.planned.count(self.source);
         self.check_room().await?;
         let hidden = OpenHidden { entry: id_bytes(self.hidden()) };
@@ -375,12 +385,11 @@ impl<'a> StagedCopy<'a> {
             return Self::root_entry(self.running).0;
         }
         let purpose = if is_folder(source) { "folder" } else { "file" };
-        staged_id(
-            &self.running.job,
-            &self.running.position(),
-            &source.entry,
-            self.derived(purpose, names.join("/").as_bytes()),
-        )
+        let derived = self.derived(purpose, names.join("/").as_bytes());
+        if self.kept.contains(&source.entry) {
+            return lineage::successor(&source.entry, derived);
+        }
+        staged_id(&self.running.job, &self.running.position(), &source.entry, derived)
     }
 
     fn hidden(&self) -> [u8; 16] {

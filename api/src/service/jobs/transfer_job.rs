@@ -101,6 +101,7 @@ async fn item(
         let ends = (endpoints.source.subject(), endpoints.target.subject());
         position.keeps_lineage =
             keeps_lineage(ends, &source, there.as_ref().filter(|_| endpoints.overwrite));
+        position.keeps_restriction = running.service().kept_lineages(ends)?.contains(&source.entry);
         endpoints.check_return(running).await?;
         begin(running, &endpoints, &source, stamp, &mut position).await?;
     }

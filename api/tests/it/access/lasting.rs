@@ -38,7 +38,7 @@ impl Office {
     }
 
     /// Returns the ids of the versions that Bob sees, newest first.
-    async fn versions(&self, path: &str) -> Vec<String> {
+    pub(super) async fn versions(&self, path: &str) -> Vec<String> {
         let body = json!({"NodePaths": [path], "Versions": true});
         column(&self.node.call_as(&self.bob, "POST", "/a/tree/stats", body).await["Nodes"], "/Etag")
     }
@@ -462,7 +462,7 @@ async fn a_restore_takes_no_later_version_into_a_granted_folder() {
     let script = "MOVE ~/open/d ~/d 201
         PUT ~/d/g.txt pay 204
         PUT ~/open/e/g.txt second 204
-        MOVE ~/open/e ~/open/renamed 201";
+        DELETE ~/open/e 204";
     office.play(ana, script).await;
     office.restore("common-files", &then, "Finished").await;
     let body = json!({"NodePaths": ["common-files/open/d/g.txt"], "Versions": true});

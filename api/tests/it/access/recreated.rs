@@ -1,8 +1,59 @@
-//! Tests the restores that recreate a folder, because moving it back would not be safe.
+//! Tests that a restore recreates a folder only if moving it back would not be safe.
 
 use serde_json::json;
 
 use super::{Office, now};
+use crate::jobs::run;
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_deleted_folder_returns_with_its_cell_and_the_versions_of_its_files() {
+    let office = Office::with(&["common-files/c/a.txt", "common-files/c/hr/b.txt"]).await;
+    let (_jobs, Office { node, ana, bob, .. }) = (office.node.start_worker(), &office);
+    office.set(&bob.id, "deny", "common-files/c/hr").await;
+    let (cell, then) = (office.share(&["common-files/c"], "r").await, now());
+    let id = office.id("common-files/c").await;
+    // The consent to fill this link must not end it, or the cell.
+    node.create_link(&ana.token, "common-files/c", &["Download"]).await;
+    office.play(ana, "PUT ~/c/a.txt second 204\nPUT ~/c/hr/new.txt pay 201\nDELETE ~/c 204").await;
+    let wanted = json!({"node": "common-files", "at": then, "intoShares": true});
+    assert_eq!(run(node, &ana.token, "restore-instant", &wanted).await["Status"], "Finished");
+    assert_eq!(office.id("common-files/c").await, id);
+    assert_eq!(office.dav(bob, "GET", &format!("{cell}/a.txt"), "").await.text(), "first");
+    assert_eq!(office.versions(&format!("{cell}/a.txt")).await.len(), 3);
+
+    office.play(ana, "GET ~/c/hr/new.txt 404\nGET ~/recycle_bin/new.txt 200").await;
+    office.play(bob, "GET ~/recycle_bin/new.txt 404").await;
+    let recycled = json!({"Nodes": [{"Path": "common-files/recycle_bin/new.txt"}]});
+    node.call_as(ana, "POST", "/a/tree/restore", recycled).await;
+    office.play(ana, "GET ~/c/hr/new.txt 200").await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_deleted_folder_is_recreated_if_it_holds_what_a_share_has_never_shown() {
+    let files = ["young", "written", "twice"].map(|name| format!("common-files/{name}/d/a.txt"));
+    let office = Office::with(&files.each_ref().map(String::as_str)).await;
+    let (_jobs, Office { node, ana, .. }) = (office.node.start_worker(), &office);
+    let (cell, then) = (office.share(&["common-files/twice"], "rw").await, now());
+    office.play(ana, "PUT ~/young/d/a.txt pay 204\nDELETE ~/young/d 204").await;
+    office.play(ana, "MOVE ~/written/d ~/written/e 201\nPUT ~/twice/d/a.txt pay 204").await;
+    office.expect(ana, &format!("DELETE {cell}/d 204")).await;
+    for folder in ["common-files/young", "common-files/twice"] {
+        node.create_link(&ana.token, folder, &["Download"]).await;
+    }
+    let script = "DELETE ~/written/e 204
+        PUT ~/recycle_bin/e/a.txt pay 204
+        DELETE ~/twice/recycle_bin/d 204";
+    office.play(ana, script).await;
+    let wanted = json!({"node": "common-files", "at": then, "intoShares": true});
+    assert_eq!(run(node, &ana.token, "restore-instant", &wanted).await["Status"], "Finished");
+    for file in files {
+        let body = json!({"NodePaths": [file], "Versions": true});
+        let found = node.call_as(ana, "POST", "/a/tree/stats", body).await;
+        assert_eq!(found["Nodes"].as_array().map(Vec::len), Some(1), "{found}");
+    }
+    office.node.stop().await;
+}
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_newer_files_of_a_deleted_folder_stay_in_the_bin() {
@@ -14,7 +65,9 @@ async fn the_newer_files_of_a_deleted_folder_stay_in_the_bin() {
     let deleted = now();
     office.restore("common-files", &then, "Finished").await;
     office.play(ana, "GET ~/d/old.txt 200\nGET ~/d/new.txt 404").await;
-    office.play(ana, "GET ~/recycle_bin/d/new.txt 200").await;
+    office.play(ana, "GET ~/recycle_bin/new.txt 200\nDELETE ~/d 204").await;
+    // A folder that is restored on its own is recreated.
+    office.restore("common-files/d", &then, "Finished").await;
     let body = json!({"NodePaths": ["common-files/d"], "AllMetaProviders": true});
     let found = office.node.call_as(ana, "POST", "/a/meta/bulk/get", body).await;
     assert!(found.to_string().contains("blue"), "the folder has lost its note: {found}");

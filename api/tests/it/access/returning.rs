@@ -90,6 +90,46 @@ async fn a_job_that_copies_the_past_to_its_own_path_keeps_restrictions() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_copy_of_the_past_beside_its_source_keeps_restrictions() {
+    let files = ["w/hr/pay.txt", "w/pay.txt", "w/open.txt"].map(|it| format!("common-files/{it}"));
+    let office = Office::with(&files.each_ref().map(String::as_str)).await;
+    let (_jobs, Office { node, ana, bob, .. }) = (office.node.start_worker(), &office);
+    office.set(&bob.id, "deny", "common-files/w/hr").await;
+    office.set(&bob.id, "deny", "common-files/w/pay.txt").await;
+    let past = format!("common-files@{}", now());
+    for source in ["w", "w/hr", "w/pay.txt"] {
+        let target = format!("common-files/{source}-job");
+        let wanted = json!({"nodes": [format!("{past}/{source}")], "target": target});
+        assert_eq!(run(node, &ana.token, "copy", &wanted).await["Status"], "Finished");
+        office.play(ana, &format!("COPY {past}/{source} ~/{source}-dav 201")).await;
+    }
+    for way in ["job", "dav"] {
+        for copy in ["w-*/hr/pay.txt", "w-*/pay.txt", "w/hr-*/pay.txt", "w/pay.txt-*"] {
+            office.play(ana, &format!("GET ~/{} 200", copy.replace('*', way))).await;
+            office.play(bob, &format!("GET ~/{} 404", copy.replace('*', way))).await;
+        }
+        office.play(bob, &format!("GET ~/w-{way}/open.txt 200")).await;
+        office.set(&bob.id, "deny", &format!("common-files/w-{way}")).await;
+        office.play(bob, "GET ~/w/open.txt 200").await;
+    }
+    office.play(ana, "MOVE ~/w/hr ~/w/people 201\nMKCOL ~/w/hr 201").await;
+    office.play(ana, &format!("COPY {past}/w/hr/pay.txt ~/w/hr/copy.txt 409")).await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_restore_out_of_a_denied_folder_within_a_later_share_needs_consent() {
+    let office = Office::with(&["common-files/c/pay.txt", "common-files/c/hr"]).await;
+    let (_jobs, Office { ana, bob, .. }) = (office.node.start_worker(), &office);
+    let then = now();
+    office.play(ana, "MOVE ~/c/pay.txt ~/c/hr/pay.txt 201").await;
+    office.set(&bob.id, "deny", "common-files/c/hr").await;
+    office.share(&["common-files/c"], "r").await;
+    office.needs_consent("common-files", &then).await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_job_replaces_a_folder_only_by_a_past_with_all_its_restricted_entries() {
     let office = Office::with(&["personal-files/w/pay.txt"]).await;
     let (_jobs, Office { ana, bob, .. }) = (office.node.start_worker(), &office);

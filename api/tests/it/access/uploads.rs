@@ -175,6 +175,11 @@ async fn a_resumable_upload_is_tied_to_what_it_found_unless_its_commit_names_oth
     let namesake = office.id("common-files/hr").await;
     assert_eq!(commit(format!("{second}/hr/c"), &[("x-skep-within", &namesake)]).await, 204);
 
+    office.play(&office.ana, "MKCOL ~/hr/in 201").await;
+    let deep = office.send_parts("hr/in/d").await;
+    office.play(&office.ana, "MOVE ~/hr/in ~/hr/out 201").await;
+    assert_eq!(commit(format!("{deep}/hr/in/d"), &[("x-skep-within", &namesake)]).await, 404);
+
     let (first, second) = (office.send_parts("pay.txt").await, office.send_parts("pay.txt").await);
     office.play(&office.ana, "MOVE ~/pay.txt ~/old 201").await;
     assert_eq!(commit(format!("{first}/pay.txt"), &[]).await, 412);

@@ -46,13 +46,13 @@ pub(super) fn apply(
         return Ok(as_it_was);
     }
     let bin = Bin { root: command.recycle_root.as_ref(), id: &command.bin };
-    match recycle::recycle(
-        transaction,
-        &located,
-        &bin,
-        &command.recycle_note_json,
-        Change::Deleted,
-    )? {
+    let note = &command.recycle_note_json;
+    let recycled = if command.stays_in_bin && recycle::holds(transaction, &bin, &located)? {
+        recycle::take_out_of_folder(transaction, &located, &bin, note)?
+    } else {
+        recycle::recycle(transaction, &located, &bin, note, Change::Deleted)?
+    };
+    match recycled {
         Recycled::Discarded => Ok(as_it_was),
         Recycled::Moved(moved) => {
             let shown = entry::show(transaction.state(), &moved, false)?;

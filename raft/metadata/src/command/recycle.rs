@@ -68,10 +68,36 @@ pub(super) fn recycle(
             tree::create_folder(transaction, &root, BIN, entry, 0)?
         }
     };
+    let origin = BinOrigin::of(transaction, located.entry, &bin)?.deleted_at(transaction.stamp());
+    enter(transaction, located, (&bin, origin), note, why)
+}
+
+/// Moves an entry from a deleted folder to the top of the bin that holds both. It keeps the
+/// folder's time of deletion, so it expires with it, and is hidden from the same shares.
+pub(super) fn take_out_of_folder(
+    transaction: &mut Transaction<'_>,
+    located: &Located,
+    bin: &Bin<'_>,
+    note: &str,
+) -> Result<Recycled, Stop> {
+    let mut path = bin.root.cloned().unwrap_or_default();
+    path.names.push(BIN.to_owned());
+    let bin = path::existing_folder(transaction.state(), Some(&path))?;
+    let origin = BinOrigin::of(transaction, located.entry, &bin)?;
+    enter(transaction, located, (&bin, origin), note, Change::Deleted)
+}
+
+/// Links an entry into the bin under a free name, and records where it came from.
+fn enter(
+    transaction: &mut Transaction<'_>,
+    located: &Located,
+    (bin, origin): (&Located, BinOrigin),
+    note: &str,
+    why: Change,
+) -> Result<Recycled, Stop> {
     let wanted = located.place.as_ref().map_or("", |(_, name)| name);
     let name = free_name(transaction, bin.entry, wanted, located.is_folder())?;
-    let origin = BinOrigin::of(transaction, located.entry, &bin)?.deleted_at(transaction.stamp());
-    let moved = tree::relink(transaction, located, &bin, &name, why)?;
+    let moved = tree::relink(transaction, located, bin, &name, why)?;
     origin.store(transaction, &moved)?;
     super::note::write(
         transaction,

@@ -11,22 +11,23 @@ use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use skep_placement::ids::{EntryId, VersionId};
+use skep_placement::ids::EntryId;
 
 use super::past::{self, NameState};
-use super::{Found, absent, not_a_folder, path_bytes};
-use crate::keys::{ByIdKey, CurrentKey, SumsKey, VersionByIdKey};
-use crate::state::path::{self, Located, Lookup};
+use super::{Found, absent, not_a_folder};
+use crate::keys::{ByIdKey, CurrentKey, SumsKey};
+use crate::state::path::{self, Lookup};
 use crate::state::reach::{BIN, Sight, Trail};
 use crate::state::rights::bits;
 use crate::state::tree::bytes_of;
 use crate::state::{entry, limits, lineage, read};
 use crate::store::StateError;
 use crate::undo::is_same_file;
-use crate::wire::meta::v1::{CurrentRecord, DiffPage, DiffQuery, Difference, EntryKind};
+use crate::wire::meta::v1::{CurrentRecord, DiffPage, DiffQuery, EntryKind};
 
 mod moves;
 mod receivers;
+mod report;
 mod spare;
 mod steps;
 
@@ -78,6 +79,7 @@ fn walk(
         shallow: query.shallow,
         without_bin: restore.is_some_and(|restore| restore.without_bin),
         restricted: restore.map(|it| it.restricted.iter().map(|id| lineage::of(id)).collect()),
+        shared_at: restore.map_or(0, |restore| restore.shared_at),
         pass,
         in_the_way,
         limit: match usize::try_from(query.limit) {
@@ -126,6 +128,8 @@ struct DiffWalk<'a> {
     without_bin: bool,
     /// For a restore, the lineages (see [`lineage`]) that have access restrictions.
     restricted: Option<BTreeSet<&'a [u8]>>,
+    /// For a restore, the stamp of the newest share that it may fill.
+    shared_at: u64,
     pass: DiffPass,
     /// The entries that are to be moved back, and the folders that hold them now.
     in_the_way: &'a mut BTreeSet<EntryId>,
@@ -151,25 +155,6 @@ struct DiffWalk<'a> {
 }
 
 impl DiffWalk<'_> {
-    fn finish(mut self) -> DiffPage {
-        if let (Some(first), None) = (self.page.differences.first_mut(), &self.page.folder) {
-            first.former_parents.clone_from(&self.page.former_parents);
-        }
-        self.page.receivers = self.receivers.iter().copied().map(bytes_of).collect();
-        self.page.is_incomplete |= self.spared.len() > LISTED_MAX;
-        self.page.spared = self.spared.iter().copied().map(bytes_of).collect();
-        if self.page.is_incomplete {
-            // A total above `LISTED_MAX` tells callers that the list is incomplete.
-            self.page.total =
-                self.page.total.max(u64::try_from(LISTED_MAX + 1).unwrap_or(u64::MAX));
-        }
-        if self.sight.reach.is_some() {
-            // Withhold this count, because it includes names that are hidden from the caller.
-            self.page.looked_at = 0;
-        }
-        self.page
-    }
-
     /// Lists the former ancestors of the path that have since been replaced by unrelated folders.
     /// For a restore, only restricted ancestors are listed.
     fn note_replaced_ancestors(
@@ -201,13 +186,6 @@ impl DiffWalk<'_> {
         } else {
             self.page.is_incomplete = true;
         }
-    }
-
-    /// Returns the ancestors of the current position that have replaced an unrelated folder of the
-    /// same name (a *namesake*).
-    fn namesakes(&self) -> Vec<Bytes> {
-        let unrelated = self.stand_ins.iter().filter(|it| !lineage::are_related(&it.0.0, &it.1.0));
-        unrelated.map(|(_, is)| bytes_of(*is)).collect()
     }
 
     /// Compares the old members of folder `was` with the new members of `is`, which is the same
@@ -430,68 +408,6 @@ impl DiffWalk<'_> {
             self.note_restricted_replacement(folder, &name, &was)?;
             self.member(name, Some(was), (folder, None))?;
         }
-        Ok(())
-    }
-
-    /// Returns true if further differences are only counted.
-    fn is_full(&self) -> bool {
-        self.page.differences.len() >= self.limit || self.paths_bytes >= limits::PAGE_PATHS_BYTES
-    }
-
-    fn report(
-        &mut self,
-        was: Option<CurrentRecord>,
-        is: Option<CurrentRecord>,
-        moved: Option<Located>,
-    ) -> Result<(), StateError> {
-        self.page.total += 1;
-        let is_restore = self.restricted.is_some();
-        if self.is_full() && !is_restore {
-            return Ok(());
-        }
-        if is_restore && let Some(was) = &was {
-            self.note_receivers(was, is.as_ref(), moved.as_ref())?;
-        }
-        let pruned = match &was {
-            Some(was) if !is_folder(was) => {
-                let version: VersionId = read::stored_id(&was.version, "a version id")?;
-                let entry = read::stored_id(&was.entry, "an entry id")?;
-                read::get(self.sight.state, &VersionByIdKey { entry, version })?.is_none()
-            }
-            Some(_) | None => false,
-        };
-        if is_restore && pruned && self.page.first_pruned.is_none() {
-            let names = self.names.clone();
-            self.page.first_pruned = Some(Difference { names, pruned, ..Difference::default() });
-        }
-        if self.is_full() {
-            return Ok(());
-        }
-        let displaced = match (&was, &is) {
-            (Some(was), Some(is)) if is_folder(was) && is_folder(is) => {
-                !self.is_restored_in_place(was, is)?
-            }
-            _ => false,
-        };
-        let namesakes = if is_restore && was.is_some() { self.namesakes() } else { Vec::new() };
-        self.paths_bytes += size_of_val(namesakes.as_slice());
-        let mut difference = Difference {
-            names: self.names.clone(),
-            was,
-            is,
-            pruned,
-            displaced,
-            namesakes,
-            ..Difference::default()
-        };
-        if let Some(located) = moved {
-            difference.moved = true;
-            difference.mtime_now = located.current.mtime;
-            difference.above = self.below_root(&located.chain).into_iter().map(bytes_of).collect();
-        }
-        self.paths_bytes +=
-            path_bytes(&difference.names) + size_of_val(difference.above.as_slice());
-        self.page.differences.push(difference);
         Ok(())
     }
 }

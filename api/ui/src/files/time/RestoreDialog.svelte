@@ -42,7 +42,7 @@
   <Outcome icon="versions">
     {#if where === 'beside'}
       {t`Nothing that is there now will change. If a name is taken, the copy gets a number.`}
-      <b class="strong">{t`A numbered copy does not keep access restrictions.`}</b>
+      {t`The copy keeps access restrictions.`}
     {:else}
       {t`Changed files get their old content as a new version.`}
       {#if items.some(({ isFolder }) => isFolder)}

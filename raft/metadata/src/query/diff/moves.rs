@@ -2,9 +2,12 @@
 //!
 //! Invariant: a restore gives no new readers to contents that were written after the instant. A
 //! changed file is never moved back. A changed folder is moved back only if it thereby enters no
-//! folder, since any folder may have readers of its own, and leaves no restricted one or recycle
-//! bin. Otherwise it is recreated, and only its unchanged members are moved. This holds after each
-//! step.
+//! folder, since any folder may have readers of its own, and leaves no restricted one. Otherwise
+//! it is recreated, and only its unchanged members are moved. This holds after each step.
+//!
+//! A folder in a recycle bin counts as being where it was deleted from, provided that the shares
+//! which will show it have shown all of it before: it is unchanged since its deletion, and none of
+//! them is younger than that.
 
 use std::collections::BTreeSet;
 
@@ -39,14 +42,10 @@ impl DiffWalk<'_> {
     /// current position.
     fn would_uncover(&self, located: &Located) -> Result<bool, StateError> {
         let Some(restricted) = &self.restricted else { return Ok(false) };
-        // Shares do not show what is in a bin. Also, the folder's newer members would be deleted
-        // while it is still there, and a deletion inside a bin is permanent.
-        for entry in self.below_root(&located.chain) {
-            if read::get(self.sight.state, &ByIdKey { entry })?.is_some_and(|it| it.name == BIN) {
-                return Ok(true);
-            }
-        }
         let around = self.folders_around(located)?;
+        if self.is_covered_by_bin(located, &around)? {
+            return Ok(true);
+        }
         let is_entered = |former: &Bytes| {
             let mut stand_ins = self.stand_ins.iter().filter(|(was, _)| former[..] == was.0);
             !EntryId::try_from(former.as_ref()).is_ok_and(|former| around.contains(&former))
@@ -70,6 +69,34 @@ impl DiffWalk<'_> {
             }
         }
         Ok(false)
+    }
+
+    /// Returns true if a folder is in a recycle bin, and may hold something that the shares of its
+    /// former place have never shown.
+    fn is_covered_by_bin(
+        &self,
+        located: &Located,
+        around: &BTreeSet<EntryId>,
+    ) -> Result<bool, StateError> {
+        let state = self.sight.state;
+        let record_of = |entry| read::get(state, &ByIdKey { entry }).map(Option::unwrap_or_default);
+        let mut deleted_at = None;
+        let chain = self.below_root(&located.chain_with_self());
+        for (folder, member) in chain.iter().zip(chain.iter().skip(1)) {
+            if record_of(*folder)?.name == BIN {
+                // This is 0 if the member was moved into the bin, and not deleted.
+                deleted_at = Some(record_of(*member)?.deleted_at);
+            }
+        }
+        let Some(deleted_at) = deleted_at else { return Ok(false) };
+        // If it has passed through several bins, only the time of its last deletion is known.
+        let mut bins = 0;
+        for folder in around {
+            bins += usize::from(record_of(*folder)?.name.starts_with(BIN));
+        }
+        Ok(bins > 1
+            || deleted_at <= self.shared_at
+            || past::as_now(state, located.entry, deleted_at)?.is_none())
     }
 
     /// Returns an entry, its ancestors below the compared folder, and the folders that any of them

@@ -40,13 +40,24 @@ impl DiffWalk<'_> {
         Ok(())
     }
 
-    /// Returns the folders whose shares show an entry already. None do if it is in a recycle bin.
+    /// Returns the folders whose shares show an entry already. None do if it is in a recycle bin,
+    /// or in a restricted folder that it is about to leave.
     fn folders_showing<'l>(&self, located: &'l Located) -> Result<&'l [EntryId], StateError> {
         for &entry in &located.chain {
-            if read::get(self.sight.state, &ByIdKey { entry })?.is_some_and(|it| it.name == BIN) {
+            if self.leaves_restriction(entry)
+                || read::get(self.sight.state, &ByIdKey { entry })?.is_some_and(|it| it.name == BIN)
+            {
                 return Ok(&[]);
             }
         }
         Ok(&located.chain)
+    }
+
+    /// Returns true if `folder` has a restriction that does not apply at the current position.
+    fn leaves_restriction(&self, folder: EntryId) -> bool {
+        self.restricted.as_ref().is_some_and(|all| all.contains(lineage::of(&folder.0)))
+            && !self.base_chain.contains(&folder)
+            && !self.stand_ins.iter().any(|(_, is)| *is == folder)
+            && !self.former_chain.iter().any(|former| lineage::are_related(former, &folder.0))
     }
 }
