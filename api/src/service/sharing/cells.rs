@@ -97,9 +97,13 @@ async fn draft(
         None => Share::new(caller, WorkspaceScope::Room)?,
     };
     if let Some(members) = &request.members {
-        // Keep the exclusions (members with no rights). Clients that do not support exclusions do
-        // not send them back.
-        cell.members.retain(|_, rights| *rights == 0);
+        // Exclude each person whom the list leaves out. This also keeps the earlier exclusions,
+        // which clients do not send back.
+        for role in std::mem::take(&mut cell.members).into_keys() {
+            if caller.view().user(role)?.is_some() {
+                cell.members.insert(role, 0);
+            }
+        }
         cell.members.extend(members);
         cell.members.remove(&record_id(&cell.record.owner));
     }

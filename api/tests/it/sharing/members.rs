@@ -124,3 +124,27 @@ async fn an_administrator_manages_a_cell_but_reads_it_only_as_a_member() {
     assert_eq!(office.on_plan(&admin, "GET", &cell).await, 200);
     office.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_person_who_is_left_out_of_the_member_list_is_excluded() {
+    let office = Office::open().await;
+    let team = office.node.team(&office.ana, "Site", &[&office.bob]).await;
+    let cell = office.cell(&[(&team, "rw"), (&office.bob.id, "r")]).await;
+    let card = changed(&cell.card, &json!({"ACLs": {&team: member(&team, "rw")}}));
+    let preview = office.call("POST", "/a/skep/share/try", json!({"Room": card})).await;
+    assert_eq!(preview["Access"], 1);
+    office.call("PUT", "/a/share/cell", json!({"Room": card})).await;
+    assert_eq!(office.on_plan(&office.bob, "GET", &cell).await, 404);
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_removed_person_does_not_return_with_a_team_that_is_added_later() {
+    let office = Office::open().await;
+    let team = office.node.team(&office.ana, "Site", &[&office.bob]).await;
+    let cell = office.cell(&[(&office.bob.id, "r")]).await;
+    office.call("PATCH", &members_path(&cell), json!({"Remove": [office.bob.id]})).await;
+    office.call("PATCH", &members_path(&cell), json!({"Add": [member(&team, "r")]})).await;
+    assert_eq!(office.on_plan(&office.bob, "GET", &cell).await, 404);
+    office.close().await;
+}

@@ -5,7 +5,8 @@
 //! - `shared_at` of a root is the stamp at which the root was added to the share, whatever the
 //!   command says.
 //! - If a command that removes a user from a cell succeeds, the user has no access left, not even
-//!   through a user group, a role or a team.
+//!   through a user group, a role or a team. The user keeps an *exclusion*, which is a grant
+//!   without rights, so this also holds for those that are added later.
 
 use std::collections::BTreeSet;
 
@@ -111,13 +112,54 @@ fn replace_grants(
             .collect::<Result<Vec<_>, StateError>>()?;
     for (key, ()) in stored {
         if !kept.contains(key.user.0.as_slice()) {
-            grant::remove(transaction, &GrantKey { user: key.user, workspace });
+            remove_member(transaction, share, key.user)?;
         }
     }
     for grant in grants {
         set_member(transaction, share, &grant.user, grant.rights())?;
     }
-    grant::check_count(transaction, share)
+    limit_grants(transaction, share)
+}
+
+/// Replaces a user's grant with an exclusion, or removes the grant of any other role.
+fn remove_member(
+    transaction: &mut Transaction<'_>,
+    cell: &WorkspaceRecord,
+    role: RecordId,
+) -> Result<(), Stop> {
+    if transaction.get(&UserKey { user: role })?.is_some() {
+        return set_member(transaction, cell, &Bytes::copy_from_slice(&role.0), 0);
+    }
+    grant::remove(transaction, &GrantKey { user: role, workspace: id(&cell.id, "workspace id")? });
+    Ok(())
+}
+
+/// Enforces the limit on a cell's grants. So that former members cannot fill a cell, it first
+/// forgets the oldest exclusions of users who would have no access without them either.
+fn limit_grants(transaction: &mut Transaction<'_>, cell: &WorkspaceRecord) -> Result<(), Stop> {
+    let workspace: RecordId = id(&cell.id, "workspace id")?;
+    let count = read::count::<GrantByWorkspaceKey>(transaction.state(), &[&workspace])?;
+    let mut surplus = count.saturating_sub(limits::GRANTS_PER_CELL_MAX);
+    if surplus == 0 {
+        return Ok(());
+    }
+    let mut exclusions = Vec::new();
+    let state = transaction.state();
+    for row in read::rows::<GrantByWorkspaceKey>(state, &[&workspace], Direction::Forward) {
+        let user = row?.0.user;
+        let grant = read::expect(state, &GrantKey { user, workspace })?;
+        if grant.rights == Some(0) {
+            exclusions.push((grant.granted_at, user));
+        }
+    }
+    exclusions.sort_unstable();
+    for (_, user) in exclusions {
+        if surplus > 0 && !is_still_member(transaction, workspace, user)? {
+            grant::remove(transaction, &GrantKey { user, workspace });
+            surplus -= 1;
+        }
+    }
+    grant::check_count(transaction, cell)
 }
 
 fn set_member(
@@ -154,15 +196,9 @@ pub(super) fn change_members(
         set_member(transaction, &cell, &grant.user, grant.rights())?;
     }
     for role in &command.remove {
-        let member = GrantKey { user: id(role, "role id")?, workspace: key.workspace };
-        grant::remove(transaction, &member);
+        remove_member(transaction, &cell, id(role, "role id")?)?;
     }
-    for role in &command.remove {
-        if is_still_member(transaction, key.workspace, id(role, "role id")?)? {
-            set_member(transaction, &cell, role, 0)?;
-        }
-    }
-    grant::check_count(transaction, &cell)?;
+    limit_grants(transaction, &cell)?;
     // Update `changed_at`, so that a concurrent `PutShare` that still has the old member list fails
     // its compare-and-set.
     transaction.put(&key, &WorkspaceRecord { changed_at: transaction.stamp(), ..cell });
@@ -170,7 +206,7 @@ pub(super) fn change_members(
     Ok(Done { share: command.workspace.clone(), ..Done::default() })
 }
 
-/// Returns true if `user` still has access to the cell through a user group, a role or a team.
+/// Returns true if a user group, a role or a team of `user` has rights in the cell.
 fn is_still_member(
     transaction: &Transaction<'_>,
     workspace: RecordId,

@@ -154,3 +154,24 @@ fn downloads_are_counted_for_each_link_up_to_its_limit() {
     let counted = group.query(query::What::Downloads(DownloadsQuery { link: id(1) }));
     assert_eq!(counted, answer::What::Downloads(2));
 }
+
+#[test]
+fn former_members_are_excluded_but_do_not_fill_a_cell() {
+    let mut group = with_ana();
+    let mut grants = Vec::new();
+    for number in 1_000..=2_000 {
+        let user = UserRecord { id: id(number), login: format!("u{number}"), ..Default::default() };
+        let put = PutUser { user: Some(user), ..PutUser::default() };
+        identity(&mut group, identity_command::What::PutUser(put)).unwrap();
+        grants.push(GrantRecord { user: id(number), rights: Some(1), ..GrantRecord::default() });
+    }
+    let (newcomer, mut changed_at_was) = (grants.split_off(1_000), 0);
+    for grants in [grants, newcomer] {
+        let share = PutShare { workspace: Some(cell(1)), grants, changed_at_was };
+        run(&mut group, What::PutShare(share)).unwrap();
+        changed_at_was = group.view().workspace_by_slug("share-1").unwrap().unwrap().changed_at;
+    }
+    let stored = group.view().grants_on(id(1).as_ref().try_into().unwrap()).unwrap();
+    let excluded = stored.iter().filter(|grant| grant.rights == Some(0)).count();
+    assert_eq!((stored.len(), excluded), (1_000, 999));
+}

@@ -76,8 +76,8 @@ fn only_taking_the_role_away_lifts_its_denial() {
 #[test]
 fn teams_add_up_in_a_cell_unless_the_person_has_left() {
     let mut world = World::office();
-    world.share_from_office(CELL, "w/plans", READ);
-    world.member(CELL, BOB, None);
+    let root = world.shared_root("w/plans");
+    world.share(CELL, |share| (share.owner, share.roots) = (id(ANA), vec![root]));
     for (team, rights) in [(401, ALL), (402, READING)] {
         world.role(team, |role| role.is_team = true);
         world.join(BOB, team);

@@ -300,14 +300,7 @@ impl WorldPair {
             return;
         }
         self.world.member(cell, user, None);
-        self.state(user, cell, None, &[]);
-        let roles = [self.model.roles(user), self.model.people[&user].teams.clone()].concat();
-        let opens = |said: &Statement| {
-            said.workspace == cell && roles.contains(&said.role) && !said.rights.is_empty()
-        };
-        if self.model.statements.iter().any(opens) {
-            self.state(user, cell, Some(0), &[]);
-        }
+        self.state(user, cell, Some(0), &[]);
     }
 
     fn expire(&mut self, number: u64) {
@@ -349,7 +342,8 @@ impl WorldPair {
         let (entry, folder) = (self.any_entry(0), self.any_entry(0));
         // A direct member of a recycle bin is also restricted by the folder that it was deleted
         // from. The reference does not model that, so skip this case.
-        if folder != BIN && !self.model.upwards(folder).contains(&entry) {
+        // The bin itself cannot be moved.
+        if folder != BIN && entry != BIN && !self.model.upwards(folder).contains(&entry) {
             let from = self.path(entry);
             self.model.entries.insert(entry, folder);
             let command = moving(&from, &self.path(entry));
