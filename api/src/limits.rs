@@ -3,8 +3,10 @@
 use std::time::Duration;
 
 mod scans;
+mod sign_in;
 
 pub use scans::*;
+pub use sign_in::*;
 
 /// The deadline for all metadata operations of one request. It restarts after a body is read.
 pub const METADATA_WAIT: Duration = Duration::from_millis(4_000);
@@ -128,45 +130,6 @@ pub const LISTING_BYTES_FREE: usize = 64 * 1024;
 pub const COLLECTED_BYTES_PER_NODE: usize = 2 * COLLECTED_BYTES;
 /// The maximum number of chunks in the first page of a manifest.
 pub const CHUNKS_PER_PAGE: u32 = 256;
-/// The maximum number of concurrent password checks. Each takes 19 MiB.
-pub const PASSWORD_CHECKS: usize = 2;
-/// The maximum number of new passwords that are hashed concurrently, in addition to the password
-/// checks.
-pub const PASSWORD_CHANGES: usize = 1;
-/// The maximum number of queued password checks per node.
-pub const PASSWORD_CHECKS_WAITING: usize = 128;
-/// The number of failed sign-ins within [`ATTEMPT_WINDOW`] after which an address, or its IPv6 /48,
-/// queues behind all others.
-pub const ATTEMPTS_UNSUSPECTED: u32 = 3;
-/// The maximum number of queued password sign-ins per address.
-pub const SIGN_INS_WAITING: usize = 128;
-/// The retry delay reported when an address's sign-in queue is full.
-pub const SIGN_IN_RETRY: Duration = Duration::from_secs(2);
-/// The maximum length of a password.
-pub const PASSWORD_BYTES: usize = 1_024;
-/// The minimum length of a new password.
-pub const PASSWORD_CHARACTERS_MIN: usize = 8;
-/// The time for which a verified password is cached.
-pub const PASSWORD_REMEMBERED: Duration = Duration::from_secs(600);
-/// The maximum number of cached password checks.
-pub const PASSWORDS_REMEMBERED: usize = 10_000;
-/// The maximum number of failed sign-ins per login and address within [`ATTEMPT_WINDOW`].
-pub const ATTEMPTS_PER_LOGIN: u32 = 10;
-/// The number of failed sign-ins per address within [`ATTEMPT_WINDOW`] after which each attempt is
-/// delayed by [`ATTEMPT_PAUSE`].
-pub const ATTEMPTS_PER_ADDRESS: u32 = 100;
-/// The delay for sign-ins from an address with many failures.
-pub const ATTEMPT_PAUSE: Duration = Duration::from_millis(200);
-/// The window in which failed sign-ins are counted.
-pub const ATTEMPT_WINDOW: Duration = Duration::from_secs(600);
-/// The maximum number of rows in the table of failed sign-ins.
-pub const ATTEMPTS_REMEMBERED: usize = 20_000;
-/// The maximum length of a token sent by a client.
-pub const TOKEN_BYTES: usize = 256;
-/// The lifetime of an API session.
-pub const SESSION_LIFETIME: Duration = Duration::from_secs(3_600);
-/// The lifetime of a browser session.
-pub const BROWSER_SESSION_LIFETIME: Duration = Duration::from_secs(8 * 3_600);
 /// The maximum length of a client-supplied request id.
 pub const REQUEST_ID_BYTES: usize = 64;
 /// The maximum number of home folders whose existence is cached.
@@ -302,6 +265,8 @@ pub const CONTENT_LOCK_SECONDS: u64 = 24 * 3_600;
 
 /// The duration above which even a successful request is logged.
 pub const SLOW_REQUEST: Duration = Duration::from_secs(2);
+/// The most failed or slow requests that are logged in a second. Further ones are only counted.
+pub(crate) const REQUESTS_LOGGED_PER_SECOND: u32 = 50;
 
 /// The maximum size of an image file that gets a thumbnail.
 pub(crate) const THUMBNAIL_SOURCE_BYTES: u64 = 32 << 20;
@@ -380,24 +345,6 @@ pub const ARCHIVE_SELECTION: usize = 1_000;
 
 /// The maximum size of a body that is parsed into a tree of values, which takes far more memory.
 pub const JSON_TREE_BYTES: usize = 256 * 1024;
-/// The lifetime of an access token.
-pub const ACCESS_LIFETIME: Duration = Duration::from_secs(600);
-/// The time after which an unused refresh token expires.
-pub const REFRESH_LIFETIME: Duration = Duration::from_secs(60 * 24 * 3_600);
-/// The time after which an unused document token expires.
-pub const DOCUMENT_LIFETIME: Duration = Duration::from_secs(1_800);
-/// The lifetime of an authorization code.
-pub const CODE_LIFETIME: Duration = Duration::from_secs(60);
-/// The time that a person has for one step of signing in.
-pub const STEP_LIFETIME: Duration = Duration::from_secs(900);
-/// The lifetime of a link for resetting a password.
-pub const RESET_LIFETIME: Duration = Duration::from_secs(1_200);
-/// The lifetime of an invitation.
-pub const INVITATION_LIFETIME: Duration = Duration::from_secs(48 * 3_600);
-/// The maximum length of the query of an OAuth authorization request.
-pub const AUTHORIZATION_BYTES: usize = 2_048;
-/// The maximum number of scopes per token.
-pub const TOKEN_SCOPES: usize = 64;
 /// The maximum number of recipients that a user can name in one request.
 pub const MAIL_RECIPIENTS: usize = 20;
 /// The maximum length of the note that a user adds to a mail.
@@ -452,10 +399,6 @@ pub const CARD_ROW_BYTES: usize = 2 * 1024;
 pub const USER_CREATIONS: u32 = 20;
 /// The period in which attempts to create external users are counted.
 pub const USER_CREATIONS_PERIOD: Duration = Duration::from_secs(3_600);
-/// The number of sessions that one user may open from one address in [`SIGN_INS_PERIOD`].
-pub const SIGN_INS: u32 = 500;
-/// The period of [`SIGN_INS`].
-pub const SIGN_INS_PERIOD: Duration = Duration::from_secs(120);
 /// The maximum number of roles in a user's record, including teams and user groups.
 pub const ROLES_SENT: usize = 256;
 /// The maximum number of filters and ids in one search for people or workspaces.

@@ -14,7 +14,7 @@ use skep_placement::ids::{DatasourceId, EntryId, GroupId, RecordId, Stamp};
 
 use super::identity::record_id;
 use super::{Service, command_of, id_bytes};
-use crate::auth::authenticator::{SignedIn, wants_extension};
+use crate::auth::authenticator::{SignedIn, check_issuers, wants_extension};
 use crate::auth::rights::{
     Account, Action, Administer, Authorized, ChangeAccount, Cluster, Subject,
 };
@@ -188,15 +188,23 @@ impl Service {
     ) -> Result<NewToken, Failure> {
         let account = view.user(user)?.ok_or_else(|| Failure::not_found(&user.to_string()))?;
         self.check_scopes(view, &account, &request.scopes, context).await?;
-        let lifetime = request.sliding.or(request.lifetime);
-        if lifetime.is_some_and(|lifetime| lifetime.as_secs() == 0) {
+        if request.sliding.or(request.lifetime).is_some_and(|lifetime| lifetime.as_secs() == 0) {
             return Err(Failure::new(
                 ErrorCode::BadRequest,
                 "the token would have expired already",
             ));
         }
+        let who = proof.who();
+        let issuer = binding_issuer(view, who)?.unwrap_or_default();
+        let lifetime = request.sliding.or_else(|| {
+            request.lifetime.into_iter().chain(time_left(&issuer, who.facts().now_micros)).min()
+        });
+        let maker = who.identity().user;
+        let is_impersonation = maker != user && !who.is_operator();
         let (secret, record) = self.draw_token(user, TokenKind::Personal);
         let record = TokenRecord {
+            issuer_hash: issuer.hash,
+            impersonator: if is_impersonation { id_bytes(maker.0) } else { bytes::Bytes::new() },
             label: request.label,
             scopes: request.scopes,
             auto_refresh_seconds: request.sliding.map_or(0, |sliding| sliding.as_secs()),
@@ -297,6 +305,30 @@ impl Service {
         let what = identity_command::What::DeleteToken(DeleteToken { id, user: id_bytes(owner.0) });
         self.propose_identity(proof, what, context).await
     }
+}
+
+/// Returns the caller's token, if the personal tokens that it creates must end with it. That is so
+/// for a personal token that can end by itself. A session is exempt, because it is how people
+/// create their tokens, and so is a user's own permanent token, so that it can be rotated.
+fn binding_issuer(view: &SystemView, who: &SignedIn) -> Result<Option<TokenRecord>, Failure> {
+    let issuer = who.token(view)?.filter(|token| {
+        let is_dependent = !token.impersonator.is_empty() || !token.issuer_hash.is_empty();
+        token.kind() == TokenKind::Personal && (token.expires_at != 0 || is_dependent)
+    });
+    if let Some(issuer) = &issuer
+        && check_issuers(view, issuer, who.facts().now_micros)? >= limits::TOKEN_CHAIN
+    {
+        let why = "this token depends on too many others; sign in to create a token";
+        return Err(Failure::new(ErrorCode::LimitReached, why));
+    }
+    Ok(issuer)
+}
+
+/// Returns the time until a token's fixed expiry, in whole seconds and at least one.
+fn time_left(token: &TokenRecord, now_micros: u64) -> Option<Duration> {
+    let seconds = token.expires_at.saturating_sub(now_micros) / 1_000_000;
+    (token.expires_at != 0 && token.auto_refresh_seconds == 0)
+        .then(|| Duration::from_secs(seconds.max(1)))
 }
 
 fn personal_tokens(view: &SystemView, user: RecordId) -> Result<Vec<TokenRecord>, Failure> {

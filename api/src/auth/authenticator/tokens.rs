@@ -17,9 +17,7 @@ pub(super) fn by_token_hash(
     now_micros: u64,
 ) -> Result<SignedIn, Failure> {
     let record = unexpired(view, &hash, now_micros)?;
-    if let Ok(issuer) = record.issuer_hash.as_ref().try_into() {
-        unexpired(view, issuer, now_micros)?;
-    }
+    check_issuers(view, &record, now_micros)?;
     let id = RecordId::try_from(record.user.as_ref()).map_err(|_bad_id| bad_token())?;
     let user = view.user(id)?.ok_or_else(bad_token)?;
     let bound = if record.kind() != TokenKind::Personal {
@@ -44,6 +42,23 @@ pub(super) fn by_token_hash(
         facts: Arc::default(),
         quota,
     })
+}
+
+/// Checks the tokens and administrators with which a token ends. Returns the length of the chain
+/// of tokens, including this one. The chain is finite, because an issuer is older than its token.
+pub(crate) fn check_issuers(
+    view: &SystemView,
+    token: &TokenRecord,
+    now_micros: u64,
+) -> Result<usize, Failure> {
+    if let Ok(impersonator) = RecordId::try_from(token.impersonator.as_ref()) {
+        view.user(impersonator)?
+            .filter(|user| user.admin && !user.disabled)
+            .ok_or_else(bad_token)?;
+    }
+    let Ok(hash) = token.issuer_hash.as_ref().try_into() else { return Ok(1) };
+    let issuer = unexpired(view, hash, now_micros)?;
+    Ok(check_issuers(view, &issuer, now_micros)? + 1)
 }
 
 /// Returns the record of a token that signs its user in, and that is neither revoked nor expired.

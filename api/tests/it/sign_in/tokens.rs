@@ -98,3 +98,72 @@ async fn a_document_token_ends_with_the_personal_token_that_made_it() {
     expect(&node, &documents[1], &[("GET", "~/out", 401)]).await;
     node.stop().await;
 }
+
+async fn made_with(node: &Node, token: &Value, wanted: Value) -> Value {
+    let token = text_of(&token["AccessToken"]);
+    let made = node.rest(&token, "POST", "/a/auth/token/personal", &wanted).await;
+    assert_eq!(made.status, 200, "{}", made.text());
+    made.json()
+}
+
+async fn expect_status(node: &Node, tokens: &[&Value], status: u16) {
+    for token in tokens {
+        expect(node, token, &[("POST", "/a/auth/tokens", status)]).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn tokens_end_with_an_expiring_token_that_made_them_but_not_with_a_permanent_one() {
+    let node = Node::start().await;
+    let admin = node.admin().await;
+    let session = json!({"AccessToken": admin.token});
+    let expiring = json!({"ExpiresAt": crate::harness::now_micros() / 1_000_000 + 100});
+    for (wanted, is_revoked, status) in [
+        (expiring.clone(), true, 401),
+        (expiring, false, 401),
+        (json!({"AutoRefresh": 100}), false, 401),
+        (json!({}), true, 200),
+    ] {
+        let first = made_with(&node, &session, wanted).await;
+        let second = made_with(&node, &first, json!({})).await;
+        let third = made_with(&node, &second, json!({"AutoRefresh": 10_000})).await;
+        expect_status(&node, &[&second, &third], 200).await;
+        if is_revoked {
+            let revoke = format!("/a/auth/tokens/{}", text_of(&first["TokenUuid"]));
+            node.call_as(&admin, "DELETE", &revoke, Value::Null).await;
+        } else {
+            node.skip_seconds(101).await;
+        }
+        expect_status(&node, &[&second, &third], status).await;
+    }
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_chain_of_dependent_tokens_is_limited() {
+    let node = Node::start().await;
+    let mut token = json!({"AccessToken": node.token().await});
+    for _ in 0..skep_api::limits::TOKEN_CHAIN {
+        token = made_with(&node, &token, json!({"AutoRefresh": 1_000})).await;
+    }
+    let token = text_of(&token["AccessToken"]);
+    let refused = node.rest(&token, "POST", "/a/auth/token/personal", &json!({})).await;
+    assert!(refused.text().contains("depends on too many others"), "{}", refused.text());
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn impersonation_ends_with_the_right_of_its_administrator() {
+    let node = Node::start().await;
+    let (admin, profile) = (node.admin().await, |name| json!({"Attributes": {"profile": name}}));
+    node.person("ana").await;
+    for (login, method) in [("demoted", "PUT"), ("deleted", "DELETE")] {
+        let maker = json!({"AccessToken": node.person_with(login, profile("admin")).await.token});
+        let as_ana = made_with(&node, &maker, json!({"UserLogin": "ana"})).await;
+        let derived = made_with(&node, &as_ana, json!({})).await;
+        expect_status(&node, &[&as_ana, &derived], 200).await;
+        node.call_as(&admin, method, &format!("/a/user/{login}"), profile("standard")).await;
+        expect_status(&node, &[&as_ana, &derived], 401).await;
+    }
+    node.stop().await;
+}
