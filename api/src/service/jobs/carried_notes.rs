@@ -17,7 +17,7 @@ use crate::error_code::Failure;
 use crate::service::id_bytes;
 
 /// The number of entries per query. It is small because each entry may have large notes.
-const ENTRIES_PER_QUERY: usize = 100;
+pub(super) const ENTRIES_PER_QUERY: usize = 100;
 
 /// Copies the notes of each source entry to its staged path. Idempotent.
 pub(super) async fn carry(

@@ -37,6 +37,10 @@ pub(crate) struct JobPosition {
     pub linked: bool,
     /// The copy's ETag when it was linked.
     pub copy_etag: Option<String>,
+    /// For the move of a file, the source datasource's stamp up to which its notes were copied.
+    pub source_notes_at: u64,
+    /// The target datasource's stamp at which `copy_etag` was read.
+    pub copy_notes_at: u64,
     /// True once a move's source is hidden and only remains to be deleted.
     pub taken: bool,
     /// The number of entries staged for this item.

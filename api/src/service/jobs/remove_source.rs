@@ -113,6 +113,7 @@ pub(super) fn source_changed() -> Failure {
 fn removal_steps(place: EntryPath, running: &ClaimedJob, position: &JobPosition) -> TreeBatch {
     let as_copied = Precondition {
         etags_any: position.source_etag.clone().into_iter().collect(),
+        notes_unchanged_since: position.source_notes_at,
         ..Precondition::default()
     };
     let still = HoldsStill {

@@ -38,6 +38,7 @@ use crate::service::tree::{entry_id, is_folder};
 mod catch_up;
 mod completeness;
 mod content;
+mod deleted_notes;
 mod link;
 mod room;
 
@@ -143,7 +144,10 @@ impl<'a> StagedCopy<'a> {
             self.folder_with_members(position).await?;
         } else {
             self.file(&[], self.source).await?;
-            self.notes([(&[][..], self.source)]).await?;
+            // A move copies the file's notes when it catches up.
+            if self.endpoints.removal.is_none() {
+                self.notes([(&[][..], self.source)]).await?;
+            }
         }
         self.renew().await?;
         // Read the target before the source. If a concurrent move of the same source has put its

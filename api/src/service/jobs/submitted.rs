@@ -127,6 +127,7 @@ impl From<Precondition> for StoredPrecondition {
             // fields, so they are not stored.
             entry: _,
             within: _,
+            notes_unchanged_since: _,
         } = condition;
         Self { must_exist, must_not_exist, etags_any, etags_none, unmodified_since, fence }
     }

@@ -52,7 +52,8 @@ pub(super) async fn run(running: &ClaimedJob, kind: JobKind) -> Result<(), Failu
     if crossed_datasources && kind == JobKind::Move {
         running.show(
             1_000,
-            "done; items moved to another datasource kept their notes, but not their older versions"
+            "done; items moved to another datasource kept their notes, but not their comments or \
+             older versions"
                 .to_owned(),
         );
     }
@@ -314,17 +315,19 @@ async fn transfer(
     StagedCopy::new(running, endpoints, source).build(position).await
 }
 
-/// Copies the item to another datasource, then removes the source. If a source folder changes in
-/// the meantime, the copy catches up and the move is retried.
+/// Copies the item to another datasource, then removes the source. If a source folder or a file's
+/// notes change in the meantime, the copy catches up and the move is retried.
 async fn move_across(
     running: &ClaimedJob,
     endpoints: &mut TransferEndpoints,
     source: &Entry,
     position: &mut JobPosition,
 ) -> Result<(), Failure> {
-    for _ in 0..MOVE_TRIES {
-        if !position.linked {
-            StagedCopy::new(running, endpoints, source).build(position).await?;
+    for tries in 0..MOVE_TRIES {
+        if !position.linked
+            && let Err(failure) = StagedCopy::new(running, endpoints, source).build(position).await
+        {
+            return Err(if tries == 0 { failure } else { withdrawn(failure, endpoints) });
         }
         let removal = if position.taken {
             Ok(SourceRemoval::Removed)
@@ -345,7 +348,7 @@ async fn move_across(
                     format!("the copy is complete, but the source may remain: {}", failure.detail);
                 return Err(Failure::new(ErrorCode::Unknown, why));
             }
-            Ok(SourceRemoval::Changed) => (!is_folder(source)).then(source_changed),
+            Ok(SourceRemoval::Changed) => None,
             Ok(SourceRemoval::Elsewhere) => {
                 // Keep the copy, because it may be the only one left. If two moves of this source
                 // ran at once, our copy may have replaced the other move's copy, and the other move

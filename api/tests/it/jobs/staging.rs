@@ -173,3 +173,72 @@ async fn a_move_does_not_replace_the_copy_of_another_move_of_its_source() {
     worker.stop().await;
     node.stop().await;
 }
+
+async fn tag(node: &Node, token: &str, path: &str, json: &str) {
+    let note = json!({"Metadatas": [{"Namespace": "usermeta-tags", "JsonMeta": json}]});
+    let noted = node.rest(token, "POST", &format!("/a/meta/set/{path}"), &note).await;
+    assert_eq!(noted.status, 200, "{}", noted.text());
+}
+
+async fn tag_of(node: &Node, token: &str, path: &str) -> Value {
+    node.stat(token, path).await["MetaStore"]["usermeta-tags"].clone()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_note_that_is_deleted_during_a_move_stays_deleted() {
+    let node = Node::start().await;
+    let (worker, token) = (node.start_worker(), node.token().await);
+    let parameters = source_folder(&node).await;
+    node.write("personal-files/dir/kept", "kept").await;
+    for path in ["dir", "dir/a", "dir/kept"] {
+        tag(&node, &token, &format!("personal-files/{path}"), "\"old\"").await;
+    }
+    node.chunks.held.send_replace(true);
+    let job = begin(&node, &token, "move", &parameters).await;
+    wait_for_reads(&node, 2).await;
+    // Block the job again at a new file, when it has copied all notes once.
+    node.write("personal-files/dir/b", "beta").await;
+    node.chunks.held_commits.send_replace(true);
+    node.chunks.held.send_replace(false);
+    node.eventually("commits", async || node.chunks.held_commits.receiver_count() > 1).await;
+    node.chunks.held.send_replace(true);
+    node.chunks.held_commits.send_replace(false);
+    wait_for_reads(&node, 3).await;
+    for path in ["personal-files/dir", "personal-files/dir/a"] {
+        tag(&node, &token, path, "").await;
+    }
+    node.chunks.held.send_replace(false);
+    let task = end_of(&node, &token, &job).await;
+    assert!(task["StatusMessage"].to_string().contains("not their comments"), "{task}");
+    assert_eq!(tag_of(&node, &token, "common-files/dir").await, Value::Null);
+    assert_eq!(tag_of(&node, &token, "common-files/dir/a").await, Value::Null);
+    assert_eq!(tag_of(&node, &token, "common-files/dir/kept").await, "\"old\"");
+    worker.stop().await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_moved_file_has_the_last_note_that_was_acknowledged() {
+    let node = Node::start().await;
+    let (worker, token) = (node.start_worker(), node.token().await);
+    // The writer stops after ever more notes, so its last one falls into each phase of the move.
+    for count in (1..40).step_by(4) {
+        let (from, to) = (format!("personal-files/{count}"), format!("common-files/{count}"));
+        node.write(&from, "alpha").await;
+        tag(&node, &token, &from, "\"0\"").await;
+        let job = begin(&node, &token, "move", &json!({"nodes": [from], "target": to})).await;
+        let mut last = "\"0\"".to_owned();
+        for number in 1..=count {
+            let json = format!("\"{number}\"");
+            let note = json!({"Metadatas": [{"Namespace": "usermeta-tags", "JsonMeta": json}]});
+            if node.rest(&token, "POST", &format!("/a/meta/set/{from}"), &note).await.status == 200
+            {
+                last = json;
+            }
+        }
+        let is_moved = end_of(&node, &token, &job).await["Status"] == "Finished";
+        assert_eq!(tag_of(&node, &token, if is_moved { &to } else { &from }).await, last);
+    }
+    worker.stop().await;
+    node.stop().await;
+}

@@ -107,7 +107,8 @@ export async function move(chosen: Item[], target: string) {
         async (error) => {
           // A batch stays within one datasource. A job does not have to.
           if (!hasCode(error, 'across-datasources')) throw error;
-          const text = t`${labelOf(target)} is stored separately, so only current versions move.`;
+          const place = labelOf(target);
+          const text = t`${place} is stored separately. Comments and old versions are lost.`;
           if (canUndo)
             isWanted = await confirm({
               title: t`Move ${describe(items)}?`,

@@ -18,7 +18,7 @@ use crate::state::feed::{self, TreeChange};
 use crate::state::path::{self, Located, Lookup};
 use crate::state::rejection::{Stop, id, invalid, refuse, text};
 use crate::state::transaction::Transaction;
-use crate::state::{entry, limits, lock, reach, read, tree};
+use crate::state::{entry, limits, lock, namespace, reach, read, tree};
 use crate::store::{Direction, StateError};
 use crate::wire::meta::v1::{
     ByIdRecord, Change, ChangeKind, CurrentRecord, Done, EntryMetaRecord, RejectionCode, SetMeta,
@@ -40,6 +40,9 @@ pub(super) fn set(transaction: &mut Transaction<'_>, command: &SetMeta) -> Resul
     check_room(transaction, located.entry, command)?;
     let json = (!command.json.is_empty()).then(|| command.json.clone());
     write(transaction, located.entry, &command.namespace, json)?;
+    if !namespace::is_reserved(&command.namespace) {
+        mark_changed(transaction, &located)?;
+    }
     let is_found =
         command.searchable || note_index::is_indexed_on_write(transaction, &command.namespace)?;
     if is_found && !command.json.is_empty() {
@@ -55,6 +58,16 @@ pub(super) fn set(transaction: &mut Transaction<'_>, command: &SetMeta) -> Resul
     );
     let shown = entry::show(transaction.state(), &located, true)?;
     Ok(Done { entry: Some(shown), ..Done::default() })
+}
+
+/// Records a change that a file's ETag does not show. A folder's ETag shows all changes.
+fn mark_changed(transaction: &mut Transaction<'_>, located: &Located) -> Result<(), StateError> {
+    if !located.is_folder() {
+        let key = ByIdKey { entry: located.entry };
+        let record = read::expect(transaction.state(), &key)?;
+        transaction.put(&key, &ByIdRecord { notes_changed_at: transaction.stamp(), ..record });
+    }
+    Ok(())
 }
 
 /// Enforces the limits on the number and total size of an entry's notes, since listings read all of
@@ -258,12 +271,14 @@ pub(super) fn set_times(
         return Err(refuse(RejectionCode::Root, "the root of a tree has no modification time"));
     };
     lock::check_change(transaction, &located)?;
+    reach::check_new_time(transaction, &located, command.mtime)?;
     let superseded =
         tree::save_history(transaction, parent, &name, &located.current, Change::Times)?;
     let current =
         CurrentRecord { mtime: command.mtime, changed_at: transaction.stamp(), ..located.current };
     transaction.put(&CurrentKey::new(parent, &name), &current);
     located.current = current;
+    mark_changed(transaction, &located)?;
     let changed =
         if located.is_folder() { located.chain_with_self() } else { located.chain.clone() };
     tree::touch(transaction, &changed)?;

@@ -1,5 +1,6 @@
 //! Preconditions such as ETags and fences, evaluated atomically with the change that they guard.
 
+use crate::keys::ByIdKey;
 use crate::state::path::Located;
 use crate::state::rejection::{Stop, id, refuse};
 use crate::state::transaction::Transaction;
@@ -29,7 +30,8 @@ pub(crate) fn check(
         let wants_one = condition.must_exist
             || !condition.entry.is_empty()
             || !condition.etags_any.is_empty()
-            || condition.unmodified_since != 0;
+            || condition.unmodified_since != 0
+            || condition.notes_unchanged_since != 0;
         return if wants_one { Err(failed("there is no such entry")) } else { Ok(()) };
     };
     if condition.must_not_exist {
@@ -51,6 +53,12 @@ pub(crate) fn check(
         && existing.current.mtime / 1_000_000 > condition.unmodified_since
     {
         return Err(failed("the entry was modified after the given time"));
+    }
+    if condition.notes_unchanged_since != 0 {
+        let record = transaction.get(&ByIdKey { entry: existing.entry })?.unwrap_or_default();
+        if record.notes_changed_at > condition.notes_unchanged_since {
+            return Err(failed("the entry's notes or modification time have changed"));
+        }
     }
     Ok(())
 }

@@ -7,9 +7,9 @@ use proptest::prelude::*;
 use skep_metadata::invariants;
 use skep_metadata::wire::meta::v1::{
     ChangesQuery, CopyEntry, DeleteEntry, DeleteNamespace, Done, FoundMeta, IndexNotes, ListQuery,
-    MetaPage, MetaQuery, MoveEntry, NamespaceRecord, PruneHistory, PutNamespace, ReapEntries,
-    Rejection, RejectionCode, SetMeta, WorkspaceCommand, answer, command, query, tree_command,
-    workspace_command,
+    MetaPage, MetaQuery, MoveEntry, NamespaceRecord, Precondition, PruneHistory, PutNamespace,
+    ReapEntries, Rejection, RejectionCode, SetMeta, SetTimes, WorkspaceCommand, answer, command,
+    query, tree_command, workspace_command,
 };
 
 const TAGS: &str = "usermeta-tags";
@@ -592,4 +592,23 @@ fn large_notes_shorten_a_page() {
 fn a_namespace_with_nul_has_no_notes() {
     let question = MetaQuery { namespace: "a\0b".to_owned(), ..MetaQuery::default() };
     assert_eq!(found(&Group::datasource(), question), MetaPage::default());
+}
+
+#[test]
+fn a_condition_on_notes_fails_once_a_note_or_the_time_has_been_set() {
+    let mut group = Group::datasource();
+    let times = tree_command::What::SetTimes(SetTimes { path: path("/f"), mtime: 7 });
+    let guarded = |from, to, notes_unchanged_since| {
+        let condition = Some(Precondition { notes_unchanged_since, ..Precondition::default() });
+        let (from, to) = (path(from), path(to));
+        tree_command::What::MoveEntry(MoveEntry { from, to, condition, ..MoveEntry::default() })
+    };
+    group.put("/f", b"text").unwrap();
+    for change in [note("/f", "1", false), note("/f", "", false), times] {
+        let since = group.put("/other", b"text").unwrap().entry.unwrap().changed_at;
+        group.tree(guarded("/f", "/g", since)).unwrap();
+        group.tree(guarded("/g", "/f", since)).unwrap();
+        group.tree(change).unwrap();
+        assert_eq!(code(group.tree(guarded("/f", "/g", since))), RejectionCode::PreconditionFailed);
+    }
 }

@@ -1,4 +1,5 @@
-//! Updates a staged folder with the changes made to its source since the snapshot.
+//! Updates a staged folder with the changes made to its source since the snapshot, and a staged
+//! file with its source's notes and modification time.
 //!
 //! It compares two immutable instants of the source and derives new ids from the later one. Every
 //! step is therefore safe to repeat after a crash, on any node.
@@ -39,12 +40,11 @@ impl StagedCopy<'_> {
                         "somebody else moved or deleted it during the move",
                     ));
                 };
+                if position.at == 0 {
+                    return self.catch_up_file(&source, stamp, position).await;
+                }
                 if position.source_etag.as_ref() == Some(&source.etag) {
                     return Ok(());
-                }
-                // A single file has no snapshot to catch up from.
-                if position.at == 0 {
-                    return Err(source_changed());
                 }
                 (position.until, position.source_etag) = (stamp, Some(source.etag));
                 self.running.set_position(position.clone());
@@ -60,6 +60,30 @@ impl StagedCopy<'_> {
             self.running.set_position(position.clone());
             self.renew().await?;
         }
+        Ok(())
+    }
+
+    /// Gives a single staged file the notes and the time of `source`, which was read at `stamp`.
+    /// Its ETag covers neither, so the removal of the source compares that stamp.
+    async fn catch_up_file(
+        &self,
+        source: &Entry,
+        stamp: u64,
+        position: &mut JobPosition,
+    ) -> Result<(), Failure> {
+        // A single file has no snapshot from which its content could catch up.
+        if position.source_etag.as_ref() != Some(&source.etag) {
+            return Err(source_changed());
+        }
+        self.drop_deleted_notes_of_root().await?;
+        self.notes([(&[][..], source)]).await?;
+        let (target, path) = (&self.endpoints.target, self.built_path(&[]));
+        let copy = self.stat_unrestricted(target.subject(), path.clone()).await?;
+        if copy.is_some_and(|copy| copy.mtime != source.mtime) {
+            let times = SetTimes { path: Some(path), mtime: source.mtime };
+            step(self.running, target, tree_command::What::SetTimes(times)).await?;
+        }
+        position.source_notes_at = stamp;
         Ok(())
     }
 
@@ -98,6 +122,8 @@ impl StagedCopy<'_> {
 
     /// Copies all notes again, because changes to notes do not appear in a tree diff.
     async fn recopy_notes(&mut self) -> Result<(), Failure> {
+        self.drop_deleted_notes_of_root().await?;
+        self.drop_deleted_notes_of_members().await?;
         self.notes([(&[][..], self.source)]).await?;
         let mut after = Vec::new();
         loop {

@@ -63,7 +63,7 @@ impl StagedCopy<'_> {
         }
     }
 
-    async fn ask_unrestricted(
+    pub(super) async fn ask_unrestricted(
         &self,
         place: &Place,
         what: query::What,

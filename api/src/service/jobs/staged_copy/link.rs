@@ -55,11 +55,11 @@ impl StagedCopy<'_> {
         position: &mut JobPosition,
         seen: Option<Precondition>,
     ) -> Result<(), Failure> {
-        let (root, etag) = self.built_root().await?;
+        let (root, etag, stamp) = self.built_root().await?;
         if self.endpoints.removal.is_some() {
             // Save the ETag first. The copy may be hidden again only if no one has changed it
             // since.
-            position.copy_etag = Some(etag);
+            (position.copy_etag, position.copy_notes_at) = (Some(etag), stamp);
             self.running.set_position(position.clone());
         }
         // Saving also fails if the job was stopped, so a stopped job never changes its target.
@@ -149,6 +149,7 @@ impl StagedCopy<'_> {
         let root = Self::root_entry(self.running);
         let condition = Precondition {
             etags_any: position.copy_etag.clone().into_iter().collect(),
+            notes_unchanged_since: position.copy_notes_at,
             ..Precondition::default()
         };
         let back = MoveEntry {
@@ -177,9 +178,10 @@ impl StagedCopy<'_> {
         Ok(())
     }
 
-    /// Returns the staged root's id and ETag. The id must be queried, because the state machine
-    /// chooses it for a single file that shares its source's content.
-    async fn built_root(&self) -> Result<(EntryId, String), Failure> {
+    /// Returns the staged root's id and ETag, and the stamp at which they were read. The id must be
+    /// queried, because the state machine chooses it for a single file that shares its source's
+    /// content.
+    async fn built_root(&self) -> Result<(EntryId, String, u64), Failure> {
         let question = Query {
             what: Some(query::What::Stat(StatQuery {
                 path: Some(self.built_path(&[])),
@@ -195,8 +197,8 @@ impl StagedCopy<'_> {
             .query(group, question, self.running.context().deadline())
             .await?;
         match answer.what {
-            Some(answer::What::Entry(entry)) => Ok((entry_id(&entry), entry.etag)),
-            _ => Ok((Self::root_entry(self.running), String::new())),
+            Some(answer::What::Entry(entry)) => Ok((entry_id(&entry), entry.etag, answer.stamp)),
+            _ => Ok((Self::root_entry(self.running), String::new(), answer.stamp)),
         }
     }
 }
