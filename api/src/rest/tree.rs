@@ -322,7 +322,8 @@ pub(crate) async fn restore(State(_app): State<App>, request: RestRequest) -> Re
         let path: UserPath = sent.path.parse()?;
         let context = caller.context().continued().for_item(item);
         let proof = caller.at::<WriteTree>(&path)?;
-        let from = caller.service().find_recycled(proof, &sent.uuid, &context).await?;
+        let find = |path| caller.place(path).ok();
+        let from = caller.service().find_recycled(proof, &sent.uuid, find, &context).await?;
         let to = caller.at::<WriteTree>(&from.original_path)?;
         restored.push((
             to.subject().clone(),

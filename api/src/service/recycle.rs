@@ -1,4 +1,7 @@
 //! Restores entries from the recycle bin.
+//!
+//! Invariant: an entry returns to the folder that holds its bin, or to one below it. The slug in
+//! its note is not trusted, because it may name another workspace by now.
 
 use bytes::Bytes;
 use skep_metadata::state::{lineage, rights};
@@ -33,16 +36,25 @@ pub(crate) fn note_of_place(place: &Place) -> String {
     serde_json::Value::String(path).to_string()
 }
 
-/// Returns the original path that a note in the bin at `bin` records.
-fn path_of_note(bin: &Place, note: &str) -> Result<UserPath, Failure> {
+/// Returns the original path that a note in the bin at `bin` records, below that bin's root. `find`
+/// resolves one of the caller's paths.
+fn path_of_note(
+    bin: &Place,
+    note: &str,
+    find: impl FnOnce(UserPath) -> Option<Place>,
+) -> Result<UserPath, Failure> {
     let root = bin.root_path();
     if let Some(relative) = note.strip_prefix("./") {
         return root.descendant(relative.parse::<UserPath>()?.names());
     }
     let path: UserPath = note.parse()?;
-    // The workspace may have had only this root when the note was written.
-    let lacks_root = path.slug() == root.slug() && !bin.has_same_root(&path);
-    if lacks_root { root.descendant(path.below()) } else { Ok(path) }
+    // Several workspaces can show the same root, some under its name and some without it.
+    let is_same_root = |it: &Place| it.datasource() == bin.datasource() && it.root() == bin.root();
+    if let Some(place) = find(path.clone()).filter(is_same_root) {
+        return root.descendant(place.below());
+    }
+    // The note lacks the name of the root if its workspace had only one.
+    root.descendant(path.below().strip_prefix(root.below()).unwrap_or_else(|| path.below()))
 }
 
 /// Returns the folder whose recycle bin receives a replaced entry, or `None` if the workspace
@@ -62,6 +74,7 @@ pub struct RecycledEntry {
 
 impl Service {
     /// Looks up a recycled entry. Unless `expected_id` is empty, the entry must have that id.
+    /// `find` resolves one of the caller's paths.
     ///
     /// # Errors
     /// [`ErrorCode::NotFound`]; [`ErrorCode::BadRequest`] if the entry is not in a recycle bin, or
@@ -70,6 +83,7 @@ impl Service {
         &self,
         mut proof: Authorized<WriteTree, Place>,
         expected_id: &str,
+        find: impl FnOnce(UserPath) -> Option<Place>,
         context: &RequestContext,
     ) -> Result<RecycledEntry, Failure> {
         let shown = proof.subject().path().to_string();
@@ -95,7 +109,7 @@ impl Service {
             );
             Failure::new(ErrorCode::BadRequest, why)
         })?;
-        let original_path = path_of_note(proof.subject(), &note)?;
+        let original_path = path_of_note(proof.subject(), &note, find)?;
         Ok(RecycledEntry { proof, entry: entry.entry, original_path })
     }
 

@@ -108,10 +108,14 @@ impl Service {
     }
 }
 
-/// Refuses a copy of a whole workspace, or onto a root.
+/// Refuses a copy of a whole workspace, onto a root, or to the name of a recycle bin.
 pub(super) fn check_copy(from: &Place, to: &Place) -> Result<(), Failure> {
     if from.is_whole_workspace() || to.is_workspace_root() {
         return Err(root_is_fixed());
+    }
+    if to.below().last().is_some_and(|name| name == RECYCLE_BIN) {
+        let why = format!("{}: the name {RECYCLE_BIN} is reserved", to.path());
+        return Err(Failure::new(ErrorCode::Forbidden, why));
     }
     Ok(())
 }
@@ -143,7 +147,10 @@ fn check_bins(from: &Place, to: &Place) -> Result<(), Failure> {
         return Ok(());
     };
     let is_recycled = |names: &[String]| names.iter().any(|name| name == RECYCLE_BIN);
-    let is_bin = name == RECYCLE_BIN || (is_recycled(source) && name.starts_with(RECYCLE_BIN));
+    // A deleted bin may have got a number.
+    let is_bin = name
+        .strip_prefix(RECYCLE_BIN)
+        .is_some_and(|rest| rest.is_empty() || (rest.starts_with(" (") && is_recycled(source)));
     let why = if is_bin && new_name != RECYCLE_BIN {
         "a recycle bin cannot be renamed; move its entries instead"
     } else if target.split_last().is_some_and(|(_folder, above)| is_recycled(above)) {

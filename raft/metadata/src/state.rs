@@ -7,6 +7,7 @@
 #![cfg_attr(not(test), deny(clippy::indexing_slicing))]
 
 pub mod audit;
+pub(crate) mod bin_role;
 pub(crate) mod chunk;
 pub(crate) mod closed_devices;
 pub(crate) mod cluster;

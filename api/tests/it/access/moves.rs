@@ -8,14 +8,14 @@ async fn a_folder_is_moved_only_if_its_copy_is_complete() {
     let Office { node, ana, bob, .. } = &office;
     let worker = node.start_worker();
     office.set(&bob.id, "deny", "common-files/hr").await;
-    office.expect(ana, "DELETE common-files/hr/pay.txt 204").await;
-    office.expect(ana, "MOVE common-files/recycle_bin common-files/old/recycle_bin 201").await;
+    office.play(ana, "MKCOL ~/old/recycle_bin 201").await;
+    office.play(ana, "MOVE ~/hr/pay.txt ~/old/recycle_bin/pay.txt 201").await;
     let refused = office.dav(bob, "MOVE", "common-files/old", "personal-files/old").await;
     assert!(refused.status.is_client_error(), "{}", refused.text());
     office.expect(bob, "GET personal-files/old/a.txt 404").await;
     office.expect(ana, "GET common-files/old/recycle_bin/pay.txt 200").await;
 
-    office.expect(ana, "MOVE common-files/old/recycle_bin common-files/recycle_bin 201").await;
+    office.play(ana, "DELETE ~/old/recycle_bin 204").await;
     office.expect(bob, "MOVE common-files/old personal-files/old 201").await;
     worker.stop().await;
     office.node.stop().await;

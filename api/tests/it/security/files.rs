@@ -157,3 +157,31 @@ async fn rules_on_size_and_time_combine_with_rules_on_the_request() {
     }
     office.node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_new_time_does_not_lift_a_rule_on_the_time() {
+    let office = Office::start().await;
+    let Office { node, admin, bob } = &office;
+    let batch = |step: Value| json!({"Operations": [step]});
+    let path = "common-files/f";
+    let old = json!({"Type": "PUT_FILE", "Path": path, "Contents": "old", "MTime": 1_000_000_000});
+    office.call("POST /a/tree/batch", &batch(old)).await;
+    let period = json!({"matches": "2000-01-01T00:00+0000/2010-01-01T00:00+0000"});
+    let dated = when("NodeMetaMTime", "WithinPeriod", period);
+    office.store(&deny("user:bob", "acl", "download", dated.clone())).await;
+    let touch = "<propertyupdate xmlns='DAV:'><set><prop>\
+                 <Win32LastModifiedTime xmlns='urn:schemas-microsoft-com:'>\
+                 Wed, 01 Jan 2020 00:00:00 GMT</Win32LastModifiedTime>\
+                 </prop></set></propertyupdate>";
+    office.send(OFFICE, bob, "PROPPATCH ~/f", touch).await;
+    office.expect(bob, &[("GET ~/f", 403)]).await;
+    let stat = office.call("GET /a/tree/stat/common-files/f", &Value::Null).await;
+    let version = &stat["Node"]["Etag"];
+    office.expect(admin, &[("PUT ~/f", 204)]).await;
+    let revert = batch(json!({"Type": "REVERT", "Path": path, "VersionId": version}));
+    for (action, status) in [("read", 404), ("download", 403), ("delete", 200)] {
+        office.store(&deny("user:bob", "acl", action, dated.clone())).await;
+        assert_eq!(node.status_as(bob, "POST", "/a/tree/batch", revert.clone()).await, status);
+    }
+    office.node.stop().await;
+}

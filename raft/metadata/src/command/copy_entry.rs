@@ -18,7 +18,7 @@ use crate::state::rejection::{Stop, invalid, refuse};
 use crate::state::rights::bits;
 use crate::state::transaction::Transaction;
 use crate::state::tree::{self, Parents, Target};
-use crate::state::{content, entry, limits, lock, precondition, reach, read};
+use crate::state::{bin_role, content, entry, limits, lock, precondition, reach, read};
 use crate::store::{Direction, StateError};
 use crate::wire::meta::v1::{
     CopyEntry, CurrentRecord, Done, EntryKind, RejectionCode, VersionRecord,
@@ -42,6 +42,7 @@ pub(super) fn apply(transaction: &mut Transaction<'_>, command: &CopyEntry) -> R
         Some(&target.folder),
     )?;
     check_not_nested(&source, &target)?;
+    bin_role::check_name(&target.name)?;
     if !command.shallow {
         let entries = tree::weight(transaction, &source)?.entries();
         if entries > limits::ENTRIES_TOUCHED_MAX {

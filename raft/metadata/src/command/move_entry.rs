@@ -15,7 +15,7 @@ use crate::state::rejection::{Stop, id, refuse, text};
 use crate::state::rights::bits;
 use crate::state::transaction::Transaction;
 use crate::state::tree::{self, Parents, Target};
-use crate::state::{entry, limits, lock, precondition, reach, read, root};
+use crate::state::{bin_role, entry, limits, lock, precondition, reach, read, root};
 use crate::store::Direction;
 use crate::wire::meta::v1::{Change, ChangeKind, Done, MoveEntry, RejectionCode};
 
@@ -45,6 +45,7 @@ pub(super) fn apply(transaction: &mut Transaction<'_>, command: &MoveEntry) -> R
         return Ok(Done { entry: Some(shown), ..Done::default() });
     }
     check_not_nested(&source, &target)?;
+    check_bin_role(transaction, command, &source, &target)?;
     tree::check_depth(&target.folder, tree::weight(transaction, &source)?)?;
     transaction.as_source(|transaction| lock::check_removal(transaction, &source))?;
     reach::check_move(transaction, &source, &target.folder, &target.name)?;
@@ -90,6 +91,21 @@ pub(super) fn apply(transaction: &mut Transaction<'_>, command: &MoveEntry) -> R
         final_path,
         ..Done::default()
     })
+}
+
+/// Rejects a move that would make or unmake a recycle bin. Only a deleted bin may return.
+fn check_bin_role(
+    transaction: &Transaction<'_>,
+    command: &MoveEntry,
+    source: &Located,
+    target: &Target,
+) -> Result<(), Stop> {
+    let state = transaction.state();
+    if command.restore && target.name == reach::BIN && bin_role::is_deleted_bin(state, source)? {
+        return Ok(());
+    }
+    bin_role::check_movable(state, source)?;
+    bin_role::check_name(&target.name)
 }
 
 fn bin_of(command: &MoveEntry) -> Option<Bin<'_>> {

@@ -9,7 +9,7 @@ use crate::state::path::Located;
 use crate::state::rejection::{Stop, id, invalid, refuse, text};
 use crate::state::transaction::Transaction;
 use crate::state::tree::{self, Parents, Target, Weight};
-use crate::state::{content, entry, limits, precondition, reach};
+use crate::state::{bin_role, content, entry, limits, precondition, reach};
 use crate::wire::meta::v1::{
     ByIdRecord, Change, ChangeKind, CurrentRecord, Done, EntryKind, PutFile, RejectionCode,
     VersionRecord,
@@ -86,6 +86,7 @@ pub(super) fn new_file(
     entry: EntryId,
     version: &mut VersionRecord,
 ) -> Result<Located, Stop> {
+    bin_role::check_name(&target.name)?;
     let record = tree::first_record(
         transaction,
         entry,

@@ -53,11 +53,7 @@ pub(super) fn use_again(
         number: 0,
         author: Some(transaction.actor().clone()),
         created_at: stamp,
-        mtime: match command.mtime {
-            0 if command.keep_mtime => used.mtime,
-            0 => stamp,
-            mtime => mtime,
-        },
+        mtime: new_mtime(transaction, command, &used),
         description: command.description.clone(),
         rights_index: transaction.rights_index(),
         ..used
@@ -91,8 +87,24 @@ fn used(transaction: &Transaction<'_>, command: &UseVersion) -> Result<VersionRe
         check_source(sight, entry, &version)?;
         return Ok(version);
     }
-    let located = file(transaction, command.path.as_ref())?;
-    find_of(transaction, &located, &command.of_version).map(|(_, version)| version)
+    let mut located = file(transaction, command.path.as_ref())?;
+    let (_, version) = find_of(transaction, &located, &command.of_version)?;
+    // Rules can test the size and the time, so judge the file as it was with that version.
+    (located.current.size, located.current.mtime) = (version.size, version.mtime);
+    if !transaction.sight().shows(&located)? {
+        return Err(no_version(id(&version.version, "version id")?));
+    }
+    reach::check_new_time(transaction, &located, new_mtime(transaction, command, &version))?;
+    Ok(version)
+}
+
+/// Returns the modification time of the version that reuses the content of `used`.
+fn new_mtime(transaction: &Transaction<'_>, command: &UseVersion, used: &VersionRecord) -> u64 {
+    match command.mtime {
+        0 if command.keep_mtime => used.mtime,
+        0 => transaction.stamp(),
+        mtime => mtime,
+    }
 }
 
 /// Checks that the caller may download a version of a file, which may have been deleted.

@@ -30,7 +30,7 @@ use skep_placement::ids::EntryId;
 pub(crate) use checks::{
     check, check_below, check_destruction, check_move, check_removal, existing, find, hide_totals,
 };
-pub(crate) use file_checks::check_arrival;
+pub(crate) use file_checks::{check_arrival, check_new_time};
 pub(crate) use sight::{Sight, Trail};
 
 use crate::state::rights::bits;

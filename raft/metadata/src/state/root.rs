@@ -13,11 +13,10 @@
 use skep_placement::ids::{EntryId, RecordId};
 
 use crate::keys::RootWithinKey;
-use crate::state::limits;
 use crate::state::path::{self, Located};
-use crate::state::read;
 use crate::state::rejection::{Stop, id, refuse, text};
 use crate::state::transaction::Transaction;
+use crate::state::{bin_role, limits, read};
 use crate::store::{Direction, ReadState, StateError};
 use crate::wire::meta::v1::{
     Done, HeldRoot, MarkedRoot, Rejection, RejectionCode, ReleaseRoot, RootOf,
@@ -34,6 +33,10 @@ pub(crate) fn mark(
 ) -> Result<(), Stop> {
     let workspace: RecordId = id(&of.workspace, "workspace id")?;
     text(&of.slug, "slug", limits::NAME_BYTES_MAX)?;
+    if bin_role::is_bin(transaction.state(), located)? {
+        let detail = "a recycle bin cannot be the root of a workspace";
+        return Err(refuse(RejectionCode::Forbidden, detail));
+    }
     let mark = MarkedRoot { slug: of.slug.clone(), marked_at: transaction.stamp() };
     for folder in located.chain_with_self() {
         transaction.put(&RootWithinKey { folder, root: located.entry, workspace }, &mark);
@@ -97,6 +100,12 @@ pub(crate) fn first_within(
         return Ok(None);
     }
     read::rows::<RootWithinKey>(state, &[&located.entry], Direction::Forward).next().transpose()
+}
+
+/// Returns true if a folder is itself the root of a workspace.
+pub(crate) fn is_marked(state: &dyn ReadState, folder: EntryId) -> Result<bool, StateError> {
+    let mut marks = read::rows::<RootWithinKey>(state, &[&folder, &folder], Direction::Forward);
+    Ok(marks.next().transpose()?.is_some())
 }
 
 /// Moves the marks for the roots within a moved folder from its old ancestors to its new ones.

@@ -7,6 +7,10 @@ use std::collections::BTreeMap;
 
 pub(crate) const BIN: &str = "recycle_bin";
 
+fn has_name_of_bin(at: &[String]) -> bool {
+    at.last().is_some_and(|name| name == BIN)
+}
+
 /// An entry under a path.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Node {
@@ -131,6 +135,7 @@ impl Model {
         self.exists(from)
             && !from.is_empty()
             && !to.is_empty()
+            && !has_name_of_bin(to)
             && self.parent_is_folder(to)
             && !to.starts_with(from)
             && !from.starts_with(to)
@@ -238,7 +243,7 @@ impl Model {
     }
 
     fn move_entry(&mut self, from: &Place, to: &Place, overwrite: bool) -> bool {
-        let can = self.can_put(from, to, overwrite);
+        let can = self.can_put(from, to, overwrite) && !has_name_of_bin(from);
         if can {
             self.recycled.remove(&self.nodes[from].token);
             let moved = self.subtree(from);
@@ -279,7 +284,7 @@ impl Model {
     }
 
     fn put(&mut self, at: &[String], mut version: Version, first: u64) -> bool {
-        if at.is_empty() || !self.parent_is_folder(at) || self.is_folder(at) {
+        if has_name_of_bin(at) || !self.parent_is_folder(at) || self.is_folder(at) {
             return false;
         }
         let token = match self.nodes.get(at) {
@@ -335,9 +340,6 @@ impl Model {
         if self.is_folder(&bin) && at.starts_with(&bin) {
             self.remove(at);
             return true;
-        }
-        if self.exists(&bin) && !self.is_folder(&bin) {
-            return false;
         }
         if !self.exists(&bin) {
             self.bins_made += 1;

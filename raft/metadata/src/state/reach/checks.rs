@@ -12,7 +12,7 @@ use crate::state::path::{self, Located};
 use crate::state::rejection::{Stop, refuse};
 use crate::state::rights::bits;
 use crate::state::transaction::Transaction;
-use crate::state::{limits, read};
+use crate::state::{bin_role, limits, read, root};
 use crate::store::Direction;
 use crate::wire::meta::v1::{Done, EntryKind, EntryPath, RejectionCode};
 
@@ -122,15 +122,21 @@ pub(crate) fn check_destruction(
         return Err(forbidden("nothing can be deleted permanently through a share"));
     }
     check(transaction, located, bits::REMOVE)?;
-    check_bins_below(transaction, located)
+    check_bins_below(transaction, located, bits::READ | bits::REMOVE, "deleted")
 }
 
-/// Rejects the permanent deletion of a folder if a recycle bin below it holds a protected entry.
-/// Checking the reach's rows is not enough, because the restricted folder that the entry was
-/// deleted from may since have moved elsewhere.
-fn check_bins_below(transaction: &Transaction<'_>, located: &Located) -> Result<(), Stop> {
-    let (sight, needs) = (transaction.sight(), bits::READ | bits::REMOVE);
-    if sight.rows_without(needs).next().is_none() || !located.is_folder() || is_detached(located) {
+/// Like [`check_below`], for the entries of all recycle bins below a folder. Looking for restricted
+/// folders is not enough, because the one that an entry was deleted from may since have moved.
+fn check_bins_below(
+    transaction: &Transaction<'_>,
+    located: &Located,
+    needs: u32,
+    verb: &str,
+) -> Result<(), Stop> {
+    let sight = transaction.sight();
+    let is_restricted =
+        sight.rows_without(needs).next().is_some() || sight.has_entry_rule_on(needs);
+    if !is_restricted || !located.is_folder() || is_detached(located) {
         return Ok(());
     }
     let mut open = vec![(located.entry, sight.trail(located)?)];
@@ -143,7 +149,7 @@ fn check_bins_below(transaction: &Transaction<'_>, located: &Located) -> Result<
             transaction.count_inspection()?;
             let member = sight.member(&trail, &key.name.0, &current)?;
             if !member.allows(needs) {
-                return Err(forbidden("something in it may not be deleted"));
+                return Err(forbidden(format!("something in it may not be {verb}")));
             }
             if current.kind() == EntryKind::Folder {
                 open.push((read::stored_id(&current.entry, "an entry id")?, member));
@@ -169,16 +175,17 @@ pub(crate) fn check_move(
     if EntryId::try_from(reach.share_root.as_ref()).is_ok_and(|root| !folder.is_within(root)) {
         return Err(forbidden("entries cannot be moved out of a share; copy them instead"));
     }
-    // A renamed recycle bin would count as an ordinary folder, which would reveal its past
-    // contents.
-    if is_bin(transaction.source_sight(), source)? {
-        return Err(forbidden("this recycle bin cannot be moved; move its entries instead"));
-    }
+    // A restricted caller may not even restore a deleted bin, which can hold hidden entries.
+    bin_role::check_movable(transaction.state(), source)?;
     let sight = transaction.sight();
     let leaves_workspace = sight.reach != Some(reach) || is_detached(folder);
     let there = sight.member(&sight.trail(folder)?, name, &source.current)?;
     let may_download =
         there.allows(bits::DOWNLOAD) || sight.lifts_download_ban(&sight.trail(source)?, &there);
+    let mut enters_workspace = false;
+    for entered in folder.chain_with_self().into_iter().filter(|it| !source.is_within(*it)) {
+        enters_workspace |= root::is_marked(sight.state, entered)?;
+    }
     transaction.as_source(|transaction| {
         if may_download || leaves_workspace {
             check(transaction, source, bits::DOWNLOAD)?;
@@ -186,6 +193,12 @@ pub(crate) fn check_move(
         // A grant's restrictions on entries below the folder do not apply in another workspace.
         if leaves_workspace {
             check_below(transaction, source, bits::DOWNLOAD, "downloaded")?;
+        }
+        // Neither do those on deleted entries. A detached folder is in no workspace.
+        if leaves_workspace && !is_detached(folder) {
+            check_bins_below(transaction, source, bits::READING, "downloaded")?;
+        } else if enters_workspace {
+            check_bins_below(transaction, source, bits::READ, "read")?;
         }
         Ok(())
     })

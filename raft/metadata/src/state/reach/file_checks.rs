@@ -1,6 +1,6 @@
 //! Some security rules test a file's properties. This module checks them for files that a command
-//! affects without looking them up: files that it creates, and files inside a folder that it moves
-//! or deletes.
+//! affects without looking them up: files that it creates or gives another time, and files inside a
+//! folder that it moves or deletes.
 //!
 //! Invariant: a caller cannot bypass such a rule by operating on a parent folder. If the folder is
 //! too large to inspect, the command is refused.
@@ -15,7 +15,7 @@ use crate::state::rights::bits;
 use crate::state::transaction::Transaction;
 use crate::state::{lineage, read};
 use crate::store::{Direction, StateError};
-use crate::wire::meta::v1::{EntryKind, EntryProperty, RejectionCode};
+use crate::wire::meta::v1::{CurrentRecord, EntryKind, EntryProperty, RejectionCode};
 
 /// Rejects the command if a rule forbids uploading the file `arrived`. The command has just written
 /// that file, or has brought it in from the place `from`.
@@ -40,6 +40,26 @@ pub(crate) fn check_arrival(
     {
         let detail = "a security policy does not allow you to store such a file here";
         return Err(refuse(RejectionCode::Forbidden, detail));
+    }
+    Ok(())
+}
+
+/// Rejects a new modification time for a file if that would lift a ban on downloading it.
+pub(crate) fn check_new_time(
+    transaction: &Transaction<'_>,
+    file: &Located,
+    mtime: u64,
+) -> Result<(), Stop> {
+    let sight = transaction.sight();
+    let Some((_, name)) = file.place.as_ref().filter(|_| sight.has_entry_rule_on(bits::DOWNLOAD))
+    else {
+        return Ok(());
+    };
+    let (trail, dated) = (sight.trail(file)?, CurrentRecord { mtime, ..file.current.clone() });
+    let lifted = sight.denied_by_rules(&trail, name, &file.current)?
+        & !sight.denied_by_rules(&trail, name, &dated)?;
+    if lifted & bits::DOWNLOAD != 0 {
+        return Err(refuse(RejectionCode::Forbidden, "this needs the right to download"));
     }
     Ok(())
 }

@@ -1,0 +1,121 @@
+//! Tests that no entry gains or loses the role of a recycle bin, and that deleted entries stay with
+//! the people who may see them.
+
+use serde_json::{Value, json};
+
+use super::{Office, now};
+use crate::jobs::run;
+
+impl Office {
+    /// Shows a folder of `pydiods1` to everybody as a workspace, and returns the status.
+    async fn show_folder(&self, slug: &str, folder: &str) -> u16 {
+        let body = json!({
+            "RootNodes": {"1": {"Path": format!("pydiods1/{folder}")}},
+            "Attributes": json!({"DEFAULT_RIGHTS": "rw"}).to_string(),
+            "AllowOverlap": true,
+        });
+        let path = format!("/a/workspace/{slug}");
+        self.node.status_as(&self.admin, "PUT", &path, body).await
+    }
+
+    /// Takes an entry out of its bin in Ana's name.
+    async fn take_out(&self, path: &str) {
+        let body = json!({"Nodes": [{"Path": path}]});
+        self.node.call_as(&self.ana, "POST", "/a/tree/restore", body).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_a_new_folder_gets_the_name_of_a_bin() {
+    let office = Office::with(&["common-files/p/a.txt", "personal-files/q/b.txt"]).await;
+    let (_jobs, Office { node, ana, .. }) = (office.node.start_worker(), &office);
+    let script = format!(
+        "PUT ~/recycle_bin x 403
+        PUT ~/p/recycle_bin x 403
+        MOVE ~/p ~/recycle_bin 403
+        MOVE ~/p/a.txt ~/recycle_bin 403
+        COPY ~/p ~/recycle_bin 403
+        COPY ~@{}/p ~/recycle_bin 403
+        MOVE personal-files/q ~/recycle_bin 403
+        MKCOL ~/p/recycle_bin 201
+        MOVE ~/p/recycle_bin ~/recycle_bin 403",
+        now()
+    );
+    office.play(ana, &script).await;
+    let job = json!({"nodes": ["personal-files/q"], "target": "common-files/recycle_bin"});
+    assert_eq!(run(node, &ana.token, "move", &job).await["Status"], "Error");
+    for from in ["common-files/p", "common-files/p/recycle_bin"] {
+        let step = json!({"Type": "MOVE", "Path": from, "Target": "common-files/recycle_bin"});
+        let batch = json!({"Operations": [step]});
+        assert_eq!(node.status_as(ana, "POST", "/a/tree/batch", batch).await, 403);
+    }
+    assert_eq!(office.names(ana, "common-files").await, ["p"]);
+    assert_eq!(office.show_folder("inner", "common-files/p/recycle_bin").await, 403);
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_deleted_folder_returns_as_a_bin_only_if_it_was_one() {
+    let paths = ["common-files/p/recycle_bin", "common-files/q/recycle_bin", "common-files/r"];
+    let office = Office::with(&paths).await;
+    let script = "DELETE ~/p/recycle_bin 204
+        DELETE ~/q/recycle_bin 204
+        MOVE ~/r ~/recycle_bin%20(3) 201
+        DELETE ~/recycle_bin%20(3) 204
+        PUT ~/recycle_bin.txt x 201
+        DELETE ~/recycle_bin.txt 204";
+    office.play(&office.ana, script).await;
+    let (from, to) = ("common-files/recycle_bin/recycle_bin (3)", "common-files/p/recycle_bin");
+    let batch = json!({"Operations": [{"Type": "MOVE", "Path": from, "Target": to}]});
+    assert_eq!(office.node.status_as(&office.ana, "POST", "/a/tree/batch", batch).await, 403);
+    office.take_out("common-files/recycle_bin/recycle_bin (2)").await;
+    office.take_out("common-files/recycle_bin/recycle_bin.txt").await;
+    office.play(&office.ana, "PROPFIND ~/q/recycle_bin 207\nGET ~/recycle_bin.txt 200").await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_restore_recreates_a_deleted_bin_with_its_protection() {
+    let office = Office::with(&["common-files/c/hr/pay.txt"]).await;
+    let (_jobs, Office { ana, bob, .. }) = (office.node.start_worker(), &office);
+    office.set(&bob.id, "deny", "common-files/c/hr").await;
+    let cell = office.share(&["common-files/c"], "r").await;
+    office.play(ana, &format!("DELETE {cell}/hr/pay.txt 204")).await;
+    let then = now();
+    office.play(ana, "DELETE ~/c/recycle_bin 204").await;
+    office.restore("common-files", &then, "Finished").await;
+    office.play(ana, "GET ~/c/recycle_bin/pay.txt 200").await;
+    office.play(bob, "GET ~/c/recycle_bin/pay.txt 404").await;
+    office.take_out(&format!("{cell}/recycle_bin/pay.txt")).await;
+    office.play(ana, "GET ~/c/hr/pay.txt 200").await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_bin_with_hidden_entries_does_not_enter_another_workspace() {
+    let office = Office::with(&["common-files/c/hr/pay.txt"]).await;
+    let Office { ana, bob, .. } = &office;
+    assert_eq!(office.show_folder("other", "other").await, 200);
+    assert_eq!(office.show_folder("inner", "common-files/inner").await, 200);
+    office.set(&bob.id, "deny", "common-files/c/hr").await;
+    let cell = office.share(&["common-files/c"], "r").await;
+    office.play(ana, &format!("DELETE {cell}/hr/pay.txt 204\nMOVE ~/c/hr ~/hr 201")).await;
+    office.play(bob, "MOVE ~/c other/c 403\nMOVE ~/c ~/inner/c 403\nMOVE ~/c ~/d 201").await;
+    office.play(ana, "DELETE ~/d/recycle_bin/pay.txt 204").await;
+    office.play(bob, "MOVE ~/d other/d 201").await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_entry_does_not_return_to_a_workspace_that_has_taken_the_slug() {
+    let office = Office::with(&[]).await;
+    let Office { node, admin, ana, .. } = &office;
+    assert_eq!(office.show_folder("hr", "first").await, 200);
+    office.play(ana, "MKCOL hr/d 201\nPUT hr/d/pay.txt x 201\nDELETE hr/d/pay.txt 204").await;
+    node.call_as(admin, "DELETE", "/a/workspace/hr", Value::Null).await;
+    assert_eq!(office.show_folder("old", "first").await, 200);
+    assert_eq!(office.show_folder("hr", "second").await, 200);
+    office.take_out("old/recycle_bin/pay.txt").await;
+    office.play(ana, "GET old/d/pay.txt 200\nGET hr/d/pay.txt 404").await;
+    office.node.stop().await;
+}
