@@ -41,6 +41,7 @@ use crate::{dav, health, limits, metrics, openapi, rest, web, ws};
 
 mod activity;
 mod connection;
+mod log_allowance;
 mod request_line;
 mod response_budget;
 mod stream_budget;
@@ -48,6 +49,7 @@ mod unread_bytes;
 mod write_timeout;
 
 use connection::ConnectionHandler;
+use log_allowance::LogAllowance;
 
 /// The server's limits and timeouts.
 #[derive(Clone, Debug)]
@@ -108,7 +110,7 @@ pub fn routes(app: App) -> Router {
         .merge(openapi::routes())
         .fallback(web::unknown)
         .layer(DefaultBodyLimit::disable())
-        .layer(middleware::from_fn_with_state(app.clone(), with_context))
+        .layer(middleware::from_fn_with_state((app.clone(), Arc::default()), with_context))
         .layer(middleware::from_fn_with_state(app.clone(), crate::page::peers::allow_peers))
         .with_state(app)
 }
@@ -227,7 +229,11 @@ impl Server {
 }
 
 /// Middleware that gives each request a context and a tracing span, and records its metrics.
-async fn with_context(State(app): State<App>, mut request: Request, next: Next) -> Response {
+async fn with_context(
+    State((app, allowance)): State<(App, Arc<LogAllowance>)>,
+    mut request: Request,
+    next: Next,
+) -> Response {
     let started = Instant::now();
     let version = request.version();
     let sent = request.headers().get(REQUEST_ID_HEADER).and_then(|value| value.to_str().ok());
@@ -266,13 +272,7 @@ async fn with_context(State(app): State<App>, mut request: Request, next: Next) 
             Err(refusal) => refusal.into_response(),
         };
         let (status, took) = (response.status().as_u16(), started.elapsed());
-        let took_ms = u64::try_from(took.as_millis()).unwrap_or(u64::MAX);
-        // Fast, successful requests are already covered by the metrics and the audit log.
-        if status >= 400 || took >= limits::SLOW_REQUEST {
-            tracing::info!(status, took_ms, "answered");
-        } else {
-            tracing::debug!(status, took_ms, "answered");
-        }
+        log_answer(&allowance, status, took);
         metrics::request(interface, status, took);
         protocol.inspect(|protocol| count_response(protocol, &response));
         response
@@ -293,6 +293,17 @@ async fn with_context(State(app): State<App>, mut request: Request, next: Next) 
     }
     headers.insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     response
+}
+
+fn log_answer(allowance: &LogAllowance, status: u16, took: Duration) {
+    let took_ms = u64::try_from(took.as_millis()).unwrap_or(u64::MAX);
+    // Fast, successful requests are already covered by the metrics and the audit log.
+    let is_notable = status >= 400 || took >= limits::SLOW_REQUEST;
+    match is_notable.then(|| allowance.take(Instant::now())).flatten() {
+        None => tracing::debug!(status, took_ms, "answered"),
+        Some(0) => tracing::info!(status, took_ms, "answered"),
+        Some(omitted_before) => tracing::info!(status, took_ms, omitted_before, "answered"),
+    }
 }
 
 fn count_response(protocol: &ProtocolMeter, response: &Response) {

@@ -1,11 +1,10 @@
 //! Password hashing with argon2id. A check takes 19 MiB and tens of milliseconds, so only a few run
 //! at a time, on blocking threads.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
-use argon2::password_hash::PasswordHasher;
-use argon2::password_hash::phc::{Output, PasswordHash};
-use argon2::{Argon2, Block, Params};
+use argon2::password_hash::phc::{Output, PasswordHash, Salt};
+use argon2::{Argon2, Params};
 use skep_placement::ids::RecordId;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
@@ -16,13 +15,12 @@ use crate::ports::Random;
 use crate::turns::Turns;
 use crate::{account, limits};
 
-/// A dummy hash for unknown logins, so that they take as long to check as known ones.
+mod memory;
+
+/// A dummy hash for unknown logins, so that they take as long to check as known ones. New hashes
+/// take their costs from it.
 const DUMMY_HASH: &str = "$argon2id$v=19$m=19456,t=2,p=1$c2tlcC1ub2JvZHktc2FsdA$\
                           3Y4kmFAGyNw3bUDe2Uh0pWd0nq7pMNZyAAs8yqQ0yPU";
-
-/// The buffers of finished checks, at most as many as have run at once. Allocating one for each
-/// check would let anonymous clients fragment the heap.
-static SPARE_BUFFERS: Mutex<Vec<Vec<Block>>> = Mutex::new(Vec::new());
 
 /// Hashes and checks passwords.
 #[derive(Clone, Debug)]
@@ -138,10 +136,10 @@ impl PasswordQueue {
 /// [`ErrorCode::BadRequest`] if the password is too short or too long.
 pub fn hash_password(password: &Secret, salt: [u8; 16]) -> Result<String, Failure> {
     check_strength(password)?;
-    let hash =
-        Argon2::default().hash_password_with_salt(password.expose().as_bytes(), &salt).map_err(
-            |_failed| internal("the password could not be hashed; there may be too little memory"),
-        )?;
+    let failed = || internal("the password could not be hashed; try again");
+    let mut hash = PasswordHash::new(DUMMY_HASH).map_err(|_malformed| failed())?;
+    hash.salt = Salt::new(&salt).ok();
+    hash.hash = Some(hash_like(&hash, password)?.ok_or_else(failed)?);
     Ok(hash.to_string())
 }
 
@@ -149,25 +147,24 @@ pub fn hash_password(password: &Secret, salt: [u8; 16]) -> Result<String, Failur
 fn verify_password(password: &Secret, phc: Option<&str>) -> Result<bool, Failure> {
     let malformed = |_bad_form| internal("a stored password hash is malformed; set a new password");
     let stored = PasswordHash::new(phc.unwrap_or(DUMMY_HASH)).map_err(malformed)?;
-    let spare = SPARE_BUFFERS.lock().expect("no holder of this lock panics").pop();
-    let mut buffer = spare.unwrap_or_default();
-    let computed = hash_like(&stored, password, &mut buffer);
-    SPARE_BUFFERS.lock().expect("no holder of this lock panics").push(buffer);
+    let computed = hash_like(&stored, password)?;
     // Outputs are compared in constant time.
     Ok(computed.is_some() && computed == stored.hash && phc.is_some())
 }
 
-/// Hashes a password with the salt and the costs of a stored hash.
-fn hash_like(stored: &PasswordHash, password: &Secret, buffer: &mut Vec<Block>) -> Option<Output> {
-    let params = Params::try_from(stored).ok()?;
-    let salt = stored.salt.as_ref()?;
-    let mut output = vec![0_u8; params.output_len()?];
-    buffer.resize(params.block_count(), Block::new());
-    let password = password.expose().as_bytes();
-    Argon2::from(params)
-        .hash_password_into_with_memory(password, salt, &mut output, buffer.as_mut_slice())
-        .ok()?;
-    Output::new(&output).ok()
+/// Hashes a password with the salt and the costs of a stored hash. Returns `None` if it lacks them.
+fn hash_like(stored: &PasswordHash, password: &Secret) -> Result<Option<Output>, Failure> {
+    let (Ok(params), Some(salt)) = (Params::try_from(stored), &stored.salt) else {
+        return Ok(None);
+    };
+    memory::with_blocks(params.block_count(), |blocks| {
+        let mut output = vec![0_u8; params.output_len()?];
+        Argon2::from(params)
+            .hash_password_into_with_memory(password.expose().as_bytes(), salt, &mut output, blocks)
+            .ok()?;
+        Output::new(&output).ok()
+    })
+    .map_err(|_unmapped| internal("there is too little memory to hash a password; try again"))
 }
 
 fn check_strength(password: &Secret) -> Result<(), Failure> {
@@ -194,12 +191,14 @@ fn internal(sentence: &str) -> Failure {
 
 #[cfg(test)]
 mod tests {
+    use argon2::Argon2;
+    use argon2::password_hash::PasswordHasher;
     use argon2::password_hash::phc::PasswordHash;
     use futures_util::FutureExt;
     use skep_raft::fair_share::{FairShares, Meter};
     use tokio::task::unconstrained;
 
-    use super::{DUMMY_HASH, Passwords, RecordId, Standing, hash_like, hash_password, limits};
+    use super::{DUMMY_HASH, Passwords, RecordId, Standing, hash_password, limits};
     use crate::auth::secret::Secret;
 
     fn secret(text: &str) -> Secret {
@@ -270,11 +269,10 @@ mod tests {
     }
 
     #[test]
-    fn a_reused_buffer_gives_the_same_hash() {
+    fn a_hash_equals_the_one_that_the_library_computes_by_default() {
         let phc = hash_password(&secret("correct horse"), [3; 16]).expect("hashed");
-        let (stored, mut buffer) = (PasswordHash::new(&phc).expect("PHC form"), Vec::new());
-        assert_ne!(hash_like(&stored, &secret("wrong horse"), &mut buffer), stored.hash);
-        assert_eq!(hash_like(&stored, &secret("correct horse"), &mut buffer), stored.hash);
+        let expected = Argon2::default().hash_password_with_salt(b"correct horse", &[3; 16]);
+        assert_eq!(phc, expected.expect("hashed").to_string());
     }
 
     #[test]

@@ -152,8 +152,8 @@ pub(super) fn empty(transaction: &mut Transaction<'_>, command: &EmptyBins) -> R
             }
             continue;
         };
-        // A renamed bin is an ordinary folder, so its members are kept. So is an entry that
-        // contains a workspace root.
+        // The members of a deleted bin that has got a number expire with it. An entry that
+        // contains a workspace root is kept.
         if !is_in_bin(transaction, &located)?
             || root::first_within(transaction.state(), &located)?.is_some()
         {

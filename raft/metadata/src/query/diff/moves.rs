@@ -19,7 +19,7 @@ use crate::keys::{ByIdKey, CurrentKey};
 use crate::query::past;
 use crate::state::path::{self, Located};
 use crate::state::reach::BIN;
-use crate::state::{lineage, read};
+use crate::state::{bin_role, lineage, read};
 use crate::store::StateError;
 use crate::wire::meta::v1::CurrentRecord;
 
@@ -30,6 +30,10 @@ impl DiffWalk<'_> {
         let (state, entry) = (self.sight.state, read::stored_id(&was.entry, "an entry id")?);
         let located = path::locate(state, entry)?.filter(|it| it.chain.contains(&self.root));
         let Some(located) = located else { return Ok(None) };
+        // A recycle bin is recreated instead, and its members are moved.
+        if bin_role::is_bin(state, &located)? {
+            return Ok(None);
+        }
         let can_move = if is_folder(was) {
             past::as_now(state, entry, self.at)?.is_some() || !self.would_uncover(&located)?
         } else {
