@@ -131,6 +131,12 @@ pub(super) fn settings_of(view: &SystemView) -> Result<MailSettings, Failure> {
     view.mail_settings()?.ok_or_else(|| Failure::new(ErrorCode::Unsupported, why))
 }
 
+/// Returns true if a mail from `sender` may go to a user's address. An unconfirmed address may
+/// belong to the user's owner, who entered it, so only the owner's mails go there.
+pub(super) fn may_mail(sender: &UserRecord, user: &UserRecord) -> bool {
+    !user.email_unconfirmed || user.owner == sender.id
+}
+
 /// Names a user in a mail. The login is always shown, because users choose their display names.
 pub(super) fn sender_name(user: &UserRecord) -> String {
     match user.display_name.as_str() {

@@ -140,6 +140,7 @@ impl Share {
         };
         match self.members.get(&subjects.user) {
             Some(own) => *own != 0,
+            None if subjects.owner.is_some_and(|id| self.members.get(&id) == Some(&0)) => false,
             None => subjects
                 .roles
                 .iter()

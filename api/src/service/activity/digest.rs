@@ -67,6 +67,10 @@ async fn compose(
         *last = "and more";
     }
     lines.dedup();
+    // An unconfirmed address may belong to the user's owner, who must not learn any names.
+    if account.email_unconfirmed && !lines.is_empty() {
+        lines = vec!["There is news in your cells"];
+    }
     let subject = match lines.as_slice() {
         [] => return Ok(None),
         [only] => (*only).to_owned(),

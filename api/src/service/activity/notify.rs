@@ -18,7 +18,7 @@ use skep_placement::ids::{DatasourceId, RecordId};
 use crate::error_code::Failure;
 use crate::limits;
 use crate::service::jobs::worker::cluster_context;
-use crate::service::mail::Mail;
+use crate::service::mail::{Mail, may_mail};
 use crate::service::{Service, id_bytes};
 
 impl Service {
@@ -62,6 +62,7 @@ impl Service {
             && users.len() <= limits::SHARE_MAILS
             && let Some(sender) = view.user(actor)?
         {
+            users.retain(|user| may_mail(&sender, user));
             let mails = users.into_iter().map(|user| mail(&sender, share, user.email)).collect();
             self.queue_mails(Some(actor), mails, &context.continued()).await?;
         }

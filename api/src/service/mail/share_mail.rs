@@ -9,7 +9,7 @@ use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::sign_in_command::What;
 use skep_metadata::wire::meta::v1::{QueueMails, WorkspaceRecord, WorkspaceScope};
 
-use super::{Mail, bad_request, sender_name, settings_of};
+use super::{Mail, bad_request, may_mail, sender_name, settings_of};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request_context::RequestContext;
@@ -100,6 +100,9 @@ fn address_of(
         Recipient::Address(address) => (address.clone(), address, false),
         Recipient::User(name) => {
             let user = sender.user_named(&name)?;
+            if !may_mail(&sender.user, &user) {
+                return Err(bad_request(format!("To: {name} has no confirmed email address")));
+            }
             let is_member = share.link.is_none() && member_rights(&sender.view, &user, share)? != 0;
             (name, user.email, is_member)
         }

@@ -135,7 +135,8 @@ impl Service {
     ) -> Result<(), Failure> {
         let view = self.metadata().system(context.deadline()).await?;
         let is_paused = view.factors(user)?.is_some_and(|record| record.pauses > pauses_before);
-        let Some(account) = view.user(user)?.filter(|_| is_paused) else { return Ok(()) };
+        let account = view.user(user)?.filter(|account| is_paused && !account.email_unconfirmed);
+        let Some(account) = account else { return Ok(()) };
         let text = format!(
             "Somebody at {} entered the password of {}, and then too many wrong codes. If that \
              was not you, change your password now.",

@@ -148,3 +148,23 @@ async fn a_removed_person_does_not_return_with_a_team_that_is_added_later() {
     assert_eq!(office.on_plan(&office.bob, "GET", &cell).await, 404);
     office.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_removed_person_does_not_return_as_their_external_user() {
+    let office = Office::open().await;
+    let guest = office.node.external(&office.bob, "guest").await;
+    let rule = json!({"Subject": "profile:standard", "Action": "READ", "Effect": "allow"});
+    office.node.call_as(&office.bob, "PUT", "/a/user/guest", json!({"Policies": [rule]})).await;
+    let team = office.node.team(&office.ana, "Site", &[&office.bob, &guest]).await;
+    let cell = office.cell(&[(&team, "r"), (&office.bob.id, "r")]).await;
+    assert_eq!(office.on_plan(&guest, "GET", &cell).await, 200);
+    let card = changed(&cell.card, &json!({"ACLs": {&team: member(&team, "r")}}));
+    let preview = office.call("POST", "/a/skep/share/try", json!({"Room": card})).await;
+    assert_eq!(preview["Access"], 1);
+    office.call("PATCH", &members_path(&cell), json!({"Remove": [office.bob.id]})).await;
+    assert_eq!(office.on_plan(&guest, "GET", &cell).await, 404);
+    assert_eq!(office.send(&guest, "GET", &card_path(&cell)).await.status, 404);
+    office.call("PATCH", &members_path(&cell), json!({"Add": [member(&guest.id, "r")]})).await;
+    assert_eq!(office.on_plan(&guest, "GET", &cell).await, 200);
+    office.close().await;
+}

@@ -129,6 +129,85 @@ async fn the_creator_of_an_account_keeps_no_way_into_it() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_deleted_creator_can_use_neither_the_first_password_nor_the_invitation() {
+    let Some((smtp, node)) = SmtpServer::with_node().await else { return };
+    let admin = node.admin().await;
+    node.person("heir").await;
+    for (login, ending) in [("ana", "heir=heir"), ("bob", "shares=end")] {
+        let (creator, guest) = (node.person(login).await, format!("guest-of-{login}"));
+        let (path, email) = (format!("/a/user/{guest}"), format!("{login}@example.org"));
+        let rule = json!({"Subject": "profile:standard", "Action": "ANY", "Effect": "allow"});
+        let made =
+            json!({"Password": PASSWORD, "Attributes": {"email": email}, "Policies": [rule]});
+        node.call_as(&creator, "PUT", &path, made).await;
+        node.call_as(&creator, "POST", &format!("/a/skep/user/{guest}/invite"), json!({})).await;
+        let invitation = link_in(smtp.receive(&node).await.last().unwrap());
+        node.call_as(&admin, "DELETE", &format!("/a/user/{login}?{ending}"), Value::Null).await;
+        assert_eq!(submit(&node, &invitation, &[NEW]).await.status, 401);
+        let page = submit(&node, "/login", &[("login", &guest), ("password", PASSWORD)]).await;
+        assert_eq!(page.status, 401);
+        let colleague = node.person(&format!("colleague-of-{login}")).await;
+        let shown = node.call_as(&colleague, "GET", &path, Value::Null).await;
+        assert!(!shown.to_string().contains(&email), "{shown}");
+        let renamed = json!({"Attributes": {"displayName": "Payroll"}});
+        assert_eq!(node.status_as(&colleague, "PUT", &path, renamed).await, 403);
+    }
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_promotion_ends_what_a_deleted_creator_kept_by_signing_in_first() {
+    let Some((smtp, node)) = SmtpServer::with_node().await else { return };
+    let (admin, ana) = (node.admin().await, node.person("ana").await);
+    let made = json!({"Attributes": {"email": "ana@example.org"}});
+    node.call_as(&ana, "PUT", "/a/user/guest", made).await;
+    node.call_as(&ana, "POST", "/a/skep/user/guest/invite", json!({})).await;
+    submit(&node, &link_in(&smtp.receive(&node).await[0]), &[NEW]).await;
+    node.call_as(&admin, "DELETE", "/a/user/ana?shares=end", Value::Null).await;
+    let credentials = format!("guest:{}", NEW.1);
+    assert!(basic_works(&node, &credentials).await, "an account that is in use keeps working");
+    let promotion = json!({"Attributes": {"profile": "standard"}});
+    let promoted = node.call_as(&admin, "PUT", "/a/user/guest", promotion).await;
+    assert!(!promoted.to_string().contains("ana@example.org"), "{promoted}");
+    assert!(!basic_works(&node, &credentials).await);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_promotion_ends_the_rules_that_the_creator_wrote() {
+    let Some((_smtp, node)) = SmtpServer::with_node().await else { return };
+    let (admin, ana) = (node.admin().await, node.person("ana").await);
+    let rule = json!({"Subject": "user:ana", "Action": "ANY", "Effect": "allow"});
+    node.call_as(&ana, "PUT", "/a/user/guest", json!({"Policies": [rule]})).await;
+    let mut form = node.call_as(&admin, "GET", "/a/user/guest", Value::Null).await;
+    form["Attributes"]["profile"] = json!("admin");
+    node.call_as(&admin, "PUT", "/a/user/guest", form).await;
+    let renamed = json!({"Attributes": {"displayName": "Payroll"}});
+    assert_eq!(node.status_as(&ana, "PUT", "/a/user/guest", renamed).await, 403);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_the_creator_announces_shares_to_an_unconfirmed_address() {
+    let Some((_smtp, node)) = SmtpServer::with_node().await else { return };
+    let (ana, bob) = (node.person("ana").await, node.person("bob").await);
+    let rule = json!({"Subject": "profile:standard", "Action": "READ", "Effect": "allow"});
+    let made = json!({"Attributes": {"email": "ana@example.org"}, "Policies": [rule]});
+    let guest = text_of(&node.call_as(&ana, "PUT", "/a/user/guest", made).await["Uuid"]);
+    let folder = json!({"Nodes": [{"Path": "common-files/f", "Type": "COLLECTION"}]});
+    node.call_as(&ana, "POST", "/a/tree/create", folder).await;
+    for (sender, status, mails) in [(&bob, 400, 0), (&ana, 200, 2)] {
+        let members = [(guest.as_str(), "r")];
+        let cell = node.create_cell(&sender.token, "Work", &["common-files/f"], &members).await;
+        let data = json!({"ShareUuid": cell.card["Uuid"]});
+        let mail = json!({"TemplateId": "Cell", "To": [{"Uuid": guest}], "TemplateData": data});
+        assert_eq!(node.status_as(sender, "POST", "/a/mailer/send", mail).await, status);
+        assert_eq!(queued(&node), mails);
+    }
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn deferred_mail_is_sent_again_unchanged_and_refused_mail_is_dropped() {
     let Some((smtp, node)) = SmtpServer::with_node().await else { return };
     for login in ["busy", "nobody"] {
@@ -360,6 +439,36 @@ async fn the_timers_mail_notices_over_tls_and_archive_the_audit_log() {
         node.names(&ana.token, "common-files").await.iter().any(|name| name.starts_with("audit-"))
     })
     .await;
+    errands.stop().await;
+    worker.stop().await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_mail_about_notices_names_nothing_to_an_unconfirmed_address() {
+    let Some((smtp, node)) = SmtpServer::with_node().await else { return };
+    let (admin, ana) = (node.admin().await, node.person("ana").await);
+    let made = json!({"Attributes": {"email": "ana@example.org"}});
+    let id = text_of(&node.call_as(&ana, "PUT", "/a/user/guest", made).await["Uuid"]);
+    let wanted = json!({"UserLogin": "guest", "Label": "test"});
+    let token = node.call_as(&admin, "POST", "/a/auth/token/personal", wanted).await;
+    let guest = Person { id, login: "guest".to_owned(), token: text_of(&token["AccessToken"]) };
+    let (worker, errands) = (node.start_worker(), node.start_errands());
+    node.mkdir("common-files/a").await;
+    node.create_cell(&admin.token, "Payroll", &["common-files/a"], &[(&guest.id, "r")]).await;
+    let folder = node.stat(&admin.token, "common-files/a").await["Uuid"].take();
+    let watch = json!({"ObjectType": "NODE", "ObjectId": folder, "Events": ["change"]});
+    node.call_as(&guest, "POST", "/a/activity/subscribe", watch).await;
+    node.write("common-files/a/dismissals", "text").await;
+    node.eventually("the notices", async || {
+        let unread = json!({"UnreadCountOnly": true});
+        let count = node.call_as(&guest, "POST", "/a/activity/stream", unread).await;
+        count["totalItems"].as_u64() > Some(1)
+    })
+    .await;
+    node.skip_seconds(601).await;
+    node.eventually("the mail", async || smtp.has_received("news in your cells")).await;
+    assert!(!smtp.has_received("dismissals") && !smtp.has_received("Payroll"));
     errands.stop().await;
     worker.stop().await;
     node.stop().await;

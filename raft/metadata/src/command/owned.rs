@@ -1,16 +1,19 @@
 //! Keeps the index of objects by owner, and passes teams and external users on to an heir (the user
 //! who takes over from a departing owner).
+//!
+//! Invariant: an unconfirmed email address was entered by the user's current owner.
 
 use skep_placement::ids::RecordId;
 
-use super::rights_revision;
+use super::{rights_revision, user};
 use crate::keys::{KeyPart, OwnedKey, OwnedKind, RoleKey, StateKey, UserKey};
 use crate::state::people::{owned_workspace_key, record_bytes};
 use crate::state::rejection::{Stop, refuse};
+use crate::state::resource_policy::ObjectAction;
 use crate::state::transaction::Transaction;
 use crate::state::{read, resource_policy};
 use crate::store::Direction;
-use crate::wire::meta::v1::{RejectionCode, WorkspaceRecord};
+use crate::wire::meta::v1::{RejectionCode, UserRecord, WorkspaceRecord};
 
 /// Replaces a row of an index.
 pub(super) fn reindex<K: StateKey<Record = ()>>(
@@ -72,11 +75,8 @@ pub(super) fn hand_over(
             let key = UserKey { user: was.id };
             let mut user = read::expect(transaction.state(), &key)?;
             (user.owner, user.changed_at) = (owner, stamp);
-            if user.policies.is_empty() {
-                // Store an explicit list of resource policies. An empty list means the defaults,
-                // and for a user without an owner those would show the user to all colleagues.
-                user.policies = resource_policy::to_store(Vec::new());
-            }
+            user.is_orphaned = heir.is_none();
+            forget_owner(transaction, &mut user)?;
             transaction.put(&key, &user);
         }
         let is = heir.map(|owner| OwnedKey { owner, ..was });
@@ -86,4 +86,27 @@ pub(super) fn hand_over(
         rights_revision::raise(transaction);
     }
     Ok(count)
+}
+
+/// Removes from an external user what the departing owner knows or has entered. An account that
+/// has been signed in to keeps its credentials, because its user chose them.
+fn forget_owner(transaction: &mut Transaction<'_>, external: &mut UserRecord) -> Result<(), Stop> {
+    if external.first_sign_in == 0 {
+        user::forget_credentials(transaction, external)?;
+        external.revision += 1;
+    }
+    if std::mem::take(&mut external.email_unconfirmed) {
+        external.email.clear();
+    }
+    // Those who could see the user still can, but nobody keeps a right to change the user.
+    let mut rows = std::mem::take(&mut external.policies);
+    rows.retain(|row| !row.allow || ObjectAction::Read.is_in(row));
+    for row in rows.iter_mut().filter(|row| row.allow) {
+        "READ".clone_into(&mut row.action);
+    }
+    rows.dedup();
+    // Store an explicit list even if no row is left. An empty list means the defaults, and for a
+    // user without an owner those would show the user to all colleagues.
+    external.policies = resource_policy::to_store(rows);
+    Ok(())
 }

@@ -43,7 +43,7 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutUser) -> Resul
     // credentials that the creator may have.
     let is_taken_from_creator = !is_internal(&was)
         && is_internal(given)
-        && (!was.owner.is_empty() || (was.must_change_password && was.first_sign_in == 0));
+        && (has_had_owner(&was) || (was.must_change_password && was.first_sign_in == 0));
     let stronger =
         was.admin != given.admin || was.disabled != given.disabled || is_taken_from_creator;
     let mut user = UserRecord {
@@ -52,11 +52,12 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutUser) -> Resul
         created_at: was.created_at,
         first_sign_in: was.first_sign_in,
         last_sign_in: was.last_sign_in,
+        is_orphaned: was.is_orphaned,
         profile: profile_of(given).into(),
         ..given.clone()
     };
     if is_taken_from_creator {
-        forget_credentials(transaction, &mut user, &was)?;
+        take_from_creator(transaction, &mut user, &was)?;
     }
     check(transaction, &user, key.user)?;
     membership::index_user(transaction, Some(&was), &user)?;
@@ -72,22 +73,39 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutUser) -> Resul
 }
 
 /// Removes all credentials that the creator of an account may know, so that only the person for
-/// whom it is meant can get access again. If the account had an owner, this also clears the email
-/// address, unless the command sets a new one.
-fn forget_credentials(
+/// whom it is meant can get access again. If the account has had an owner, this also clears the
+/// email address and the resource policies, unless the command sets new ones.
+fn take_from_creator(
     transaction: &mut Transaction<'_>,
     user: &mut UserRecord,
     was: &UserRecord,
+) -> Result<(), Stop> {
+    forget_credentials(transaction, user)?;
+    user.owner.clear();
+    (user.first_sign_in, user.email_unconfirmed, user.is_orphaned) = (0, false, false);
+    if (has_had_owner(was) || was.email_unconfirmed) && user.email == was.email {
+        user.email.clear();
+    }
+    if has_had_owner(was) && user.policies == was.policies {
+        user.policies.clear();
+    }
+    Ok(())
+}
+
+fn has_had_owner(user: &UserRecord) -> bool {
+    !user.owner.is_empty() || user.is_orphaned
+}
+
+/// Removes a user's password, tokens, tickets and second factors. The caller raises the revision
+/// and stores the record.
+pub(super) fn forget_credentials(
+    transaction: &mut Transaction<'_>,
+    user: &mut UserRecord,
 ) -> Result<(), Stop> {
     let user_id = id(&user.id, "user id")?;
     token::end(transaction, user_id, true)?;
     super::sign_in::forget_user(transaction, user_id);
     user.password_phc.clear();
-    user.owner.clear();
-    (user.first_sign_in, user.email_unconfirmed) = (0, false);
-    if !was.owner.is_empty() && user.email == was.email {
-        user.email.clear();
-    }
     Ok(())
 }
 

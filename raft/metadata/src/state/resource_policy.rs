@@ -58,6 +58,8 @@ pub struct Subjects {
     pub user: RecordId,
     /// The user's profile. Rows for lower profiles apply too.
     pub profile: UserProfile,
+    /// The owner of an external user. An exclusion of the owner from a cell covers this user too.
+    pub owner: Option<RecordId>,
     /// The user's roles and teams.
     pub roles: Vec<RecordId>,
     /// The user's request. If it is `None`, conditions cannot be evaluated, so a row with
@@ -74,7 +76,8 @@ impl Subjects {
         let id = super::read::stored_id(&user.id, "a user id")?;
         let mut roles = view.roles_of(user)?;
         roles.extend(view.teams_of(id)?);
-        Ok(Self { user: id, profile: profile_of(user), roles, facts: None })
+        let owner = optional_id(&user.owner);
+        Ok(Self { user: id, profile: profile_of(user), owner, roles, facts: None })
     }
 
     /// Returns true for an administrator.

@@ -95,10 +95,27 @@ pub(super) fn grants(
     view.rights_cache().grants.get_or_read(key, || {
         let standing = Standing::of_user(view, user)?;
         let teams = standing.teams.iter().filter(|_| workspace.scope() == WorkspaceScope::Room);
-        let grants = grants_in(view, standing.roles.iter().chain(teams), id)?;
+        let mut grants = grants_in(view, standing.roles.iter().chain(teams), id)?;
+        if workspace.scope() == WorkspaceScope::Room
+            && grants.iter().all(|grant| grant.user != user.id)
+            && let Some(exclusion) = exclusion_of_owner(view, user, id)?
+        {
+            grants = vec![exclusion];
+        }
         let weight = weight(&grants);
         Ok((grants, weight))
     })
+}
+
+/// Returns the grant that excludes the owner of an external user from a cell. It also excludes that
+/// user, because the owner could otherwise create an account, add it to a team and sign in to it.
+fn exclusion_of_owner(
+    view: &SystemView,
+    user: &UserRecord,
+    cell: RecordId,
+) -> Result<Option<GrantRecord>, StateError> {
+    let Some(owner) = people::optional_id(&user.owner) else { return Ok(None) };
+    Ok(view.grant(owner, cell)?.filter(|grant| grant.rights == Some(0)))
 }
 
 /// Returns true if an administrator has made a datasource read-only.
