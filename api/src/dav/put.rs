@@ -4,7 +4,7 @@ use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use http::header::{CONTENT_LENGTH, CONTENT_RANGE, CONTENT_TYPE, ETAG};
+use http::header::{CONTENT_LENGTH, CONTENT_RANGE, CONTENT_TYPE, ETAG, TRANSFER_ENCODING};
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue, StatusCode};
 
@@ -18,6 +18,8 @@ use crate::service::user_path::UserPath;
 
 /// The header in which some clients send the modification time, in seconds.
 const MTIME: &str = "x-oc-mtime";
+/// The header in which some clients announce the length of a chunked body.
+const EXPECTED_LENGTH: &str = "x-expected-entity-length";
 
 /// Creates a file, or a new version of an existing file.
 pub(super) async fn put(
@@ -66,12 +68,8 @@ pub(crate) fn request_of(headers: &HeaderMap) -> Result<PutRequest, Failure> {
         ));
     }
     let text = |name: &str| headers.get(name).and_then(|value| value.to_str().ok()).map(str::trim);
-    // Some clients use chunked encoding and announce the length in a separate header.
-    let announced = text(CONTENT_LENGTH.as_str()).or_else(|| text("x-expected-entity-length"));
-    let expected_length = announced
-        .map(str::parse)
-        .transpose()
-        .map_err(|_not_one| bad("Content-Length: this is not a number of bytes"))?;
+    check_transfer_coding(headers)?;
+    let expected_length = length_of(text(CONTENT_LENGTH.as_str()), text(EXPECTED_LENGTH))?;
     let expected_md5 = text("content-md5").map(md5).transpose()?;
     let seconds: u64 = text(MTIME)
         .map(str::parse)
@@ -88,6 +86,32 @@ pub(crate) fn request_of(headers: &HeaderMap) -> Result<PutRequest, Failure> {
         condition: conditions::for_change(headers)?,
         recursive: false,
     })
+}
+
+/// Refuses a transfer coding that the server does not remove, because the file would be stored in
+/// its encoded form (RFC 9112, section 6.1).
+fn check_transfer_coding(headers: &HeaderMap) -> Result<(), Failure> {
+    let mut codings = headers.get_all(TRANSFER_ENCODING).iter();
+    let is_chunked = |coding: &HeaderValue| coding.as_bytes().eq_ignore_ascii_case(b"chunked");
+    if codings.next().is_none_or(is_chunked) && codings.next().is_none() {
+        return Ok(());
+    }
+    Err(Failure::new(ErrorCode::Unsupported, "Transfer-Encoding: only chunked is supported"))
+}
+
+/// Returns the length that the body must have. The two headers differ if a proxy has dropped a
+/// chunked body.
+fn length_of(stated: Option<&str>, announced: Option<&str>) -> Result<Option<u64>, Failure> {
+    let parse = |name: &str, text: Option<&str>| {
+        let length = text.map(str::parse::<u64>).transpose();
+        length.map_err(|_not_one| bad(&format!("{name}: this is not a number of bytes")))
+    };
+    match (parse("Content-Length", stated)?, parse("X-Expected-Entity-Length", announced)?) {
+        (Some(stated), Some(announced)) if stated != announced => {
+            Err(bad("X-Expected-Entity-Length: the body has another length"))
+        }
+        (stated, announced) => Ok(stated.or(announced)),
+    }
 }
 
 /// Returns false for the generic media types that many clients send for every file. Guessing from
@@ -140,6 +164,24 @@ mod tests {
         assert_eq!(read.expected_md5.map(|md5| md5[0]), Some(0xd4));
         assert_eq!(read.media_type, "text/plain; charset=utf-8");
         assert!(read.condition.is_some_and(|condition| condition.must_not_exist));
+    }
+
+    #[test]
+    fn a_body_that_is_not_the_file_is_refused() {
+        let (coding, announced) = ("transfer-encoding", "x-expected-entity-length");
+        let length = |pairs: &[_]| request(pairs).map(|read| read.expected_length);
+        assert_eq!(length(&[]), Ok(None));
+        assert_eq!(length(&[("content-length", "0")]), Ok(Some(0)));
+        assert_eq!(length(&[("content-length", "5"), (announced, "5")]), Ok(Some(5)));
+        assert_eq!(length(&[(coding, "Chunked"), (announced, "0")]), Ok(Some(0)));
+        for (bad, named) in [
+            (&[("content-length", "0"), (announced, "5")][..], "X-Expected"),
+            (&[(coding, "gzip, chunked")], "Transfer-Encoding"),
+            (&[(coding, "gzip"), (coding, "chunked")], "Transfer-Encoding"),
+            (&[(coding, "chunked"), (coding, "chunked")], "Transfer-Encoding"),
+        ] {
+            assert!(length(bad).expect_err("refused").starts_with(named), "{bad:?}");
+        }
     }
 
     #[test]

@@ -141,6 +141,13 @@ impl Compactor {
 
     fn compact(&self, number: u64, choice: &mut SegmentPicker) -> Result<(), CompactionError> {
         self.run_step(CompactionStep::Seal(number))?;
+        if self.shared.index.live_in(number).records == 0
+            && self.shared.segments.has_lost_header(number)
+        {
+            // Recovery skips such a segment, so its tombstones have no effect and need no copies.
+            self.remove(number)?;
+            return Ok(self.shared.measure_allocation()?);
+        }
         let segment = self.shared.segments.get(number)?;
         let plan = self.plan(&segment)?;
         if choice.is_futile(number, &plan, &self.shared) {

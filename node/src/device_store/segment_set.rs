@@ -142,6 +142,14 @@ impl SegmentSet {
         Ok(self.keep(Arc::new(segment)))
     }
 
+    /// Returns true if a segment cannot be opened because both its headers are damaged. This
+    /// excludes a file with the intact header of another segment, which may be someone else's data.
+    pub(super) fn has_lost_header(&self, number: u64) -> bool {
+        let is_headerless =
+            |path: PathBuf| matches!(Segment::open(&*self.files, &path), Err(RecordFault::Segment));
+        self.get(number).is_err() && self.path(number).is_some_and(is_headerless)
+    }
+
     /// Returns the segments whose files are open, which include the active ones.
     pub(super) fn open(&self) -> Vec<Arc<Segment>> {
         self.state().open.values().map(|open| Arc::clone(&open.segment)).collect()

@@ -3,7 +3,8 @@
 //!
 //! Invariant: a device keeps the marker file that records the loss until the system group has
 //! recorded the request. Each datasource then treats the loss as unchecked until a scrub pass that
-//! began after the loss has read every shard.
+//! began after the loss has read every shard. That pass first makes the datasource refuse the
+//! chunks that were stored before the loss and are not yet recorded.
 
 use std::time::Duration;
 

@@ -102,7 +102,8 @@ async fn item(
         let ends = (endpoints.source.subject(), endpoints.target.subject());
         position.keeps_lineage =
             keeps_lineage(ends, &source, there.as_ref().filter(|_| endpoints.overwrite));
-        position.keeps_restriction = running.service().kept_lineages(ends)?.contains(&source.entry);
+        let kept = running.service().kept_lineages(ends.0, &endpoints.target)?;
+        position.keeps_restriction = kept.contains(&source.entry);
         endpoints.check_return(running).await?;
         begin(running, &endpoints, &source, stamp, &mut position).await?;
     }
@@ -323,6 +324,10 @@ async fn move_across(
     source: &Entry,
     position: &mut JobPosition,
 ) -> Result<(), Failure> {
+    // An interrupted move shows the item in both places, so a user may have deleted the duplicate.
+    if position.linked && !position.taken {
+        StagedCopy::new(running, endpoints, source).check_not_deleted(position).await?;
+    }
     for tries in 0..MOVE_TRIES {
         if !position.linked
             && let Err(failure) = StagedCopy::new(running, endpoints, source).build(position).await

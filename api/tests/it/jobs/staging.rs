@@ -10,7 +10,7 @@ use skep_metadata::wire::meta::v1::{
 };
 use skep_placement::ids::EntryId;
 
-use super::{begin, end_of, exists, has_staged_copy, run, staged_path};
+use super::{begin, end_of, exists, has_staged_copy, move_to, run, staged_path, stop_job};
 use crate::harness::Node;
 use crate::shortcuts::{COMMON, now};
 
@@ -136,6 +136,71 @@ async fn a_resumed_move_fences_off_its_earlier_owner() {
     let worker = node.start_worker();
     assert_eq!(end_of(&node, &token, &job).await["Status"], "Finished");
     assert_ne!(hidden_folder_stamp(&node).await, seen_by_earlier_owner);
+    worker.stop().await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_resumed_move_keeps_its_source_if_the_copy_was_deleted() {
+    let (copy, recycled) = ("/dav/common-files/dir", "/dav/common-files/recycle_bin/dir");
+    for deletions in [&[copy][..], &[copy, recycled]] {
+        let node = Node::start().await;
+        let token = node.token().await;
+        let job = interrupted_move(&node, &token).await;
+        for path in deletions {
+            assert_eq!(node.dav("DELETE", path, &[], "").await.status, 204);
+        }
+        let worker = node.start_worker();
+        let task = end_of(&node, &token, &job).await;
+        // A copy that is gone for good may be made again.
+        let is_moved = task["Status"] == "Finished";
+        let kept = if is_moved { "common-files/dir/a" } else { "personal-files/dir/a" };
+        assert!(exists(&node, kept).await, "{deletions:?}: {task}");
+        worker.stop().await;
+        node.stop().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_resumed_move_accepts_a_copy_that_was_edited_and_renamed() {
+    let node = Node::start().await;
+    let token = node.token().await;
+    let job = interrupted_move(&node, &token).await;
+    node.write("common-files/dir/a", "edited").await;
+    move_to(&node, "common-files/dir", "common-files/renamed").await;
+    let worker = node.start_worker();
+    let task = end_of(&node, &token, &job).await;
+    assert_eq!(task["Status"], "Finished", "{task}");
+    assert_eq!(node.read("common-files/renamed/a").await, Ok("edited".to_owned()));
+    assert!(!exists(&node, "personal-files/dir/a").await, "the source is gone");
+    worker.stop().await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_former_owner_of_a_move_deletes_nothing_from_the_staged_copy() {
+    let node = Node::start().await;
+    let (worker, token) = (node.start_worker(), node.token().await);
+    let parameters = source_folder(&node).await;
+    node.write("personal-files/dir/c", "gamma").await;
+    node.chunks.held.send_replace(true);
+    let job = begin(&node, &token, "move", &parameters).await;
+    wait_for_reads(&node, 2).await;
+    // Block the job again while it catches up with `b`, just before it comes to `c`.
+    node.write("personal-files/dir/b", "beta").await;
+    node.write("personal-files/dir/c", "changed").await;
+    node.chunks.held_commits.send_replace(true);
+    node.chunks.held.send_replace(false);
+    node.eventually("commits", async || node.chunks.held_commits.receiver_count() > 1).await;
+    node.chunks.held.send_replace(true);
+    node.chunks.held_commits.send_replace(false);
+    wait_for_reads(&node, 3).await;
+    // A stop ends the lease, as another node's claim would.
+    stop_job(&node, &token, &job).await;
+    node.chunks.held.send_replace(false);
+    node.eventually("the end of the work", async || !has_staged_copy(&node).await).await;
+    let reads = node.chunks.reads.load(Ordering::Relaxed);
+    assert_eq!(reads, 3, "the staged `c` was deleted and copied again");
     worker.stop().await;
     node.stop().await;
 }

@@ -1,6 +1,8 @@
 //! The scrub finds damaged and absent shards that no client reads.
 
 use std::fs;
+use std::io::{Read, Write};
+use std::net::TcpStream;
 
 use serde_json::Value;
 use skep_chaos_tests::oracle::Oracle;
@@ -101,6 +103,45 @@ async fn a_device_that_has_lost_a_segment_requests_a_scrub() {
     cluster.wait_repaired(0, LIMIT).await;
     cluster.kill(0);
     oracle.check(&cluster.client(1)).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_upload_whose_unrecorded_shards_may_be_lost_is_refused() {
+    let (mut cluster, mut oracle) = (start(3, &[]).await, Oracle::default());
+    cluster.wait_repaired(0, LIMIT).await;
+    let client = cluster.client(0);
+    let (address, token) = (&client.base()["http://".len()..], client.token().await.unwrap());
+    // The first chunk is complete, but the last byte of the body is held back.
+    let body = vec![7; 4 * 1024 * 1024 + 2];
+    let head = format!(
+        "PUT /dav/common-files/slow HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\
+         Authorization: Bearer {token}\r\nContent-Length: {}\r\n\r\n",
+        body.len()
+    );
+    let mut upload = TcpStream::connect(address).unwrap();
+    upload.set_read_timeout(Some(LIMIT)).unwrap();
+    upload.write_all(&[head.as_bytes(), &body[1..]].concat()).unwrap();
+    wait_for_status(&cluster, 0, "the shards of the first chunk", |status| {
+        status["devices"].as_array().unwrap().iter().all(|device| device["live_bytes"] != 0)
+    })
+    .await;
+    run(&cluster, &["worker", "pause", "scrub"]).await;
+    cluster.kill(2);
+    for segment in find(&node_folder(&cluster, 2), &["/segments/"]) {
+        fs::remove_file(segment).unwrap();
+    }
+    cluster.start_again(2).await;
+    wait_for_status(&cluster, 0, "the report of the loss", has_loss).await;
+    run(&cluster, &["worker", "resume", "scrub"]).await;
+    scrubbed(&cluster).await;
+    upload.write_all(&body[..1]).unwrap();
+    let mut answer = String::new();
+    upload.read_to_string(&mut answer).unwrap();
+    assert!(
+        answer.starts_with("HTTP/1.1 503") && answer.contains("send the file again"),
+        "{answer}"
+    );
+    store(&cluster, 0, &mut oracle, 1, LENGTH).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

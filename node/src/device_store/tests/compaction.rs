@@ -65,6 +65,26 @@ async fn space_of_deleted_shards_is_reclaimed() {
     );
 }
 
+#[tokio::test]
+async fn a_segment_without_headers_is_removed_once_it_has_no_live_records() {
+    let mut bench = TestDevice::new();
+    let store = bench.open();
+    put_all(&store, [(1, 300_000), (2, SMALL)]).await;
+    store.close().await.expect("closed");
+    let path = bench.segment_path("large");
+    let file = SystemFiles.open(&path).expect("the segment");
+    file.write_all_at(&[0; 8192], 0).expect("overwritten");
+    let store = bench.compacting().expect("opens");
+    delete_all(&store, [1]).await;
+    wait_until("the removal", || !path.exists()).await;
+    store.put(shard(3, LARGE)).await.expect("stored");
+    store.close().await.expect("closed");
+    bench.lose_index();
+    let store = bench.open();
+    assert_stored(&store, &shard(2, SMALL)).await;
+    assert_stored(&store, &shard(3, LARGE)).await;
+}
+
 /// Returns the number, length and deletion flag of each shard in the tests below.
 fn few() -> impl Iterator<Item = (u64, u32, bool)> {
     (0..40).map(|number| {

@@ -5,14 +5,15 @@
 //! step is therefore safe to repeat after a crash, on any node.
 
 use skep_metadata::wire::meta::v1::{
-    CurrentRecord, DeleteEntry, DiffPage, DiffQuery, Difference, Entry, EntryKind, Query, SetTimes,
-    StatQuery, answer, query, tree_command,
+    CurrentRecord, DeleteEntry, DiffPage, DiffQuery, Difference, Entry, EntryKind, Precondition,
+    Query, SetTimes, StatQuery, answer, query, tree_command,
 };
 use skep_placement::ids::EntryId;
 
 use super::StagedCopy;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
+use crate::service::id_bytes;
 use crate::service::jobs::position::JobPosition;
 use crate::service::jobs::remove_source::source_changed;
 use crate::service::jobs::steps::step;
@@ -167,10 +168,16 @@ impl StagedCopy<'_> {
         let wanted = is.as_ref().map(|is| self.id_for(names, is));
         match self.built_entry(names).await? {
             Some(there) if wanted == Some(there.0) => {}
-            Some(_older) => {
+            Some(older) => {
+                // This node may have been paused while another resumed the job and staged a newer
+                // entry here. Saving proves that `older` was read under the lease, and naming it
+                // spares whatever is staged later.
+                self.running.save().await?;
+                let condition = Precondition { entry: id_bytes(older.0), ..Default::default() };
                 let delete = DeleteEntry {
                     path: Some(self.built_path(names)),
                     permanently: true,
+                    condition: Some(condition),
                     ..DeleteEntry::default()
                 };
                 step(self.running, &self.endpoints.target, tree_command::What::DeleteEntry(delete))

@@ -5,8 +5,8 @@
 
 use skep_metadata::state::lineage;
 use skep_metadata::wire::meta::v1::{
-    BatchStep, EntryPath, HoldsStill, MoveEntry, OpenHidden, Precondition, Query, StatQuery,
-    TreeBatch, answer, batch_step, query, tree_command,
+    BatchStep, EntryPath, HoldsStill, LocateQuery, MoveEntry, OpenHidden, Precondition, Query,
+    StatQuery, TreeBatch, answer, batch_step, query, tree_command,
 };
 use skep_placement::ids::EntryId;
 
@@ -17,7 +17,7 @@ use crate::service::jobs::claimed_job::ClaimedJob;
 use crate::service::jobs::position::JobPosition;
 use crate::service::jobs::record::derived_id;
 use crate::service::jobs::steps::{step, step_as};
-use crate::service::place::Place;
+use crate::service::place::{Place, RECYCLE_BIN};
 use crate::service::tree::entry_id;
 use crate::service::{id_bytes, required};
 
@@ -112,6 +112,33 @@ impl StagedCopy<'_> {
         let hidden = derived_id(running.id(), item, "hidden", b"");
         let Some(answer::What::Entry(entry)) = answer.what else { return Ok(false) };
         Ok(entry.parent.as_ref() != hidden.as_slice())
+    }
+
+    /// Fails if the linked copy has been deleted while the source is still in place. A copy that
+    /// was only changed, renamed or moved within its datasource passes.
+    pub(in crate::service::jobs) async fn check_not_deleted(
+        &mut self,
+        position: &JobPosition,
+    ) -> Result<(), Failure> {
+        let root = Self::root_entry(self.running);
+        // The target itself may be in a recycle bin.
+        if self.stat_target().await?.is_some_and(|there| entry_id(&there) == root) {
+            return Ok(());
+        }
+        let locate = query::What::Locate(LocateQuery { entry: id_bytes(root.0) });
+        if let Some(answer::What::Locate(copy)) =
+            self.ask_unrestricted(self.endpoints.target.subject(), locate).await?
+            && !copy.names.iter().any(|name| name == RECYCLE_BIN)
+        {
+            return Ok(());
+        }
+        let path = self.endpoints.source.subject().entry();
+        let found = self.endpoints.stat_source(self.running, path).await?;
+        if found.is_none_or(|(source, _)| source.entry != position.source_bytes()) {
+            return Ok(());
+        }
+        let why = "its copy was deleted during the move, so it was left where it is";
+        Err(Failure::new(ErrorCode::Conflict, why))
     }
 
     /// Fences off earlier owners of the job, so that they cannot hide the linked copy again. They
