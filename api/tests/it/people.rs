@@ -295,9 +295,10 @@ async fn saving_an_outdated_user_record_does_not_bring_back_a_removed_role() {
 async fn administrators_cannot_disable_or_demote_themselves() {
     let node = Node::start().await;
     let second = node.person_with("second", attribute("profile", "admin")).await;
+    node.person_with("third", attribute("profile", "admin")).await;
     for body in [attribute("profile", "standard"), attribute("locks", r#"["logout"]"#)] {
         assert_eq!(put(&node, &second, "second", body.clone()).await, 403);
-        assert_eq!(put(&node, &second, "admin", body).await, 200);
+        assert_eq!(put(&node, &second, "third", body).await, 200);
     }
     for name in ["profile", "locks", "skep:quota_bytes", "skep:unknown", "displayName"] {
         assert_eq!(put(&node, &second, "admin", attribute(name, "two\nlines")).await, 400);
