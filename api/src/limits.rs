@@ -84,6 +84,16 @@ pub const PROPERTY_PATCH_BYTES: usize = 256 * 1024;
 pub const PROPERTY_BYTES: usize = 8 * 1024;
 /// The maximum size of a request's headers.
 pub const HEAD_BYTES: usize = 64 * 1024;
+/// The maximum number of fields in the head of an HTTP/2 request. Each cookie can be a field.
+pub const HEAD_FIELDS: usize = 256;
+/// The number of HTTP/2 heads that a stranger's connection can send before it may be paused.
+pub const HEADS_UNPACED: usize = 16;
+/// The maximum size of the response heads that one HTTP/2 connection has yet to send.
+pub const HEADS_UNSENT_BYTES: u32 = 32 * 1024;
+/// The maximum number of fields in the trailers of an HTTP/2 request.
+pub const TRAILER_FIELDS: usize = 8;
+/// The maximum size of the trailers of an HTTP/2 request, as they are sent.
+pub const TRAILER_BYTES: usize = 1024;
 /// The length to which request paths are truncated in the log.
 pub const PATH_LOGGED_BYTES: usize = 1024;
 /// The maximum length of a path component.
@@ -128,6 +138,8 @@ pub const COLLECTED_BYTES_FREE: usize = 1024 * 1024;
 pub const LISTING_BYTES_FREE: usize = 64 * 1024;
 /// The node's budget for the collected results of all requests.
 pub const COLLECTED_BYTES_PER_NODE: usize = 2 * COLLECTED_BYTES;
+/// The time for which a zip download may stall before other users can reclaim its memory.
+pub const ARCHIVE_STALL: Duration = Duration::from_secs(10);
 /// The maximum number of chunks in the first page of a manifest.
 pub const CHUNKS_PER_PAGE: u32 = 256;
 /// The maximum length of a client-supplied request id.

@@ -15,7 +15,7 @@ use http::header::{CONNECTION, HOST, X_CONTENT_TYPE_OPTIONS};
 use http::{HeaderValue, Method, StatusCode, Uri, Version};
 use percent_encoding::percent_decode;
 use skep_placement::ids::RecordId;
-use skep_raft::fair_share::Meter;
+use skep_raft::fair_share::{FairShares, Meter};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
@@ -41,11 +41,14 @@ use crate::{dav, health, limits, metrics, openapi, rest, web, ws};
 
 mod activity;
 mod connection;
+mod header_blocks;
+mod header_guard;
 mod log_allowance;
 mod request_line;
 mod response_budget;
 mod stream_budget;
 mod unread_bytes;
+mod unsent_heads;
 mod write_timeout;
 
 use connection::ConnectionHandler;
@@ -125,8 +128,9 @@ pub async fn serve(
     shutdown: CancellationToken,
 ) -> Drained {
     let ending = CancellationToken::new();
+    let shares = app.service().metadata().shares().clone();
     let server = Server {
-        handler: ConnectionHandler::new(&options, routes(app.clone()), ending.clone()),
+        handler: ConnectionHandler::new(&options, routes(app.clone()), shares, ending.clone()),
         tls: tls.map(TlsAcceptor::from),
         slots: Slots::new(options.connections, limits::CONNECTIONS_MODEST),
     };
@@ -320,17 +324,21 @@ fn count_response(protocol: &ProtocolMeter, response: &Response) {
 /// which is known only after the handler has authenticated the request.
 async fn run_metered(app: &App, remote: IpAddr, request: Request, next: Next) -> Response {
     let (shares, method) = (app.service().metadata().shares(), request.method().clone());
-    let network = match network_of(remote) {
-        IpAddr::V4(address) => address.to_ipv6_mapped(),
-        IpAddr::V6(address) => address,
-    };
-    let meter = Meter::of_network(shares, RecordId(network.octets()));
+    let meter = meter_of_network(shares, remote);
     let response = meter.clone().run(std::pin::pin!(next.run(request))).await;
     let Some(account) = meter.account() else {
         meter.settle_as_stranger().await;
         return response;
     };
     response_budget::charge(app.responses(), (shares, account), &method, response)
+}
+
+fn meter_of_network(shares: &FairShares, remote: IpAddr) -> Meter {
+    let network = match network_of(remote) {
+        IpAddr::V4(address) => address.to_ipv6_mapped(),
+        IpAddr::V6(address) => address,
+    };
+    Meter::of_network(shares, RecordId(network.octets()))
 }
 
 /// Formats a request's method and path for the audit log. The query string is omitted, because it

@@ -128,6 +128,14 @@ impl Meter {
         }
     }
 
+    /// Like [`Meter::settle_as_stranger`], but waits for the whole debt, however long it has been
+    /// in the queue. It is for work that has no deadline and could otherwise outrun its share.
+    pub async fn settle_in_full(&self) {
+        if let Some(share) = self.0.charge_network() {
+            self.0.shares.pause(&share, None).await;
+        }
+    }
+
     fn is_in_debt(&self) -> bool {
         self.0.share.get().is_some_and(|share| !self.0.shares.debt(share).is_zero())
     }

@@ -7,6 +7,7 @@
 //! - The client must keep reading what the server sends ([`WriteTimeout`]).
 //! - An in-flight request must keep making progress ([`Activity`]).
 
+use std::convert::Infallible;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,15 +19,17 @@ use http::{StatusCode, Version};
 use hyper::body::{Body as _, Incoming};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto;
+use skep_raft::fair_share::FairShares;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::activity::{Activity, CountedBody, ProgressTimeouts};
+use super::header_guard::{HeaderGuard, ReadPacer};
 use super::request_line::FragmentScanner;
 use super::unread_bytes::UnreadBytes;
 use super::write_timeout::WriteTimeout;
-use super::{ServerOptions, stream_budget};
+use super::{ServerOptions, meter_of_network, stream_budget};
 use crate::budget::Budget;
 use crate::client_connection::ClientConnection;
 use crate::limits;
@@ -40,14 +43,20 @@ pub(super) struct ConnectionHandler {
     head_wait: Duration,
     /// The memory of open HTTP/2 requests, counted per client network.
     streams: Budget<IpAddr>,
+    shares: FairShares,
     /// Cancelled when connections should close after finishing their in-flight requests.
     ending: CancellationToken,
 }
 
 impl ConnectionHandler {
-    pub(super) fn new(options: &ServerOptions, router: Router, ending: CancellationToken) -> Self {
-        let streams = stream_budget::for_node();
-        Self { builder: builder(options), router, head_wait: options.head_wait, streams, ending }
+    pub(super) fn new(
+        options: &ServerOptions,
+        router: Router,
+        shares: FairShares,
+        ending: CancellationToken,
+    ) -> Self {
+        let (builder, streams) = (builder(options), stream_budget::for_node());
+        Self { builder, router, head_wait: options.head_wait, streams, shares, ending }
     }
 
     pub(super) async fn serve<S>(
@@ -59,11 +68,14 @@ impl ConnectionHandler {
     ) where
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
-        let Self { builder, router, head_wait, streams, ending } = self;
+        let Self { builder, router, head_wait, streams, shares, ending } = self;
         let activity = Arc::new(Activity::new(ProgressTimeouts {
             idle: head_wait,
             open: limits::REQUEST_SILENCE,
         }));
+        let pacer = ReadPacer::new(client.clone(), meter_of_network(&shares, remote.ip()));
+        let stream = HeaderGuard::new(stream, streams.clone(), remote.ip(), Arc::clone(&pacer));
+        let unsent = stream.unsent_heads();
         let (stream, fragments) = FragmentScanner::new(stream);
         let counted = Arc::clone(&activity);
         let unread = UnreadBytes::new(streams.clone(), remote.ip(), client.clone());
@@ -76,21 +88,24 @@ impl ConnectionHandler {
             request.extensions_mut().insert(remote);
             request.extensions_mut().insert(transport);
             request.extensions_mut().insert(client.clone());
-            let has_frames =
-                request.version() == Version::HTTP_2 && !request.body().is_end_stream();
+            let unsent = (request.version() == Version::HTTP_2).then(|| Arc::clone(&unsent));
+            let has_frames = unsent.is_some() && !request.body().is_end_stream();
             let watch = has_frames.then(|| watcher.watch());
             let open = counted.begin();
             let request =
                 request.map(|body| Body::new(CountedBody::new(body, Arc::clone(&open), watch)));
             let (router, streams) = (router.clone(), streams.clone());
             async move {
-                let answered = if has_fragment {
+                let Ok(mut response) = if has_fragment {
                     let why = "the URL must not have a fragment: write # in a name as %23\n";
                     Ok((StatusCode::BAD_REQUEST, why).into_response())
                 } else {
                     stream_budget::answer_within(streams, remote.ip(), router, request).await
                 };
-                answered.map(|response| response.map(|body| CountedBody::new(body, open, None)))
+                if let Some(unsent) = unsent {
+                    response = unsent.admit(response).await;
+                }
+                Ok::<_, Infallible>(response.map(|body| CountedBody::new(body, open, None)))
             }
         });
         let stream =
@@ -103,7 +118,7 @@ impl ConnectionHandler {
             biased;
             () = wait_for_drain(&ending, &first_request) => None,
             () = activity.timed_out() => None,
-            ended = connection.as_mut() => Some(ended),
+            ended = pacer.run(connection.as_mut()) => Some(ended),
             () = unread.exceeded(&activity) => return,
         };
         if ended.is_none() && !activity.is_stuck() {
@@ -112,7 +127,7 @@ impl ConnectionHandler {
             ended = tokio::select! {
                 biased;
                 () = activity.timed_out_since(Instant::now(), limits::CLOSE_WAIT) => None,
-                ended = connection.as_mut() => Some(ended),
+                ended = pacer.run(connection.as_mut()) => Some(ended),
                 () = unread.exceeded(&activity) => return,
             };
         }
@@ -143,13 +158,96 @@ fn builder(options: &ServerOptions) -> auto::Builder<TokioExecutor> {
         .header_read_timeout(options.head_wait)
         .max_buf_size(limits::HEAD_BYTES)
         .keep_alive(true);
+    // The server sends no keep-alive pings. A ping waits behind the data that a slow client has
+    // yet to read, so a late answer does not mean that the client is gone.
     builder
         .http2()
         .timer(TokioTimer::new())
         .max_concurrent_streams(limits::STREAMS_PER_CONNECTION)
         .max_header_list_size(u32::try_from(limits::HEAD_BYTES).expect("a constant below 4 GiB"))
         .initial_stream_window_size(limits::STREAM_WINDOW_BYTES)
-        .initial_connection_window_size(limits::CONNECTION_WINDOW_BYTES)
-        .keep_alive_interval(options.head_wait);
+        .initial_connection_window_size(limits::CONNECTION_WINDOW_BYTES);
     builder
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::routing::get;
+    use futures_util::FutureExt;
+    use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
+
+    use super::super::header_blocks::tests::{frame, opening};
+    use super::{
+        Budget, CancellationToken, ClientConnection, ConnectionHandler, Duration, FairShares,
+        IpAddr, Router, ServerOptions, SocketAddr, Transport, limits,
+    };
+    use crate::request_context::REQUEST_ID_HEADER;
+
+    /// The header block of `GET /`.
+    const GET: &[u8] = b"\x82\x86\x84\x01\x01x";
+    const HEADERS: u8 = 1;
+    const PING: u8 = 6;
+    const GOAWAY: u8 = 7;
+
+    /// Serves a connection on which the client has sent `frames`, and can buffer only a few bytes.
+    async fn connect(router: Router, frames: &[Vec<u8>]) -> (DuplexStream, Budget<IpAddr>) {
+        let options = ServerOptions { head_wait: Duration::from_millis(200), ..Default::default() };
+        let ending = CancellationToken::new();
+        let handler = ConnectionHandler::new(&options, router, FairShares::default(), ending);
+        let ((mut client, server), budget) = (duplex(1_024), handler.streams.clone());
+        client.write_all(&opening(frames)).await.expect("it is open");
+        let (remote, transport) =
+            (SocketAddr::from(([192, 0, 2, 1], 1)), Transport { secure: false });
+        tokio::spawn(handler.serve(server, remote, transport, ClientConnection::default()));
+        (client, budget)
+    }
+
+    /// Reads the next frame of this kind and returns its flags, or `None` if the server closes.
+    async fn next_frame(client: &mut DuplexStream, kind: u8) -> Option<u8> {
+        loop {
+            let mut header = [0; 9];
+            client.read_exact(&mut header).await.ok()?;
+            let mut payload = vec![0; usize::from(u16::from_be_bytes([header[1], header[2]]))];
+            client.read_exact(&mut payload).await.ok()?;
+            if header[3] == kind {
+                return Some(header[4]);
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn a_client_need_not_answer_pings() {
+        let router = Router::new().route("/", get(std::future::pending::<()>));
+        let (mut client, _) = connect(router, &[frame(HEADERS, 5, 1, GET)]).await;
+        for _ in 0..2 {
+            let (mut idle, _) = connect(Router::new(), &[]).await;
+            next_frame(&mut idle, GOAWAY).await.expect("an idle connection times out");
+        }
+        client.write_all(&frame(PING, 0, 0, &[0; 8])).await.expect("it is open");
+        assert_eq!(next_frame(&mut client, PING).await, Some(1), "the first one is the answer");
+    }
+
+    #[tokio::test]
+    async fn a_head_with_too_many_fields_closes_the_connection() {
+        for (fields, is_answered) in [(limits::HEAD_FIELDS - 4, true), (limits::HEAD_FIELDS, false)]
+        {
+            let head = frame(HEADERS, 5, 1, &[GET, &vec![0x90; fields]].concat());
+            let (mut client, _) = connect(Router::new(), &[head]).await;
+            assert_eq!(next_frame(&mut client, HEADERS).await.is_some(), is_answered);
+        }
+    }
+
+    #[tokio::test]
+    async fn responses_stay_charged_while_earlier_heads_are_unsent() {
+        let headers = [(REQUEST_ID_HEADER, "id".to_owned()), ("location", "!".repeat(12_000))];
+        let router = Router::new().route("/", get(|| async { headers }));
+        let requests = [1, 3, 5, 7, 9, 11, 13, 15].map(|stream| frame(HEADERS, 5, stream, GET));
+        let (mut client, budget) = connect(router, &requests).await;
+        next_frame(&mut client, HEADERS).await.expect("the first response");
+        assert!(budget.emptied().now_or_never().is_none());
+        for _ in 1..requests.len() {
+            next_frame(&mut client, HEADERS).await.expect("another response");
+        }
+        assert!(budget.emptied().now_or_never().is_some());
+    }
 }

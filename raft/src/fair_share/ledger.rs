@@ -164,14 +164,15 @@ impl FairShares {
     /// Waits until the debt is paid, or until `latest`. An account's tasks wait in a queue, and
     /// each sleeps briefly even if its `latest` has passed. They therefore resume one at a time and
     /// cannot flood the runtime's run queue.
-    pub(super) async fn pause(&self, share: &AccountShare, latest: Instant) {
+    pub(super) async fn pause(&self, share: &AccountShare, latest: impl Into<Option<Instant>>) {
         if self.debt(share).is_zero() {
             return;
         }
         let _first_in_line = share.paused.lock().await;
         let (now, debt) = (Instant::now(), self.debt(share));
         if !debt.is_zero() {
-            sleep_until((now + debt).min(latest).max(now + limits::ACCOUNT_PAUSE_MIN)).await;
+            let end = latest.into().map_or(now + debt, |latest| latest.min(now + debt));
+            sleep_until(end.max(now + limits::ACCOUNT_PAUSE_MIN)).await;
         }
     }
 }

@@ -70,6 +70,16 @@ async fn a_stranger_who_hangs_up_delays_the_next_one_from_that_network() {
     assert!(next(BOB).now_or_never().is_some());
 }
 
+#[tokio::test]
+async fn settling_in_full_leaves_no_debt() {
+    let shares = FairShares::for_processors(1, HOUR);
+    let meter = Meter::of_network(&shares, EVE);
+    meter.0.uncharged_nanos.store(HOUR / 2, Relaxed);
+    meter.settle_in_full().await;
+    assert!(shares.debt(&shares.of(EVE)) < limits::ACCOUNT_PAUSE_MAX / 2);
+    assert!(!shares.is_contended(), "a stranger slows down no account");
+}
+
 #[test]
 fn requests_in_flight_are_limited_for_each_account() {
     let shares = FairShares::default();
