@@ -142,7 +142,7 @@ impl Archive {
     }
 
     /// Starts the archive. For a link visitor, it counts as one download.
-    pub(crate) async fn into_response(self, mode: DownloadMode) -> Result<Response, Failure> {
+    pub(crate) async fn into_response(mut self, mode: DownloadMode) -> Result<Response, Failure> {
         let name = if let [(_, name)] = self.selected.as_slice() { name.as_str() } else { "files" };
         let headers = [
             (CONTENT_TYPE, "application/zip".to_owned()),
@@ -155,6 +155,7 @@ impl Archive {
         if let Some((proof, _)) = self.selected.first() {
             self.service.take_download(proof, &self.versions.hash(), &self.context).await?;
         }
+        self.memory.lend_to(self.context.connection.as_ref());
         let output = PendingBytes::default();
         let writer = Some(ZipWriter::new_stream(output.clone()));
         let zip = ZipStream { archive: self, writer, output, file: None, rest: Bytes::new() };
@@ -211,6 +212,7 @@ struct ZipStream {
 
 impl ZipStream {
     async fn next_piece(&mut self) -> Result<Option<Bytes>, Failure> {
+        self.archive.memory.renew();
         let piece = match &mut self.file {
             _ if !self.rest.is_empty() => Some(std::mem::take(&mut self.rest)),
             Some(file) => file.try_next().await?,

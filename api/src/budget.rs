@@ -74,7 +74,7 @@ struct BudgetPart<K> {
     /// The held units that can be reclaimed, by the id of their loan.
     loans: BTreeMap<u64, loans::Loan<K>>,
     loans_made: u64,
-    /// The age from which waiters reclaim a loan, or `None` if they never do.
+    /// The time for which a borrower may stall, or `None` if waiters never reclaim loans.
     grace: Option<Duration>,
 }
 
@@ -267,7 +267,7 @@ impl<K: Clone + Eq + Hash> Drop for BudgetPermit<K> {
             return;
         }
         let mut ledger = self.budget.ledger();
-        if self.loan.is_some_and(|id| ledger.parts[self.budget.part].loans.remove(&id).is_none()) {
+        if self.loan.is_some_and(|id| !ledger.repay(self.budget.part, id)) {
             return;
         }
         ledger.release(self.budget.part, &self.holder, self.units);

@@ -1,9 +1,10 @@
 //! A handle to a client's connection. The node uses it to close the connection when another client
 //! needs its slot or its memory.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 
 use skep_placement::ids::RecordId;
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 /// One connection or socket. Clones refer to the same one, and are equal.
@@ -14,6 +15,7 @@ pub struct ClientConnection(Arc<ClientConnectionState>);
 struct ClientConnectionState {
     account: OnceLock<RecordId>,
     evicted: CancellationToken,
+    repaid_at: Mutex<Option<Instant>>,
 }
 
 impl ClientConnection {
@@ -25,6 +27,11 @@ impl ClientConnection {
     /// Returns the account of the first user who authenticated, or `None` for a stranger.
     pub(crate) fn account(&self) -> Option<RecordId> {
         self.0.account.get().copied()
+    }
+
+    /// Returns the time at which the connection last returned the memory of a piece that it sent.
+    pub(crate) fn repaid_at(&self) -> MutexGuard<'_, Option<Instant>> {
+        self.0.repaid_at.lock().expect("no holder of this lock panics")
     }
 
     /// Returns a token that is cancelled when something that the connection holds has gone to

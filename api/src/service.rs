@@ -18,7 +18,6 @@ use tokio::time::Instant;
 use self::rate_limit::RateLimit;
 use crate::budget::Budget;
 use crate::error_code::{ErrorCode, Failure};
-use crate::limits;
 use crate::limits::{SIGN_INS, SIGN_INS_PERIOD, USER_CREATIONS, USER_CREATIONS_PERIOD};
 use crate::ports::{ChunkIo, Clock, NodePort, Random};
 use crate::request_context::RequestContext;
@@ -140,7 +139,7 @@ impl Service {
             waiting_reads: Arc::default(),
             visitors: Arc::default(),
             rights_pace: Arc::default(),
-            collected: Budget::new(limits::COLLECTED_BYTES_PER_NODE, 0),
+            collected: collected_size::budget_for_node(),
         }
     }
 

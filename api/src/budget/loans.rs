@@ -3,7 +3,9 @@
 //! A *loan* is a permit whose units are freed by closing a connection. Reclaimed units count as
 //! free at once, although the connection needs a moment to close.
 //!
-//! Invariant: a connection is closed only for a request that the budget would otherwise refuse.
+//! Invariants:
+//! - A connection is closed only for a request that the budget would otherwise refuse.
+//! - In a part with a grace period, a connection is closed only if it has stalled or trickles.
 
 use std::collections::HashMap;
 use std::hash::Hash;
@@ -14,6 +16,10 @@ use tokio::time::Instant;
 use super::{Budget, BudgetPermit, GREED, Ledger};
 use crate::client_connection::ClientConnection;
 
+/// The number of grace periods after which a loan is overdue even though its connection repays
+/// others. One busy HTTP/2 stream could otherwise protect many stalled ones forever.
+const GRACE_PERIODS_MAX: u32 = 12;
+
 #[derive(Clone)]
 pub(super) struct Loan<K> {
     holder: K,
@@ -22,18 +28,29 @@ pub(super) struct Loan<K> {
     since: Instant,
 }
 
+impl<K> Loan<K> {
+    fn is_overdue(&self, grace: Duration, now: Instant) -> bool {
+        let has_stalled = || self.connection.repaid_at().is_none_or(|at| at + grace <= now);
+        self.since + GRACE_PERIODS_MAX * grace <= now
+            || (self.since + grace <= now && has_stalled())
+    }
+}
+
 impl<K: Clone + Eq + Hash> Budget<K> {
     /// Lets those who wait in [`Budget::take`] reclaim this part's loans that are older than
-    /// `grace`. They first wait for half of that time, because most units return by themselves.
+    /// `grace`, from connections that have repaid nothing for as long. They first wait for half of
+    /// that time, because most units return by themselves.
     pub fn reclaim_after(&self, grace: Duration) {
         self.ledger().parts[self.part].grace = Some(grace);
     }
 
-    /// Like [`Budget::try_take`], but reclaims loans of any age instead of refusing.
+    /// Like [`Budget::try_take`], but reclaims loans instead of refusing. Without a grace period,
+    /// they may be of any age.
     pub(crate) fn try_take_or_reclaim(&self, holder: &K, units: usize) -> Option<BudgetPermit<K>> {
         self.try_take(holder, units).or_else(|| {
             let mut ledger = self.ledger();
-            if !ledger.reclaim(self.part, holder, units, Duration::ZERO) {
+            let grace = ledger.parts[self.part].grace.unwrap_or_default();
+            if !ledger.reclaim(self.part, holder, units, grace) {
                 return None;
             }
             ledger.take(self.part, holder, units);
@@ -53,6 +70,15 @@ impl<K: Clone + Eq + Hash> BudgetPermit<K> {
         }
         self
     }
+
+    /// Restarts the grace period of a loan that is held for a whole response.
+    pub(crate) fn renew(&self) {
+        let mut ledger = self.budget.ledger();
+        let loans = &mut ledger.parts[self.budget.part].loans;
+        if let Some(loan) = self.loan.and_then(|id| loans.get_mut(&id)) {
+            loan.since = Instant::now();
+        }
+    }
 }
 
 impl<K: Clone + Eq + Hash> Ledger<K> {
@@ -61,6 +87,16 @@ impl<K: Clone + Eq + Hash> Ledger<K> {
         part.loans_made += 1;
         part.loans.insert(part.loans_made, loan);
         part.loans_made
+    }
+
+    /// Ends a loan. Returns false if it has been reclaimed.
+    pub(super) fn repay(&mut self, part: usize, id: u64) -> bool {
+        let part = &mut self.parts[part];
+        let Some(loan) = part.loans.remove(&id) else { return false };
+        if part.grace.is_some() {
+            *loan.connection.repaid_at() = Some(Instant::now());
+        }
+        true
     }
 
     /// Moves units of a loan into a new one. Returns `None` if the loan has been reclaimed.
@@ -100,7 +136,7 @@ impl<K: Clone + Eq + Hash> Ledger<K> {
             return None;
         }
         let now = Instant::now();
-        let due = || part.loans.values().filter(|loan| loan.units > 0 && loan.since + age <= now);
+        let due = || part.loans.values().filter(|loan| loan.units > 0 && loan.is_overdue(age, now));
         let is_strangers = |loan: &&Loan<K>| loan.connection.account().is_none();
         let lent: usize = due().map(|loan| loan.units).sum();
         let to_strangers: usize = due().filter(is_strangers).map(|loan| loan.units).sum();
@@ -163,6 +199,25 @@ mod tests {
         assert!(!connection.evicted().is_cancelled());
         budget.reclaim_after(Duration::from_millis(10));
         assert!(budget.take(&2, 1, Duration::from_secs(20)).await.is_some());
+        assert!(connection.evicted().is_cancelled());
+    }
+
+    #[test]
+    fn a_connection_that_makes_progress_is_spared_unless_it_trickles() {
+        let grace = Duration::from_secs(5);
+        let budget = Budget::new(10, 10);
+        budget.reclaim_after(grace);
+        let (connection, mut permit) = lend(&budget, 1, 10);
+        let backdate = |by| budget.ledger().parts[0].loans.values_mut().for_each(|l| l.since -= by);
+        backdate(grace);
+        permit.renew();
+        assert!(budget.try_take_or_reclaim(&2, 5).is_none(), "the loan was renewed");
+        backdate(grace);
+        drop(permit.split(1));
+        assert!(budget.try_take_or_reclaim(&2, 5).is_none(), "a piece was just sent");
+        assert!(!connection.evicted().is_cancelled());
+        backdate(super::GRACE_PERIODS_MAX * grace);
+        assert!(budget.try_take_or_reclaim(&2, 5).is_some());
         assert!(connection.evicted().is_cancelled());
     }
 

@@ -6,6 +6,7 @@ use skep_metadata::query::path_bytes;
 use skep_metadata::wire::meta::v1::Entry;
 
 use crate::budget::{Budget, BudgetPermit};
+use crate::client_connection::ClientConnection;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 
@@ -36,6 +37,16 @@ impl CollectedSize {
     pub(crate) fn take(&mut self) -> Self {
         let empty = Self::new(self.budget.clone(), self.user.clone());
         std::mem::replace(self, empty)
+    }
+
+    /// Lets other requests reclaim the memory by closing `connection`, if the response stalls.
+    pub(crate) fn lend_to(&mut self, connection: Option<&ClientConnection>) {
+        self.permits = self.permits.drain(..).map(|permit| permit.lent_to(connection)).collect();
+    }
+
+    /// Records that the response has made progress.
+    pub(crate) fn renew(&self) {
+        self.permits.iter().for_each(BudgetPermit::renew);
     }
 
     /// Returns true if the results have outgrown the free allowance.
@@ -69,7 +80,7 @@ impl CollectedSize {
     /// requests that already hold memory could deadlock waiting for each other.
     fn charge(&mut self) -> Result<(), Failure> {
         while self.bytes > (1 + self.permits.len()) * self.step {
-            let Some(permit) = self.budget.try_take(&self.user, self.step) else {
+            let Some(permit) = self.budget.try_take_or_reclaim(&self.user, self.step) else {
                 let why = "too many requests with large results are in progress; try again";
                 return Err(Failure::new(ErrorCode::TooBusy, why));
             };
@@ -79,10 +90,29 @@ impl CollectedSize {
     }
 }
 
+/// Creates the budget that all requests share.
+pub(super) fn budget_for_node() -> Budget<Bytes> {
+    let budget = Budget::new(limits::COLLECTED_BYTES_PER_NODE, 0);
+    budget.reclaim_after(limits::ARCHIVE_STALL);
+    budget
+}
+
 #[cfg(test)]
 mod tests {
     use super::{Budget, CollectedSize, ErrorCode};
     use crate::limits::{COLLECTED_BYTES, COLLECTED_BYTES_FREE, COLLECTED_BYTES_PER_NODE};
+
+    #[test]
+    fn a_stalled_response_gives_way_to_a_user_who_has_nothing() {
+        let budget = Budget::new(COLLECTED_BYTES_FREE, COLLECTED_BYTES_FREE);
+        let request = |user: &'static str| CollectedSize::new(budget.clone(), user.into());
+        let (mut stalled, connection) = (request("eve"), super::ClientConnection::default());
+        stalled.add(2 * COLLECTED_BYTES_FREE).expect("it fits");
+        request("bob").add(2 * COLLECTED_BYTES_FREE).expect_err("nothing is lent yet");
+        stalled.lend_to(Some(&connection));
+        request("bob").add(2 * COLLECTED_BYTES_FREE).expect("the memory is reclaimed");
+        assert!(connection.evicted().is_cancelled());
+    }
 
     #[test]
     fn concurrent_requests_of_a_user_leave_room_for_others() {

@@ -4,10 +4,13 @@
 //! - The stream either yields exactly `length` bytes or ends with an error.
 //! - A client that stops reading for [`super::limits::UNREAD_TIME_MAX`] holds no memory except the
 //!   piece it has already received.
+//! - A download never fails for lack of memory. If no whole chunk is available, or if the client is
+//!   too slow for one, it continues in short pieces.
 
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
@@ -17,14 +20,18 @@ use skep_api::client_connection::ClientConnection;
 use skep_api::ports::{BodyError, ByteStream, ReadRequest};
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{ChunkId, DatasourceId, GroupId};
+use skep_placement::limits::CHUNK_LENGTH_BYTES_MAX;
 use tokio::sync::{Notify, mpsc};
 use tokio::task::JoinHandle;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout_at};
 
 use super::chunk_reader::read_range;
 use super::content_pin::ContentPin;
-use super::limits::{BUDGET_WAIT_MAX, MANIFEST_PAGE, METADATA_DEADLINE, READ_AHEAD_CHUNKS};
-use super::memory::User;
+use super::limits::{
+    BUDGET_WAIT_MAX, COPIED_PIECE_BYTES, MANIFEST_PAGE, METADATA_DEADLINE, QUEUE_RETRY_AFTER,
+    READ_AHEAD_CHUNKS, SMALL_REQUEST_BYTES_MAX,
+};
+use super::memory::{ReadPart, User, charged};
 use super::{ChunkIoContext, instance_id};
 
 /// A task that is aborted on drop.
@@ -46,11 +53,24 @@ impl<T> Drop for AbortOnDropTask<T> {
 
 /// A read in flight for the needed part of a chunk.
 struct ChunkFetch {
-    placed: meta::PlacedChunk,
+    /// The manifest entry, or `None` if it is still queued because more of the chunk is needed.
+    placed: Option<meta::PlacedChunk>,
     /// The chunk's offset in the file.
     chunk_offset: u64,
+    part: ReadPart,
     memory: BudgetPermit<User>,
     bytes: BoxFuture<'static, Result<Vec<Bytes>, BodyError>>,
+}
+
+/// The speed at which a client reads.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ClientPace {
+    /// The client reads whole chunks in time.
+    Fast,
+    /// The client gets short pieces. Its speed is measured from this time and file offset.
+    Slow { since: Instant, offset: u64 },
+    /// Nothing is fetched until the client asks for more.
+    Stalled,
 }
 
 struct ContentRead {
@@ -72,10 +92,9 @@ struct ContentRead {
     end: u64,
     length: u64,
     ahead: VecDeque<ChunkFetch>,
-    /// The time when the client last received a piece.
-    given_at: Instant,
-    /// True if read-ahead is disabled because the client is slow.
-    is_slow: bool,
+    pace: ClientPace,
+    /// True if the last attempt to get memory for a whole chunk failed.
+    lacks_memory: bool,
     /// Protects the content from garbage collection. It is set once the read has to fetch a chunk
     /// later: either not all chunks could be fetched at once, or fetched data was discarded.
     pin: Option<ContentPin>,
@@ -110,8 +129,8 @@ pub(super) fn read(shared: Arc<ChunkIoContext>, request: ReadRequest) -> ByteStr
         end: offset.saturating_add(length),
         length,
         ahead: VecDeque::new(),
-        given_at: Instant::now(),
-        is_slow: false,
+        pace: ClientPace::Fast,
+        lacks_memory: false,
         pin: None,
     };
     let wants = Arc::new(Notify::new());
@@ -170,15 +189,8 @@ impl ContentRead {
         wants: &Notify,
         client: &mpsc::Sender<Result<Bytes, BodyError>>,
     ) -> Result<(), BodyError> {
-        if self.is_slow {
-            // The read holds no memory while it waits here, so it needs no timeout. The server
-            // closes connections that stall for long.
-            wants.notified().await;
-            wants.notify_one();
-            self.is_slow = self.given_at.elapsed() >= self.shared.times.unread_max;
-        }
-        let ahead_max = if self.is_slow { 1 } else { READ_AHEAD_CHUNKS };
-        while self.ahead.len() < ahead_max && self.position < self.end {
+        self.update_pace(wants).await;
+        while self.ahead.len() < READ_AHEAD_CHUNKS && self.position < self.end {
             if !self.begin_fetch().await? {
                 break;
             }
@@ -194,22 +206,82 @@ impl ContentRead {
             )));
         };
         let mut rest = VecDeque::from((&mut fetch.bytes).await?);
+        // One deadline covers all pieces, so that a client cannot keep a chunk by trickling.
+        let deadline = Instant::now() + self.shared.times.unread_max;
         while let Some(next) = rest.front_mut() {
-            if timeout(self.shared.times.unread_max, wants.notified()).await.is_err() {
+            let is_wanted = timeout_at(deadline, wants.notified()).await.is_ok();
+            let piece =
+                if is_wanted { self.piece_of(next, &mut fetch, deadline).await } else { None };
+            let Some(piece) = piece else {
+                if is_wanted {
+                    wants.notify_one();
+                }
                 drop(rest);
                 self.discard_fetched(fetch);
-                self.is_slow = true;
+                self.pace = ClientPace::Stalled;
                 return Ok(());
-            }
-            let piece = self.shared.memory.piece_of(&self.reader, next, &mut fetch.memory);
+            };
             if next.is_empty() {
                 rest.pop_front();
             }
             self.given += u64::try_from(piece.len()).expect("usize fits u64");
-            self.given_at = Instant::now();
             let _gone = client.send(Ok(piece)).await;
         }
         Ok(())
+    }
+
+    /// Waits for a stalled client, and lets a slow one have whole chunks again once it is fast.
+    async fn update_pace(&mut self, wants: &Notify) {
+        match self.pace {
+            ClientPace::Fast => return,
+            ClientPace::Stalled => {
+                // The read holds no memory while it waits here, so it needs no timeout. The server
+                // closes connections that stall for long.
+                wants.notified().await;
+                wants.notify_one();
+            }
+            ClientPace::Slow { since, offset } => {
+                let given = usize::try_from(self.given - offset).unwrap_or(usize::MAX);
+                if given < CHUNK_LENGTH_BYTES_MAX {
+                    return;
+                }
+                if since.elapsed() < self.shared.times.unread_max / 2 {
+                    self.pace = ClientPace::Fast;
+                    return;
+                }
+            }
+        }
+        self.pace = ClientPace::Slow { since: Instant::now(), offset: self.given };
+    }
+
+    /// Takes the next piece of `bytes` for the client, together with its memory. Returns `None` if
+    /// there is no memory for it by the deadline.
+    ///
+    /// The piece is all of `bytes` unless clients already hold too many. In that case it is a copy
+    /// of a short prefix, because a slice would keep the whole chunk alive.
+    async fn piece_of(
+        &mut self,
+        bytes: &mut Bytes,
+        fetch: &mut ChunkFetch,
+        deadline: Instant,
+    ) -> Option<Bytes> {
+        let (memory, connection) = (&self.shared.memory, self.connection.as_ref());
+        if fetch.part != ReadPart::Pieces
+            && let Some(lent) = memory.try_lend(&self.reader, bytes.len())
+        {
+            // A client may need long for a whole chunk, so that is no loan.
+            let borrower = connection.filter(|_| fetch.part == ReadPart::Small);
+            let share = fetch.memory.split(bytes.len()).lent_to(borrower);
+            return Some(charged(std::mem::take(bytes), (share, lent)));
+        }
+        let length = bytes.len().min(COPIED_PIECE_BYTES);
+        let share = if fetch.part == ReadPart::Chunks {
+            let wait_max = deadline.saturating_duration_since(Instant::now());
+            memory.for_reading(ReadPart::Pieces).take(&self.reader, length, wait_max).await?
+        } else {
+            fetch.memory.split(length)
+        };
+        Some(charged(Bytes::copy_from_slice(&bytes.split_to(length)), share.lent_to(connection)))
     }
 
     /// Discards data that was fetched but not sent. It is refetched when the client resumes.
@@ -217,7 +289,9 @@ impl ContentRead {
         self.ahead.push_front(current);
         for fetch in self.ahead.drain(..).rev() {
             self.chunk_offset = fetch.chunk_offset;
-            self.chunks.push_front(fetch.placed.clone());
+            if let Some(placed) = fetch.placed {
+                self.chunks.push_front(placed);
+            }
         }
         self.position = self.given;
         self.pin();
@@ -229,8 +303,8 @@ impl ContentRead {
             .get_or_insert_with(|| ContentPin::begin(&self.shared, self.datasource, self.content));
     }
 
-    /// Starts fetching the next chunk. Returns `false` if memory is short and another fetch is
-    /// already in flight.
+    /// Starts fetching the next chunk. Returns `false` if no further fetch should be started
+    /// before those in flight have been sent.
     async fn begin_fetch(&mut self) -> Result<bool, BodyError> {
         if self.chunks.is_empty() {
             self.fetch_page().await?;
@@ -249,22 +323,13 @@ impl ContentRead {
         let chunk = placed.chunk.as_ref().map(|chunk| ChunkId(instance_id(chunk)));
         let chunk =
             chunk.ok_or_else(|| BodyError::Unreadable("its manifest is malformed".into()))?;
-        let range = self.part(length);
-        let budget = self.shared.memory.for_reading(self.length);
-        let memory = match budget.try_take(&self.reader, range.len()) {
-            Some(memory) => memory,
-            None if !self.ahead.is_empty() => return Ok(false),
-            None => {
-                let taken = budget.take(&self.reader, range.len(), BUDGET_WAIT_MAX).await;
-                taken.ok_or_else(|| {
-                    BodyError::Unreadable("too many reads wait for memory on this node".into())
-                })?
-            }
-        };
-        let memory = memory.lent_to(self.connection.as_ref());
-        self.position = chunk_end.min(self.end);
-        self.chunk_offset = chunk_end;
-        let Some(placed) = self.chunks.pop_front() else { return Ok(true) };
+        let mut range = self.part(length);
+        let Some((part, memory)) = self.reserve(&mut range).await? else { return Ok(false) };
+        self.position += u64::try_from(range.len()).expect("usize fits u64");
+        let placed = if self.position == chunk_end { self.chunks.pop_front() } else { None };
+        if placed.is_some() {
+            self.chunk_offset = chunk_end;
+        }
         let (shared, datasource) = (Arc::clone(&self.shared), self.datasource);
         let fetching = async move {
             read_range(&shared, datasource, chunk, &record, range).await.map_err(|error| {
@@ -279,8 +344,60 @@ impl ContentRead {
         } else {
             Box::pin(AbortOnDropTask(tokio::spawn(fetching)).result())
         };
-        self.ahead.push_back(ChunkFetch { placed, chunk_offset, memory, bytes });
-        Ok(true)
+        self.ahead.push_back(ChunkFetch { placed, chunk_offset, part, memory, bytes });
+        Ok(part != ReadPart::Pieces)
+    }
+
+    /// Reserves memory for `range`, or shortens it to a piece and reserves memory for that. Returns
+    /// `None` if memory is short and another fetch is already in flight.
+    async fn reserve(
+        &mut self,
+        range: &mut Range<usize>,
+    ) -> Result<Option<(ReadPart, BudgetPermit<User>)>, BodyError> {
+        let is_small = self.length <= SMALL_REQUEST_BYTES_MAX;
+        let part = if is_small { ReadPart::Small } else { ReadPart::Chunks };
+        let budget = self.shared.memory.for_reading(part);
+        if !self.ahead.is_empty() {
+            return Ok(budget.try_take(&self.reader, range.len()).map(|memory| (part, memory)));
+        }
+        if is_small {
+            return Ok(Some((part, self.wait_for_memory(part, range.len()).await?)));
+        }
+        if self.pace == ClientPace::Fast {
+            // Other fast reads return their chunks soon. If one wait was in vain, so is the next.
+            let memory = if self.lacks_memory {
+                budget.try_take(&self.reader, range.len())
+            } else {
+                budget.take(&self.reader, range.len(), self.shared.times.unread_max / 5).await
+            };
+            self.lacks_memory = memory.is_none();
+            if let Some(memory) = memory {
+                return Ok(Some((part, memory)));
+            }
+        }
+        range.end = range.end.min((range.start + 1).next_multiple_of(COPIED_PIECE_BYTES));
+        Ok(Some((ReadPart::Pieces, self.wait_for_memory(ReadPart::Pieces, range.len()).await?)))
+    }
+
+    /// Waits for memory. A download has sent its status and cannot be refused any more, so it waits
+    /// for as long as its connection stays open.
+    async fn wait_for_memory(
+        &mut self,
+        part: ReadPart,
+        bytes: usize,
+    ) -> Result<BudgetPermit<User>, BodyError> {
+        let budget = self.shared.memory.for_reading(part);
+        if self.connection.is_none() {
+            return budget.take(&self.reader, bytes, BUDGET_WAIT_MAX).await.ok_or_else(|| {
+                BodyError::Unreadable("too many reads wait for memory on this node".into())
+            });
+        }
+        loop {
+            if let Some(memory) = budget.take(&self.reader, bytes, Duration::MAX).await {
+                return Ok(memory);
+            }
+            sleep(QUEUE_RETRY_AFTER).await;
+        }
     }
 
     /// Returns the needed range of the next chunk, relative to the chunk's start.

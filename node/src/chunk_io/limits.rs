@@ -62,12 +62,16 @@ pub const BACKGROUND_DEADLINE: Duration = Duration::from_secs(10);
 /// Chunks fetched ahead of a reader.
 pub const READ_AHEAD_CHUNKS: usize = 3;
 
-/// How long fetched chunks are kept for a stalled client. They are refetched when it resumes.
+/// How long a client may take to read a fetched chunk. The rest is then refetched in short pieces.
 pub const UNREAD_TIME_MAX: Duration = Duration::from_secs(5);
 
 /// Once too many clients hold whole chunks, further clients get copied pieces of this size. This
-/// bounds the memory that each further stalled client can hold.
+/// bounds the memory that each further stalled client can hold. A read also fetches pieces of this
+/// size if its client is slow or memory is short.
 pub const COPIED_PIECE_BYTES: usize = 128 << 10;
+
+/// How long a download waits before it tries again to enter a full queue for memory.
+pub const QUEUE_RETRY_AFTER: Duration = Duration::from_secs(1);
 
 /// The number of chunks requested per manifest page.
 pub const MANIFEST_PAGE: u32 = 256;

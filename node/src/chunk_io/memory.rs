@@ -7,9 +7,11 @@
 //!   slow client's connection or a slow device's queue.
 //! - A write that waits for more memory releases what it holds after [`SHORT_WAIT_MAX`], so writes
 //!   cannot deadlock.
-//! - There are three kinds of request: small ones, large reads and large writes. Each kind has a
-//!   reserved share, which no single user can exhaust.
-//! - If a user waits too long for memory, the node closes a stalled download to free what it holds.
+//! - There are four uses: small requests, whole chunks of large reads, short pieces of large reads,
+//!   and large writes. Each has a reserved share, which no single user can exhaust.
+//! - A read needs no more than a short piece to continue. Whole chunks only make it faster, so no
+//!   connection is closed for them.
+//! - If a user waits too long for a piece, the node closes a stalled download to free its pieces.
 
 use std::time::Duration;
 
@@ -19,8 +21,7 @@ use skep_api::ports::WriteError;
 use skep_placement::limits::CHUNK_LENGTH_BYTES_MAX;
 
 use super::limits::{
-    BUDGET_WAIT_MAX, CHARGED_AT_ONCE_BYTES, COPIED_PIECE_BYTES, SHORT_WAIT_MAX,
-    SMALL_REQUEST_BYTES_MAX,
+    BUDGET_WAIT_MAX, CHARGED_AT_ONCE_BYTES, SHORT_WAIT_MAX, SMALL_REQUEST_BYTES_MAX,
 };
 
 /// The record id of a user, or empty for the cluster itself.
@@ -30,50 +31,48 @@ pub(super) type User = Bytes;
 #[derive(Debug)]
 pub(super) struct Memory {
     small: Budget<User>,
-    reading: Budget<User>,
+    chunks: Budget<User>,
+    pieces: Budget<User>,
     writing: Budget<User>,
-    /// Limits the read memory handed to clients as whole chunks, since only closing the connection
-    /// reclaims it from a stalled client.
+    /// Limits the read memory handed to clients without copying, since a slow client keeps it for
+    /// long.
     lent: Budget<User>,
 }
 
+/// The part of the budget that a read is charged to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ReadPart {
+    /// All bytes of a small read.
+    Small,
+    /// A large read's chunks, or as much of each as the read needs.
+    Chunks,
+    /// A large read's short pieces.
+    Pieces,
+}
+
 impl Memory {
-    /// Creates the budgets. A download may keep its memory for `grace` even if others starve.
+    /// Creates the budgets. A download may stall for `grace` even if others starve.
     pub(super) fn new(total_bytes: usize, grace: Duration) -> Self {
-        let reserved = [total_bytes / 8, total_bytes / 4, total_bytes / 4];
-        let [small, reading, writing] =
+        let reserved = [total_bytes / 8, total_bytes / 8, total_bytes / 8, total_bytes / 4];
+        let [small, chunks, pieces, writing] =
             Budget::in_parts(total_bytes, 2 * CHUNK_LENGTH_BYTES_MAX, reserved);
         small.reclaim_after(grace);
-        reading.reclaim_after(grace);
+        pieces.reclaim_after(grace);
         let lent = Budget::new(total_bytes / 4, CHUNK_LENGTH_BYTES_MAX);
-        Self { small, reading, writing, lent }
+        Self { small, chunks, pieces, writing, lent }
     }
 
-    /// Returns the budget for a read of `length` bytes.
-    pub(super) fn for_reading(&self, length: u64) -> &Budget<User> {
-        if length <= SMALL_REQUEST_BYTES_MAX { &self.small } else { &self.reading }
-    }
-
-    /// Takes the next piece of `chunk` for a client, together with its share of `memory`.
-    ///
-    /// The piece is the whole chunk unless clients already hold too many. In that case it is a copy
-    /// of a short prefix, because a slice would keep the whole chunk alive.
-    pub(super) fn piece_of(
-        &self,
-        user: &User,
-        chunk: &mut Bytes,
-        memory: &mut BudgetPermit<User>,
-    ) -> Bytes {
-        match self.lent.try_take(user, chunk.len()) {
-            Some(lent) => {
-                let share = memory.split(chunk.len());
-                charged(std::mem::take(chunk), (share, lent))
-            }
-            None => {
-                let piece = chunk.split_to(chunk.len().min(COPIED_PIECE_BYTES));
-                charged(Bytes::copy_from_slice(&piece), memory.split(piece.len()))
-            }
+    pub(super) fn for_reading(&self, part: ReadPart) -> &Budget<User> {
+        match part {
+            ReadPart::Small => &self.small,
+            ReadPart::Chunks => &self.chunks,
+            ReadPart::Pieces => &self.pieces,
         }
+    }
+
+    /// Allows `bytes` to be handed to a client without copying, unless clients hold too many.
+    pub(super) fn try_lend(&self, user: &User, bytes: usize) -> Option<BudgetPermit<User>> {
+        self.lent.try_take(user, bytes)
     }
 
     /// Creates an empty chunk buffer for a body with the declared length `announced`.
@@ -174,7 +173,7 @@ impl FillingChunk {
 }
 
 /// Attaches a reservation to `bytes`, to be released when their last slice is dropped.
-fn charged<M: Send + 'static>(bytes: Bytes, memory: M) -> Bytes {
+pub(super) fn charged<M: Send + 'static>(bytes: Bytes, memory: M) -> Bytes {
     struct Charged<M> {
         bytes: Bytes,
         _memory: M,

@@ -101,10 +101,35 @@ async fn unread_pieces_are_reclaimed_for_a_user_who_has_nothing() {
         stalled.push((connection, piece.unwrap().unwrap()));
     }
     let other = rig.open(Bytes::from_static(b"bob"), chunks, 0..4 << 20);
-    let read = timeout(SOON, read_to_end(other)).await.expect("a whole chunk is reclaimed");
+    let read = timeout(SOON, read_to_end(other)).await.expect("memory is reclaimed");
     assert!(read.unwrap() == film);
     let closed = stalled.iter().filter(|(connection, _)| connection.evicted().is_cancelled());
     assert!((1..stalled.len()).contains(&closed.count()), "only as many as needed are closed");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn downloads_continue_in_pieces_while_others_hold_all_whole_chunks() {
+    // No read is discarded and no connection is closed for a stall during this test.
+    let times = Times { unread_max: 2 * SOON, ..Times::default() };
+    let rig = Rig::new(&Settings { times, ..small() });
+    let (film, chunks) = store_film(&rig, 9).await;
+    let open = |user: u8, offset: usize| {
+        rig.chunks.read(ReadRequest {
+            datasource: DATASOURCE,
+            reader: Bytes::from(vec![user]),
+            connection: Some(ClientConnection::default()),
+            first: meta::ContentAnswer { chunks: chunks.clone(), ..Default::default() },
+            offset: u64::try_from(offset).unwrap(),
+            length: u64::try_from(film.len() - offset).unwrap(),
+        })
+    };
+    let mut readings: Vec<_> = (0..12).map(|user| open(user % 4, usize::from(user))).collect();
+    for (offset, reading) in readings.iter_mut().enumerate() {
+        let piece = timeout(SOON, reading.next()).await.expect("no read waits for a whole chunk");
+        assert!(film[offset..].starts_with(&piece.unwrap().unwrap()));
+    }
+    let read = timeout(4 * SOON, read_to_end(open(0, 77))).await.expect("the download finishes");
+    assert!(read.unwrap() == film[77..]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
