@@ -222,11 +222,11 @@ impl RequestContext {
         Self { conditions: Arc::new(conditions), ..self }
     }
 
-    /// Returns a copy without the client's conditions, for a change that is only a side effect of
-    /// the request.
+    /// Returns a copy without the client's conditions and idempotency key, for a change that is
+    /// only a side effect of the request.
     #[must_use]
     pub fn aside(&self) -> Self {
-        Self { conditions: Arc::default(), ..self.clone() }
+        Self { conditions: Arc::default(), ..self.once() }
     }
 
     /// Returns a copy without the fencing number, for a step that the fenced lock need not cover.

@@ -8,7 +8,7 @@ mod tickets;
 mod tokens;
 
 pub(crate) use link::LinkSession;
-pub(crate) use tokens::{check_issuers, looks_like_token, wants_extension};
+pub(crate) use tokens::{check_issuers, keeps_session_open, looks_like_token, wants_extension};
 
 use std::net::IpAddr;
 use std::sync::Arc;

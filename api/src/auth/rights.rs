@@ -93,8 +93,12 @@ action!(
     ReadContent
 );
 action!(
-    /// View the bytes of files in the web page.
+    /// See thumbnails of files.
     PreviewContent
+);
+action!(
+    /// View the bytes of files on the page of a link.
+    ViewContent
 );
 action!(
     /// Write the bytes of files.
@@ -134,6 +138,7 @@ pub trait ContentAction: Action {}
 
 impl ContentAction for ReadContent {}
 impl ContentAction for PreviewContent {}
+impl ContentAction for ViewContent {}
 
 /// The cluster as a whole.
 #[derive(Clone, Copy, Debug)]
@@ -299,7 +304,7 @@ impl<A: Action, S: Subject> Authorized<A, S> {
 
     /// Returns true if the proof allows only viewing the content in the page.
     pub(crate) fn is_preview(&self) -> bool {
-        self.action == rights::Action::PreviewContent
+        matches!(self.action, rights::Action::PreviewContent | rights::Action::ViewContent)
     }
 
     /// Returns the subject of the proof.
@@ -378,8 +383,7 @@ impl<A: Action> Authorized<A, Place> {
 }
 
 impl<A: ContentAction> Authorized<A, Place> {
-    /// Converts a download or preview proof to one common type. Renewals still check the original
-    /// action.
+    /// Converts a proof for content to one common type. Renewals still check the original action.
     pub(crate) fn into_reading(self) -> Authorized<PreviewContent, Place> {
         let Self { who, subject, action, clearance, is_browsing, proves: _ } = self;
         Authorized { who, subject, action, clearance, is_browsing, proves: PhantomData }

@@ -9,7 +9,7 @@ use http::{HeaderValue, Method};
 
 use super::visit::Visit;
 use crate::archive::Archive;
-use crate::auth::rights::{ContentAction, PreviewContent, ReadContent};
+use crate::auth::rights::{ContentAction, PreviewContent, ReadContent, ViewContent};
 use crate::download::{Disposition, DownloadMode, file_response};
 use crate::error_code::{ErrorCode, Failure};
 use crate::service::content::{OpenFile, OpenRequest};
@@ -58,7 +58,7 @@ pub(super) async fn view(
     below: &UserPath,
     parts: &Parts,
 ) -> Result<Response, Failure> {
-    let file = open::<PreviewContent>(visit, below).await?;
+    let file = open::<ViewContent>(visit, below).await?;
     let kind = viewable_type(&file.entry.name).ok_or_else(|| {
         Failure::new(ErrorCode::Forbidden, "this kind of file cannot be shown in the browser")
     })?;

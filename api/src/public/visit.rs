@@ -128,8 +128,7 @@ impl Visit {
         };
         // All visitors of a link share one identity, so drop the idempotency key. Otherwise one
         // visitor's request could be mistaken for a retry of another's.
-        let caller =
-            app.caller_for(SignedIn::of_link(session), view, &context.aside().once()).await?;
+        let caller = app.caller_for(SignedIn::of_link(session), view, &context.aside()).await?;
         Ok(Self { caller, link, session, has_returned: known.is_some() })
     }
 

@@ -115,10 +115,11 @@ fn selection_of(nodes: &[SentNode]) -> Result<Vec<Selected>, Failure> {
 
 /// Converts Unix seconds to a stamp. Times from the year 10000 on are refused: the client has
 /// probably sent milliseconds, and the share would in effect never expire.
-fn stamp_of(field: &str, seconds: i64) -> Result<u64, Failure> {
+fn stamp_of(field: &str, seconds: Option<i64>) -> Result<Option<u64>, Failure> {
     const YEAR_10000: u64 = 253_402_300_800;
+    let Some(seconds) = seconds else { return Ok(None) };
     let seconds = u64::try_from(seconds).ok().filter(|seconds| *seconds < YEAR_10000);
-    let stamp = seconds.map(|seconds| seconds * 1_000_000);
+    let stamp = seconds.map(|seconds| Some(seconds * 1_000_000));
     stamp.ok_or_else(|| bad(format!("{field}: expected seconds since the Unix epoch")))
 }
 

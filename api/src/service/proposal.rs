@@ -23,7 +23,7 @@ use super::place::Place;
 use super::restrictions::confine_notes;
 use super::{Service, command_of};
 use crate::auth::gate;
-use crate::auth::rights::{Action, Authorized, Subject};
+use crate::auth::rights::{Action, Authorized, Subject, is_write};
 use crate::error_code::{AuditRule, ErrorCode, Failure};
 use crate::ports::{Proposal, Written};
 use crate::request_context::RequestContext;
@@ -183,6 +183,11 @@ impl Service {
         };
         proof.authorize_command(&view, self.now_micros(), command)?;
         gate::refuse_lock_out(&view, proof.who(), command)?;
+        if let Some(session) = proof.who().link_session().filter(|_| is_write(A::ACTION))
+            && let Some(link) = view.workspace(session.link)?
+        {
+            Box::pin(self.check_not_used_up(&link, deadline)).await?;
+        }
         Ok(view)
     }
 

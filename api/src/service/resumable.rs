@@ -288,7 +288,7 @@ fn upload_command(
     context: &RequestContext,
 ) -> Command {
     let what = command::What::Content(ContentCommand { what: Some(what) });
-    command_of(proof.actor(), proof.index(), what, &context.aside().once())
+    command_of(proof.actor(), proof.index(), what, &context.aside())
 }
 
 /// Converts a failure. Another user's upload is answered like a missing one.

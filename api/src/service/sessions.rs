@@ -19,7 +19,7 @@ use crate::auth::rights::{
     Account, Action, Administer, Authorized, ChangeAccount, Cluster, Subject,
 };
 use crate::auth::secret::Secret;
-use crate::auth::token;
+use crate::auth::{steps, token};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request_context::RequestContext;
@@ -195,6 +195,10 @@ impl Service {
             ));
         }
         let who = proof.who();
+        // A session that may not be renewed must not be exchanged for a token that lasts longer.
+        if who.token(view)?.is_some_and(|token| token.kind() != TokenKind::Personal) {
+            steps::check_renewable(view, who.identity().user)?;
+        }
         let issuer = binding_issuer(view, who)?.unwrap_or_default();
         let lifetime = request.sliding.or_else(|| {
             request.lifetime.into_iter().chain(time_left(&issuer, who.facts().now_micros)).min()

@@ -164,9 +164,30 @@ impl Share {
         }
         if described == *self {
             ShareOperation::Card(self.id(), ObjectAction::Write)
+        } else if self.is_wider_than(was) {
+            ShareOperation::Widen(self.id())
         } else {
             ShareOperation::Manage(self.id())
         }
+    }
+
+    /// Returns true if this share gives some access that `was` does not give.
+    fn is_wider_than(&self, was: &Self) -> bool {
+        // A limit of 0 stands for no limit.
+        let is_raised = |old: u64, new: u64| old != 0 && !(1..=old).contains(&new);
+        let (old, new) = (&was.record, &self.record);
+        let is_wider_link = old.link.as_ref().zip(new.link.as_ref()).is_some_and(|(old, new)| {
+            new.rights & !old.rights != 0
+                || is_raised(old.downloads_max, new.downloads_max)
+                || (new.password_phc.is_empty() && !old.password_phc.is_empty())
+                || (old.only_recipients && !new.only_recipients)
+                || new.recipients.iter().any(|recipient| !old.recipients.contains(recipient))
+        });
+        is_wider_link
+            || new.access_start < old.access_start
+            || is_raised(old.access_end, new.access_end)
+            || is_raised(old.quota_bytes, new.quota_bytes)
+            || cells::widened(Some(was), &self.members).values().any(|rights| *rights != 0)
     }
 
     /// Stores the share, unless it has changed since it was read. Returns its id, which differs
@@ -218,6 +239,8 @@ enum ShareOperation {
     Card(RecordId, ObjectAction),
     /// A change that only the owner and administrators may make.
     Manage(RecordId),
+    /// Such a change that also gives more access, which an external owner may not do.
+    Widen(RecordId),
     Leave(RecordId),
 }
 
@@ -253,7 +276,10 @@ impl Subject for ShareAccess {
             ShareOperation::Card(id, action) => {
                 (share(id)?.allows(&viewer.subjects, action), "you may not change this share")
             }
-            ShareOperation::Manage(id) => (
+            ShareOperation::Widen(_) if !is_internal(&viewer.user) => {
+                (false, "external users can only restrict or delete a share of their own")
+            }
+            ShareOperation::Manage(id) | ShareOperation::Widen(id) => (
                 share(id)?.is_managed_by(&viewer.subjects),
                 "only the owner of a share and administrators can do this",
             ),

@@ -259,3 +259,15 @@ async fn unauthenticated_refusals_are_aggregated_in_the_audit_log() {
     assert!(lines.iter().all(|line| line.subject.len() <= 200));
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn creating_a_home_folder_does_not_use_up_the_idempotency_key_of_an_upload() {
+    let node = Node::start().await;
+    let bearer = format!("Bearer {}", node.person("ana").await.token);
+    let headers = [("authorization", bearer.as_str()), ("idempotency-key", "first")];
+    for _ in 0..2 {
+        let answer = node.visit("PUT", "/a/skep/files/personal-files/a", &headers, "text").await;
+        assert_eq!(answer.status, 204, "{}", answer.text());
+    }
+    node.stop().await;
+}

@@ -5,6 +5,7 @@ mod cells;
 mod hand_over;
 mod links;
 mod members;
+mod protections;
 mod recipients;
 mod visitors;
 

@@ -20,6 +20,15 @@ pub(super) fn by_token_hash(
     check_issuers(view, &record, now_micros)?;
     let id = RecordId::try_from(record.user.as_ref()).map_err(|_bad_id| bad_token())?;
     let user = view.user(id)?.ok_or_else(bad_token)?;
+    if record.kind() == TokenKind::Document && !record.family.is_empty() {
+        // No single token stands for a session, because OAuth clients keep exchanging theirs.
+        let is_of_session = |token: &TokenRecord| {
+            token.family == record.family && keeps_session_open(token, now_micros)
+        };
+        if !view.tokens_of(id)?.iter().any(is_of_session) {
+            return Err(bad_token());
+        }
+    }
     let bound = if record.kind() != TokenKind::Personal {
         IdentityBinding::ToRevision
     } else {
@@ -42,6 +51,13 @@ pub(super) fn by_token_hash(
         facts: Arc::default(),
         quota,
     })
+}
+
+/// Returns true if a session lasts because of this token. A document token does not count, or else
+/// using it would prolong its session indefinitely.
+pub(crate) fn keeps_session_open(token: &TokenRecord, now_micros: u64) -> bool {
+    matches!(token.kind(), TokenKind::Session | TokenKind::Access | TokenKind::Refresh)
+        && now_micros < token.expires_at
 }
 
 /// Checks the tokens and administrators with which a token ends. Returns the length of the chain

@@ -83,7 +83,8 @@ async fn target_users(
         (share.record.link.clone().unwrap_or_default(), caller.context().continued());
     let mut users = BTreeMap::new();
     for recipient in &link.recipients {
-        let count = caller.service().downloads_by(&share.record, &recipient.id, &context).await?;
+        let count =
+            caller.service().downloads_by(&share.record, &recipient.id, context.deadline()).await?;
         let message = RecipientMessage {
             display: recipient.name.clone(),
             download_count: count,

@@ -137,13 +137,19 @@ fn request_of(sent: PutLinkRequest) -> Result<LinkRequest, Failure> {
     }
     let secret = |text: String| (!text.is_empty()).then(|| Secret::new(text));
     let new = [sent.update_password, sent.create_password].into_iter().find_map(secret);
+    // Cells' Go SDK omits `false`. So in a whole card, the field is missing because it was cleared.
+    let required = link.password_required.or(link.current_downloads.is_some().then_some(false));
     let password = match (new, sent.password_enabled) {
         (Some(_), Some(false)) => return Err(bad("PasswordEnabled: turn it on to set a password")),
         (Some(new), _) => LinkPassword::New(new),
-        (None, enabled) if enabled.unwrap_or(link.password_required) => LinkPassword::Unchanged,
-        (None, _) => LinkPassword::None,
+        (None, enabled) => match enabled.or(required) {
+            Some(true) => LinkPassword::Required,
+            Some(false) => LinkPassword::None,
+            None => LinkPassword::Unchanged,
+        },
     };
     let quota = link.quota_bytes.map(|value| count_of("QuotaBytes", number(value).ok()));
+    let downloads = link.max_downloads.map(|most| count_of("MaxDownloads", Some(most)));
     Ok(LinkRequest {
         label: link.label,
         description: link.description,
@@ -151,7 +157,7 @@ fn request_of(sent: PutLinkRequest) -> Result<LinkRequest, Failure> {
         rights,
         access_start: stamp_of("AccessStart", link.access_start)?,
         access_end: stamp_of("AccessEnd", link.access_end)?,
-        downloads_max: count_of("MaxDownloads", Some(link.max_downloads))?,
+        downloads_max: downloads.transpose()?,
         quota_bytes: quota.transpose()?,
         template: link.view_template_name,
         hash: secret(sent.update_custom_hash),

@@ -19,6 +19,13 @@ where
     Ok(Option::<T>::deserialize(deserializer)?.unwrap_or_default())
 }
 
+/// Reads a [`number`], or `None` for `null`.
+fn optional_number<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<i64>, D::Error> {
+    #[derive(Deserialize)]
+    struct Present(#[serde(deserialize_with = "number")] i64);
+    Ok(Option::<Present>::deserialize(deserializer)?.map(|present| present.0))
+}
+
 /// A request to create or change a cell.
 #[derive(Clone, Default, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default)]
@@ -49,9 +56,9 @@ pub(crate) struct SentCell {
     /// All members, by role id. If absent, they are kept.
     #[serde(rename = "ACLs")]
     pub acls: Option<BTreeMap<String, SentMember>>,
-    /// The time at which access ends.
-    #[serde(deserialize_with = "number")]
-    pub access_end: i64,
+    /// The time at which access ends, or 0 for never. If absent, it is kept.
+    #[serde(deserialize_with = "optional_number")]
+    pub access_end: Option<i64>,
     /// The visibility to preview. Only `/a/skep/share/try` reads it.
     pub policies: Option<Vec<PolicyMessage>>,
 }
@@ -245,19 +252,21 @@ pub(crate) struct SentLink {
     /// Any of `Preview`, `Download` and `Upload`.
     #[serde(deserialize_with = "or_empty")]
     pub permissions: Vec<String>,
-    /// The time at which access starts.
-    #[serde(deserialize_with = "number")]
-    pub access_start: i64,
-    /// The time at which access ends.
-    #[serde(deserialize_with = "number")]
-    pub access_end: i64,
-    /// The number of downloads after which the link ends, or 0 for no limit.
-    #[serde(deserialize_with = "number")]
-    pub max_downloads: i64,
+    /// The time at which access starts, or 0 for immediately. If absent, it is kept.
+    #[serde(deserialize_with = "optional_number")]
+    pub access_start: Option<i64>,
+    /// The time at which access ends, or 0 for never. If absent, it is kept.
+    #[serde(deserialize_with = "optional_number")]
+    pub access_end: Option<i64>,
+    /// The number of downloads after which the link ends, or 0 for no limit. If absent, it is kept.
+    #[serde(deserialize_with = "optional_number")]
+    pub max_downloads: Option<i64>,
     /// The size beyond which the folder takes no uploads. If absent, it is kept.
     pub quota_bytes: Option<serde_json::Value>,
-    /// True to keep the password.
-    pub password_required: bool,
+    /// False removes the password. If absent, it is kept, unless the whole card is sent back.
+    pub password_required: Option<bool>,
+    /// The value is ignored. Its presence shows that the client sends back a card that it has read.
+    pub current_downloads: Option<serde_json::Value>,
     /// The layout: `pydio_film_strip` for a grid, `pydio_unique_dl` for files without a preview.
     pub view_template_name: String,
     /// The named recipients. Only the keys are read. If absent, they are kept.

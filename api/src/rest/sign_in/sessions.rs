@@ -3,7 +3,7 @@
 use axum::extract::Path;
 use http::Uri;
 use serde::{Deserialize, Serialize};
-use skep_metadata::wire::meta::v1::EntryKind;
+use skep_metadata::wire::meta::v1::{EntryKind, TokenKind};
 use utoipa::ToSchema;
 
 use super::{AccountQuery, account, done, uuid_of};
@@ -144,10 +144,16 @@ pub(super) async fn revoke(request: RestRequest) -> RestResult {
         caller.service().close_session(proof, caller.view(), caller.context()).await?;
         return Ok(done("the token was revoked"));
     }
-    let id = match caller.view().token_by_hash(&token::hash(&sent)).map_err(Failure::from)? {
-        Some(record) => record_id(&record.id),
-        None => sent.expose().parse().unwrap_or_default(),
-    };
-    caller.service().delete_token(proof, id, caller.context()).await?;
+    let (service, view, context) = (caller.service(), caller.view(), caller.context());
+    match view.token_by_hash(&token::hash(&sent)).map_err(Failure::from)? {
+        Some(record) if !record.family.is_empty() && record.kind() != TokenKind::Document => {
+            service.end_sessions(proof, view, Some(record_id(&record.family)), context).await?;
+        }
+        Some(record) => service.delete_token(proof, record_id(&record.id), context).await?,
+        None => {
+            let id = sent.expose().parse().unwrap_or_default();
+            service.delete_token(proof, id, context).await?;
+        }
+    }
     Ok(done("the token was revoked"))
 }

@@ -37,7 +37,7 @@ pub(crate) struct CellRequest {
     pub(crate) roots: Vec<Selected>,
     pub(crate) members: Option<Members>,
     /// The stamp at which access ends, or 0 for never.
-    pub(crate) access_end: u64,
+    pub(crate) access_end: Option<u64>,
     pub(crate) chat: Option<bool>,
     /// Gives a new cell a new, empty folder.
     pub(crate) with_empty_root: bool,
@@ -119,7 +119,7 @@ async fn draft(
         cell.record.slug = free_slug(caller, &cell.record.label)?;
     }
     cell.record.description.clone_from(&request.description);
-    cell.record.access_end = request.access_end;
+    cell.record.access_end = request.access_end.unwrap_or(cell.record.access_end);
     choose_chat(&mut cell, request.chat.or_else(|| was.is_none().then_some(true)));
     Ok(cell)
 }
@@ -230,7 +230,7 @@ async fn create_root(caller: &Caller, label: &str) -> Result<WorkspaceRoot, Fail
 }
 
 /// Returns the members that are new or get more rights. Taking rights away needs no checks.
-fn widened(was: Option<&Share>, members: &Members) -> Members {
+pub(super) fn widened(was: Option<&Share>, members: &Members) -> Members {
     let mut widened = members.clone();
     widened.retain(|role, rights| {
         was.and_then(|was| was.members.get(role)).is_none_or(|had| *rights & !had != 0)
@@ -306,8 +306,10 @@ pub(crate) async fn change_members(
     put: &Members,
     remove: &[RecordId],
 ) -> Result<(), Failure> {
-    let proof = authorize(caller, ShareOperation::Manage(cell.id()))?;
     let added = widened(Some(cell), put);
+    let widens = added.values().any(|rights| *rights != 0);
+    let operation = if widens { ShareOperation::Widen } else { ShareOperation::Manage };
+    let proof = authorize(caller, operation(cell.id()))?;
     check_members(caller, cell, &added)?;
     let viewer = viewer(caller)?;
     for role in remove {

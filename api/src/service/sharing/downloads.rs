@@ -11,6 +11,7 @@ use skep_metadata::wire::meta::v1::{
     WorkspaceRecord, answer, command, query, tree_command,
 };
 use skep_placement::ids::{DatasourceId, GroupId};
+use tokio::time::Instant;
 
 use super::link_ended;
 use crate::auth::rights::{Action, Authorized};
@@ -55,13 +56,26 @@ impl Service {
         Ok(())
     }
 
+    /// Fails if the downloads of a link are used up, which ends the link.
+    pub(in crate::service) async fn check_not_used_up(
+        &self,
+        link: &WorkspaceRecord,
+        deadline: Instant,
+    ) -> Result<(), Failure> {
+        let most = link.link.as_ref().map_or(0, |link| link.downloads_max);
+        if most != 0 && self.downloads_by(link, &link.id, deadline).await? >= most {
+            return Err(link_ended());
+        }
+        Ok(())
+    }
+
     /// Returns the number of downloads through a link.
     pub(crate) async fn downloads_of(
         &self,
         link: &WorkspaceRecord,
         context: &RequestContext,
     ) -> Result<u64, Failure> {
-        self.downloads_by(link, &link.id, context).await
+        self.downloads_by(link, &link.id, context.deadline()).await
     }
 
     /// Returns the count with this id, which is that of the link or of one of its recipients.
@@ -69,11 +83,11 @@ impl Service {
         &self,
         link: &WorkspaceRecord,
         id: &Bytes,
-        context: &RequestContext,
+        deadline: Instant,
     ) -> Result<u64, Failure> {
         let what = Some(query::What::Downloads(DownloadsQuery { link: id.clone() }));
         let question = Query { what, ..Query::default() };
-        match self.metadata().query(group_of(link), question, context.deadline()).await?.what {
+        match self.metadata().query(group_of(link), question, deadline).await?.what {
             Some(answer::What::Downloads(count)) => Ok(count),
             _ => required(None, "download count"),
         }
@@ -88,7 +102,7 @@ impl Service {
         id: &Bytes,
         context: &RequestContext,
     ) {
-        let context = context.aside().once().continued();
+        let context = context.aside().continued();
         let forgotten = async {
             let forget = ForgetDownloads { link: id.clone() };
             let what = Some(tree_command::What::ForgetDownloads(forget));

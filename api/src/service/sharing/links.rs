@@ -13,7 +13,7 @@ use crate::error_code::Failure;
 const HASH_CHARACTERS: usize = 20;
 const DAY_MICROS: u64 = 24 * 3_600 * 1_000_000;
 
-/// The wanted state of a link.
+/// The wanted state of a link. `None` keeps what the link has.
 #[derive(Debug)]
 pub(crate) struct LinkRequest {
     /// If empty, a new link shows the present name of its target.
@@ -22,10 +22,10 @@ pub(crate) struct LinkRequest {
     pub(crate) roots: Vec<Selected>,
     pub(crate) rights: u32,
     /// The stamp at which access starts, or 0 for immediately.
-    pub(crate) access_start: u64,
+    pub(crate) access_start: Option<u64>,
     /// The stamp at which access ends, or 0 for never.
-    pub(crate) access_end: u64,
-    pub(crate) downloads_max: u64,
+    pub(crate) access_end: Option<u64>,
+    pub(crate) downloads_max: Option<u64>,
     pub(crate) quota_bytes: Option<u64>,
     pub(crate) template: String,
     /// A hash that the owner has chosen.
@@ -41,7 +41,10 @@ pub(crate) struct LinkRequest {
 #[derive(Debug)]
 pub(crate) enum LinkPassword {
     None,
+    /// The link keeps its password, if it has one.
     Unchanged,
+    /// The link keeps its password, and must have one.
+    Required,
     New(Secret),
 }
 
@@ -83,7 +86,7 @@ pub(crate) async fn put(
     }
     link.password_phc = password_phc(caller, request.password, link.password_phc).await?;
     link.rights = request.rights;
-    link.downloads_max = request.downloads_max;
+    link.downloads_max = request.downloads_max.unwrap_or(link.downloads_max);
     link.template = request.template;
 
     let (rules, now) = (caller.view().sharing_rules()?, caller.facts().now_micros);
@@ -91,8 +94,8 @@ pub(crate) async fn put(
     record.link = Some(link);
     record.description = request.description;
     record.quota_bytes = request.quota_bytes.unwrap_or(record.quota_bytes);
-    record.access_start = request.access_start;
-    record.access_end = match (request.access_end, was) {
+    record.access_start = request.access_start.unwrap_or(record.access_start);
+    record.access_end = match (request.access_end.unwrap_or(record.access_end), was) {
         (0, None) => default_end(&rules, now),
         (end, _) => end,
     };
@@ -128,10 +131,10 @@ async fn password_phc(
 ) -> Result<String, Failure> {
     match wanted {
         LinkPassword::None => Ok(String::new()),
-        LinkPassword::Unchanged if stored.is_empty() => {
+        LinkPassword::Required if stored.is_empty() => {
             Err(bad("CreatePassword: choose a password, or turn PasswordEnabled off"))
         }
-        LinkPassword::Unchanged => Ok(stored),
+        LinkPassword::Unchanged | LinkPassword::Required => Ok(stored),
         LinkPassword::New(password) => {
             caller.app().authenticator().passwords().hash(password, caller.app().random()).await
         }

@@ -14,6 +14,7 @@ use skep_metadata::wire::meta::v1::{EndSessions, TokenKind, TokenRecord};
 use skep_placement::ids::RecordId;
 
 use super::AccountProof;
+use crate::auth::authenticator::keeps_session_open;
 use crate::auth::{steps, ticket};
 use crate::error_code::Failure;
 use crate::limits;
@@ -32,9 +33,8 @@ impl Service {
         let now = proof.who().facts().now_micros;
         let mut tokens = view.tokens_of(proof.subject().0)?;
         tokens.retain(|token| {
-            let gives_access = token.kind().signs_in() || token.kind() == TokenKind::Refresh;
-            let is_valid = token.user_revision == revision && now < token.expires_at;
-            gives_access && is_valid && !token.family.is_empty()
+            let is_valid = token.user_revision == revision && keeps_session_open(token, now);
+            is_valid && !token.family.is_empty()
         });
         tokens.sort_by_key(|token| Reverse((token.created_at, token.expires_at)));
         let mut latest = BTreeMap::new();

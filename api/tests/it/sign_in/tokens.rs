@@ -167,3 +167,33 @@ async fn impersonation_ends_with_the_right_of_its_administrator() {
     }
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_document_token_ends_when_its_session_is_revoked_or_expires() {
+    let node = Node::start().await;
+    create_files(&node).await;
+    let (revoked, expiring) = (node.token().await, node.admin().await);
+    let (path, file) = ("/a/auth/token/document", json!({"Path": "personal-files/out"}));
+    let first = node.rest(&revoked, "POST", path, &file).await.json();
+    let second = node.call_as(&expiring, "POST", path, file).await;
+    let revoke = json!({"TokenId": revoked});
+    node.call_as(&expiring, "POST", "/a/auth/token/revoke", revoke).await;
+    expect(&node, &first, &[("GET", "~/out", 401)]).await;
+    for status in [200, 200, 200, 401] {
+        node.skip_seconds(1_000).await;
+        expect(&node, &second, &[("GET", "~/out", status)]).await;
+    }
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_session_without_a_required_factor_creates_no_personal_token() {
+    let node = Node::start().await;
+    let (admin, path) = (node.admin().await, "/a/auth/token/personal");
+    let earlier = node.call_as(&admin, "POST", path, json!({})).await;
+    let rules = json!({"SecondFactorProfiles": ["admin"]});
+    node.call_as(&admin, "PUT", "/a/skep/sign-in/rules", rules).await;
+    assert_eq!(node.status_as(&admin, "POST", path, json!({})).await, 401);
+    made_with(&node, &earlier, json!({})).await;
+    node.stop().await;
+}

@@ -28,8 +28,8 @@ use skep_placement::ids::{DatasourceId, EntryId, RecordId};
 
 pub use explain::{Cause, Explanation, Finding, LayerKind, Question, explain};
 pub use files::{
-    Target, is_denied, member_rights, opens_any, restrictions, restricts_alike, restricts_any,
-    rights_in, rights_on, workspaces_of,
+    Target, confidential_entries, is_denied, member_rights, opens_any, restrictions,
+    restricts_alike, restricts_any, rights_in, rights_on, workspaces_of,
 };
 pub use heir::cells_that_keep_their_limits;
 pub use who_may::{Holder, HolderLine, Holders, who_may};
@@ -103,8 +103,11 @@ pub enum Action {
     SeeWorkspace,
     /// List and stat entries, and read their version lists and notes.
     ReadTree,
-    /// View file contents in the web page.
+    /// See a picture that the server has made of a file, but not the file's own bytes.
     PreviewContent,
+    /// Show a file's own bytes in a browser. This needs the same rights as a download, except that
+    /// a public link may permit it without permitting downloads.
+    ViewContent,
     /// Download or copy file contents.
     ReadContent,
     /// Create folders, move or delete entries, copy into a folder, and write notes.

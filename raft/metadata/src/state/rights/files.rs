@@ -80,13 +80,21 @@ pub(super) fn decide(
     let mut reason = Denial::NoResource;
     let workspace = evaluation.view.workspace(workspace)?.unwrap_or_default();
     for root in workspace.roots.iter().filter(is_asked) {
-        let reach = match evaluation.layers(&workspace, root)? {
+        let mut reach = match evaluation.layers(&workspace, root)? {
             Ok(layers) => Reach { purpose: purpose.into(), ..layers.reach },
             Err(denial) => {
                 reason = denial;
                 continue;
             }
         };
+        // The first layer of a visitor is the link's own permissions. Only there does a preview
+        // stand in for a download, so the owner's rights and all bans on downloads still apply.
+        if action == Action::ViewContent
+            && matches!(evaluation.principal, Principal::Visitor(_))
+            && let Some(of_link) = reach.layers.first_mut()
+        {
+            of_link.rights |= if of_link.rights & bits::READ == 0 { 0 } else { bits::DOWNLOAD };
+        }
         let most = upper_bound(&reach.layers, root);
         if most & any_of != 0 {
             // The reach (the rights by entry) can be omitted only if the caller has all read
@@ -111,10 +119,11 @@ pub(super) fn decide(
 /// Returns the rights that can allow an action. The gateway only requires one of them. The
 /// datasource's group later checks the specific right that the command or query needs.
 fn needs(action: Action) -> Option<(u32, ReadPurpose)> {
-    const NEEDS: [(Action, u32, ReadPurpose); 6] = [
+    const NEEDS: [(Action, u32, ReadPurpose); 7] = [
         (Action::SeeWorkspace, bits::ALL, ReadPurpose::Unspecified),
         (Action::ReadTree, bits::READ, ReadPurpose::Unspecified),
         (Action::PreviewContent, bits::READ, ReadPurpose::Preview),
+        (Action::ViewContent, bits::DOWNLOAD, ReadPurpose::Download),
         (Action::ReadContent, bits::DOWNLOAD, ReadPurpose::Download),
         (Action::WriteTree, bits::WRITING, ReadPurpose::Unspecified),
         (Action::WriteContent, bits::ADD | bits::CHANGE, ReadPurpose::Unspecified),
@@ -289,6 +298,21 @@ pub fn restrictions(view: &SystemView) -> Result<Restrictions, StateError> {
     let mut entries = cache::restricted_by_grants(view)?.to_vec();
     entries.extend(rules.folders().map(bytes_of));
     Ok(Restrictions { entries, namespaces: rules.tested_namespaces(), ..Restrictions::default() })
+}
+
+/// Returns the entries that a security policy names, or that someone may not read or download.
+///
+/// # Errors
+/// [`StateError`] if the state cannot be read.
+pub fn confidential_entries(view: &SystemView) -> Result<Vec<Bytes>, StateError> {
+    let mut entries: Vec<Bytes> = Rules::of(view)?.folders().map(bytes_of).collect();
+    for workspace in view.owned(ROOT_GROUP, OwnedKind::AdminWorkspace)?.into_iter().chain([DENIALS])
+    {
+        let rows = view.grants_on(workspace)?.into_iter().flat_map(|grant| grant.at);
+        let hiding = rows.filter(|row| row.rights & bits::READING != bits::READING);
+        entries.extend(hiding.map(|row| row.entry));
+    }
+    Ok(entries)
 }
 
 /// Returns true if every restriction that names the file `source`, or another entry of its lineage,
