@@ -7,13 +7,14 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use skep_metadata::state::{lineage, rights};
+use skep_metadata::state::lineage;
+use skep_metadata::state::rights::{self, bits};
 use skep_metadata::wire::meta::v1::{DiffQuery, Entry, EntryPath, answer, query};
 use skep_placement::ids::EntryId;
 
 use super::Service;
 use super::place::Place;
-use crate::auth::rights::{Authorized, ReadContent};
+use crate::auth::rights::{Authorized, ReadContent, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::request_context::RequestContext;
 
@@ -133,17 +134,29 @@ impl Service {
         Ok(last)
     }
 
-    /// Returns the lineages that a copy keeps even under another name.
+    /// Returns the lineages that a copy keeps even under another name. One that would keep the
+    /// caller from filling or removing the copy is left out, unless it also hides something.
     pub(super) fn kept_lineages(
         &self,
-        (source, target): (&Place, &Place),
+        source: &Place,
+        target: &Authorized<WriteTree, Place>,
     ) -> Result<KeptLineages, Failure> {
-        if !returns_to_folder(source, target) {
+        if !returns_to_folder(source, target.subject()) {
             return Ok(KeptLineages::default());
         }
         // This view is at least as recent as the one that authorized the copy.
-        let restricted = rights::restrictions(&self.metadata().system_stale())?.entries;
-        Ok(KeptLineages(restricted.iter().map(|named| lineage::of(named).to_vec()).collect()))
+        let view = self.metadata().system_stale();
+        let of = |named: &Bytes| lineage::of(named).to_vec();
+        let mut kept: BTreeSet<_> = rights::restrictions(&view)?.entries.iter().map(of).collect();
+        let layers = target.reach().into_iter().flat_map(|reach| &reach.layers);
+        let (rows, mut is_narrowed) = (layers.flat_map(|layer| &layer.at), false);
+        for row in rows.filter(|row| row.rights & bits::WRITING != bits::WRITING) {
+            is_narrowed |= kept.remove(lineage::of(&row.entry));
+        }
+        if is_narrowed {
+            kept.extend(rights::confidential_entries(&view)?.iter().map(of));
+        }
+        Ok(KeptLineages(kept))
     }
 }
 

@@ -64,7 +64,7 @@ impl Service {
                 ));
             }
             let (steps, at) = self.steps(
-                (from.subject(), to.subject()),
+                (from.subject(), &to),
                 &was,
                 &below,
                 there.as_ref(),
@@ -164,15 +164,15 @@ impl Service {
     /// Returns the steps that recreate the tree, and the index of the step that creates its root.
     fn steps(
         &self,
-        (source, target): (&Place, &Place),
+        (source, to): (&Place, &Authorized<WriteTree, Place>),
         was: &Entry,
         below: &[WalkEntry],
         there: Option<&Entry>,
         condition: Option<&Precondition>,
     ) -> Result<(Vec<batch_step::What>, usize), Failure> {
-        let path = target.entry();
+        let (target, path) = (to.subject(), to.subject().entry());
         let is_restore = keeps_lineage((source, target), was, there);
-        let kept = self.kept_lineages((source, target))?;
+        let kept = self.kept_lineages(source, to)?;
         let id_for = |of: &Entry| {
             let (drawn, is_kept) = (self.draw_entry().0, is_restore || kept.contains(&of.entry));
             id_bytes(if is_kept { lineage::successor(&of.entry, drawn) } else { drawn })

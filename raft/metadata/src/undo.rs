@@ -21,6 +21,7 @@ use bytes::Bytes;
 use skep_placement::ids::{EntryId, VersionId};
 
 use crate::state::lineage;
+use crate::state::reach::BIN;
 use crate::wire::meta::v1::batch_step::What;
 use crate::wire::meta::v1::{
     CreateFolder, CurrentRecord, DeleteEntry, Difference, EntryKind, EntryPath, MoveEntry,
@@ -126,7 +127,10 @@ impl UndoPlanner<'_> {
             if taken.contains(&was.entry) || !holders.is_empty() {
                 // The temporary name is never visible, because all steps share one stamp.
                 let name = EntryId((self.draw)()).to_string();
-                steps.push((difference.above.len(), moving(&was.entry, self.path(&[name]))));
+                let parent = difference.names.iter().rev().nth(1);
+                let bound_for_bin = parent.is_some_and(|parent| parent.starts_with(BIN));
+                let aside = MoveEntry { bound_for_bin, ..moving(&was.entry, self.path(&[name])) };
+                steps.push((difference.above.len(), What::MoveEntry(aside)));
             }
             depths.extend(holders);
         }
@@ -167,7 +171,7 @@ impl UndoPlanner<'_> {
         let stays = difference.is.as_ref().filter(|_| self.stays(difference));
         self.plan.namesakes.extend(difference.namesakes.iter().cloned());
         if difference.moved {
-            self.plan.steps.push(moving(&was.entry, path));
+            self.plan.steps.push(What::MoveEntry(moving(&was.entry, path)));
             self.plan.moved += 1;
             if difference.mtime_now != was.mtime {
                 self.plan.steps.push(What::SetTimes(SetTimes {
@@ -248,8 +252,8 @@ impl UndoPlanner<'_> {
     }
 }
 
-fn moving(entry: &Bytes, to: EntryPath) -> What {
-    What::MoveEntry(MoveEntry { from: Some(by_id(entry)), to: Some(to), ..MoveEntry::default() })
+fn moving(entry: &Bytes, to: EntryPath) -> MoveEntry {
+    MoveEntry { from: Some(by_id(entry)), to: Some(to), ..MoveEntry::default() }
 }
 
 fn by_id(entry: &Bytes) -> EntryPath {

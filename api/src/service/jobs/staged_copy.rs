@@ -134,8 +134,8 @@ impl<'a> StagedCopy<'a> {
     /// then another node may resume it, and that node assumes that all entries up to the saved
     /// position are already staged.
     pub(super) async fn build(mut self, position: &mut JobPosition) -> Result<(), Failure> {
-        let ends = (self.endpoints.source.subject(), self.endpoints.target.subject());
-        self.kept = self.running.service().kept_lineages(ends)?;
+        let (source, target) = (self.endpoints.source.subject(), &self.endpoints.target);
+        self.kept = self.running.service().kept_lineages(source, target)?;
         self.planned.count(self.source);
         self.check_room().await?;
         let hidden = OpenHidden { entry: id_bytes(self.hidden()) };

@@ -119,3 +119,45 @@ async fn an_entry_does_not_return_to_a_workspace_that_has_taken_the_slug() {
     office.play(ana, "GET old/d/pay.txt 200\nGET hr/d/pay.txt 404").await;
     office.node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_entries_of_a_bin_keep_their_origin_if_a_restore_recreates_its_parent() {
+    let office = Office::with(&["common-files/a/c/hr/pay.txt"]).await;
+    let (_jobs, Office { ana, bob, .. }) = (office.node.start_worker(), &office);
+    office.set(&bob.id, "deny", "common-files/a/c/hr").await;
+    let cell = office.share(&["common-files/a/c"], "r").await;
+    office.play(ana, &format!("DELETE {cell}/hr/pay.txt 204")).await;
+    let then = now();
+    office.play(ana, "PUT ~/a/c/new.txt x 201\nMOVE ~/a/c ~/c 201").await;
+    office.restore("common-files", &then, "Finished").await;
+    office.play(ana, "GET ~/a/c/recycle_bin/pay.txt 200").await;
+    office.play(bob, "GET ~/a/c/recycle_bin/pay.txt 404").await;
+    let paths = ["common-files/a/c/recycle_bin/pay.txt"];
+    let body = json!({"NodePaths": paths, "AllMetaProviders": true});
+    let found = office.node.call_as(ana, "POST", "/a/meta/bulk/get", body).await;
+    assert!(found.to_string().contains("recycle_restore"), "the note is lost: {found}");
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_entry_that_is_recreated_in_a_bin_does_not_get_the_origin_of_its_copy() {
+    let office = Office::with(&["common-files/hr/pay.txt", "common-files/hr/d/pay.txt"]).await;
+    let (_jobs, Office { ana, bob, .. }) = (office.node.start_worker(), &office);
+    office.set(&bob.id, "deny", "common-files/hr").await;
+    for name in ["pay.txt", "d"] {
+        office.set(&bob.id, "read", &format!("common-files/hr/{name}")).await;
+        let script = format!(
+            "COPY ~@{}/hr/{name} ~/hr/blank 201
+            MOVE ~/hr/blank ~/blank-{name} 201
+            DELETE ~/hr/{name} 204",
+            now()
+        );
+        office.play(ana, &script).await;
+    }
+    let then = now();
+    office.play(ana, "DELETE ~/recycle_bin/pay.txt 204\nDELETE ~/recycle_bin/d 204").await;
+    office.restore("common-files/recycle_bin", &then, "Finished").await;
+    office.play(ana, "GET ~/recycle_bin/pay.txt 200\nGET ~/recycle_bin/d/pay.txt 200").await;
+    office.play(bob, "GET ~/recycle_bin/pay.txt 404\nGET ~/recycle_bin/d/pay.txt 404").await;
+    office.node.stop().await;
+}

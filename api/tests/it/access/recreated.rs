@@ -125,3 +125,34 @@ async fn a_file_that_a_restore_has_recycled_returns_only_into_its_denied_folder(
     office.play(ana, "GET ~/hr/d/pay.txt 200").await;
     office.node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_deleted_folder_is_recreated_if_its_bin_has_moved_into_an_older_share() {
+    let office = Office::with(&["personal-files/shared", "personal-files/c/d/a.txt"]).await;
+    let (_jobs, Office { node, ana, .. }) = (office.node.start_worker(), &office);
+    let outer = office.share(&["personal-files/shared"], "r").await;
+    let inner = node.create_cell(&ana.token, "Inner", &["personal-files/c"], &[]).await.slug;
+    let then = now();
+    let script = format!(
+        "PUT {inner}/d/a.txt pay 204
+        DELETE {inner}/d 204
+        MOVE personal-files/c personal-files/shared/c 201"
+    );
+    office.play(ana, &script).await;
+    office.restore(&inner, &then, "Finished").await;
+    assert_eq!(office.versions(&format!("{outer}/c/d/a.txt")).await.len(), 1);
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_deleted_folder_is_recreated_for_a_caller_who_may_not_remove_all_of_it() {
+    let office = Office::with(&["common-files/d/a.txt", "common-files/d/hr/pay.txt"]).await;
+    let (_jobs, Office { node, ana, bob, .. }) = (office.node.start_worker(), &office);
+    office.set(&bob.id, "deny", "common-files/d/hr").await;
+    let wanted = json!({"node": "common-files", "at": now()});
+    office.play(ana, "PUT ~/d/new.txt x 201\nDELETE ~/d 204").await;
+    assert_eq!(run(node, &bob.token, "restore-instant", &wanted).await["Status"], "Finished");
+    office.play(bob, "GET ~/d/a.txt 200\nGET ~/d/new.txt 404").await;
+    office.play(ana, "GET ~/recycle_bin/d/hr/pay.txt 200").await;
+    office.node.stop().await;
+}

@@ -118,6 +118,22 @@ async fn a_copy_of_the_past_beside_its_source_keeps_restrictions() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_copy_of_a_read_only_past_can_be_removed_unless_its_source_is_hidden_from_someone() {
+    let office = Office::with(&["common-files/d/a.txt", "common-files/pay.txt"]).await;
+    let (_jobs, Office { node, ana, bob, .. }) = (office.node.start_worker(), &office);
+    office.set(&bob.id, "read", "common-files/d").await;
+    office.set(&bob.id, "read", "common-files/pay.txt").await;
+    office.set(&ana.id, "deny", "common-files/pay.txt").await;
+    let past = format!("common-files@{}", now());
+    let wanted = json!({"nodes": [format!("{past}/d")], "target": "common-files/job"});
+    assert_eq!(run(node, &bob.token, "copy", &wanted).await["Status"], "Finished");
+    office.play(bob, &format!("COPY {past}/d ~/dav 201\nDELETE ~/dav 204\nDELETE ~/job 204")).await;
+    office.play(bob, &format!("COPY {past}/pay.txt ~/copy.txt 201")).await;
+    office.play(ana, "GET ~/copy.txt 404").await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_restore_out_of_a_denied_folder_within_a_later_share_needs_consent() {
     let office = Office::with(&["common-files/c/pay.txt", "common-files/c/hr"]).await;
     let (_jobs, Office { ana, bob, .. }) = (office.node.start_worker(), &office);

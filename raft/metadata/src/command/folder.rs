@@ -7,7 +7,7 @@ use crate::state::rejection::{Stop, id, refuse};
 use crate::state::rights::bits;
 use crate::state::transaction::Transaction;
 use crate::state::tree::{self, Parents};
-use crate::state::{entry, lock, path, root};
+use crate::state::{entry, lock, path, reach, root};
 use crate::wire::meta::v1::{ChangeKind, CreateFolder, Done, EntryKind, OpenHidden, RejectionCode};
 
 /// Creates a folder and, if requested, its missing ancestors.
@@ -52,6 +52,7 @@ pub(super) fn create(
     };
     if created && let Ok(source) = EntryId::try_from(command.notes_of.as_ref()) {
         super::note::copy(transaction, source, located.entry)?;
+        reach::origin::inherit_from(transaction, &target.folder, &located, source)?;
     }
     if let Some(of) = &command.root_of {
         root::mark(transaction, &located, of)?;

@@ -76,7 +76,7 @@ pub(super) fn apply(transaction: &mut Transaction<'_>, command: &MoveEntry) -> R
     // Recycling may have created a bin, but the locations of `source` and `target` are still valid.
     let moved = relink(transaction, command, &source, &target)?;
     reach::check_arrival(transaction, &moved, Some(&source))?;
-    if command.restore || has_left_bin(transaction, &target, &moved)? {
+    if command.restore || (!command.bound_for_bin && has_left_bin(transaction, &target, &moved)?) {
         note::write(transaction, moved.entry, recycle::NOTE, None)?;
         feed::record_note_change(
             transaction,
@@ -183,7 +183,8 @@ fn relink(
     source: &Located,
     target: &Target,
 ) -> Result<Located, Stop> {
-    let enters_bin = origin::may_be_bin(&target.folder) && source.is_within(EntryId::ROOT);
+    let enters_bin = (command.bound_for_bin || origin::may_be_bin(&target.folder))
+        && source.is_within(EntryId::ROOT);
     let from =
         enters_bin.then(|| BinOrigin::of(transaction, source.entry, &target.folder)).transpose()?;
     let moved = tree::relink(transaction, source, &target.folder, &target.name, Change::MovedAway)?;

@@ -70,6 +70,7 @@ pub(super) fn use_again(
     if let Ok(source) = EntryId::try_from(command.of_entry.as_ref()) {
         if created {
             note::copy(transaction, source, located.entry)?;
+            reach::origin::inherit_from(transaction, &target.folder, &located, source)?;
         } else if !lineage::are_related(&source.0, &located.entry.0) {
             replacement::carry_notes(transaction, source, located.entry)?;
         }

@@ -6,8 +6,9 @@
 //! it is recreated, and only its unchanged members are moved. This holds after each step.
 //!
 //! A folder in a recycle bin counts as being where it was deleted from, provided that the shares
-//! which will show it have shown all of it before: it is unchanged since its deletion, and none of
-//! them is younger than that.
+//! which will show it have shown all of it before: it is unchanged since its deletion, none of
+//! them is younger than that, and no folder above it has moved since. The caller must also be
+//! allowed to remove all of it.
 
 use std::collections::BTreeSet;
 
@@ -19,6 +20,7 @@ use crate::keys::{ByIdKey, CurrentKey};
 use crate::query::past;
 use crate::state::path::{self, Located};
 use crate::state::reach::BIN;
+use crate::state::rights::bits;
 use crate::state::{bin_role, lineage, read};
 use crate::store::StateError;
 use crate::wire::meta::v1::CurrentRecord;
@@ -76,7 +78,7 @@ impl DiffWalk<'_> {
     }
 
     /// Returns true if a folder is in a recycle bin, and may hold something that the shares of its
-    /// former place have never shown.
+    /// former place have never shown, or that the caller may not take out.
     fn is_covered_by_bin(
         &self,
         located: &Located,
@@ -93,6 +95,12 @@ impl DiffWalk<'_> {
             }
         }
         let Some(deleted_at) = deleted_at else { return Ok(false) };
+        // A move may have brought the bin into a share that is older than the deletion.
+        for folder in &located.chain {
+            if record_of(*folder)?.former_places.iter().any(|place| place.left_at > deleted_at) {
+                return Ok(true);
+            }
+        }
         // If it has passed through several bins, only the time of its last deletion is known.
         let mut bins = 0;
         for folder in around {
@@ -100,7 +108,26 @@ impl DiffWalk<'_> {
         }
         Ok(bins > 1
             || deleted_at <= self.shared_at
-            || past::as_now(state, located.entry, deleted_at)?.is_none())
+            || past::as_now(state, located.entry, deleted_at)?.is_none()
+            || !self.is_removable(located)?)
+    }
+
+    /// Returns false if a row or a rule may keep the caller from removing all of a folder. The
+    /// default rights do not count, because an unrestricted caller compares with read rights only.
+    fn is_removable(&self, folder: &Located) -> Result<bool, StateError> {
+        let (sight, needs) = (self.sight, bits::READ | bits::REMOVE);
+        if sight.has_entry_rule_on(needs) {
+            return Ok(false);
+        }
+        for row in sight.stored_without(needs) {
+            if let Some(inner) = path::locate(sight.state, row?.0.entry)?
+                && inner.is_within(folder.entry)
+                && !sight.trail(&inner)?.allows(needs)
+            {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     /// Returns an entry, its ancestors below the compared folder, and the folders that any of them

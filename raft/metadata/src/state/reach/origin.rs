@@ -4,6 +4,8 @@
 //! Invariant: these restrictions apply however the entry got into the bin: by being deleted, moved
 //! or renamed, or by being recreated there in a restore.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
 use skep_placement::ids::{EntryId, Stamp};
 
@@ -56,6 +58,20 @@ impl BinOrigin {
             return Ok(origin);
         }
         Err(refuse(RejectionCode::LimitReached, "it was in too many bins; delete it permanently"))
+    }
+
+    /// Reads the origin that a successor of `entry` gets in `bin`. The successor never expires.
+    fn of_predecessor(
+        transaction: &Transaction<'_>,
+        entry: EntryId,
+        bin: &Located,
+    ) -> Result<Self, Stop> {
+        let mut origin = Self { recycled_at: 0, ..Self::of(transaction, entry, bin)? };
+        let (_, predecessor) = tree::by_id(transaction, entry)?;
+        if !predecessor.recycled_from.is_empty() {
+            origin.folders = predecessor.recycled_from;
+        }
+        Ok(origin)
     }
 
     /// Records that the entry is deleted at `stamp`.
@@ -123,8 +139,9 @@ pub(crate) fn may_be_bin(folder: &Located) -> bool {
     name.is_some_and(|rest| rest.is_empty() || rest.starts_with(" ("))
 }
 
-/// Gives an entry that was recreated in a bin the origin of its predecessor: the newest other entry
-/// of the same [`lineage`]. Does nothing if there is none.
+/// Gives an entry that was recreated in a bin the origin of the newest other entry of its
+/// [`lineage`]. Any of the older ones may be its true predecessor, so their folders count too. Does
+/// nothing if it has no relatives.
 pub(crate) fn inherit(
     transaction: &mut Transaction<'_>,
     folder: &Located,
@@ -133,20 +150,42 @@ pub(crate) fn inherit(
     if !may_be_bin(folder) {
         return Ok(());
     }
-    let mut latest = None;
+    let mut relatives = Vec::new();
     for row in lineage::relatives(transaction.state(), member.entry) {
         let (ByIdKey { entry }, record) = row?;
         if entry != member.entry {
-            latest = latest.max(Some((record.created_at, entry)));
+            relatives.push((record.created_at, entry));
         }
     }
-    let Some((_, entry)) = latest else { return Ok(()) };
-    let mut origin = BinOrigin { recycled_at: 0, ..BinOrigin::of(transaction, entry, folder)? };
-    let (_, predecessor) = tree::by_id(transaction, entry)?;
-    if !predecessor.recycled_from.is_empty() {
-        origin.folders = predecessor.recycled_from;
+    relatives.sort_unstable();
+    let Some((_, newest)) = relatives.pop() else { return Ok(()) };
+    let mut origin = BinOrigin::of_predecessor(transaction, newest, folder)?;
+    let mut known: BTreeSet<Bytes> = origin.folders.iter().cloned().collect();
+    let mut others = Vec::new();
+    for (_, older) in relatives {
+        let folders = BinOrigin::of_predecessor(transaction, older, folder)?.folders;
+        others.extend(folders.into_iter().filter(|it| known.insert(it.clone())));
     }
-    Ok(origin.store(transaction, member)?)
+    // The other folders come first, so that a grant on one cannot override a later restriction.
+    others.append(&mut origin.folders);
+    Ok(BinOrigin { folders: others, ..origin }.store(transaction, member)?)
+}
+
+/// Replaces the result of [`inherit`] if `source`, from which an entry has just been recreated, is
+/// its predecessor.
+pub(crate) fn inherit_from(
+    transaction: &mut Transaction<'_>,
+    folder: &Located,
+    member: &Located,
+    source: EntryId,
+) -> Result<(), Stop> {
+    if may_be_bin(folder)
+        && lineage::are_related(&source.0, &member.entry.0)
+        && transaction.get(&ByIdKey { entry: source })?.is_some()
+    {
+        BinOrigin::of_predecessor(transaction, source, folder)?.store(transaction, member)?;
+    }
+    Ok(())
 }
 
 /// Returns false if no entry below `folder` has an origin.

@@ -414,7 +414,7 @@ impl<'a> Sight<'a> {
 
     /// Returns the stored entries on which a row of the reach withholds one of these rights,
     /// including all entries of the same lineages.
-    pub(super) fn stored_without(
+    pub(crate) fn stored_without(
         &self,
         needs: u32,
     ) -> impl Iterator<Item = Result<(ByIdKey, ByIdRecord), StateError>> {
