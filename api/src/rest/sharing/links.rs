@@ -138,7 +138,8 @@ fn request_of(sent: PutLinkRequest) -> Result<LinkRequest, Failure> {
     let secret = |text: String| (!text.is_empty()).then(|| Secret::new(text));
     let new = [sent.update_password, sent.create_password].into_iter().find_map(secret);
     // Cells' Go SDK omits `false`. So in a whole card, the field is missing because it was cleared.
-    let required = link.password_required.or(link.current_downloads.is_some().then_some(false));
+    let cleared = link.current_downloads.is_some().then_some(false);
+    let required = link.password_required.or(cleared);
     let password = match (new, sent.password_enabled) {
         (Some(_), Some(false)) => return Err(bad("PasswordEnabled: turn it on to set a password")),
         (Some(new), _) => LinkPassword::New(new),
