@@ -150,6 +150,25 @@ async fn a_removed_person_does_not_return_with_a_team_that_is_added_later() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn deleting_a_removed_person_does_not_let_their_external_user_back_in() {
+    for ending in ["shares=end", "heir=heir"] {
+        let office = Office::open().await;
+        office.node.person("heir").await;
+        let guest = office.node.external(&office.bob, "guest").await;
+        let rule = json!({"Subject": "profile:standard", "Action": "READ", "Effect": "allow"});
+        office.node.call_as(&office.bob, "PUT", "/a/user/guest", json!({"Policies": [rule]})).await;
+        let team = office.node.team(&office.ana, "Site", &[&guest]).await;
+        let cell = office.cell(&[(&team, "r"), (&office.bob.id, "r")]).await;
+        office.call("PATCH", &members_path(&cell), json!({"Remove": [office.bob.id]})).await;
+        let admin = office.node.admin().await;
+        office.node.call_as(&admin, "DELETE", &format!("/a/user/bob?{ending}"), json!(null)).await;
+        let card = office.call("GET", &card_path(&cell), json!(null)).await;
+        assert!(card["Excluded"].to_string().contains(&guest.id), "{card}");
+        office.close().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_removed_person_does_not_return_as_their_external_user() {
     let office = Office::open().await;
     let guest = office.node.external(&office.bob, "guest").await;

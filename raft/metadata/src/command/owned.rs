@@ -5,7 +5,7 @@
 
 use skep_placement::ids::RecordId;
 
-use super::{rights_revision, user};
+use super::{rights_revision, share, user};
 use crate::keys::{KeyPart, OwnedKey, OwnedKind, RoleKey, StateKey, UserKey};
 use crate::state::people::{owned_workspace_key, record_bytes};
 use crate::state::rejection::{Stop, refuse};
@@ -78,6 +78,7 @@ pub(super) fn hand_over(
             user.is_orphaned = heir.is_none();
             forget_owner(transaction, &mut user)?;
             transaction.put(&key, &user);
+            share::pass_on_exclusions(transaction, from, was.id)?;
         }
         let is = heir.map(|owner| OwnedKey { owner, ..was });
         reindex(transaction, [Some(was), is]);

@@ -134,6 +134,30 @@ fn remove_member(
     Ok(())
 }
 
+/// Keeps an external user out of the cells that exclude its departing owner, who may know its
+/// password. A full cell exceeds its limit for this, because the owner's deletion must not fail.
+pub(super) fn pass_on_exclusions(
+    transaction: &mut Transaction<'_>,
+    owner: RecordId,
+    external: RecordId,
+) -> Result<(), Stop> {
+    let grants = read::rows::<GrantKey>(transaction.state(), &[&owner], Direction::Forward)
+        .collect::<Result<Vec<_>, StateError>>()?;
+    let user = people::record_bytes(external);
+    for (GrantKey { workspace, .. }, grant) in grants {
+        if grant.rights == Some(0)
+            && let Some(cell) = transaction.get(&WorkspaceKey { workspace })?
+            && cell.scope() == WorkspaceScope::Room
+            && cell.owner != user
+            && transaction.get(&GrantKey { user: external, workspace })?.is_none()
+            && is_still_member(transaction, workspace, external)?
+        {
+            set_member(transaction, &cell, &user, 0)?;
+        }
+    }
+    Ok(())
+}
+
 /// Enforces the limit on a cell's grants. So that former members cannot fill a cell, it first
 /// forgets the oldest exclusions of users who would have no access without them either.
 fn limit_grants(transaction: &mut Transaction<'_>, cell: &WorkspaceRecord) -> Result<(), Stop> {
