@@ -36,6 +36,7 @@ use crate::service::content::OpenRequest;
 use crate::service::place::{Place, RECYCLE_BIN};
 use crate::service::tree::{StatRequest, absent_or_fault, is_folder};
 use crate::service::user_path::UserPath;
+use crate::transfer_retry::TransferRetry;
 
 /// The memory that the zip writer keeps for each entry, apart from its name.
 const DIRECTORY_ENTRY_BYTES: usize = 300;
@@ -173,6 +174,16 @@ impl Archive {
 
     /// Opens a file with the rights that the caller has now, and returns its size and its bytes.
     async fn open(&mut self, entry: &ArchiveEntry) -> Result<(u64, ByteStream), Failure> {
+        let mut retry = TransferRetry::default();
+        loop {
+            match self.try_open(entry).await {
+                Ok(opened) => return Ok(opened),
+                Err(failure) => retry.wait_after(failure).await?,
+            }
+        }
+    }
+
+    async fn try_open(&mut self, entry: &ArchiveEntry) -> Result<(u64, ByteStream), Failure> {
         let (service, context) = (&self.service, self.context.continued());
         let (proof, _) = &mut self.selected[entry.selected];
         if proof.is_old() {

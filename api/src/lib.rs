@@ -54,6 +54,7 @@ mod sign_in;
 mod slots;
 mod thumbnails;
 pub mod tolerance;
+pub mod transfer_retry;
 mod turns;
 mod upload_buffers;
 pub mod web;

@@ -10,6 +10,11 @@ pub use sign_in::*;
 
 /// The deadline for all metadata operations of one request. It restarts after a body is read.
 pub const METADATA_WAIT: Duration = Duration::from_millis(4_000);
+/// The time for which a transfer that is under way waits for unavailable metadata. Giving up would
+/// waste all that it has transferred.
+pub const TRANSFER_METADATA_WAIT: Duration = Duration::from_secs(30);
+/// The pause before such a transfer repeats a failed read of the metadata.
+pub const TRANSFER_RETRY_PAUSE: Duration = Duration::from_millis(500);
 /// The time for which a job waits for a group that it reads. No client is waiting for an answer.
 pub const JOB_READ_WAIT: Duration = Duration::from_secs(600);
 /// The timeout for one command of a job.

@@ -284,6 +284,12 @@ impl RequestContext {
         Self { deadline, ..self.clone() }
     }
 
+    /// Returns a copy with a fresh deadline for the commit of a body. It may take as long as the
+    /// body `took`, within limits, because the client would otherwise have to send it all again.
+    pub(crate) fn after_transfer(&self, took: Duration) -> Self {
+        self.until(Instant::now() + took.min(limits::TRANSFER_METADATA_WAIT).max(self.wait))
+    }
+
     /// Returns a copy with a fresh deadline, for use after reading a body or finishing a job step.
     #[must_use]
     pub fn continued(&self) -> Self {
@@ -377,6 +383,16 @@ mod tests {
         let drawn = "07070707-0707-4707-8707-070707070707";
         for bad in [None, Some(""), Some("a b"), Some("line\nbreak"), Some(&*"x".repeat(65))] {
             assert_eq!(&*request_id(bad, &Sevens), drawn);
+        }
+    }
+
+    #[test]
+    fn only_a_long_transfer_waits_longer_for_its_commit() {
+        let request = super::RequestContext::new("put".into(), [127, 0, 0, 1].into());
+        for (took, wait) in [(0, 4), (10, 10), (3_600, 30)] {
+            let start = super::Instant::now();
+            let deadline = request.after_transfer(super::Duration::from_secs(took)).deadline();
+            assert_eq!((deadline - start).as_secs(), wait);
         }
     }
 

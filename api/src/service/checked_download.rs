@@ -1,4 +1,6 @@
 //! Rechecks the caller's rights while a download runs.
+//!
+//! Invariant: once a check is due, no byte is sent until it has succeeded.
 
 use bytes::Bytes;
 use futures_util::{StreamExt, stream};
@@ -11,6 +13,7 @@ use crate::error_code::Failure;
 use crate::metrics;
 use crate::ports::{BodyError, ByteStream};
 use crate::request_context::RequestContext;
+use crate::transfer_retry::TransferRetry;
 
 /// Wraps the bytes of `file` in a stream that fails once the caller may no longer read them.
 pub(super) fn with_rights_checks(
@@ -20,7 +23,8 @@ pub(super) fn with_rights_checks(
     file: &Entry,
     context: RequestContext,
 ) -> ByteStream {
-    let download = CheckedDownload { bytes, service, proof, file: file.entry.clone(), context };
+    let file = file.entry.clone();
+    let download = CheckedDownload { bytes, service, proof, file, context, is_due: false };
     Box::pin(stream::try_unfold(download, CheckedDownload::next))
 }
 
@@ -30,6 +34,8 @@ struct CheckedDownload {
     proof: Authorized<PreviewContent, Place>,
     file: Bytes,
     context: RequestContext,
+    /// True from a renewal of the proof until the file has been checked against it.
+    is_due: bool,
 }
 
 impl CheckedDownload {
@@ -50,8 +56,17 @@ impl CheckedDownload {
     }
 
     async fn check(&mut self) -> Result<(), Failure> {
-        let is_renewed = self.service.renew_if_due(&mut self.proof, &self.context).await?;
-        if !is_renewed || self.proof.reach().is_none() {
+        let mut retry = TransferRetry::default();
+        while let Err(failure) = self.try_check().await {
+            retry.wait_after(failure).await?;
+        }
+        self.is_due = false;
+        Ok(())
+    }
+
+    async fn try_check(&mut self) -> Result<(), Failure> {
+        self.is_due |= self.service.renew_if_due(&mut self.proof, &self.context).await?;
+        if !self.is_due || self.proof.reach().is_none() {
             return Ok(());
         }
         // The file may have been renamed, so only its Raft group can tell whether the caller's

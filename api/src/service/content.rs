@@ -11,6 +11,7 @@ use skep_metadata::wire::meta::v1::{
     query,
 };
 use skep_placement::ids::{DatasourceId, VersionId};
+use tokio::time::Instant;
 
 use super::audit::reads::AuditedRead;
 use super::checked_download::with_rights_checks;
@@ -153,8 +154,9 @@ impl Service {
                 body = self.within_quota(&proof, growth, body)?;
             }
         }
+        let begun = Instant::now();
         let written = self.write_body(&proof, &request, body, context).await?;
-        let context = context.continued();
+        let context = context.after_transfer(begun.elapsed());
         if let Some(fault) = self.checksum_fault(&request, &written) {
             return Err(fault);
         }

@@ -23,6 +23,7 @@ mod languages;
 mod locks;
 mod null_fields;
 mod openapi;
+mod outages;
 mod page;
 mod past;
 mod past_copies;

@@ -18,6 +18,7 @@ use futures_util::stream;
 use skep_api::budget::BudgetPermit;
 use skep_api::client_connection::ClientConnection;
 use skep_api::ports::{BodyError, ByteStream, ReadRequest};
+use skep_api::transfer_retry::TransferRetry;
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{ChunkId, DatasourceId, GroupId};
 use skep_placement::limits::CHUNK_LENGTH_BYTES_MAX;
@@ -419,10 +420,18 @@ impl ContentRead {
             ..meta::ContentQuery::default()
         };
         let query = meta::Query { what: Some(meta::query::What::Content(query)), reach: None };
-        let group = GroupId::from(self.datasource);
-        let answer =
-            self.shared.metadata.query(group, query, Instant::now() + METADATA_DEADLINE).await;
-        match answer.map_err(|error| BodyError::Unreadable(error.to_string()))?.what {
+        let (group, mut retry) = (GroupId::from(self.datasource), TransferRetry::default());
+        let answer = loop {
+            let deadline = Instant::now() + METADATA_DEADLINE;
+            match self.shared.metadata.query(group, query.clone(), deadline).await {
+                Ok(answer) => break answer,
+                Err(error) => retry
+                    .wait_after(error.into())
+                    .await
+                    .map_err(|failure| BodyError::Unreadable(failure.detail))?,
+            }
+        };
+        match answer.what {
             Some(meta::answer::What::Content(page)) => {
                 self.chunks = page.chunks.into();
                 self.chunk_offset = page.first_offset;

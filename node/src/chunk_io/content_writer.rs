@@ -15,6 +15,7 @@ use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesOrdered;
+use skep_api::limits::TRANSFER_METADATA_WAIT;
 use skep_api::ports::{BodyError, ByteStream, ContentWriteRequest, WriteError, Written};
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::GroupId;
@@ -25,8 +26,7 @@ use super::chunk_store::{DurableChunk, Plaintext, StoreError, store};
 use super::durability_check::{self, AppendedChunks};
 use super::file_hashes::FileHashes;
 use super::limits::{
-    APPEND_CHUNKS_MAX, BODY_IDLE_MAX, CHUNKS_IN_FLIGHT_MAX, METADATA_DEADLINE,
-    UNREGISTERED_BYTES_MAX,
+    APPEND_CHUNKS_MAX, BODY_IDLE_MAX, CHUNKS_IN_FLIGHT_MAX, UNREGISTERED_BYTES_MAX,
 };
 use super::memory::FillOutcome;
 use super::open_upload::OpenUpload;
@@ -281,7 +281,7 @@ impl ContentWrite {
             &self.shared,
             self.request.datasource,
             command,
-            Instant::now() + METADATA_DEADLINE,
+            Instant::now() + TRANSFER_METADATA_WAIT,
         )
         .await?;
         fail::fail_point!("upload-opened");
@@ -311,7 +311,7 @@ impl ContentWrite {
             .propose(
                 GroupId::from(self.request.datasource),
                 command,
-                Instant::now() + METADATA_DEADLINE,
+                Instant::now() + TRANSFER_METADATA_WAIT,
             )
             .await?;
         fail::fail_point!("upload-appended");

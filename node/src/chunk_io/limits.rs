@@ -52,8 +52,7 @@ pub const REPAIRS_MIB_MAX: usize = 16;
 /// How often a writer tries to repair a chunk while background work keeps changing its record.
 pub const REPAIR_ATTEMPTS_MAX: usize = 3;
 
-/// The timeout for commands and queries that a client waits for. It ensures that the client gets an
-/// error within five seconds if there is no quorum.
+/// The timeout for one query that a client waits for.
 pub const METADATA_DEADLINE: Duration = Duration::from_secs(4);
 
 /// The timeout for background commands, such as repairs and upload aborts.

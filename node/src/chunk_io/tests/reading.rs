@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
-use skep_api::ports::BodyError;
+use skep_api::ports::{BodyError, ChunkIo, ReadRequest};
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::DeviceId;
+use skep_raft::errors::QueryError;
 
-use super::rig::{DeviceFault, Rig, Settings, instance_of, large};
+use super::rig::{DATASOURCE, DeviceFault, Rig, Settings, instance_of, large, read_to_end};
 use crate::chunk_io::Times;
 
 /// Returns settings that effectively disable hedging.
@@ -175,4 +176,22 @@ async fn a_whole_chunk_takes_one_remote_call_whichever_shard_is_local() {
             assert_eq!(rig.damage().await.missing, 1 << local);
         }
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_read_waits_for_the_next_page_of_its_manifest() {
+    let (rig, bytes) = (Rig::new(&Settings::default()), large());
+    let chunks = vec![rig.groups.placed(&rig.store(&bytes).await[0])];
+    let outage = QueryError::Unavailable { why: "no leader".into(), retry_after: Duration::ZERO };
+    rig.groups.answer_page(Err(outage));
+    rig.groups.answer_page(Ok(meta::ContentAnswer { chunks, ..Default::default() }));
+    let reading = rig.chunks.read(ReadRequest {
+        datasource: DATASOURCE,
+        reader: Default::default(),
+        connection: None,
+        first: meta::ContentAnswer { more: true, ..Default::default() },
+        offset: 0,
+        length: 300_001,
+    });
+    assert_eq!(read_to_end(reading).await.unwrap(), bytes);
 }

@@ -1,6 +1,6 @@
 //! Fake metadata groups that return scripted replies and keep chunk records.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -42,6 +42,7 @@ struct ScriptedState {
     /// Every instance that an accepted command referenced.
     named: BTreeSet<InstanceId>,
     committed: Vec<meta::NewContent>,
+    pages: VecDeque<Result<meta::ContentAnswer, QueryError>>,
 }
 
 /// Metadata groups whose replies the test controls.
@@ -95,6 +96,11 @@ impl ScriptedGroups {
     /// Sets the outcome of future commits.
     pub(super) fn answer_commits(&self, commit: CommitScript) {
         *locked(&self.commits) = commit;
+    }
+
+    /// Adds a reply to a future query for a page of a manifest.
+    pub(super) fn answer_page(&self, page: Result<meta::ContentAnswer, QueryError>) {
+        locked(&self.kept).pages.push_back(page);
     }
 
     /// Changes the record of a chunk.
@@ -223,7 +229,9 @@ impl Groups for ScriptedGroups {
         if let Some(meta::command::What::Content(content)) = &command.what
             && matches!(content.what, Some(What::OpenUpload(_) | What::AppendUpload(_)))
         {
-            assert_soon(deadline);
+            let wait = deadline - Instant::now();
+            assert!(wait > Duration::from_secs(10), "a long upload would not outlast an election");
+            assert!(wait <= Duration::from_secs(30), "a client would wait too long");
         }
         Box::pin(async move {
             // Yield on both sides to simulate the command and the reply being in flight.
@@ -241,6 +249,11 @@ impl Groups for ScriptedGroups {
         deadline: Instant,
     ) -> BoxFuture<'_, Result<meta::Answer, QueryError>> {
         assert_soon(deadline);
+        if let Some(meta::query::What::Content(_)) = query.what {
+            let page = locked(&self.kept).pages.pop_front().expect("a page was scripted");
+            let what = page.map(|page| Some(meta::answer::What::Content(page)));
+            return Box::pin(async { Ok(meta::Answer { what: what?, ..meta::Answer::default() }) });
+        }
         let Some(meta::query::What::Chunk(asked)) = query.what else {
             panic!("only records are asked for here: {query:?}")
         };
@@ -254,7 +267,7 @@ impl Groups for ScriptedGroups {
     }
 }
 
-/// Asserts that a waiting client gets a reply within five seconds, even without a quorum.
+/// Asserts that a query ends within five seconds, even without a quorum.
 fn assert_soon(deadline: Instant) {
     assert!(deadline <= Instant::now() + Duration::from_secs(4), "a client would wait too long");
 }
