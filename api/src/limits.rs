@@ -31,6 +31,8 @@ pub const SEND_WAIT: Duration = Duration::from_secs(60);
 pub const REQUEST_SILENCE: Duration = Duration::from_secs(600);
 /// The time that a connection gets to close gracefully.
 pub const CLOSE_WAIT: Duration = Duration::from_secs(2);
+/// The assumed speed of the slowest client, which reads what an idle connection has sent it.
+pub const SLOW_CLIENT_BYTES_PER_SECOND: usize = 8 * 1024;
 /// The timeout for receiving a small body, or the start of any buffered body.
 pub const SMALL_BODY_WAIT: Duration = Duration::from_secs(30);
 /// The timeout for receiving a large buffered body.

@@ -14,6 +14,7 @@ use http_body::{Body, Frame, SizeHint};
 use tokio::time::{Instant, sleep_until};
 
 use super::unread_bytes::BodyWatch;
+use crate::limits;
 
 /// How long a connection may go without progress.
 #[derive(Clone, Copy, Debug)]
@@ -33,6 +34,7 @@ pub(super) struct Activity {
     progress_ms: AtomicU64,
     open: AtomicUsize,
     unclaimed_bytes: AtomicUsize,
+    sent_bytes: AtomicUsize,
 }
 
 /// A guard for an in-flight request, held by its body, its handler and its response.
@@ -47,6 +49,7 @@ impl Activity {
             progress_ms: AtomicU64::new(0),
             open: AtomicUsize::new(0),
             unclaimed_bytes: AtomicUsize::new(0),
+            sent_bytes: AtomicUsize::new(0),
         }
     }
 
@@ -61,6 +64,19 @@ impl Activity {
     pub(super) fn record_progress(&self) {
         let now = u64::try_from(self.began.elapsed().as_millis()).unwrap_or(u64::MAX);
         self.progress_ms.store(now, Ordering::Release);
+    }
+
+    /// Records a write that counts as progress.
+    pub(super) fn record_sent(&self, bytes: usize) {
+        self.sent_bytes.fetch_add(bytes, Ordering::Relaxed);
+        self.record_progress();
+    }
+
+    /// Returns the time that a slow client may need to read what the sockets have buffered.
+    pub(super) fn reading_time(&self) -> Duration {
+        let sent = self.sent_bytes.load(Ordering::Relaxed);
+        let seconds = u64::try_from(sent / limits::SLOW_CLIENT_BYTES_PER_SECOND);
+        Duration::from_secs(seconds.unwrap_or(u64::MAX)).min(self.timeouts.open)
     }
 
     pub(super) fn record_received(&self, bytes: usize) {

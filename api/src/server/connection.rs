@@ -34,6 +34,7 @@ use crate::budget::Budget;
 use crate::client_connection::ClientConnection;
 use crate::limits;
 use crate::request_context::Transport;
+use crate::rest::charged_response::hold_until_sent;
 
 /// The router and HTTP settings that all connections share.
 #[derive(Clone)]
@@ -103,7 +104,8 @@ impl ConnectionHandler {
                     stream_budget::answer_within(streams, remote.ip(), router, request).await
                 };
                 if let Some(unsent) = unsent {
-                    response = unsent.admit(response).await;
+                    // The last piece can wait for flow control long after the body has ended.
+                    response = hold_until_sent(unsent.admit(response).await, Arc::clone(&open));
                 }
                 Ok::<_, Infallible>(response.map(|body| CountedBody::new(body, open, None)))
             }
@@ -123,10 +125,9 @@ impl ConnectionHandler {
         };
         if ended.is_none() && !activity.is_stuck() {
             connection.as_mut().graceful_shutdown();
-            // A request may have just arrived, so give it time to complete.
             ended = tokio::select! {
                 biased;
-                () = activity.timed_out_since(Instant::now(), limits::CLOSE_WAIT) => None,
+                () = wait_for_close(&activity, &ending) => None,
                 ended = pacer.run(connection.as_mut()) => Some(ended),
                 () = unread.exceeded(&activity) => return,
             };
@@ -148,6 +149,18 @@ async fn wait_for_drain(ending: &CancellationToken, first_request: &Cancellation
     ending.cancelled().await;
     let _asked_or_not =
         tokio::time::timeout(limits::FIRST_REQUEST_WAIT, first_request.cancelled()).await;
+}
+
+/// Waits until a graceful shutdown has taken too long.
+///
+/// A request may have just arrived, and gets time to complete. An HTTP/2 client confirms the
+/// shutdown only once it has read all that was sent. If the socket were closed earlier, the
+/// client's next frame would reset it and discard the rest. A draining node cannot wait for that.
+async fn wait_for_close(activity: &Activity, ending: &CancellationToken) {
+    let (since, wait) = (Instant::now(), limits::CLOSE_WAIT + activity.reading_time());
+    if ending.run_until_cancelled(activity.timed_out_since(since, wait)).await.is_none() {
+        activity.timed_out_since(since, limits::CLOSE_WAIT).await;
+    }
 }
 
 fn builder(options: &ServerOptions) -> auto::Builder<TokioExecutor> {
@@ -185,17 +198,27 @@ mod tests {
 
     /// The header block of `GET /`.
     const GET: &[u8] = b"\x82\x86\x84\x01\x01x";
+    const DATA: u8 = 0;
     const HEADERS: u8 = 1;
     const PING: u8 = 6;
     const GOAWAY: u8 = 7;
+    const WINDOW_UPDATE: u8 = 8;
 
     /// Serves a connection on which the client has sent `frames`, and can buffer only a few bytes.
     async fn connect(router: Router, frames: &[Vec<u8>]) -> (DuplexStream, Budget<IpAddr>) {
+        connect_with(router, &opening(frames), 1_024).await
+    }
+
+    async fn connect_with(
+        router: Router,
+        sent: &[u8],
+        buffer_bytes: usize,
+    ) -> (DuplexStream, Budget<IpAddr>) {
         let options = ServerOptions { head_wait: Duration::from_millis(200), ..Default::default() };
         let ending = CancellationToken::new();
         let handler = ConnectionHandler::new(&options, router, FairShares::default(), ending);
-        let ((mut client, server), budget) = (duplex(1_024), handler.streams.clone());
-        client.write_all(&opening(frames)).await.expect("it is open");
+        let ((mut client, server), budget) = (duplex(buffer_bytes), handler.streams.clone());
+        client.write_all(sent).await.expect("it is open");
         let (remote, transport) =
             (SocketAddr::from(([192, 0, 2, 1], 1)), Transport { secure: false });
         tokio::spawn(handler.serve(server, remote, transport, ClientConnection::default()));
@@ -225,6 +248,33 @@ mod tests {
         }
         client.write_all(&frame(PING, 0, 0, &[0; 8])).await.expect("it is open");
         assert_eq!(next_frame(&mut client, PING).await, Some(1), "the first one is the answer");
+    }
+
+    /// Waits until a connection that is idle from now on has been closed.
+    async fn outlast_idle_connection() {
+        let (mut idle, _) = connect(Router::new(), &[]).await;
+        idle.read_to_end(&mut Vec::new()).await.expect("it is closed");
+    }
+
+    #[tokio::test]
+    async fn the_end_of_a_slow_download_is_not_taken_for_idleness() {
+        let router =
+            |bytes| Router::new().route("/", get(move || async move { vec![7_u8; bytes] }));
+        let request = opening(&[frame(HEADERS, 5, 1, GET)]);
+        // The rest waits for flow control, in the socket's buffer, or for room in that buffer.
+        let (mut limited, _) = connect_with(router(70_000), &request, 1 << 20).await;
+        let (mut buffered, _) = connect_with(router(60_000), &request, 1 << 20).await;
+        let (mut blocked, _) =
+            connect_with(router(9_000), b"GET / HTTP/1.1\r\nhost: x\r\n\r\n", 256).await;
+        for _ in 0..2 {
+            outlast_idle_connection().await;
+        }
+        for client in [&mut limited, &mut buffered] {
+            let more = [0, 1].map(|stream| frame(WINDOW_UPDATE, 0, stream, &[0, 1, 0, 0]));
+            client.write_all(&more.concat()).await.expect("it is open");
+            while next_frame(client, DATA).await.expect("the response is complete") & 1 == 0 {}
+        }
+        blocked.read_exact(&mut [0; 9_000]).await.expect("the response is complete");
     }
 
     #[tokio::test]

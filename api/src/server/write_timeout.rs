@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, Sleep, sleep};
 
-use super::activity::Activity;
+use super::activity::{Activity, RequestInFlight};
 
 /// The smallest write that counts as progress. Smaller ones may be HTTP/2 pings, which are sent on
 /// stalled connections too.
@@ -23,12 +23,14 @@ pub(super) struct WriteTimeout<S> {
     activity: Arc<Activity>,
     /// Restarted whenever writes become blocked.
     timer: Option<Pin<Box<Sleep>>>,
-    is_stalled: bool,
+    /// Present while writes are blocked. The connection is not idle then, although its last
+    /// response may have ended.
+    stall: Option<Arc<RequestInFlight>>,
 }
 
 impl<S> WriteTimeout<S> {
     pub(super) fn new(stream: S, timeout: Duration, activity: Arc<Activity>) -> Self {
-        Self { stream, timeout, activity, timer: None, is_stalled: false }
+        Self { stream, timeout, activity, timer: None, stall: None }
     }
 
     fn written(
@@ -36,8 +38,8 @@ impl<S> WriteTimeout<S> {
         written: Poll<io::Result<usize>>,
         context: &mut Context<'_>,
     ) -> Poll<io::Result<usize>> {
-        if matches!(written, Poll::Ready(Ok(bytes)) if bytes >= PROGRESS_BYTES_MIN) {
-            self.activity.record_progress();
+        if let Poll::Ready(Ok(bytes @ PROGRESS_BYTES_MIN..)) = written {
+            self.activity.record_sent(bytes);
         }
         self.watch(written, context)
     }
@@ -49,13 +51,13 @@ impl<S> WriteTimeout<S> {
         context: &mut Context<'_>,
     ) -> Poll<io::Result<T>> {
         if written.is_ready() {
-            self.is_stalled = false;
+            self.stall = None;
             return written;
         }
         let timeout = self.timeout;
         let timer = self.timer.get_or_insert_with(|| Box::pin(sleep(timeout)));
-        if !self.is_stalled {
-            self.is_stalled = true;
+        if self.stall.is_none() {
+            self.stall = Some(self.activity.begin());
             timer.as_mut().reset(Instant::now() + timeout);
         }
         ready!(timer.as_mut().poll(context));
