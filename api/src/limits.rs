@@ -93,8 +93,12 @@ pub const PROPERTY_BYTES: usize = 8 * 1024;
 pub const HEAD_BYTES: usize = 64 * 1024;
 /// The maximum number of fields in the head of an HTTP/2 request. Each cookie can be a field.
 pub const HEAD_FIELDS: usize = 256;
-/// The number of HTTP/2 heads that a stranger's connection can send before it may be paused.
-pub const HEADS_UNPACED: usize = 16;
+/// The number of HTTP/2 heads that a connection can send before it may be paused.
+pub const HEADS_UNPACED: usize = 2;
+/// The number of bytes that an HTTP/2 connection can send before it may be paused.
+pub const BYTES_UNPACED: usize = 8 * 1024;
+/// The number of frames after which an HTTP/2 connection yields before it reads more.
+pub const FRAMES_PER_POLL: usize = 32;
 /// The maximum size of the response heads that one HTTP/2 connection has yet to send.
 pub const HEADS_UNSENT_BYTES: u32 = 32 * 1024;
 /// The maximum number of fields in the trailers of an HTTP/2 request.

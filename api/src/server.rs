@@ -15,7 +15,7 @@ use http::header::{CONNECTION, HOST, X_CONTENT_TYPE_OPTIONS};
 use http::{HeaderValue, Method, StatusCode, Uri, Version};
 use percent_encoding::percent_decode;
 use skep_placement::ids::RecordId;
-use skep_raft::fair_share::{FairShares, Meter};
+use skep_raft::fair_share::Meter;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
@@ -44,6 +44,7 @@ mod connection;
 mod header_blocks;
 mod header_guard;
 mod log_allowance;
+mod read_pacer;
 mod request_line;
 mod response_budget;
 mod stream_budget;
@@ -130,7 +131,8 @@ pub async fn serve(
     let ending = CancellationToken::new();
     let shares = app.service().metadata().shares().clone();
     let server = Server {
-        handler: ConnectionHandler::new(&options, routes(app.clone()), shares, ending.clone()),
+        handler: ConnectionHandler::new(&options, routes(app.clone()), shares, ending.clone())
+            .trusting(&app.options().trusted_proxies),
         tls: tls.map(TlsAcceptor::from),
         slots: Slots::new(options.connections, limits::CONNECTIONS_MODEST),
     };
@@ -324,7 +326,7 @@ fn count_response(protocol: &ProtocolMeter, response: &Response) {
 /// which is known only after the handler has authenticated the request.
 async fn run_metered(app: &App, remote: IpAddr, request: Request, next: Next) -> Response {
     let (shares, method) = (app.service().metadata().shares(), request.method().clone());
-    let meter = meter_of_network(shares, remote);
+    let meter = Meter::of_network(shares, id_of_network(remote));
     let response = meter.clone().run(std::pin::pin!(next.run(request))).await;
     let Some(account) = meter.account() else {
         meter.settle_as_stranger().await;
@@ -333,12 +335,13 @@ async fn run_metered(app: &App, remote: IpAddr, request: Request, next: Next) ->
     response_budget::charge(app.responses(), (shares, account), &method, response)
 }
 
-fn meter_of_network(shares: &FairShares, remote: IpAddr) -> Meter {
+/// Returns the id under which the work for the strangers in a network is charged.
+fn id_of_network(remote: IpAddr) -> RecordId {
     let network = match network_of(remote) {
         IpAddr::V4(address) => address.to_ipv6_mapped(),
         IpAddr::V6(address) => address,
     };
-    Meter::of_network(shares, RecordId(network.octets()))
+    RecordId(network.octets())
 }
 
 /// Formats a request's method and path for the audit log. The query string is omitted, because it

@@ -15,6 +15,7 @@
 //!
 //! Source: the virtual scheduling algorithm of ITU-T I.371, annex A.
 
+mod connection_meter;
 mod ledger;
 #[cfg(test)]
 mod tests;
@@ -30,6 +31,7 @@ use skep_placement::ids::RecordId;
 use tokio::task::{JoinError, spawn_blocking};
 use tokio::time::{Instant, sleep};
 
+pub use self::connection_meter::ConnectionMeter;
 pub use self::ledger::FairShares;
 use self::ledger::{AccountShare, WorkKind};
 use crate::consensus::limits;
@@ -125,14 +127,6 @@ impl Meter {
     pub async fn settle_as_stranger(&self) {
         if let Some(share) = self.0.charge_network() {
             self.0.shares.pause(&share, Instant::now() + limits::ACCOUNT_PAUSE_MAX).await;
-        }
-    }
-
-    /// Like [`Meter::settle_as_stranger`], but waits for the whole debt, however long it has been
-    /// in the queue. It is for work that has no deadline and could otherwise outrun its share.
-    pub async fn settle_in_full(&self) {
-        if let Some(share) = self.0.charge_network() {
-            self.0.shares.pause(&share, None).await;
         }
     }
 

@@ -19,17 +19,19 @@ use http::{StatusCode, Version};
 use hyper::body::{Body as _, Incoming};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto;
+use ipnet::IpNet;
 use skep_raft::fair_share::FairShares;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::activity::{Activity, CountedBody, ProgressTimeouts};
-use super::header_guard::{HeaderGuard, ReadPacer};
+use super::header_guard::HeaderGuard;
+use super::read_pacer::ReadPacer;
 use super::request_line::FragmentScanner;
 use super::unread_bytes::UnreadBytes;
 use super::write_timeout::WriteTimeout;
-use super::{ServerOptions, meter_of_network, stream_budget};
+use super::{ServerOptions, stream_budget};
 use crate::budget::Budget;
 use crate::client_connection::ClientConnection;
 use crate::limits;
@@ -45,6 +47,7 @@ pub(super) struct ConnectionHandler {
     /// The memory of open HTTP/2 requests, counted per client network.
     streams: Budget<IpAddr>,
     shares: FairShares,
+    trusted_proxies: Arc<[IpNet]>,
     /// Cancelled when connections should close after finishing their in-flight requests.
     ending: CancellationToken,
 }
@@ -57,7 +60,18 @@ impl ConnectionHandler {
         ending: CancellationToken,
     ) -> Self {
         let (builder, streams) = (builder(options), stream_budget::for_node());
-        Self { builder, router, head_wait: options.head_wait, streams, shares, ending }
+        let (head_wait, trusted_proxies) = (options.head_wait, Arc::default());
+        Self { builder, router, head_wait, streams, shares, trusted_proxies, ending }
+    }
+
+    /// Exempts the connections of these proxies from pacing.
+    pub(super) fn trusting(self, proxies: &[IpNet]) -> Self {
+        Self { trusted_proxies: proxies.into(), ..self }
+    }
+
+    fn pacer(&self, peer: IpAddr, client: &ClientConnection) -> Arc<ReadPacer> {
+        let is_proxy = self.trusted_proxies.iter().any(|it| it.contains(&peer.to_canonical()));
+        ReadPacer::new(client.clone(), peer, (!is_proxy).then(|| self.shares.clone()))
     }
 
     pub(super) async fn serve<S>(
@@ -69,12 +83,12 @@ impl ConnectionHandler {
     ) where
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
-        let Self { builder, router, head_wait, streams, shares, ending } = self;
+        let pacer = self.pacer(remote.ip(), &client);
+        let Self { builder, router, head_wait, streams, ending, .. } = self;
         let activity = Arc::new(Activity::new(ProgressTimeouts {
             idle: head_wait,
             open: limits::REQUEST_SILENCE,
         }));
-        let pacer = ReadPacer::new(client.clone(), meter_of_network(&shares, remote.ip()));
         let stream = HeaderGuard::new(stream, streams.clone(), remote.ip(), Arc::clone(&pacer));
         let unsent = stream.unsent_heads();
         let (stream, fragments) = FragmentScanner::new(stream);

@@ -41,6 +41,7 @@ pub(super) struct HeaderBlocks {
     /// The highest stream with a head. A later block on this or a lower stream holds trailers.
     last_stream: u32,
     begun: usize,
+    frames: usize,
     is_continued: bool,
     fields: FieldCounter,
 }
@@ -59,6 +60,16 @@ impl HeaderBlocks {
     /// Returns the number of blocks that the client has begun.
     pub(super) fn begun(&self) -> usize {
         self.begun
+    }
+
+    /// Returns true once the client has sent the preface of HTTP/2.
+    pub(super) fn is_http2(&self) -> bool {
+        !self.is_http1 && self.preface_bytes == PREFACE.len()
+    }
+
+    /// Returns the number of frames that have begun since the previous call.
+    pub(super) fn take_frames(&mut self) -> usize {
+        std::mem::take(&mut self.frames)
     }
 
     /// Returns true while a block of several frames is unfinished.
@@ -92,6 +103,7 @@ impl HeaderBlocks {
     }
 
     fn begin_frame(&mut self) -> Result<(), BlockRefused> {
+        self.frames += 1;
         let [high, middle, low, kind, flags, stream @ ..] = self.frame_header;
         let length = usize::from(high) << 16 | usize::from(middle) << 8 | usize::from(low);
         if kind == KIND_PUSH_PROMISE || (kind == KIND_CONTINUATION) != self.is_continued {

@@ -2,24 +2,21 @@
 //!
 //! - A block that [`HeaderBlocks`] refuses never reaches the decoder. The connection is closed.
 //! - An unfinished block is charged to the peer, because the decoder keeps its fields in memory.
-//! - The time that a stranger's connection takes is charged to its network ([`ReadPacer`]).
+//! - The time to decode the frames is charged to the peer or its user ([`ReadPacer`]).
 
-use std::future::poll_fn;
 use std::io::{self, IoSlice};
 use std::net::IpAddr;
-use std::pin::{Pin, pin};
+use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
-use std::sync::atomic::Ordering::Relaxed;
 use std::task::{Context, Poll, ready};
 
-use skep_raft::fair_share::Meter;
+use bytes::Bytes;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use super::header_blocks::HeaderBlocks;
+use super::read_pacer::ReadPacer;
 use super::unsent_heads::UnsentHeads;
 use crate::budget::{Budget, BudgetPermit, network_of};
-use crate::client_connection::ClientConnection;
 use crate::limits;
 
 /// The estimated memory of an unfinished block: its fields, and the frames of an unfinished field.
@@ -34,53 +31,11 @@ pub(super) struct HeaderGuard<S> {
     unfinished: Option<BudgetPermit<IpAddr>>,
     pacer: Arc<ReadPacer>,
     unsent: Arc<UnsentHeads>,
-}
-
-/// Pauses a stranger's connection between reads while its network has used more than its share.
-///
-/// The first few requests are exempt, so that a user in the same network can authenticate. From
-/// then on the connection is never paused, because it may be a proxy's and carry many users.
-pub(super) struct ReadPacer {
-    client: ClientConnection,
-    meter: Meter,
-    has_many_blocks: AtomicBool,
-    /// True if the current poll of the connection has already read from the stream.
-    has_read: AtomicBool,
-}
-
-impl ReadPacer {
-    pub(super) fn new(client: ClientConnection, meter: Meter) -> Arc<Self> {
-        let (has_many_blocks, has_read) = Default::default();
-        Arc::new(Self { client, meter, has_many_blocks, has_read })
-    }
-
-    /// Runs the connection that reads from this pacer's [`HeaderGuard`].
-    ///
-    /// # Cancel safety
-    /// The connection can be run again.
-    pub(super) async fn run<F: Future>(&self, mut connection: Pin<&mut F>) -> F::Output {
-        let mut pause = pin!(None);
-        poll_fn(|context| {
-            if !self.is_pacing() {
-                pause.set(None);
-                return connection.as_mut().poll(context);
-            }
-            if pause.is_none() {
-                pause.set(Some(self.meter.settle_in_full()));
-            }
-            if let Some(waiting) = pause.as_mut().as_pin_mut() {
-                ready!(waiting.poll(context));
-            }
-            pause.set(None);
-            self.has_read.store(false, Relaxed);
-            self.meter.measure(|| connection.as_mut().poll(context))
-        })
-        .await
-    }
-
-    fn is_pacing(&self) -> bool {
-        self.has_many_blocks.load(Relaxed) && self.client.account().is_none()
-    }
+    /// The number of bytes that were read from an HTTP/2 client.
+    read_bytes: usize,
+    /// The read that went beyond the opening. It is passed on only after the first pause, or else
+    /// each new connection could have a whole buffer of heads decoded.
+    withheld: Bytes,
 }
 
 impl<S> HeaderGuard<S> {
@@ -99,6 +54,8 @@ impl<S> HeaderGuard<S> {
             unfinished: None,
             pacer,
             unsent: UnsentHeads::new(),
+            read_bytes: 0,
+            withheld: Bytes::new(),
         }
     }
 
@@ -109,9 +66,6 @@ impl<S> HeaderGuard<S> {
 
     fn check(&mut self, bytes: &[u8]) -> io::Result<()> {
         self.blocks.scan(bytes).map_err(io::Error::other)?;
-        if self.blocks.begun() > limits::HEADS_UNPACED {
-            self.pacer.has_many_blocks.store(true, Relaxed);
-        }
         if !self.blocks.is_continued() {
             self.unfinished = None;
         } else if self.unfinished.is_none() {
@@ -121,6 +75,19 @@ impl<S> HeaderGuard<S> {
         }
         Ok(())
     }
+
+    /// Counts a read of HTTP/2 frames. Returns true if it is the one that exceeds the opening.
+    fn ends_opening(&mut self, bytes: usize) -> bool {
+        self.read_bytes = self.read_bytes.saturating_add(bytes);
+        (self.blocks.begun() > limits::HEADS_UNPACED || self.read_bytes > limits::BYTES_UNPACED)
+            && self.pacer.end_opening()
+    }
+}
+
+/// Ends the current poll of the connection, and asks for the next one.
+fn yield_now<T>(context: &Context<'_>) -> Poll<T> {
+    context.waker().wake_by_ref();
+    Poll::Pending
 }
 
 impl<S: AsyncRead + Unpin> AsyncRead for HeaderGuard<S> {
@@ -129,16 +96,32 @@ impl<S: AsyncRead + Unpin> AsyncRead for HeaderGuard<S> {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        if self.pacer.is_pacing() && self.pacer.has_read.load(Relaxed) {
-            // The pacer can pause only between polls, so end this one.
-            context.waker().wake_by_ref();
-            return Poll::Pending;
+        if self.pacer.must_yield() {
+            return yield_now(context);
+        }
+        if !self.withheld.is_empty() {
+            let mut piece = std::mem::take(&mut self.withheld);
+            if piece.len() > buffer.remaining() {
+                self.withheld = piece.split_off(buffer.remaining());
+            }
+            buffer.put_slice(&piece);
+            self.pacer.record_frames(limits::FRAMES_PER_POLL);
+            return Poll::Ready(Ok(()));
         }
         let before = buffer.filled().len();
         ready!(Pin::new(&mut self.stream).poll_read(context, buffer))?;
-        self.pacer.has_read.store(true, Relaxed);
-        let checked = self.check(&buffer.filled()[before..]);
-        Poll::Ready(checked.inspect_err(|_refused| buffer.set_filled(before)))
+        self.check(&buffer.filled()[before..]).inspect_err(|_refused| buffer.set_filled(before))?;
+        if self.blocks.is_http2() {
+            let frames = self.blocks.take_frames();
+            self.pacer.record_frames(frames);
+            if self.ends_opening(buffer.filled().len() - before) {
+                self.withheld = Bytes::copy_from_slice(&buffer.filled()[before..]);
+                buffer.set_filled(before);
+                self.pacer.record_frames(limits::FRAMES_PER_POLL);
+                return yield_now(context);
+            }
+        }
+        Poll::Ready(Ok(()))
     }
 }
 
@@ -176,21 +159,51 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for HeaderGuard<S> {
 
 #[cfg(test)]
 mod tests {
+    use std::pin::pin;
+    use std::time::Duration;
+
     use futures_util::FutureExt;
     use skep_placement::ids::RecordId;
-    use skep_raft::fair_share::FairShares;
+    use skep_raft::fair_share::{ConnectionMeter, FairShares};
     use tokio::io::AsyncReadExt;
 
     use super::super::header_blocks::tests::{frame, opening};
-    use super::{
-        Arc, Budget, ClientConnection, HeaderGuard, IpAddr, Meter, ReadPacer,
-        UNFINISHED_BLOCK_BYTES, limits, pin,
-    };
+    use super::super::id_of_network;
+    use super::{Arc, Budget, HeaderGuard, IpAddr, ReadPacer, UNFINISHED_BLOCK_BYTES, limits};
+    use crate::client_connection::ClientConnection;
+
+    const PEER: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 1));
+    const USER: RecordId = RecordId([2; 16]);
 
     fn guard<S>(stream: S, budget: &Budget<IpAddr>) -> HeaderGuard<S> {
-        let meter = Meter::of_network(&FairShares::default(), RecordId([1; 16]));
-        let pacer = ReadPacer::new(ClientConnection::default(), meter);
-        HeaderGuard::new(stream, budget.clone(), IpAddr::from([192, 0, 2, 1]), pacer)
+        let pacer = ReadPacer::new(ClientConnection::default(), PEER, None);
+        HeaderGuard::new(stream, budget.clone(), PEER, pacer)
+    }
+
+    fn heads(count: usize) -> Vec<u8> {
+        opening(&(1..).take(count).map(|id| frame(1, 5, id, &[0x82])).collect::<Vec<_>>())
+    }
+
+    /// Returns true if all of `sent` is passed on without a pause.
+    fn passes_at_once(sent: &[u8], user: Option<RecordId>, shares: Option<&FairShares>) -> bool {
+        let pacer = ReadPacer::new(ClientConnection::default(), PEER, shares.cloned());
+        user.inspect(|user| pacer.client.sign_in(*user));
+        let mut guard = HeaderGuard::new(sent, Budget::new(1, 0), PEER, Arc::clone(&pacer));
+        let mut read = Vec::with_capacity(sent.len());
+        let has_ended = {
+            let mut reading = pin!(guard.read_to_end(&mut read));
+            (0..10).any(|_| pacer.run(reading.as_mut()).now_or_never().is_some())
+        };
+        assert_eq!(read, if has_ended { sent } else { &[][..] }, "a pause comes before decoding");
+        has_ended
+    }
+
+    /// Works on many threads until the share of `meter` is used up for a while.
+    fn exhaust(meter: &ConnectionMeter) {
+        let work = || meter.measure(|| std::thread::park_timeout(Duration::from_millis(200)));
+        let threads = 16 * std::thread::available_parallelism().map_or(1, usize::from);
+        std::thread::scope(|scope| (0..threads).for_each(|_| drop(scope.spawn(work))));
+        assert!(meter.is_in_debt());
     }
 
     #[tokio::test]
@@ -205,23 +218,24 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn only_a_busy_stranger_is_limited_to_one_read_per_poll() {
-        let many = limits::HEADS_UNPACED + 1;
-        for (heads, is_user, is_paced) in
-            [(many - 1, false, false), (many, true, false), (many, false, true)]
-        {
-            let heads: Vec<_> = (1..).take(heads).map(|id| frame(1, 5, id, &[0x82])).collect();
-            let (heads, more) = (opening(&heads), frame(0xf0, 0, 0, &[]));
-            let mut guard = guard(heads.chain(&more[..]), &Budget::new(1, 0));
-            let (pacer, mut read) = (Arc::clone(&guard.pacer), Vec::with_capacity(4_096));
-            if is_user {
-                pacer.client.sign_in(RecordId([2; 16]));
+    async fn only_the_opening_of_a_greedy_client_is_decoded_without_a_pause() {
+        let (few, many) = (heads(limits::HEADS_UNPACED), heads(limits::HEADS_UNPACED + 1));
+        let junk = opening(&[frame(0xf0, 0, 0, &[0; limits::BYTES_UNPACED])]);
+        let http1 = [&b"PUT / HTTP/1.1\r\n\r\n"[..], &junk].concat();
+        for (greedy, other) in [(None, Some(USER)), (Some(USER), None)] {
+            let shares = FairShares::default();
+            let meter = match greedy {
+                Some(user) => ConnectionMeter::of_account(&shares, user),
+                None => ConnectionMeter::of_network(&shares, id_of_network(PEER)),
+            };
+            exhaust(&meter);
+            for sent in [&few, &http1] {
+                assert!(passes_at_once(sent, greedy, Some(&shares)));
             }
-            let mut reading = pin!(guard.read_to_end(&mut read));
-            assert_eq!(pacer.run(reading.as_mut()).now_or_never().is_none(), is_paced);
-            if is_paced {
-                let bytes = pacer.run(reading).await.expect("all is passed on");
-                assert_eq!(bytes, heads.len() + more.len());
+            for sent in [&many, &junk] {
+                assert!(!passes_at_once(sent, greedy, Some(&shares)));
+                assert!(passes_at_once(sent, other, Some(&shares)));
+                assert!(passes_at_once(sent, greedy, None), "a trusted proxy is never paused");
             }
         }
     }

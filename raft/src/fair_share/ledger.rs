@@ -3,7 +3,8 @@
 //! burst allowance is paused.
 //!
 //! An account that is alone may use nearly all threads. While others are active too, it gets less
-//! than half of them. Times are in nanoseconds.
+//! than half of them. So does a stranger's network while any account is active. Times are in
+//! nanoseconds.
 
 use std::collections::BTreeMap;
 use std::num::NonZero;
@@ -32,6 +33,8 @@ struct WorkLedger {
     latest: AtomicU64,
     /// The time until which more than one account counts as active.
     contended_until: AtomicU64,
+    /// The time until which any account counts as active.
+    active_until: AtomicU64,
 }
 
 #[derive(Debug, Default)]
@@ -62,6 +65,8 @@ pub(super) enum WorkKind {
     Blocking,
     /// A request that did not authenticate, such as a health check. It slows down no account.
     Stranger,
+    /// The frames of a user's connection. They slow down no account either.
+    Frames,
 }
 
 impl Default for FairShares {
@@ -80,6 +85,7 @@ impl FairShares {
             accounts: Mutex::default(),
             latest: AtomicU64::new(0),
             contended_until: AtomicU64::new(0),
+            active_until: AtomicU64::new(0),
         }))
     }
 
@@ -127,10 +133,16 @@ impl FairShares {
 
     /// Charges the time from `started` until now.
     pub(super) fn charge(&self, share: &AccountShare, started: u64, kind: WorkKind) {
-        if kind != WorkKind::Stranger {
+        let now = self.now();
+        if matches!(kind, WorkKind::Poll | WorkKind::Blocking) {
             self.note_active(share.account);
+            // Write rarely, because all threads read this value.
+            let active = nanos(limits::ACCOUNT_ACTIVE);
+            if self.0.active_until.load(Relaxed) < now + active / 2 {
+                self.0.active_until.store(now + active, Relaxed);
+            }
         }
-        self.charge_between(share, started..self.now(), kind);
+        self.charge_between(share, started..now, kind);
     }
 
     pub(super) fn charge_between(
@@ -140,7 +152,10 @@ impl FairShares {
         kind: WorkKind,
     ) {
         let processors = u64::try_from(self.0.processors).unwrap_or(1);
-        let eighths = if time.end < self.0.contended_until.load(Relaxed) {
+        let gives_way = kind == WorkKind::Stranger && time.end < self.0.active_until.load(Relaxed);
+        let eighths = if gives_way {
+            limits::ACCOUNT_EIGHTHS_CONTENDED * processors
+        } else if time.end < self.0.contended_until.load(Relaxed) {
             (limits::ACCOUNT_EIGHTHS_CONTENDED * processors).max(limits::ACCOUNT_EIGHTHS_ALONE)
         } else if kind == WorkKind::Blocking {
             return;

@@ -37,6 +37,19 @@ fn the_share_is_smaller_while_others_are_active() {
     assert!(exceeds(&contended(), 4, WorkKind::Blocking));
 }
 
+#[test]
+fn a_stranger_gives_way_even_to_a_single_account() {
+    let beside_bob = || {
+        let shares = FairShares::for_processors(8, HOUR);
+        Meter::of_account(&shares, BOB).measure(|| ());
+        shares
+    };
+    assert!(!exceeds(&FairShares::for_processors(8, HOUR), 7, WorkKind::Stranger));
+    assert!(!exceeds(&beside_bob(), 3, WorkKind::Stranger));
+    assert!(exceeds(&beside_bob(), 4, WorkKind::Stranger));
+    assert!(!exceeds(&beside_bob(), 7, WorkKind::Frames), "they may be his own");
+}
+
 #[tokio::test]
 async fn only_the_account_in_debt_pauses() {
     let shares = contended();
@@ -73,9 +86,9 @@ async fn a_stranger_who_hangs_up_delays_the_next_one_from_that_network() {
 #[tokio::test]
 async fn settling_in_full_leaves_no_debt() {
     let shares = FairShares::for_processors(1, HOUR);
-    let meter = Meter::of_network(&shares, EVE);
-    meter.0.uncharged_nanos.store(HOUR / 2, Relaxed);
-    meter.settle_in_full().await;
+    let meter = ConnectionMeter::of_network(&shares, EVE);
+    assert!(exceeds(&shares, 2, WorkKind::Stranger) && meter.is_in_debt());
+    meter.settle().await;
     assert!(shares.debt(&shares.of(EVE)) < limits::ACCOUNT_PAUSE_MAX / 2);
     assert!(!shares.is_contended(), "a stranger slows down no account");
 }
