@@ -138,13 +138,16 @@ impl App {
             service,
             authenticator,
             draining: CancellationToken::new(),
-            bodies: Budget::new(options.bodies_bytes, options.json_body_bytes),
+            bodies: Budget::new(options.bodies_bytes, options.json_body_bytes)
+                .with_allowance(limits::BODIES_BYTES_ALLOWANCE),
             upload_buffers: UploadBuffers::new(
                 options.bodies_bytes.saturating_mul(limits::UPLOAD_BUFFERS_FACTOR),
             ),
             arrivals: SignInQueues::default(),
-            responses: Budget::new(limits::RESPONSES_BYTES, 0),
-            feeds: Budget::new(limits::FEEDS_OPEN, limits::FEEDS_MODEST),
+            responses: Budget::new(limits::RESPONSES_BYTES, 0)
+                .with_allowance(limits::RESULTS_BYTES_ALLOWANCE),
+            feeds: Budget::new(limits::FEEDS_OPEN, limits::FEEDS_MODEST)
+                .with_allowance(limits::FEEDS_ALLOWANCE),
             anonymous_sockets: Slots::new(
                 limits::ANONYMOUS_SOCKETS,
                 limits::ANONYMOUS_SOCKETS_MODEST,

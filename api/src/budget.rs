@@ -9,7 +9,8 @@
 //!
 //! That rule is applied only at the time of a grant. Each greedy holder leaves a quarter of what it
 //! found, so a few in a row leave nothing. A newcomer is sure to find room only in a budget whose
-//! permits are lent to connections ([`BudgetPermit::lent_to`]), because those can be reclaimed.
+//! permits are lent to connections ([`BudgetPermit::lent_to`]), because those can be reclaimed,
+//! or in one with an allowance ([`Budget::with_allowance`]), until many holders have used theirs.
 //!
 //! Units are charged to a *holder*, such as a user or a client address. A budget can be divided
 //! into *parts*, each with some units reserved for it.
@@ -28,9 +29,14 @@ use tokio::sync::{Notify, oneshot};
 use tokio::time::timeout;
 
 mod loans;
+#[cfg(test)]
+mod tests;
 
 /// The maximum ratio of one holder's units to the units that remain free.
 const GREED: usize = 3;
+
+/// The number of holders who can use their whole allowance at once, whatever the others hold.
+const ALLOWANCES: usize = 64;
 
 /// The maximum number of waiters per budget. Further requests fail immediately.
 const WAITING_MAX: usize = 4_096;
@@ -58,10 +64,15 @@ struct BudgetState<K: Clone + Eq + Hash> {
 }
 
 struct Ledger<K: Clone + Eq + Hash> {
+    /// The number of units, without those that are `kept`.
     total: usize,
     free: usize,
     /// The number of units per holder that are exempt from the fairness rule.
     modest: usize,
+    /// The number of units per holder that may come from `kept`.
+    allowance: usize,
+    /// The number of free units that are left to holders within their allowance.
+    kept: usize,
     parts: Vec<BudgetPart<K>>,
     /// Within a part, newcomers go first. Otherwise it is first come, first served.
     waiting: VecDeque<BudgetWaiter<K>>,
@@ -137,10 +148,22 @@ impl<K: Clone + Eq + Hash> Budget<K> {
             grace: None,
         };
         let parts = reserved.map(part).into();
+        let (allowance, kept, waiting) = (0, 0, VecDeque::new());
         let ledger =
-            Mutex::new(Ledger { total, free: total, modest, parts, waiting: VecDeque::new() });
+            Mutex::new(Ledger { total, free: total, modest, allowance, kept, parts, waiting });
         let shared = Arc::new(BudgetState { ledger, emptied: Notify::new() });
         std::array::from_fn(|part| Self { shared: Arc::clone(&shared), part })
+    }
+
+    /// Adds units to a new budget that only holders of at most `allowance` units can take, so that
+    /// greedy holders cannot make their requests fail.
+    #[must_use]
+    pub(crate) fn with_allowance(self, allowance: usize) -> Self {
+        let mut ledger = self.ledger();
+        (ledger.allowance, ledger.kept) = (allowance, ALLOWANCES * allowance);
+        ledger.free += ledger.kept;
+        drop(ledger);
+        self
     }
 
     /// Takes units if they are available and no request in this part is waiting for free units.
@@ -284,7 +307,7 @@ impl<K: Clone + Eq + Hash> Drop for BudgetPermit<K> {
 
 impl<K: Clone + Eq + Hash> Ledger<K> {
     fn is_unused(&self) -> bool {
-        self.free == self.total
+        self.free == self.total + self.kept
     }
 
     /// Returns the units available to a part: all free units minus the other parts' unused
@@ -298,7 +321,8 @@ impl<K: Clone + Eq + Hash> Ledger<K> {
     fn admits(&self, part: usize, holder: &K, units: usize) -> bool {
         let Some(left) = self.free_for(part).checked_sub(units) else { return false };
         let held = self.held_by(part, holder) + units;
-        held <= self.modest || held <= left.saturating_mul(GREED)
+        let is_fair = |left: usize| held <= self.modest || held <= left.saturating_mul(GREED);
+        held <= self.allowance || left.checked_sub(self.kept).is_some_and(is_fair)
     }
 
     fn held_by(&self, part: usize, holder: &K) -> usize {
@@ -366,105 +390,5 @@ impl<K: Clone + Eq + Hash> Ledger<K> {
             }
         }
         granted
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::time::Duration;
-
-    use proptest::prelude::*;
-
-    use super::{Budget, BudgetPermit, GREED, network_of};
-
-    const LONG: Duration = Duration::from_secs(20);
-
-    fn take_all(budget: &Budget<u8>, holder: u8) -> Vec<BudgetPermit<u8>> {
-        std::iter::from_fn(|| budget.try_take(&holder, 1)).collect()
-    }
-
-    #[test]
-    fn greedy_holders_leave_something_for_the_next() {
-        let budget = Budget::new(1_000, 1);
-        let first = take_all(&budget, 1);
-        assert_eq!(first.len(), 1_000 * GREED / (GREED + 1));
-        let others: Vec<_> = (2..6).map(|holder| take_all(&budget, holder)).collect();
-        assert!(others.iter().all(|held| !held.is_empty()), "every later holder found room");
-        drop(first);
-        assert!(budget.try_take(&9, 300).is_some());
-    }
-
-    #[test]
-    fn reserved_units_stay_available_to_their_part() {
-        let [small, large] = Budget::in_parts(100, 100, [20, 0]);
-        let held = take_all(&large, 1);
-        assert_eq!(held.len(), 80);
-        assert_eq!(take_all(&small, 1).len(), 20);
-    }
-
-    #[tokio::test]
-    async fn small_requests_do_not_starve_a_waiter() {
-        let budget = Budget::new(10, 10);
-        let first = budget.try_take(&1, 8).expect("free");
-        let waiting = tokio::spawn({
-            let budget = budget.clone();
-            async move { budget.take(&2, 6, LONG).await }
-        });
-        while !budget.ledger().has_blocked_waiter(0) {
-            tokio::task::yield_now().await;
-        }
-        assert!(budget.try_take(&3, 1).is_none(), "somebody waits for more");
-        drop(first);
-        assert!(waiting.await.expect("no panic").is_some());
-        budget.emptied().await;
-        assert!(budget.try_take(&3, 10).is_some());
-    }
-
-    #[tokio::test]
-    async fn a_waiter_that_times_out_takes_no_units() {
-        let budget = Budget::new(10, 10);
-        let held = budget.try_take(&1, 10).expect("free");
-        assert!(budget.take(&2, 1, Duration::from_millis(1)).await.is_none());
-        drop(held);
-        assert!(budget.try_take(&3, 10).is_some(), "an expired waiter does not block others");
-    }
-
-    #[test]
-    fn an_ipv6_prefix_counts_as_one_holder() {
-        let network = |text: &str| network_of(text.parse().expect("an address")).to_string();
-        assert_eq!(network("2001:db8:1:2:3:4:5:6"), "2001:db8:1:2::");
-        assert_eq!(
-            (network("::ffff:192.0.2.1"), network("192.0.2.1")),
-            ("192.0.2.1".to_owned(), "192.0.2.1".to_owned())
-        );
-    }
-
-    proptest! {
-        #[test]
-        fn units_are_conserved(
-            steps in prop::collection::vec(
-                (0..2_usize, 0..4_u8, 0..40_usize, any::<bool>()),
-                0..200,
-            )
-        ) {
-            let parts = Budget::in_parts(100, 10, [30, 20]);
-            let mut held: Vec<(usize, usize, BudgetPermit<u8>)> = Vec::new();
-            for (part, holder, units, gives) in steps {
-                if gives && !held.is_empty() {
-                    held.swap_remove(units % held.len());
-                } else if let Some(taken) = parts[part].try_take(&holder, units) {
-                    held.push((part, units, taken));
-                }
-                let used = |part: usize| {
-                    let permits = held.iter().filter(|(of, ..)| *of == part);
-                    permits.map(|(_, units, _)| *units).sum::<usize>()
-                };
-                prop_assert_eq!(parts[0].ledger().free, 100 - used(0) - used(1));
-                prop_assert!(used(0) <= 80 && used(1) <= 70, "a part used another's reserve");
-            }
-            held.clear();
-            prop_assert_eq!(parts[0].ledger().free, 100);
-            prop_assert!(parts[0].ledger().parts.iter().all(|part| part.held.is_empty()));
-        }
     }
 }

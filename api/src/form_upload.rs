@@ -97,8 +97,11 @@ pub(crate) async fn store_files(
     session: Option<&Secret>,
 ) -> Result<usize, Failure> {
     let (parts, body) = request.into_parts();
-    let (body, leftover) =
-        caller.app().upload_buffers().open(body, limits::FORM_BUFFER_BYTES).await?;
+    let (body, leftover) = caller
+        .app()
+        .upload_buffers()
+        .open(body, caller.context().remote, limits::FORM_BUFFER_BYTES)
+        .await?;
     let ahead = ReadAhead::default();
     let request = Request::from_parts(parts, Body::from_stream(ahead.limit(body)));
     let stored = store_all(caller, session, folder, request, &ahead).await;

@@ -43,6 +43,10 @@ pub const BODY_MEMORY_WAIT: Duration = Duration::from_secs(4);
 pub const ANONYMOUS_BODY_BYTES: usize = 8 * 1024;
 /// The default limit on the total size of all buffered bodies.
 pub const BODIES_BYTES: usize = 32 * 1024 * 1024;
+/// The size of buffered bodies that an account gets even if others have used up that limit.
+pub const BODIES_BYTES_ALLOWANCE: usize = 64 * 1024;
+/// The number of uploads outside their budget that are shared by the further addresses of accounts.
+pub const UPLOADS_SPARE: usize = 32;
 /// The memory for the buffers of all uploads, as a multiple of the limit on buffered bodies.
 pub const UPLOAD_BUFFERS_FACTOR: usize = 4;
 /// The estimated buffers of one upload: the connection's own, and two pieces read from it.
@@ -117,6 +121,9 @@ pub const PATH_BYTES: usize = 4_096;
 pub const PARSED_NAME_BYTES: usize = 96;
 /// The maximum total size of the responses that users and link visitors have not read yet.
 pub const RESPONSES_BYTES: usize = 256 << 20;
+/// The size of responses, and of collected results, that an account gets even if others have used
+/// up their budget.
+pub const RESULTS_BYTES_ALLOWANCE: usize = 1 << 20;
 /// The size up to which a response, or a piece of one, does not count towards that limit.
 pub const RESPONSE_BYTES_FREE: usize = 32 * 1024;
 /// The maximum number of paths in one request.
@@ -248,6 +255,8 @@ pub const METRICS_SHARED: Duration = Duration::from_millis(200);
 pub const FEEDS_OPEN: usize = 1_024;
 /// The number of feeds per user that are exempt from the fairness rule.
 pub const FEEDS_MODEST: usize = 16;
+/// The number of feeds that an account gets even if others have opened [`FEEDS_OPEN`].
+pub const FEEDS_ALLOWANCE: usize = 8;
 /// The maximum number of unauthenticated event sockets.
 pub const ANONYMOUS_SOCKETS: usize = 256;
 /// The number of unauthenticated sockets per address that are exempt from the fairness rule.

@@ -4,7 +4,10 @@
 //! Invariants:
 //! - No byte of a file is read before its upload has been charged.
 //! - Each account can run one upload outside the budget, so stalled uploads of others cannot stop
-//!   it.
+//!   it. So can its other addresses while spare slots last, because the visitors of an owner's
+//!   links share an account without knowing each other.
+
+use std::net::IpAddr;
 
 use axum::body::{Body, HttpBody};
 use futures_util::StreamExt;
@@ -12,11 +15,11 @@ use skep_placement::ids::RecordId;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
-use crate::budget::Budget;
+use crate::budget::{Budget, network_of};
 use crate::error_code::{ErrorCode, Failure};
 use crate::ports::ByteStream;
 use crate::rest::body::{Leftover, streamed};
-use crate::turns::Turns;
+use crate::turns::{Turn, Turns};
 use crate::{account, limits};
 
 /// The most memory that the buffers of a short upload take for each byte of its body.
@@ -26,12 +29,20 @@ const COPIES: usize = 4;
 #[derive(Debug)]
 pub(crate) struct UploadBuffers {
     shared: Budget<RecordId>,
+    /// The one upload of each account and network that may run outside the budget.
+    outside: Turns<(RecordId, IpAddr)>,
     own: Turns<RecordId>,
+    spare: Turns<(RecordId, IpAddr)>,
 }
 
 impl UploadBuffers {
     pub(crate) fn new(total_bytes: usize) -> Self {
-        Self { shared: Budget::new(total_bytes, 0), own: Turns::new(Semaphore::MAX_PERMITS) }
+        Self {
+            shared: Budget::new(total_bytes, 0),
+            outside: Turns::new(Semaphore::MAX_PERMITS),
+            own: Turns::new(Semaphore::MAX_PERMITS),
+            spare: Turns::new(limits::UPLOADS_SPARE),
+        }
     }
 
     /// Charges the current account up to `bytes_max` bytes, until both results are dropped. This
@@ -42,6 +53,7 @@ impl UploadBuffers {
     pub(crate) async fn open(
         &self,
         body: Body,
+        remote: IpAddr,
         bytes_max: usize,
     ) -> Result<(ByteStream, Leftover), Failure> {
         let length = body.size_hint().upper().and_then(|length| usize::try_from(length).ok());
@@ -51,7 +63,7 @@ impl UploadBuffers {
             tokio::select! {
                 biased;
                 Some(permit) = self.shared.take(&account, bytes, wait) => (Some(permit), None),
-                turn = self.own.wait(account) => (None, Some(turn)),
+                turns = self.wait_outside(account, network_of(remote)) => (None, Some(turns)),
             }
         };
         let Ok(room) = Box::pin(timeout(wait, room)).await else {
@@ -64,5 +76,14 @@ impl UploadBuffers {
             let _held = &room;
         });
         Ok(Leftover::split(Box::pin(charged)))
+    }
+
+    async fn wait_outside(&self, account: RecordId, network: IpAddr) -> [Turn; 2] {
+        let first = self.outside.wait((account, network)).await;
+        tokio::select! {
+            biased;
+            own = self.own.wait(account) => [first, own],
+            spare = self.spare.wait((account, network)) => [first, spare],
+        }
     }
 }

@@ -38,8 +38,11 @@ pub(super) async fn put(
     let request = request_of(&parts.headers)?;
     let has_mtime = request.mtime != 0;
     let proof = caller.at::<WriteContent>(path)?;
-    let (body, leftover) =
-        caller.app().upload_buffers().open(body, limits::UPLOAD_BUFFER_BYTES).await?;
+    let (body, leftover) = caller
+        .app()
+        .upload_buffers()
+        .open(body, caller.context().remote, limits::UPLOAD_BUFFER_BYTES)
+        .await?;
     let context = context(caller).continued();
     let put = match caller.service().put_file(proof, request, body, &context).await {
         Ok(put) => put,

@@ -92,7 +92,8 @@ impl CollectedSize {
 
 /// Creates the budget that all requests share.
 pub(super) fn budget_for_node() -> Budget<Bytes> {
-    let budget = Budget::new(limits::COLLECTED_BYTES_PER_NODE, 0);
+    let budget = Budget::new(limits::COLLECTED_BYTES_PER_NODE, 0)
+        .with_allowance(limits::RESULTS_BYTES_ALLOWANCE);
     budget.reclaim_after(limits::ARCHIVE_STALL);
     budget
 }

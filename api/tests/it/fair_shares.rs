@@ -121,9 +121,9 @@ async fn stalled_uploads_of_any_kind_are_charged_to_their_account() {
     let (eve, bob) = (node.person("eve").await, node.person("bob").await);
     node.mkdir("common-files/box").await;
     let link = node.create_link(&node.token().await, "common-files/box", &["Upload"]).await;
+    let field = "--b\r\nContent-Disposition: form-data; name=\"file\"; filename=\"a\"\r\n\r\na";
     let form = || {
         let head = Request::post(format!("{}/upload", link.url));
-        let field = "--b\r\nContent-Disposition: form-data; name=\"file\"; filename=\"a\"\r\n\r\na";
         stalling(head.header("content-type", "multipart/form-data; boundary=b"), field)
     };
     let put = |path: &str| {
@@ -141,10 +141,37 @@ async fn stalled_uploads_of_any_kind_are_charged_to_their_account() {
     for answer in join_all(more.map(|(request, _stalled)| node.send(request))).await {
         assert_eq!(answer.status, 503, "{}", answer.text());
     }
+    let (mut elsewhere, _stalled) = form();
+    elsewhere.extensions_mut().insert(std::net::SocketAddr::from(([192, 0, 2, 1], 1)));
+    *elsewhere.body_mut() = Body::from(format!("{field}\r\n--b--\r\n"));
+    assert_eq!(node.send(elsewhere).await.status, 303, "a visitor at another address has room");
     let text = json!("x".repeat(100_000));
     assert_eq!(node.rest(&bob.token, "PUT", "/dav/personal-files/a", &text).await.status, 201);
     drop(open);
     assert_eq!(node.rest(&eve.token, "PUT", "/dav/personal-files/a", &text).await.status, 201);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_feeds_of_greedy_accounts_leave_each_other_account_its_allowance() {
+    let node = Node::start().await;
+    let mut open = Vec::new();
+    for login in ["a", "b", "c", "d", "e", "f"] {
+        let bearer = format!("Bearer {}", node.person(login).await.token);
+        let before = open.len();
+        loop {
+            let request = Request::get("/a/changes?workspace=personal-files")
+                .header("accept", "text/event-stream")
+                .header("authorization", &bearer);
+            let answer = node.open(request.body(Body::empty()).expect("a request")).await;
+            if answer.status() != 200 {
+                break;
+            }
+            open.push(answer);
+        }
+        assert!(open.len() - before >= limits::FEEDS_ALLOWANCE, "{login}");
+    }
+    drop(open);
     node.stop().await;
 }
 

@@ -65,7 +65,8 @@ pub(crate) async fn put_whole(
 ) -> RestResult {
     let caller = app.caller(&headers, &context).await?;
     let (proof, wanted) = (caller.at(&path.parse()?)?, put_request(&headers)?);
-    let (body, leftover) = app.upload_buffers().open(body, limits::UPLOAD_BUFFER_BYTES).await?;
+    let (body, leftover) =
+        app.upload_buffers().open(body, context.remote, limits::UPLOAD_BUFFER_BYTES).await?;
     let put = caller.service().put_file(proof, wanted, body, &caller.context().continued()).await;
     leftover.discard().await;
     Ok(stored(&put?.entry))
@@ -127,7 +128,8 @@ pub(crate) async fn put_part(
         let why = "send a number as X-Skep-Part, and 32 bytes in base64 as X-Skep-Digest";
         Failure::new(ErrorCode::BadRequest, why)
     })?;
-    let (body, leftover) = app.upload_buffers().open(body, limits::UPLOAD_BUFFER_BYTES).await?;
+    let (body, leftover) =
+        app.upload_buffers().open(body, context.remote, limits::UPLOAD_BUFFER_BYTES).await?;
     let progress =
         caller.service().put_part(proof, part, body, &caller.context().continued()).await;
     leftover.discard().await;
