@@ -62,6 +62,7 @@ impl UserChange {
             // who created the account would control an administrator.
             owner: if self.admin == Some(true) { bytes::Bytes::new() } else { was.owner },
             disabled: self.disabled.unwrap_or(was.disabled),
+            disabled_with_owner: was.disabled_with_owner && self.disabled.is_none(),
             display_name: self.display_name.clone().unwrap_or(was.display_name),
             email: self.email.clone().unwrap_or(was.email),
             email_unconfirmed: was.email_unconfirmed && self.email.is_none(),

@@ -132,9 +132,10 @@ pub(super) fn settings_of(view: &SystemView) -> Result<MailSettings, Failure> {
 }
 
 /// Returns true if a mail from `sender` may go to a user's address. An unconfirmed address may
-/// belong to the user's owner, who entered it, so only the owner's mails go there.
+/// belong to the user's owner, who entered it, so only the owner's mails go there. None do if
+/// it may belong to a former owner.
 pub(super) fn may_mail(sender: &UserRecord, user: &UserRecord) -> bool {
-    !user.email_unconfirmed || user.owner == sender.id
+    !user.email_unconfirmed || (user.owner == sender.id && !user.awaits_invitation)
 }
 
 /// Names a user in a mail. The login is always shown, because users choose their display names.

@@ -80,6 +80,8 @@ pub(crate) struct Contact {
     mine: bool,
     /// True if the caller may rename it.
     can_edit: bool,
+    /// True for an external user whose owner has left, if the caller can invite it again.
+    awaits_invitation: bool,
     /// The number of a team's members whom the caller may see.
     members: usize,
     /// The caller's cells of which it is a member.
@@ -232,6 +234,8 @@ fn contact(
             contact.email = shown.attributes.remove(attributes::EMAIL).unwrap_or_default();
             contact.added_by = shown.attributes.remove(attributes::ADDED_BY).unwrap_or_default();
             contact.can_edit |= contact.mine && user.first_sign_in == 0;
+            contact.awaits_invitation =
+                user.awaits_invitation && (contact.mine || viewer.is_admin());
             (contact.login, contact.group_path) = (shown.login, shown.group_path);
         }
         RoleHolder::Group(_) => contact.group_path = viewer.view.group_path(holder.id())?,

@@ -54,7 +54,7 @@ pub(super) async fn reset(request: RestRequest) -> RestResult {
     Ok(done("the password was set"))
 }
 
-/// Mails a link for choosing a password to a user who has never signed in.
+/// Mails a link for choosing a password to a user who has never signed in, or whose owner has left.
 #[utoipa::path(
     post, path = "/a/skep/user/{Login}/invite", tag = "users",
     params(("Login" = String, Path, description = "the login")),

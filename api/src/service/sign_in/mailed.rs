@@ -57,7 +57,8 @@ impl Service {
         }
     }
 
-    /// Invites a user who has never signed in. The proof is for the sender's own account.
+    /// Invites a user who has never signed in, or whose owner has left. The proof is for the
+    /// sender's own account.
     pub(crate) async fn invite(
         &self,
         proof: AccountProof,
@@ -71,7 +72,7 @@ impl Service {
             let why = "only administrators and the person who added a user can invite them";
             return Err(Failure::new(ErrorCode::Forbidden, why));
         }
-        if user.first_sign_in != 0 || user.disabled {
+        if !user.can_be_invited() || user.disabled {
             let why = format!("{login} has already signed in, or is disabled");
             return Err(Failure::new(ErrorCode::Conflict, why));
         }

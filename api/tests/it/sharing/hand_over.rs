@@ -93,7 +93,9 @@ async fn links_end_at_a_hand_over_until_the_heir_opens_them() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_cell_that_would_show_more_ends_until_the_heir_opens_it() {
     let office = Office::open().await;
-    let guest = office.node.external(&office.ana, "guest").await;
+    let guest = office.node.external(&office.bob, "guest").await;
+    let rule = json!({"Subject": "user:ana", "Action": "READ", "Effect": "allow"});
+    office.node.call_as(&office.bob, "PUT", "/a/user/guest", json!({"Policies": [rule]})).await;
     let cell = office.cell(&[(&guest.id, "r")]).await;
     office.deny(&office.ana, PLAN).await;
     office.administer("DELETE", "/a/user/ana?heir=bob", Value::Null).await;

@@ -11,22 +11,22 @@ use crate::harness::{Node, PASSWORD, TestResponse};
 use crate::people_fixtures::{Person, column, text_of};
 use crate::socket::{Server, receive, send};
 
-const NEW: (&str, &str) = ("password", "chosen by mail");
+pub(super) const NEW: (&str, &str) = ("password", "chosen by mail");
 
 async fn with_mailbox(node: &Node, login: &str) -> Person {
     let email = format!("{login}@example.org");
     node.person_with(login, json!({"Password": PASSWORD, "Attributes": {"email": email}})).await
 }
 
-async fn forgot(node: &Node, login: &str) -> TestResponse {
+pub(super) async fn forgot(node: &Node, login: &str) -> TestResponse {
     submit(node, "/login/forgot", &[("login", login)]).await
 }
 
-fn link_in(mail: &Value) -> String {
+pub(super) fn link_in(mail: &Value) -> String {
     between(&text_of(&mail["text"]), "https://files.example.org", '\n').trim().to_owned()
 }
 
-fn queued(node: &Node) -> u64 {
+pub(super) fn queued(node: &Node) -> u64 {
     node.metadata.system_stale().mails_queued().expect("the state is readable")
 }
 
@@ -152,24 +152,6 @@ async fn a_deleted_creator_can_use_neither_the_first_password_nor_the_invitation
         let renamed = json!({"Attributes": {"displayName": "Payroll"}});
         assert_eq!(node.status_as(&colleague, "PUT", &path, renamed).await, 403);
     }
-    node.stop().await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_promotion_ends_what_a_deleted_creator_kept_by_signing_in_first() {
-    let Some((smtp, node)) = SmtpServer::with_node().await else { return };
-    let (admin, ana) = (node.admin().await, node.person("ana").await);
-    let made = json!({"Attributes": {"email": "ana@example.org"}});
-    node.call_as(&ana, "PUT", "/a/user/guest", made).await;
-    node.call_as(&ana, "POST", "/a/skep/user/guest/invite", json!({})).await;
-    submit(&node, &link_in(&smtp.receive(&node).await[0]), &[NEW]).await;
-    node.call_as(&admin, "DELETE", "/a/user/ana?shares=end", Value::Null).await;
-    let credentials = format!("guest:{}", NEW.1);
-    assert!(basic_works(&node, &credentials).await, "an account that is in use keeps working");
-    let promotion = json!({"Attributes": {"profile": "standard"}});
-    let promoted = node.call_as(&admin, "PUT", "/a/user/guest", promotion).await;
-    assert!(!promoted.to_string().contains("ana@example.org"), "{promoted}");
-    assert!(!basic_works(&node, &credentials).await);
     node.stop().await;
 }
 

@@ -183,6 +183,7 @@ export interface components {
         };
         Contact: {
             AddedBy: string;
+            AwaitsInvitation: boolean;
             CanEdit: boolean;
             Cells: components["schemas"]["CellReference"][];
             Email: string;

@@ -1,5 +1,5 @@
 <script lang="ts">
-  import { del, get, patch, put } from '../core/api';
+  import { del, get, patch, post, put } from '../core/api';
   import { changed, liveResource } from '../core/changes.svelte';
   import { openDialog, report } from '../core/overlays.svelte';
   import { folderUrl } from '../core/router.svelte';
@@ -51,6 +51,16 @@
     });
   }
 
+  function invite() {
+    const target = `/a/skep/user/${encodeURIComponent(contact.Login)}/invite`;
+    openDialog(Confirm, {
+      title: contact.Label,
+      text: t`The person who added this contact has left. Send an invitation only if you know that ${contact.Email} belongs to the contact.`,
+      action: t`Invite`,
+      onsubmit: () => post(target, {}),
+    });
+  }
+
   function leave() {
     const target = `/a/skep/team/${id}/members`;
     openDialog(Confirm, {
@@ -83,6 +93,9 @@
         onclick={() => openDialog(ShareDialog, { items: [], invited: contact })}
       >
         <Icon name="cell" small />{t`New cell`}
+      </button>{/if}
+    {#if contact.AwaitsInvitation && contact.Email}<button class="btn btn-s" onclick={invite}>
+        <Icon name="mail" small />{t`Invite`}
       </button>{/if}
     {#if isTeam && contact.CanEdit}<button
         class="btn btn-s"

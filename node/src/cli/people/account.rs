@@ -49,7 +49,7 @@ pub(in crate::cli) enum AccountCommand {
         #[arg(value_parser = ["admin", "standard", "shared"])]
         profile: String,
     },
-    /// Mails a link for choosing a password to a user who has never signed in.
+    /// Mails a link for choosing a password to a user who has never signed in, or whose owner left.
     Invite(NamedUser),
     /// Lists a user's open sessions.
     Sessions(NamedUser),

@@ -1,13 +1,18 @@
 //! Keeps the index of objects by owner, and passes teams and external users on to an heir (the user
 //! who takes over from a departing owner).
 //!
-//! Invariant: an unconfirmed email address was entered by the user's current owner.
+//! An owner chooses the first password and the address of an external user, so nothing proves that
+//! the two are different people.
+//!
+//! Invariants:
+//! - An external user is disabled when its owner is disabled or demoted.
+//! - No credential of an external user outlasts a change of its owner.
 
 use skep_placement::ids::RecordId;
 
 use super::{rights_revision, share, user};
 use crate::keys::{KeyPart, OwnedKey, OwnedKind, RoleKey, StateKey, UserKey};
-use crate::state::people::{owned_workspace_key, record_bytes};
+use crate::state::people::{is_internal, owned_workspace_key, record_bytes};
 use crate::state::rejection::{Stop, refuse};
 use crate::state::resource_policy::ObjectAction;
 use crate::state::transaction::Transaction;
@@ -50,6 +55,41 @@ pub(super) fn check_count<K: StateKey>(
     Err(refuse(RejectionCode::LimitReached, format!("there can be at most {most} {what}")))
 }
 
+/// Disables the external users of an owner who is disabled or demoted, and enables them again when
+/// that is undone. The caller raises the revision of rights.
+pub(super) fn follow_owner(
+    transaction: &mut Transaction<'_>,
+    was: &UserRecord,
+    is: &UserRecord,
+) -> Result<(), Stop> {
+    let [was_active, is_active] = [was, is].map(|owner| !owner.disabled && is_internal(owner));
+    if was_active == is_active {
+        return Ok(());
+    }
+    let owner: RecordId = read::stored_id(&is.id, "a user id")?;
+    let parts: [&dyn KeyPart; 2] = [&owner, &OwnedKind::User];
+    let rows = read::rows::<OwnedKey>(transaction.state(), &parts, Direction::Forward)
+        .collect::<Result<Vec<_>, _>>()?;
+    for (owned, ()) in rows {
+        let key = UserKey { user: owned.id };
+        let mut external = read::expect(transaction.state(), &key)?;
+        // A user whom an administrator has disabled stays disabled.
+        let follows = if is_active { external.disabled_with_owner } else { !external.disabled };
+        if !follows || is_internal(&external) {
+            continue;
+        }
+        // The owner certainly knows a first password, so it must not work even if an administrator
+        // enables this user.
+        if external.first_sign_in == 0 {
+            user::forget_credentials(transaction, &mut external)?;
+        }
+        (external.disabled, external.disabled_with_owner) = (!is_active, !is_active);
+        (external.revision, external.changed_at) = (external.revision + 1, transaction.stamp());
+        transaction.put(&key, &external);
+    }
+    Ok(())
+}
+
 /// Passes up to `limit` teams and external users to `heir`, and returns their number. Without an
 /// heir, only administrators manage them afterwards.
 pub(super) fn hand_over(
@@ -89,16 +129,22 @@ pub(super) fn hand_over(
     Ok(count)
 }
 
-/// Removes from an external user what the departing owner knows or has entered. An account that
-/// has been signed in to keeps its credentials, because its user chose them.
+/// Removes from an external user what the departing owner may know or has entered. This includes
+/// the credentials of an account that is in use, because the owner may have been first to sign in.
 fn forget_owner(transaction: &mut Transaction<'_>, external: &mut UserRecord) -> Result<(), Stop> {
-    if external.first_sign_in == 0 {
-        user::forget_credentials(transaction, external)?;
-        external.revision += 1;
+    user::forget_credentials(transaction, external)?;
+    external.revision += 1;
+    if std::mem::take(&mut external.disabled_with_owner) {
+        external.disabled = false;
     }
-    if std::mem::take(&mut external.email_unconfirmed) {
+    if external.email_unconfirmed {
         external.email.clear();
     }
+    // The owner may have confirmed an address of their own. So it gets no password reset, only an
+    // invitation that somebody sends on purpose. `first_sign_in` stays, or else the heir could
+    // enter another address and open the cells that other people have shared with this user.
+    external.awaits_invitation = external.first_sign_in != 0;
+    external.email_unconfirmed = external.awaits_invitation && !external.email.is_empty();
     // Those who could see the user still can, but nobody keeps a right to change the user.
     let mut rows = std::mem::take(&mut external.policies);
     rows.retain(|row| !row.allow || ObjectAction::Read.is_in(row));

@@ -9,7 +9,7 @@
 use bytes::Bytes;
 use skep_placement::ids::RecordId;
 
-use super::{compare_and_set, grant, membership, rights_revision, token};
+use super::{compare_and_set, grant, membership, owned, rights_revision, token};
 use crate::keys::{Counter, CounterKey, TrailingName, UserByLoginKey, UserKey};
 use crate::state::people::{is_internal, profile_of};
 use crate::state::rejection::{Stop, id, invalid, refuse, required, text};
@@ -53,6 +53,8 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutUser) -> Resul
         first_sign_in: was.first_sign_in,
         last_sign_in: was.last_sign_in,
         is_orphaned: was.is_orphaned,
+        awaits_invitation: was.awaits_invitation,
+        disabled_with_owner: was.disabled_with_owner && given.disabled_with_owner && given.disabled,
         profile: profile_of(given).into(),
         ..given.clone()
     };
@@ -68,7 +70,8 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutUser) -> Resul
     if stronger {
         rights_revision::raise(transaction);
     }
-    write(transaction, user, key.user);
+    write(transaction, user.clone(), key.user);
+    owned::follow_owner(transaction, &was, &user)?;
     Ok(Done::default())
 }
 
@@ -83,6 +86,7 @@ fn take_from_creator(
     forget_credentials(transaction, user)?;
     user.owner.clear();
     (user.first_sign_in, user.email_unconfirmed, user.is_orphaned) = (0, false, false);
+    (user.awaits_invitation, user.disabled_with_owner) = (false, false);
     if (has_had_owner(was) || was.email_unconfirmed) && user.email == was.email {
         user.email.clear();
     }
@@ -241,6 +245,7 @@ pub(super) fn set_password(
     }
     token::end(transaction, key.user, command.end_tokens)?;
     user.password_phc.clone_from(&command.password_phc);
+    user.awaits_invitation = false;
     // Clear `must_change_password` only if the user chose the new password. In that case the old
     // password was checked, so `revision_was` is set.
     user.must_change_password &= command.revision_was == 0;

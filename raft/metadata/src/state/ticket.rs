@@ -11,6 +11,14 @@ impl TokenKind {
     }
 }
 
+impl UserRecord {
+    /// Returns true if an invitation may set this user's password.
+    #[must_use]
+    pub fn can_be_invited(&self) -> bool {
+        self.first_sign_in == 0 || self.awaits_invitation
+    }
+}
+
 impl TokenRecord {
     /// Returns true if this is a ticket that its user can spend at the stamp `now`.
     #[must_use]
@@ -21,6 +29,6 @@ impl TokenRecord {
             && !user.disabled
             && self.user_revision == user.revision
             && (mailed_to.is_empty() || mailed_to == user.email)
-            && (self.kind() != TokenKind::Invitation || user.first_sign_in == 0)
+            && (self.kind() != TokenKind::Invitation || user.can_be_invited())
     }
 }

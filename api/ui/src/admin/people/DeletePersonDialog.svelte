@@ -39,5 +39,6 @@
       {t`${heir.Label} can open them again by changing the expiry date.`}
     {:else}<b class="strong">{t`Their cells and public links stop working.`}</b>
       {t`Their files stay in the datasource.`}{/if}
+    {t`Their external contacts need a new invitation or password to sign in.`}
   </Outcome>
 </ChangeDialog>
