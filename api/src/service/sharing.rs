@@ -171,7 +171,8 @@ impl Share {
         }
     }
 
-    /// Returns true if this share gives some access that `was` does not give.
+    /// Returns true if this share gives some access that `was` does not give. A new address or
+    /// password counts, because it lets in people who did not know the old one.
     fn is_wider_than(&self, was: &Self) -> bool {
         // A limit of 0 stands for no limit.
         let is_raised = |old: u64, new: u64| old != 0 && !(1..=old).contains(&new);
@@ -179,7 +180,8 @@ impl Share {
         let is_wider_link = old.link.as_ref().zip(new.link.as_ref()).is_some_and(|(old, new)| {
             new.rights & !old.rights != 0
                 || is_raised(old.downloads_max, new.downloads_max)
-                || (new.password_phc.is_empty() && !old.password_phc.is_empty())
+                || new.hash != old.hash
+                || (new.password_phc != old.password_phc && !old.password_phc.is_empty())
                 || (old.only_recipients && !new.only_recipients)
                 || new.recipients.iter().any(|recipient| !old.recipients.contains(recipient))
         });

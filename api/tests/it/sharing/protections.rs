@@ -83,11 +83,22 @@ async fn an_owner_who_has_become_external_can_only_narrow_a_share() {
     let mut office = Office::open().await;
     let limits = json!({"AccessEnd": in_days(2), "MaxDownloads": 3, "PasswordRequired": true});
     let link = office.link(PLANS, limits).await;
+    let open = office.link(PLAN, json!({})).await;
     let cell = office.cell(&[(&office.bob.id, "r")]).await;
     office.administer("PUT", "/a/user/ana", json!({"Attributes": {"profile": "shared"}})).await;
     let wanted = json!({"UserLogin": "ana"});
     let token = office.administer("POST", "/a/auth/token/personal", wanted).await;
     office.ana.token = text_of(&token["AccessToken"]);
+    for (link, fields, status) in [
+        (&link, json!({"PasswordEnabled": true, "UpdatePassword": "known to others"}), 403),
+        (&link, json!({"UpdateCustomHash": "known-to-others"}), 403),
+        (&open, json!({"PasswordEnabled": true, "CreatePassword": "the first one"}), 200),
+    ] {
+        let card = json!({"ShareLink": {"Uuid": link.uuid, "Permissions": ["Download"]}});
+        let request = changed(&card, &fields);
+        let answer = office.node.status_as(&office.ana, "PUT", "/a/share/link", request).await;
+        assert_eq!(answer, status, "{fields}");
+    }
     for (fields, status) in [
         (json!({"AccessEnd": in_days(3)}), 403),
         (json!({"AccessEnd": 0}), 403),
