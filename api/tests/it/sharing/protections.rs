@@ -1,5 +1,8 @@
 //! The limits of a share hold on every route, and only an explicit request lifts them.
 
+use std::io::Cursor;
+
+use image::{ImageFormat, RgbImage};
 use serde_json::{Value, json};
 
 use super::{Office, PLAN, PLANS, card_path, changed, in_days};
@@ -25,6 +28,14 @@ async fn a_link_shows_no_file_that_its_owner_may_not_download() {
     let office = Office::open().await;
     office.write(&format!("{PLANS}/a.pdf"), "banned").await;
     office.write(&format!("{PLANS}/secret/b.txt"), "banned").await;
+    let mut png = Cursor::new(Vec::new());
+    RgbImage::new(1, 1).write_to(&mut png, ImageFormat::Png).expect("it encodes");
+    for name in ["c.png", "c.pdf", "secret/c.png"] {
+        let request = http::Request::put(format!("/dav/{PLANS}/{name}"))
+            .header("authorization", format!("Bearer {}", office.ana.token))
+            .body(png.get_ref().clone().into());
+        assert_eq!(office.node.send(request.expect("a request")).await.status, 201);
+    }
     let link = office.link(PLANS, json!({"Permissions": ["Preview"]})).await;
     let rule = |id: &str, resource: String, conditions: Value| {
         json!({
@@ -47,6 +58,15 @@ async fn a_link_shows_no_file_that_its_owner_may_not_download() {
         ("/view/secret/b.txt", 403),
     ] {
         assert_eq!(office.stranger("GET", &link, below).await.status, status, "{below}");
+    }
+    let hash = text_of(&link.card["LinkHash"]);
+    let site = [("x-pydio-minisite", hash.as_str())];
+    let session = office.node.visit("POST", "/a/frontend/session", &site, "{}").await.json();
+    for (name, status) in [("c.png", 200), ("c.pdf", 403), ("secret/c.png", 403)] {
+        let on_page = office.stranger("GET", &link, &format!("/thumbnail/{name}")).await;
+        let path = format!("/a/skep/thumbnail/{}/{name}", link.slug);
+        let by_token = office.node.rest(&text_of(&session["JWT"]), "GET", &path, &json!({})).await;
+        assert_eq!([on_page.status, by_token.status], [status; 2], "{name}");
     }
     office.close().await;
 }

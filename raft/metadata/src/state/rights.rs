@@ -103,7 +103,8 @@ pub enum Action {
     SeeWorkspace,
     /// List and stat entries, and read their version lists and notes.
     ReadTree,
-    /// See a picture that the server has made of a file, but not the file's own bytes.
+    /// See a picture that the server has made of a file, but not the file's own bytes. A link's
+    /// visitor needs the same rights as for [`Action::ViewContent`].
     PreviewContent,
     /// Show a file's own bytes in a browser. This needs the same rights as a download, except that
     /// a public link may permit it without permitting downloads.

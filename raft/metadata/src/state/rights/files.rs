@@ -70,6 +70,11 @@ pub(super) fn decide(
     workspace: RecordId,
     resource: &Resource,
 ) -> Result<Decision, StateError> {
+    // A thumbnail is a usable copy of a picture, so a link must not publish one of a file that it
+    // may not show.
+    let is_visitor = matches!(evaluation.principal, Principal::Visitor(_));
+    let action =
+        if is_visitor && action == Action::PreviewContent { Action::ViewContent } else { action };
     let Some((any_of, purpose)) = needs(action) else {
         return Ok(Decision::Denied { reason: Denial::Meaningless });
     };
@@ -90,7 +95,7 @@ pub(super) fn decide(
         // The first layer of a visitor is the link's own permissions. Only there does a preview
         // stand in for a download, so the owner's rights and all bans on downloads still apply.
         if action == Action::ViewContent
-            && matches!(evaluation.principal, Principal::Visitor(_))
+            && is_visitor
             && let Some(of_link) = reach.layers.first_mut()
         {
             of_link.rights |= if of_link.rights & bits::READ == 0 { 0 } else { bits::DOWNLOAD };
