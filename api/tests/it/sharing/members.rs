@@ -187,3 +187,23 @@ async fn a_removed_person_does_not_return_as_their_external_user() {
     assert_eq!(office.on_plan(&guest, "GET", &cell).await, 200);
     office.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_person_who_may_only_read_does_not_write_as_their_external_user() {
+    let office = Office::open().await;
+    let guest = office.node.external(&office.bob, "guest").await;
+    let rule = json!({"Subject": "profile:standard", "Action": "READ", "Effect": "allow"});
+    office.node.call_as(&office.bob, "PUT", "/a/user/guest", json!({"Policies": [rule]})).await;
+    let team = office.node.team(&office.ana, "Site", &[&guest]).await;
+    let cell = office.cell(&[(&team, "rw")]).await;
+    assert_eq!(office.on_plan(&guest, "PUT", &cell).await, 204);
+    for (person, rights, status) in
+        [(&office.bob, "rw", 204), (&office.bob, "r", 403), (&guest, "rw", 204)]
+    {
+        let add = json!({"Add": [member(&person.id, rights)]});
+        office.call("PATCH", &members_path(&cell), add).await;
+        assert_eq!(office.on_plan(&guest, "PUT", &cell).await, status, "{}", person.login);
+        assert_eq!(office.on_plan(&guest, "GET", &cell).await, 200);
+    }
+    office.close().await;
+}

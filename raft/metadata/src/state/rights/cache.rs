@@ -98,24 +98,27 @@ pub(super) fn grants(
         let mut grants = grants_in(view, standing.roles.iter().chain(teams), id)?;
         if workspace.scope() == WorkspaceScope::Room
             && grants.iter().all(|grant| grant.user != user.id)
-            && let Some(exclusion) = exclusion_of_owner(view, user, id)?
+            && let Some(owner) = people::optional_id(&user.owner)
+            && let Some(of_owner) = view.grant(owner, id)?
         {
-            grants = vec![exclusion];
+            limit_to_owner(&mut grants, of_owner);
         }
         let weight = weight(&grants);
         Ok((grants, weight))
     })
 }
 
-/// Returns the grant that excludes the owner of an external user from a cell. It also excludes that
-/// user, because the owner could otherwise create an account, add it to a team and sign in to it.
-fn exclusion_of_owner(
-    view: &SystemView,
-    user: &UserRecord,
-    cell: RecordId,
-) -> Result<Option<GrantRecord>, StateError> {
-    let Some(owner) = people::optional_id(&user.owner) else { return Ok(None) };
-    Ok(view.grant(owner, cell)?.filter(|grant| grant.rights == Some(0)))
+/// Limits the grants of an external user in a cell to the personal grant of its owner. The owner
+/// could otherwise create an account, add it to a team with more rights and sign in to it.
+fn limit_to_owner(grants: &mut Vec<GrantRecord>, of_owner: GrantRecord) {
+    match bits::of_grant(&of_owner).unwrap_or(0) {
+        0 => *grants = vec![of_owner],
+        most => {
+            for grant in grants {
+                grant.rights = bits::of_grant(grant).map(|rights| rights & most);
+            }
+        }
+    }
 }
 
 /// Returns true if an administrator has made a datasource read-only.

@@ -2,7 +2,7 @@
 //!
 //! - In an admin workspace, the last role whose grant covers a folder determines the rights on it.
 //! - In a cell, the rights of all roles and teams add up, unless the user has a personal grant.
-//!   An external user without one has no rights if its owner is excluded.
+//!   An external user without one gets at most what its owner's personal grant gives.
 //! - Through a link, only its visitors have rights, and they can never change or remove anything.
 //! - A denial overrides all of these.
 
