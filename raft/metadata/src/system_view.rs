@@ -4,9 +4,9 @@
 //! Invariant: all reads through one view see the same snapshot.
 
 mod account;
-mod sign_in;
-
+mod roots;
 mod sharing;
+mod sign_in;
 
 use std::fmt;
 use std::ops::Bound;
@@ -33,7 +33,11 @@ use crate::wire::meta::v1::{
 /// A snapshot of the system group. It is cheap to clone, and is retained until the last clone is
 /// dropped.
 #[derive(Clone)]
-pub struct SystemView(Arc<dyn ReadState>, Arc<RightsCache>);
+pub struct SystemView {
+    state: Arc<dyn ReadState>,
+    rights: Arc<RightsCache>,
+    roots: Arc<roots::RootBuckets>,
+}
 
 impl fmt::Debug for SystemView {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -58,27 +62,29 @@ impl SystemView {
     /// Wraps a snapshot of the system group's state.
     #[must_use]
     pub fn new(state: Box<dyn ReadState>) -> Self {
-        Self(Arc::from(state), Arc::default())
+        Self { state: Arc::from(state), rights: Arc::default(), roots: Arc::default() }
     }
 
     /// Takes over the cached rights of an earlier view of the same replica, if they are unchanged.
     #[must_use]
     pub fn succeeding(self, earlier: &Self) -> Self {
         match (self.rights_revision(), earlier.rights_revision()) {
-            (Ok(is), Ok(was)) if is == was => Self(self.0, Arc::clone(&earlier.1)),
+            (Ok(is), Ok(was)) if is == was => Self { rights: Arc::clone(&earlier.rights), ..self },
             _ => self,
         }
     }
 
     pub(crate) fn rights_cache(&self) -> &RightsCache {
-        &self.1
+        &self.rights
     }
 
     /// Copies the view into memory, so that the copy does not keep the store open.
     pub fn copy(&self) -> Result<Self, StateError> {
         let mut changes = Changes::new();
         for family in Family::ALL {
-            for row in self.0.scan(family, Bound::Unbounded, Bound::Unbounded, Direction::Forward) {
+            for row in
+                self.state.scan(family, Bound::Unbounded, Bound::Unbounded, Direction::Forward)
+            {
                 let (key, value) = row?;
                 // Skip these kinds: they can be large, and no getter reads them.
                 let is_needed = ![
@@ -100,21 +106,21 @@ impl SystemView {
     }
 
     pub(crate) fn one<K: StateKey>(&self, key: &K) -> Result<Option<K::Record>, StateError> {
-        read::get(&*self.0, key)
+        read::get(&*self.state, key)
     }
 
     pub(crate) fn all<K: StateKey>(
         &self,
         parts: &[&dyn KeyPart],
     ) -> Result<Vec<K::Record>, StateError> {
-        read::rows::<K>(&*self.0, parts, Direction::Forward)
+        read::rows::<K>(&*self.state, parts, Direction::Forward)
             .map(|row| row.map(|(_, record)| record))
             .collect()
     }
 
     /// Returns the snapshot.
     pub(crate) fn state(&self) -> &dyn ReadState {
-        &*self.0
+        &*self.state
     }
 
     /// Returns the index of the last applied log entry that contained commands. Authorization
@@ -160,7 +166,7 @@ impl SystemView {
 
     /// Returns the devices as placement sees them.
     pub fn cluster_view(&self) -> Result<ClusterView, StateError> {
-        crate::state::topology::view(&*self.0)
+        crate::state::topology::view(&*self.state)
     }
 
     /// Looks up a group by id.
@@ -236,9 +242,8 @@ impl SystemView {
     /// Looks up a datasource by name.
     pub fn datasource_by_name(&self, name: &str) -> Result<Option<DatasourceRecord>, StateError> {
         match self.one(&DatasourceByNameKey { name: TrailingName(name.to_owned()) })? {
-            Some(id) => {
-                read::expect(&*self.0, &DatasourceKey { datasource: DatasourceId(id) }).map(Some)
-            }
+            Some(id) => read::expect(&*self.state, &DatasourceKey { datasource: DatasourceId(id) })
+                .map(Some),
             None => Ok(None),
         }
     }
@@ -262,14 +267,14 @@ impl SystemView {
     }
 
     fn indexed_user(&self, id: &[u8]) -> Result<UserRecord, StateError> {
-        read::expect(&*self.0, &UserKey { user: read::stored_id(id, "a user id")? })
+        read::expect(&*self.state, &UserKey { user: read::stored_id(id, "a user id")? })
     }
 
     /// Returns up to `limit` users whose login sorts after `after_login`, in byte order. Pass an
     /// empty login for the first page.
     pub fn users(&self, after_login: &str, limit: usize) -> Result<Vec<UserRecord>, StateError> {
         let after = UserByLoginKey { login: TrailingName(after_login.to_owned()) };
-        read::rows_after(&*self.0, &[], &after)
+        read::rows_after(&*self.state, &[], &after)
             .take(limit)
             .map(|row| self.indexed_user(&row?.1))
             .collect()
@@ -291,10 +296,11 @@ impl SystemView {
 
     /// Returns all grants on a workspace.
     pub fn grants_on(&self, workspace: RecordId) -> Result<Vec<GrantRecord>, StateError> {
-        let rows = read::rows::<GrantByWorkspaceKey>(&*self.0, &[&workspace], Direction::Forward);
+        let rows =
+            read::rows::<GrantByWorkspaceKey>(&*self.state, &[&workspace], Direction::Forward);
         rows.map(|row| {
             row.and_then(|(key, ())| {
-                read::expect(&*self.0, &GrantKey { user: key.user, workspace })
+                read::expect(&*self.state, &GrantKey { user: key.user, workspace })
             })
         })
         .collect()
@@ -310,10 +316,10 @@ impl SystemView {
 
     /// Returns all tokens of a user.
     pub fn tokens_of(&self, user: RecordId) -> Result<Vec<TokenRecord>, StateError> {
-        let rows = read::rows::<TokenByUserKey>(&*self.0, &[&user], Direction::Forward);
+        let rows = read::rows::<TokenByUserKey>(&*self.state, &[&user], Direction::Forward);
         rows.map(|row| {
             let hash = read::stored_id(&row?.1, "a token's hash")?;
-            read::expect(&*self.0, &TokenKey { hash })
+            read::expect(&*self.state, &TokenKey { hash })
         })
         .collect()
     }
@@ -335,7 +341,7 @@ impl SystemView {
     pub fn workspace_by_slug(&self, slug: &str) -> Result<Option<WorkspaceRecord>, StateError> {
         match self.one(&WorkspaceBySlugKey { slug: TrailingName(slug.to_owned()) })? {
             Some(id) => read::expect(
-                &*self.0,
+                &*self.state,
                 &WorkspaceKey { workspace: read::stored_id(&id, "a workspace id")? },
             )
             .map(Some),
@@ -399,7 +405,7 @@ impl SystemView {
         let mut jobs = self.jobs(&JobFilter { user: Some(user), states, limit: 0 })?;
         for state in [JobState::Finished, JobState::Failed, JobState::Cancelled] {
             let state = JobByStateKey::number(state);
-            for row in read::rows::<JobByStateKey>(&*self.0, &[&state], Direction::Backward) {
+            for row in read::rows::<JobByStateKey>(&*self.state, &[&state], Direction::Backward) {
                 let (key, ()) = row?;
                 if key.since.0 <= stamp {
                     break;
@@ -431,14 +437,17 @@ impl SystemView {
         let limit = if filter.limit == 0 { usize::MAX } else { filter.limit };
         let mut jobs = Vec::new();
         for state in states {
-            for row in
-                read::rows::<JobByStateKey>(&*self.0, &[&JobByStateKey::number(*state)], direction)
-                    .take(examined)
+            for row in read::rows::<JobByStateKey>(
+                &*self.state,
+                &[&JobByStateKey::number(*state)],
+                direction,
+            )
+            .take(examined)
             {
                 if jobs.len() >= limit {
                     return Ok(jobs);
                 }
-                let job = read::expect(&*self.0, &JobKey { job: row?.0.job })?;
+                let job = read::expect(&*self.state, &JobKey { job: row?.0.job })?;
                 if filter.user.is_none_or(|user| job.user.as_ref() == user.0.as_slice()) {
                     jobs.push(JobRecord {
                         parameters_json: String::new(),

@@ -355,5 +355,6 @@ fn both(from: Option<&EntryPath>, to: Option<&EntryPath>) -> String {
 
 /// Formats an id in hexadecimal, as it appears in subjects.
 pub(crate) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+    let digits = bytes.iter().flat_map(|byte| [byte >> 4, byte & 0xf]);
+    digits.filter_map(|digit| char::from_digit(digit.into(), 16)).collect()
 }

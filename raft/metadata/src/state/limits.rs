@@ -268,6 +268,8 @@ pub(crate) const GRANT_ROWS_MAX: usize = 256;
 pub(crate) const DENIALS_PER_ROLE_MAX: usize = 1_024;
 /// The number of cached roles, grants and grant rows at which the rights cache is cleared.
 pub(crate) const RIGHTS_CACHED_MAX: usize = 65_536;
+/// The maximum number of workspace roots that a view caches for each first byte of their ids.
+pub(crate) const ROOTS_PER_BUCKET_MAX: usize = 64;
 /// The maximum number of users who are examined to find out who has a right.
 pub(crate) const HOLDERS_EXAMINED_MAX: usize = 10_000;
 /// The maximum number of entries that one command inspects for rules on the properties of files.

@@ -13,11 +13,11 @@ use super::{
     Action, DENIALS, Decision, Denial, Facts, Identity, Principal, ROOT_GROUP, Resource, bits,
     own_layer, rights_at,
 };
-use crate::keys::{OwnedKind, RightsRevisionKey, WorkspaceByRootKey, WorkspaceKey};
+use crate::keys::{OwnedKind, RightsRevisionKey, WorkspaceKey};
 use crate::state::reach::BIN;
 use crate::state::tree::bytes_of;
 use crate::state::{lineage, read};
-use crate::store::{Direction, StateError};
+use crate::store::StateError;
 use crate::system_view::SystemView;
 use crate::wire::meta::v1::{
     Entry, EntryRights, Layer, LocateAnswer, Reach, ReadPurpose, Restrictions, UserRecord,
@@ -399,16 +399,5 @@ impl SystemView {
     pub fn admin_workspaces(&self) -> Result<Vec<WorkspaceRecord>, StateError> {
         let ids = self.owned(ROOT_GROUP, OwnedKind::AdminWorkspace)?.into_iter();
         ids.map(|workspace| read::expect(self.state(), &WorkspaceKey { workspace })).collect()
-    }
-
-    /// Returns the workspaces, cells and links that have an entry as a root.
-    pub fn workspaces_at(
-        &self,
-        datasource: DatasourceId,
-        entry: EntryId,
-    ) -> Result<Vec<WorkspaceRecord>, StateError> {
-        read::rows::<WorkspaceByRootKey>(self.state(), &[&entry, &datasource], Direction::Forward)
-            .map(|row| read::expect(self.state(), &WorkspaceKey { workspace: row?.0.workspace }))
-            .collect()
     }
 }

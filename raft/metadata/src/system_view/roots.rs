@@ -1,0 +1,105 @@
+//! Finds the workspaces that have an entry as a root.
+//!
+//! A listing asks this for each of its entries, and few of them are roots. A view therefore caches
+//! the roots, in buckets by the first byte of their id, instead of scanning the store every time.
+//!
+//! Invariant: the cache is never stale, because it belongs to one snapshot.
+
+use std::collections::HashMap;
+use std::sync::{PoisonError, RwLock};
+
+use skep_placement::ids::{DatasourceId, EntryId};
+
+use super::SystemView;
+use crate::keys::{WorkspaceByRootKey, WorkspaceKey};
+use crate::state::{limits, read};
+use crate::store::{Direction, StateError};
+use crate::wire::meta::v1::WorkspaceRecord;
+
+/// The buckets that have been read. A bucket with too many roots is `None`.
+#[derive(Default)]
+pub(super) struct RootBuckets(RwLock<HashMap<u8, Option<Vec<EntryId>>>>);
+
+impl SystemView {
+    /// Returns the workspaces, cells and links that have an entry as a root.
+    ///
+    /// # Errors
+    /// The store failed or is corrupt.
+    pub fn workspaces_at(
+        &self,
+        datasource: DatasourceId,
+        entry: EntryId,
+    ) -> Result<Vec<WorkspaceRecord>, StateError> {
+        if !self.may_be_root(entry)? {
+            return Ok(Vec::new());
+        }
+        read::rows::<WorkspaceByRootKey>(self.state(), &[&entry, &datasource], Direction::Forward)
+            .map(|row| read::expect(self.state(), &WorkspaceKey { workspace: row?.0.workspace }))
+            .collect()
+    }
+
+    /// Returns false only if no workspace has this entry as a root.
+    fn may_be_root(&self, entry: EntryId) -> Result<bool, StateError> {
+        let (buckets, [first, ..]) = (&self.roots.0, entry.0);
+        let may_contain =
+            |bucket: Option<&[EntryId]>| bucket.is_none_or(|roots| roots.contains(&entry));
+        if let Some(bucket) = buckets.read().unwrap_or_else(PoisonError::into_inner).get(&first) {
+            return Ok(may_contain(bucket.as_deref()));
+        }
+        let roots = read::rows::<WorkspaceByRootKey>(self.state(), &[&first], Direction::Forward)
+            .take(limits::ROOTS_PER_BUCKET_MAX + 1)
+            .map(|row| Ok(row?.0.entry))
+            .collect::<Result<Vec<_>, StateError>>()?;
+        let bucket = (roots.len() <= limits::ROOTS_PER_BUCKET_MAX).then_some(roots);
+        let answer = may_contain(bucket.as_deref());
+        buckets.write().unwrap_or_else(PoisonError::into_inner).insert(first, bucket);
+        Ok(answer)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+    use skep_placement::ids::RecordId;
+
+    use super::*;
+    use crate::keys::StateKey;
+    use crate::store::{Changes, MemoryStore, StateStore};
+
+    fn entry(first: u8, last: u8) -> EntryId {
+        let mut id = [0; 16];
+        (id[0], id[15]) = (first, last);
+        EntryId(id)
+    }
+
+    fn view_with(roots: impl Iterator<Item = EntryId>) -> SystemView {
+        let (store, mut changes) = (MemoryStore::new(), Changes::new());
+        for entry in roots {
+            let (datasource, workspace) = (DatasourceId(1), RecordId(entry.0));
+            let key = WorkspaceByRootKey { entry, datasource, workspace };
+            changes.put(WorkspaceByRootKey::FAMILY, key.to_bytes(), Bytes::new());
+        }
+        store.commit(changes).expect("memory commits");
+        SystemView::new(store.snapshot())
+    }
+
+    #[test]
+    fn only_roots_need_a_scan() {
+        let view = view_with([entry(0, 1), entry(255, 1)].into_iter());
+        for _twice in 0..2 {
+            for first in [0, 255] {
+                assert!(view.may_be_root(entry(first, 1)).expect("read"));
+                assert!(!view.may_be_root(entry(first, 2)).expect("read"));
+            }
+            assert!(!view.may_be_root(entry(1, 1)).expect("read"));
+        }
+    }
+
+    #[test]
+    fn a_root_beyond_a_full_bucket_is_not_missed() {
+        let view = view_with((0..=u8::MAX).map(|last| entry(7, last)));
+        for _twice in 0..2 {
+            assert!(view.may_be_root(entry(7, u8::MAX)).expect("read"));
+        }
+    }
+}
