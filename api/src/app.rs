@@ -286,7 +286,7 @@ impl App {
         context: &RequestContext,
     ) -> Result<Caller, Failure> {
         if let Some(call) = &context.operator {
-            return self.operator_caller(call, context).await;
+            return Box::pin(self.operator_caller(call, context)).await;
         }
         if matches!(credentials, Credentials::None) {
             return Err(Failure::new(ErrorCode::Unauthorized, "sign in first"));

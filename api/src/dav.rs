@@ -110,13 +110,14 @@ async fn dispatch(app: App, request: Request) -> Result<Response, Failure> {
     if matches!(parts.method.as_str(), "GET" | "HEAD" | "PROPFIND") {
         check_states(&caller, &path).await?;
     }
+    // The large futures are boxed, so that a download does not pay for their size.
     match parts.method.as_str() {
         "GET" => entry::get(&caller, &path, &parts, entry::DownloadMode::Body).await,
         "HEAD" => entry::get(&caller, &path, &parts, entry::DownloadMode::HeadOnly).await,
-        "PUT" => put::put(&caller, &path, &parts, body).await,
-        "DELETE" => transfer::delete(&caller, &path, &parts.headers).await,
-        "COPY" => transfer::copy(&caller, &path, &parts).await,
-        "MOVE" => transfer::rename(&caller, &path, &parts).await,
+        "PUT" => Box::pin(put::put(&caller, &path, &parts, body)).await,
+        "DELETE" => Box::pin(transfer::delete(&caller, &path, &parts.headers)).await,
+        "COPY" => Box::pin(transfer::copy(&caller, &path, &parts)).await,
+        "MOVE" => Box::pin(transfer::rename(&caller, &path, &parts)).await,
         "UNLOCK" => locking::unlock(&caller, &path, &parts.headers).await,
         "MKCOL" => folder::create(&caller, &path, &parts.headers, body).await,
         "PROPFIND" | "PROPPATCH" | "LOCK" => {
@@ -124,7 +125,7 @@ async fn dispatch(app: App, request: Request) -> Result<Response, Failure> {
             match parts.method.as_str() {
                 "PROPFIND" => propfind::propfind(&caller, &path, &parts.headers, xml).await,
                 "PROPPATCH" => proppatch::proppatch(&caller, &path, &parts.headers, xml).await,
-                _ => locking::lock(&caller, &path, &parts, xml).await,
+                _ => Box::pin(locking::lock(&caller, &path, &parts, xml)).await,
             }
         }
         other => Err(Failure::new(

@@ -73,6 +73,8 @@ pub const STREAMS_PER_CONNECTION: u32 = 128;
 pub const STREAMS_BYTES: usize = 256 << 20;
 /// The part of that memory per address that is exempt from the fairness rule.
 pub const STREAMS_BYTES_MODEST: usize = 1 << 20;
+/// The initial size of the buffer for a JSON response. It holds one entry with its usual notes.
+pub(crate) const JSON_ANSWER_BYTES_USUAL: usize = 1024;
 /// The maximum size of a JSON or form body.
 pub const JSON_BODY_BYTES: usize = 4 * 1024 * 1024;
 /// The number of values that a JSON body may contain, however short it is.

@@ -202,7 +202,8 @@ impl Metadata {
         command: Command,
         deadline: Instant,
     ) -> Result<Proposed, ProposeError> {
-        match self.context.propose(group, command, deadline).await? {
+        // Without the box, this large future would enlarge that of every request that may write.
+        match Box::pin(self.context.propose(group, command, deadline)).await? {
             Outcome { stamp, index, what: Some(outcome::What::Done(done)) } => {
                 Ok(Proposed { stamp: Stamp(stamp), index, done })
             }

@@ -6,7 +6,7 @@ use axum::extract::{FromRequest, Request};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use bytes::Bytes;
-use http::header::{CACHE_CONTROL, RETRY_AFTER, WWW_AUTHENTICATE};
+use http::header::{CACHE_CONTROL, CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE};
 use http::{HeaderMap, HeaderValue};
 use http_body::Body as _;
 use serde::de::{DeserializeOwned, Error as _};
@@ -204,7 +204,16 @@ pub(crate) fn log(failure: &Failure) {
 
 /// Builds a JSON response that must not be cached.
 pub(crate) fn answer<T: Serialize>(message: T) -> Response {
-    ([(CACHE_CONTROL, "no-store")], Json(message)).into_response()
+    // `Json` writes through a slower buffer, so it is used only to report a failure.
+    let mut body = Vec::with_capacity(limits::JSON_ANSWER_BYTES_USUAL);
+    if serde_json::to_writer(&mut body, &message).is_err() {
+        return Json(message).into_response();
+    }
+    let mut response = Response::new(body.into());
+    let headers = response.headers_mut();
+    headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
+    headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    response
 }
 
 /// A REST handler's result.

@@ -50,7 +50,11 @@ pub(super) async fn answer_within(
 }
 
 fn estimated_bytes(request: &Request) -> usize {
-    let mut head = request.method().as_str().len() + request.uri().to_string().len();
+    let uri = request.uri();
+    let mut head = request.method().as_str().len()
+        + uri.scheme_str().map_or(0, str::len)
+        + uri.authority().map_or(0, |authority| authority.as_str().len())
+        + uri.path_and_query().map_or(0, |target| target.as_str().len());
     for (name, value) in request.headers() {
         head += HEADER_BYTES + name.as_str().len() + value.len();
     }

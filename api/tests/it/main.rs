@@ -3,6 +3,9 @@
 //! Each test runs one node with real metadata groups in memory and fake chunk storage. Requests go
 //! through the production router.
 
+// Proving that a spawned future is `Send` descends through the whole path of a proposal.
+#![recursion_limit = "256"]
+
 mod access;
 mod accounts;
 mod activities;
