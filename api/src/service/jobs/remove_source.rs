@@ -68,9 +68,8 @@ pub(super) async fn remove_source(
             is_decided = false;
             continue;
         }
-        let by_id = EntryPath { base: entry.clone(), names: Vec::new() };
-        let there = endpoints.stat_source(running, by_id).await?;
-        if there.is_some_and(|(there, _)| there.parent == self::hidden(running, position)) {
+        let hidden = hidden_source_path(running.id(), position.item);
+        if endpoints.stat_source(running, hidden).await?.is_some() {
             return Ok(SourceRemoval::Removed);
         }
         let at_place = endpoints

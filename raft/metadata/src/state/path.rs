@@ -1,7 +1,8 @@
 //! Resolves paths to entries, and entries to their ancestors.
 //!
 //! Invariant: an entry is found only if it is connected to a root through linked entries.
-//! Descendants of a permanently deleted folder are never found.
+//! Descendants of a permanently deleted folder are never found. A path into a detached folder must
+//! begin at that folder, whose id only its job knows.
 
 use skep_placement::ids::EntryId;
 
@@ -94,7 +95,7 @@ pub(crate) fn look_up(
     base: EntryId,
     names: &[String],
 ) -> Result<Lookup, StateError> {
-    let Some(mut here) = locate(state, base)? else { return Ok(Lookup::NoBase) };
+    let Some(mut here) = locate_base(state, base)? else { return Ok(Lookup::NoBase) };
     for (at, name) in names.iter().enumerate() {
         if !here.is_folder() {
             // If the base itself is a file, it has no index in the path, so report 0.
@@ -107,6 +108,15 @@ pub(crate) fn look_up(
         here = Located::linked(here.entry, name, current, chain)?;
     }
     Ok(Lookup::Found(here))
+}
+
+/// Locates the base of a path. An entry that a job has moved into a detached folder counts as
+/// deleted. Otherwise a share of it could still write there, and the job would delete those files.
+pub(crate) fn locate_base(
+    state: &dyn ReadState,
+    base: EntryId,
+) -> Result<Option<Located>, StateError> {
+    Ok(locate(state, base)?.filter(|it| it.place.is_none() || it.is_within(EntryId::ROOT)))
 }
 
 /// Locates an entry by id. Returns `None` if it is unknown, or if it or an ancestor was deleted.

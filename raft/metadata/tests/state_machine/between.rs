@@ -146,7 +146,7 @@ fn a_copy_is_taken_back_and_linked_again_unless_somebody_changed_it() {
         ..Default::default()
     };
     group.tree(tree_command::What::CreateFolder(built)).unwrap();
-    let linked_as = etag(&group, by_id(&id(701), &[]));
+    let linked_as = etag(&group, by_id(&hidden, &["item"]));
     let link = tree_command::What::MoveEntry(MoveEntry {
         from: by_id(&hidden, &["item"]),
         to: path("/copy"),

@@ -15,7 +15,6 @@ use crate::auth::rights::{Authorized, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::service::jobs::claimed_job::ClaimedJob;
 use crate::service::jobs::position::JobPosition;
-use crate::service::jobs::record::derived_id;
 use crate::service::jobs::steps::{step, step_as};
 use crate::service::place::{Place, RECYCLE_BIN};
 use crate::service::tree::entry_id;
@@ -98,7 +97,7 @@ impl StagedCopy<'_> {
         running: &ClaimedJob,
         target: &Authorized<WriteTree, Place>,
     ) -> Result<bool, Failure> {
-        let item = running.position().item;
+        // An entry in a hidden folder is not found by its own id.
         let path = EntryPath { base: id_bytes(Self::root_entry(running).0), names: Vec::new() };
         let question = Query {
             what: Some(query::What::Stat(StatQuery { path: Some(path), ..StatQuery::default() })),
@@ -109,9 +108,7 @@ impl StagedCopy<'_> {
             .metadata()
             .query(target.subject().group(), question, running.context().deadline())
             .await?;
-        let hidden = derived_id(running.id(), item, "hidden", b"");
-        let Some(answer::What::Entry(entry)) = answer.what else { return Ok(false) };
-        Ok(entry.parent.as_ref() != hidden.as_slice())
+        Ok(matches!(answer.what, Some(answer::What::Entry(_))))
     }
 
     /// Fails if the linked copy has been deleted while the source is still in place. A copy that

@@ -7,7 +7,7 @@
 
 use skep_placement::ids::EntryId;
 
-use super::{BIN, PRESENT_ONLY, former_places, judge, rights_at};
+use super::{BIN, CLOSED, PRESENT_ONLY, former_places, judge, rights_at};
 use crate::keys::{ByIdKey, CurrentKey, Descending, HistoryKey, TerminatedName, VersionKey};
 use crate::state::path::{self, Located, Lookup};
 use crate::state::rights::bits;
@@ -138,7 +138,7 @@ impl<'a> Sight<'a> {
         if self.reach.is_none() {
             return Ok(true);
         }
-        path::locate(self.state, entry)?.map_or(Ok(false), |located| self.shows(&located))
+        path::locate_base(self.state, entry)?.map_or(Ok(false), |located| self.shows(&located))
     }
 
     /// Returns true if a row of the reach lets the caller read something below a folder.
@@ -177,10 +177,12 @@ impl<'a> Sight<'a> {
     }
 
     /// Computes the rights on the last entry of a chain. Detached folders belong to jobs and are
-    /// not restricted.
+    /// not restricted, unless the reach allows nothing at all.
     pub(crate) fn along(&self, chain: &[EntryId]) -> Result<Trail, StateError> {
         let (Some(_), [EntryId::ROOT, below @ ..]) = (self.reach, chain) else {
-            return Ok(Trail::UNRESTRICTED);
+            let chain = if self.reach == Some(&*CLOSED) { chain.to_vec() } else { Vec::new() };
+            let rights = if chain.is_empty() { bits::ALL } else { 0 };
+            return Ok(Trail { rights, chain, ..Trail::UNRESTRICTED });
         };
         let mut trail = Trail { chain: vec![EntryId::ROOT], ..Trail::UNRESTRICTED };
         for entry in below {
@@ -388,7 +390,7 @@ impl<'a> Sight<'a> {
             return path::look_up(self.state, base, names);
         }
         let mut missing = Lookup::NoBase;
-        let Some(mut here) = path::locate(self.state, base)? else { return Ok(missing) };
+        let Some(mut here) = path::locate_base(self.state, base)? else { return Ok(missing) };
         let mut trail = self.trail(&here)?;
         for (at, name) in names.iter().enumerate() {
             let (parent, chain) = (here.entry, here.chain_with_self());

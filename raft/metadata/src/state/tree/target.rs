@@ -130,7 +130,7 @@ fn folder_of_target(
 /// Returns the path's base entry as the destination. This is needed to write to a file that is
 /// itself the root of a workspace or share.
 fn base_as_target(transaction: &Transaction<'_>, base: EntryId) -> Result<Target, Stop> {
-    if let Some(file) = path::locate(transaction.state(), base)?.filter(|base| !base.is_folder())
+    if let Some(file) = path::locate_base(transaction.state(), base)?.filter(|it| !it.is_folder())
         && let Some((parent, name)) = file.place.clone()
         && let Some(folder) = path::locate(transaction.state(), parent)?
         && transaction.sight().shows(&file)?

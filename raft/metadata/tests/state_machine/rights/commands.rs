@@ -282,3 +282,21 @@ fn a_write_authorized_before_a_revocation_cannot_follow_one_authorized_after_it(
     assert_eq!(code(write(before)), RightsStale);
     write(0).unwrap();
 }
+
+#[test]
+fn a_share_does_not_follow_its_root_into_a_hidden_folder() {
+    let mut world = World::office();
+    world.share_from_office(CELL, "w/plans", ALL);
+    let (bob, root) = (world.reach(BOB, CELL), id(world.entry("w/plans")));
+    let below = |base, name: &str| Some(meta::EntryPath { base, names: vec![name.to_owned()] });
+    world.files.tree(What::OpenHidden(meta::OpenHidden { entry: id(900) })).unwrap();
+    let (from, to) = (path("w/plans"), below(id(900), "left"));
+    world.files.tree(What::MoveEntry(meta::MoveEntry { from, to, ..Default::default() })).unwrap();
+    for reach in [bob, Reach::default()] {
+        let put = meta::PutFile { path: below(root.clone(), "new"), ..world.new_file("") };
+        assert_eq!(code(world.run(&reach, What::PutFile(put))), ParentNotFound);
+        let stat = meta::StatQuery { path: below(root.clone(), "plan"), ..Default::default() };
+        let found = world.ask(&reach, meta::query::What::Stat(stat));
+        assert!(matches!(found, meta::answer::What::Absence(_)), "{found:?}");
+    }
+}
