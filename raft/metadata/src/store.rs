@@ -253,6 +253,9 @@ pub enum StateError {
     /// [`abandonable::AbandonableState`].
     #[error("the read was abandoned")]
     Abandoned,
+    /// A command has made too many reads. This is harmless: the command is rejected.
+    #[error("this change reads too much metadata; split it into smaller ones")]
+    TooManyReads,
 }
 
 impl StateError {

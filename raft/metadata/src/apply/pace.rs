@@ -12,7 +12,7 @@ use crate::state::rejection::{Stop, refuse_with};
 use crate::state::transaction::Transaction;
 use crate::store::StateError;
 use crate::wire::meta::v1::tree_command::What;
-use crate::wire::meta::v1::{Command, RejectionCode, command};
+use crate::wire::meta::v1::{Command, RejectionCode, TreeCommand, command};
 
 const SECOND: u64 = 1_000_000;
 /// The time in which a full bucket drains.
@@ -21,10 +21,10 @@ const BURST: u64 = (limits::READS_WITHOUT_PAUSE / limits::READS_PER_SECOND) as u
 /// Rejects a tree command during its account's pause. The rejection's value is the seconds left.
 pub(super) fn check(transaction: &mut Transaction<'_>, command: &Command) -> Result<(), Stop> {
     let Some(command::What::Tree(tree)) = &command.what else { return Ok(()) };
-    let is_large = matches!(tree.what, Some(What::Batch(_) | What::CopyEntry(_)));
     // Never reject `PutFile`, because that would throw away the file's whole upload. Reject other
     // commands only if they can be large, or if others are waiting.
-    if matches!(tree.what, Some(What::PutFile(_))) || !(is_large || transaction.is_contended()) {
+    let may_pause = is_large(tree) || transaction.is_contended();
+    if matches!(tree.what, Some(What::PutFile(_))) || !may_pause {
         return Ok(());
     }
     let Some(key) = key_of(transaction) else { return Ok(()) };
@@ -40,6 +40,11 @@ pub(super) fn check(transaction: &mut Transaction<'_>, command: &Command) -> Res
         return Err(refuse_with(RejectionCode::TooFrequent, detail, seconds));
     }
     Ok(())
+}
+
+/// Returns true for the kinds of commands that change many entries.
+pub(super) fn is_large(tree: &TreeCommand) -> bool {
+    matches!(tree.what, Some(What::Batch(_) | What::CopyEntry(_)))
 }
 
 /// Adds the reads of the command that has just run to its account's bucket.

@@ -15,6 +15,7 @@ use crate::state::rejection::Stop;
 use crate::state::transaction::Transaction;
 use crate::state::{idempotent, if_header, limits, lock, new_instances, quota};
 use crate::store::StateError;
+use crate::wire::meta::v1::command::What as CommandKind;
 use crate::wire::meta::v1::outcome::What;
 use crate::wire::meta::v1::{Command, Outcome, Proposal, SessionRecord};
 
@@ -84,7 +85,8 @@ fn execute(transaction: &mut Transaction<'_>, command: &Command) -> Result<Outco
     let totals = transaction.totals();
     transaction.set_caller(command)?;
     let before = audit::before(transaction, command)?;
-    let what = match execute_once(transaction, command) {
+    let reads_max = reads_max(transaction, command);
+    let what = match transaction.with_read_limit(reads_max, |it| execute_once(it, command)) {
         Ok(what) => what,
         Err(Stop::Refused(rejection)) => {
             transaction.roll_back();
@@ -97,6 +99,13 @@ fn execute(transaction: &mut Transaction<'_>, command: &Command) -> Result<Outco
     audit::record_outcome(transaction, command, &what, before)?;
     transaction.keep();
     Ok(outcome(transaction, what))
+}
+
+/// Returns the number of reads that a command may make. The cluster's own upkeep must never be
+/// refused, so it limits the size of its steps itself.
+fn reads_max(transaction: &Transaction<'_>, command: &Command) -> usize {
+    let is_large = matches!(&command.what, Some(CommandKind::Tree(tree)) if pace::is_large(tree));
+    if is_large || transaction.account().is_some() { limits::READS_MAX } else { usize::MAX }
 }
 
 /// Runs a command subject to its conditions, fence and quotas. Returns the stored result instead if

@@ -57,7 +57,6 @@ impl Replacement {
                     return Ok(true);
                 }
             }
-            transaction.check_size()?;
         }
         // If a folder is replaced by a copy of its own past state, the copied files get the latest
         // notes of their originals. No note is lost then, so the files need not be checked.

@@ -12,7 +12,7 @@ pub(crate) const ENTRIES_TOUCHED_MAX: u64 = 10_000;
 /// The maximum size of the rows that a batch or a copy may write. Every replica holds them in
 /// memory.
 pub(crate) const WRITTEN_BYTES_MAX: usize = 64 << 20;
-/// The maximum number of store reads that a batch or a copy may make. All other commands of the
+/// The maximum number of store reads that a user's command may make. All other commands of the
 /// group wait while it runs.
 pub(crate) const READS_MAX: usize = 3_000_000;
 /// The number of store reads that an account's commands can make in a burst before the account must

@@ -38,6 +38,8 @@ pub(crate) struct Overlay<'a> {
     /// The size of the rows written before that, including those that were rolled back.
     pub(crate) earlier_bytes: usize,
     reads: AtomicUsize,
+    /// The number of reads beyond which every read fails.
+    pub(crate) reads_max: usize,
     /// The number of reads before the last savepoint.
     pub(crate) earlier_reads: usize,
     pub(crate) sums: Decoded<EntryId, FolderSums>,
@@ -54,6 +56,7 @@ impl<'a> Overlay<'a> {
             written_bytes: 0,
             earlier_bytes: 0,
             reads: AtomicUsize::new(0),
+            reads_max: usize::MAX,
             earlier_reads: 0,
             sums: Decoded::default(),
             counters: Decoded::default(),
@@ -108,8 +111,10 @@ impl<'a> Overlay<'a> {
         self.reads.load(Relaxed)
     }
 
-    fn count_read(&self, value: Option<&Bytes>) {
-        self.reads.fetch_add(1 + value.map_or(0, Bytes::len) / limits::BYTES_PER_READ, Relaxed);
+    fn count_read(&self, value: Option<&Bytes>) -> Result<(), StateError> {
+        let cost = 1 + value.map_or(0, Bytes::len) / limits::BYTES_PER_READ;
+        let reads = self.reads.fetch_add(cost, Relaxed) + cost;
+        if reads > self.reads_max { Err(StateError::TooManyReads) } else { Ok(()) }
     }
 
     pub(crate) fn into_changes(mut self) -> Changes {
@@ -199,7 +204,7 @@ impl ReadState for Overlay<'_> {
             Some(value) => value.clone(),
             None => self.base.get(family, key)?,
         };
-        self.count_read(value.as_ref());
+        self.count_read(value.as_ref())?;
         Ok(value)
     }
 
@@ -220,8 +225,10 @@ impl ReadState for Overlay<'_> {
             .range::<[u8], _>((start, end))
             .map(|(key, value)| (key.clone(), value.clone()));
         self.reads.fetch_add(limits::READS_PER_SCAN, Relaxed);
-        let rows: Rows<'a> = Box::new(merged(base, changed, direction).inspect(move |row| {
-            self.count_read(row.as_ref().ok().map(|(_, value)| value));
+        let rows: Rows<'a> = Box::new(merged(base, changed, direction).map(move |row| {
+            let (key, value) = row?;
+            self.count_read(Some(&value))?;
+            Ok((key, value))
         }));
         if !may_include_decoded(family, start, end) {
             return rows;

@@ -165,13 +165,26 @@ impl<'a> Transaction<'a> {
         self.overlay.reads()
     }
 
-    /// Rejects the command if it has read or written too much. Commands that can do far more work
-    /// than their size suggests call this as they proceed.
+    /// Runs `work`, and rejects it as soon as it has made more than `reads_max` reads.
+    pub(crate) fn with_read_limit<T>(
+        &mut self,
+        reads_max: usize,
+        work: impl FnOnce(&mut Self) -> Result<T, Stop>,
+    ) -> Result<T, Stop> {
+        self.overlay.reads_max = reads_max;
+        let result = work(self);
+        self.overlay.reads_max = usize::MAX;
+        result.map_err(|stop| match stop {
+            Stop::Failed(error @ StateError::TooManyReads) => {
+                refuse(RejectionCode::TooManyEntries, error.to_string())
+            }
+            Stop::Failed(_) | Stop::Refused(_) => stop,
+        })
+    }
+
+    /// Rejects the command if it has written too much. Commands that can write far more than their
+    /// size suggests call this as they proceed.
     pub(crate) fn check_size(&self) -> Result<(), Stop> {
-        if self.overlay.reads() > limits::READS_MAX {
-            let detail = "this change reads too much metadata; split it into smaller ones";
-            return Err(refuse(RejectionCode::TooManyEntries, detail));
-        }
         if self.overlay.written_bytes <= limits::WRITTEN_BYTES_MAX {
             return Ok(());
         }

@@ -300,3 +300,29 @@ fn a_share_does_not_follow_its_root_into_a_hidden_folder() {
         assert!(matches!(found, meta::answer::What::Absence(_)), "{found:?}");
     }
 }
+
+#[test]
+fn a_rename_that_has_to_check_a_huge_lineage_is_cut_short() {
+    let mut world = World::office();
+    let mut deep = "w".to_owned();
+    for _ in 0..500 {
+        deep.push_str("/d");
+        world.files.mkdir(&deep).unwrap();
+    }
+    let relative = |number: u32| [7; 12].into_iter().chain(number.to_be_bytes());
+    let folders = (0..7_000).map(|number| {
+        let (path, entry) = (path(&format!("{deep}/{number}")), relative(number).collect());
+        batch_step::What::CreateFolder(meta::CreateFolder { path, entry, ..Default::default() })
+    });
+    world.files.tree(batch(folders.collect())).unwrap();
+    let denial = meta::EntryRights { entry: relative(0).collect(), ..Default::default() };
+    let layer = meta::Layer { rights: ALL, at: vec![denial], ..Default::default() };
+    let rename = Command {
+        what: Some(tree(moving("w/plans", "w/renamed"))),
+        reach: Some(Reach { layers: vec![layer], ..Default::default() }),
+        account: id(BOB),
+        ..Default::default()
+    };
+    let rejection = submit(&mut world.files, rename).unwrap_err();
+    assert!(rejection.detail.contains("reads too much"), "{rejection:?}");
+}
