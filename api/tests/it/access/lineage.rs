@@ -201,3 +201,20 @@ async fn a_denial_hides_totals_only_of_folders_that_contain_the_denied_one() {
     assert_ne!(office.stat(&office.bob, "common-files/a").await["Size"], "20");
     office.node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_file_that_a_restore_returns_to_the_bin_has_its_former_origin() {
+    let office = Office::with(&FILES).await;
+    let _jobs = office.node.start_worker();
+    office.restrict().await;
+    office.expect(&office.ana, "DELETE common-files/a/denied/in/x.txt 204").await;
+    let then = now();
+    for elsewhere in ["common-files/a/free/y.txt", "personal-files/y.txt"] {
+        let script = format!("MOVE common-files/recycle_bin/x.txt {elsewhere} 201");
+        office.expect(&office.ana, &script).await;
+        office.restore("common-files", &then, "Finished").await;
+        office.expect(&office.ana, "GET common-files/recycle_bin/x.txt 200").await;
+        office.expect(&office.bob, "GET common-files/recycle_bin/x.txt 404").await;
+    }
+    office.node.stop().await;
+}

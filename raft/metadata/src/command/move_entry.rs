@@ -189,7 +189,7 @@ fn relink(
         enters_bin.then(|| BinOrigin::of(transaction, source.entry, &target.folder)).transpose()?;
     let moved = tree::relink(transaction, source, &target.folder, &target.name, Change::MovedAway)?;
     match from {
-        Some(from) => from.store(transaction, &moved)?,
+        Some(from) => from.with_former(transaction, &moved)?.store(transaction, &moved)?,
         None => origin::inherit(transaction, &target.folder, &moved)?,
     }
     if command.keeps_past {

@@ -10,13 +10,13 @@ use bytes::Bytes;
 use skep_placement::ids::{EntryId, Stamp};
 
 use super::BIN;
-use crate::keys::{ByIdKey, RecycledKey};
+use crate::keys::{ByIdKey, HistoryKey, RecycledKey, TerminatedName};
 use crate::state::path::{self, Located};
 use crate::state::rejection::{Stop, refuse};
 use crate::state::transaction::Transaction;
-use crate::state::{limits, lineage, tree};
-use crate::store::StateError;
-use crate::wire::meta::v1::{FolderSums, RejectionCode};
+use crate::state::{limits, lineage, read, tree};
+use crate::store::{Direction, StateError};
+use crate::wire::meta::v1::{FolderSums, HistoryRecord, RejectionCode};
 
 /// The place and time from which an entry came into a bin.
 #[derive(Default)]
@@ -74,6 +74,21 @@ impl BinOrigin {
         Ok(origin)
     }
 
+    /// Adds the folders that the entry, or a predecessor, had been deleted from when it last had
+    /// this name in this bin. A restore brings it back from wherever it has been since.
+    pub(crate) fn with_former(
+        mut self,
+        transaction: &Transaction<'_>,
+        member: &Located,
+    ) -> Result<Self, StateError> {
+        let mut known: BTreeSet<Bytes> = self.folders.iter().cloned().collect();
+        let former = former_origins(transaction, member)?.into_iter();
+        let added = former.flat_map(|then| then.recycled_from);
+        // They come first, so that a grant on one cannot override a later restriction.
+        self.folders.splice(0..0, added.filter(|it| known.insert(it.clone())));
+        Ok(self)
+    }
+
     /// Records that the entry is deleted at `stamp`.
     pub(crate) fn deleted_at(self, stamp: u64) -> Self {
         Self { deleted_at: stamp, recycled_at: stamp, ..self }
@@ -98,6 +113,42 @@ impl BinOrigin {
         transaction.put(&key, &record);
         Ok(())
     }
+}
+
+/// Returns the history rows in which an entry of the member's lineage had its name, in its bin or
+/// in one that this bin has replaced.
+fn former_origins(
+    transaction: &Transaction<'_>,
+    member: &Located,
+) -> Result<Vec<HistoryRecord>, StateError> {
+    let Some((bin, name)) = &member.place else { return Ok(Vec::new()) };
+    let (state, name) = (transaction.state(), TerminatedName(name.clone()));
+    let mut found = Vec::new();
+    for row in lineage::relatives(state, *bin) {
+        for row in read::rows::<HistoryKey>(state, &[&row?.0.entry, &name], Direction::Forward) {
+            let (_, then) = row?;
+            let was = then.was.as_ref().map(|was| &was.entry);
+            if was.is_some_and(|was| lineage::are_related(was, &member.entry.0)) {
+                found.push(then);
+            }
+        }
+    }
+    Ok(found)
+}
+
+/// Stores the origin of an entry that was recreated in a bin. It has its content from the past, so
+/// the rules on paths test the path that it had been deleted from then.
+fn store_recreated(
+    transaction: &mut Transaction<'_>,
+    origin: BinOrigin,
+    member: &Located,
+) -> Result<(), StateError> {
+    let mut origin = origin.with_former(transaction, member)?;
+    let mut paths = former_origins(transaction, member)?.into_iter().map(|then| then.recycled_as);
+    if let Some(path) = paths.find(|path| !path.is_empty()) {
+        origin.path = path;
+    }
+    origin.store(transaction, member)
 }
 
 /// Returns an entry's path in the datasource, or the one that it had before it entered a bin.
@@ -168,7 +219,7 @@ pub(crate) fn inherit(
     }
     // The other folders come first, so that a grant on one cannot override a later restriction.
     others.append(&mut origin.folders);
-    Ok(BinOrigin { folders: others, ..origin }.store(transaction, member)?)
+    Ok(store_recreated(transaction, BinOrigin { folders: others, ..origin }, member)?)
 }
 
 /// Replaces the result of [`inherit`] if `source`, from which an entry has just been recreated, is
@@ -183,7 +234,8 @@ pub(crate) fn inherit_from(
         && lineage::are_related(&source.0, &member.entry.0)
         && transaction.get(&ByIdKey { entry: source })?.is_some()
     {
-        BinOrigin::of_predecessor(transaction, source, folder)?.store(transaction, member)?;
+        let origin = BinOrigin::of_predecessor(transaction, source, folder)?;
+        store_recreated(transaction, origin, member)?;
     }
     Ok(())
 }
