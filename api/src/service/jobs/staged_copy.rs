@@ -205,6 +205,12 @@ impl<'a> StagedCopy<'a> {
                 &context,
             )
             .await?;
+        // A move catches up with such changes, and the past is copied as the user can see it.
+        if page.is_incomplete && self.endpoints.removal.is_none() && !self.is_past() {
+            let why = "something in it was replaced or moved out of your reach during the copy, \
+                       so nothing was copied; try again";
+            return Err(Failure::new(ErrorCode::Conflict, why));
+        }
         // Count entries only when walking from the item's root. A subfolder is walked separately
         // only while catching up with changes to the source, and its entries may already have been
         // counted under its old name.

@@ -58,6 +58,8 @@ pub(super) fn walk(sight: &Sight<'_>, query: &WalkQuery) -> Result<Found, StateE
         let Some((name, current)) = here.left.next().transpose()? else { continue };
         let trail = sight.member_at(&here.trail, &name, &current, query.at)?;
         if !trail.allows(sight.listing_needs()) {
+            let then = sight.former_member(&here.trail, &name, &current, query.at)?;
+            answer.is_incomplete |= then.allows(sight.listing_needs());
             open.push(here);
             continue;
         }

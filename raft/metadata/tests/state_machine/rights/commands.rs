@@ -326,3 +326,19 @@ fn a_rename_that_has_to_check_a_huge_lineage_is_cut_short() {
     let rejection = submit(&mut world.files, rename).unwrap_err();
     assert!(rejection.detail.contains("reads too much"), "{rejection:?}");
 }
+
+#[test]
+fn a_walk_says_if_it_leaves_out_what_the_caller_could_see_at_its_instant() {
+    let mut world = World::office();
+    world.deny(BOB, "w/hr");
+    let (bob, at) = (world.reach(BOB, OFFICE), world.files.next_stamp() - 1);
+    let is_incomplete = |world: &World| {
+        let walk = meta::WalkQuery { path: path("w"), at, ..Default::default() };
+        let found = world.ask(&bob, meta::query::What::Walk(walk));
+        let meta::answer::What::Walk(page) = found else { panic!("{found:?}") };
+        page.is_incomplete
+    };
+    assert!(!is_incomplete(&world));
+    world.files.tree(moving("w/a", "w/hr/a")).unwrap();
+    assert!(is_incomplete(&world));
+}
