@@ -276,7 +276,12 @@ impl App {
         headers: &HeaderMap,
         context: &RequestContext,
     ) -> Result<Caller, Failure> {
-        self.caller_by(&Credentials::from_headers(headers)?, context).await
+        let credentials = Credentials::from_headers(headers)?;
+        // A browser remembers a password, and also sends it with the forms of other sites.
+        if matches!(credentials, Credentials::Basic { .. }) {
+            crate::web::same_site::check(headers)?;
+        }
+        self.caller_by(&credentials, context).await
     }
 
     /// Authenticates credentials against a freshly read system view.

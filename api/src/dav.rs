@@ -14,6 +14,7 @@ use http::request::Parts;
 use http::{HeaderValue, Method, StatusCode};
 
 use crate::app::{App, Caller};
+use crate::auth::credentials::Credentials;
 use crate::auth::rights::ReadTree;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
@@ -95,7 +96,8 @@ async fn authenticate(app: &App, parts: &Parts) -> Result<Caller, Failure> {
     let context = parts.extensions.get::<RequestContext>().cloned();
     let context =
         context.ok_or_else(|| Failure::new(ErrorCode::Internal, "the request has no context"))?;
-    app.caller(&parts.headers, &context).await
+    // Other sites may link to files. A form cannot send any of the methods that change them.
+    app.caller_by(&Credentials::from_headers(&parts.headers)?, &context).await
 }
 
 async fn dispatch(app: App, request: Request) -> Result<Response, Failure> {

@@ -145,3 +145,17 @@ fn request(token: &str, method: &str, uri: &str, extra: &str) -> Request<Body> {
 fn now() -> String {
     instant::show(now_micros())
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn another_site_cannot_use_the_password_that_a_browser_remembers() {
+    let office = Office::with(&["common-files/x.txt"]).await;
+    let body = json!({"Nodes": [{"Path": "common-files/new", "Type": "COLLECTION"}]}).to_string();
+    for (site, status) in [("cross-site", 403), ("same-origin", 200)] {
+        let headers = [("sec-fetch-site", site), ("content-type", "text/plain")];
+        let answer = office.node.dav("POST", "/a/tree/create", &headers, body.clone()).await;
+        assert_eq!(answer.status, status, "{}", answer.text());
+        let linked = office.node.dav("GET", "/dav/common-files/x.txt", &headers, "").await;
+        assert_eq!(linked.status, 200);
+    }
+    office.node.stop().await;
+}
