@@ -14,6 +14,7 @@ pub struct ClientConnection(Arc<ClientConnectionState>);
 #[derive(Debug, Default)]
 struct ClientConnectionState {
     account: OnceLock<RecordId>,
+    signed_in: CancellationToken,
     evicted: CancellationToken,
     repaid_at: Mutex<Option<Instant>>,
 }
@@ -21,7 +22,14 @@ struct ClientConnectionState {
 impl ClientConnection {
     /// Records that a user has authenticated. Only the first account counts.
     pub(crate) fn sign_in(&self, account: RecordId) {
-        self.0.account.get_or_init(|| account);
+        if self.0.account.set(account).is_ok() {
+            self.0.signed_in.cancel();
+        }
+    }
+
+    /// Returns a token that is cancelled when the first user has authenticated.
+    pub(crate) fn signed_in(&self) -> &CancellationToken {
+        &self.0.signed_in
     }
 
     /// Returns the account of the first user who authenticated, or `None` for a stranger.

@@ -114,11 +114,16 @@ impl<S: AsyncRead + Unpin> AsyncRead for HeaderGuard<S> {
         if self.blocks.is_http2() {
             let frames = self.blocks.take_frames();
             self.pacer.record_frames(frames);
+            let unpaced = limits::BYTES_UNPACED.saturating_sub(self.read_bytes);
             if self.ends_opening(buffer.filled().len() - before) {
-                self.withheld = Bytes::copy_from_slice(&buffer.filled()[before..]);
-                buffer.set_filled(before);
+                // Pass on the head of an upload, so that its user can sign in before a pause.
+                let passed = if self.blocks.begun() > limits::HEADS_UNPACED { 0 } else { unpaced };
+                self.withheld = Bytes::copy_from_slice(&buffer.filled()[before + passed..]);
+                buffer.set_filled(before + passed);
                 self.pacer.record_frames(limits::FRAMES_PER_POLL);
-                return yield_now(context);
+                if passed == 0 {
+                    return yield_now(context);
+                }
             }
         }
         Poll::Ready(Ok(()))

@@ -62,7 +62,7 @@ impl ReadPacer {
                 None => (None, ConnectionMeter::of_network(shares, id_of_network(self.peer))),
             });
             if pause.is_none() && self.is_past_opening.load(Relaxed) && meter.is_in_debt() {
-                pause.set(Some(meter.clone().settle()));
+                pause.set(Some(self.settle(meter.clone(), account)));
             }
             if let Some(waiting) = pause.as_mut().as_pin_mut() {
                 ready!(waiting.poll(context));
@@ -72,6 +72,14 @@ impl ReadPacer {
             meter.measure(|| connection.as_mut().poll(context))
         })
         .await
+    }
+
+    /// Waits for the payer's debt. A network's debt no longer counts once a user has signed in.
+    async fn settle(&self, meter: ConnectionMeter, account: Option<RecordId>) {
+        match account {
+            Some(_) => meter.settle().await,
+            None => self.client.signed_in().run_until_cancelled(meter.settle()).await.unwrap_or(()),
+        }
     }
 
     /// Records that HTTP/2 frames were read.

@@ -132,6 +132,7 @@ impl Service {
         if request.part != progress.parts || progress.next_part_bytes() == 0 {
             return Err(out_of_order());
         }
+        let begun = tokio::time::Instant::now();
         let written = self.write_part(&proof, &mut progress, body, context).await?;
         if progress.digest != request.digest {
             let why = "the part was not stored: it or an earlier part does not match the digest";
@@ -145,7 +146,8 @@ impl Service {
             progress: progress.encode(),
         });
         let command = upload_command(&proof, append, context);
-        written.commit(command, context.continued().deadline()).await.map_err(upload_failure)?;
+        let deadline = context.after_transfer(begun.elapsed()).deadline();
+        written.commit(command, deadline).await.map_err(upload_failure)?;
         Ok(progress)
     }
 

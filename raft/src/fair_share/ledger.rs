@@ -97,8 +97,7 @@ impl FairShares {
     /// Records that an account is active. While only one account is active, this writes to no
     /// shared memory.
     pub(crate) fn note_active(&self, account: RecordId) {
-        let bits = u128::from_le_bytes(account.0);
-        let digest = u64::try_from((bits >> 64) ^ (bits & u128::from(u64::MAX))).unwrap_or(0);
+        let digest = digest_of(account);
         if self.0.latest.load(Relaxed) != digest && self.0.latest.swap(digest, Relaxed) != 0 {
             self.0.contended_until.store(self.now() + nanos(limits::ACCOUNT_ACTIVE), Relaxed);
         }
@@ -152,7 +151,10 @@ impl FairShares {
         kind: WorkKind,
     ) {
         let processors = u64::try_from(self.0.processors).unwrap_or(1);
-        let gives_way = kind == WorkKind::Stranger && time.end < self.0.active_until.load(Relaxed);
+        let is_of_another = kind == WorkKind::Stranger
+            || (kind == WorkKind::Frames
+                && self.0.latest.load(Relaxed) != digest_of(share.account));
+        let gives_way = is_of_another && time.end < self.0.active_until.load(Relaxed);
         let eighths = if gives_way {
             limits::ACCOUNT_EIGHTHS_CONTENDED * processors
         } else if time.end < self.0.contended_until.load(Relaxed) {
@@ -194,4 +196,11 @@ impl FairShares {
 
 fn nanos(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
+}
+
+/// Folds an id into one word. An account and the share of its connections get the same digest,
+/// because the mask that tells them apart is equal in both halves.
+fn digest_of(account: RecordId) -> u64 {
+    let bits = u128::from_le_bytes(account.0);
+    u64::try_from((bits >> 64) ^ (bits & u128::from(u64::MAX))).unwrap_or(0)
 }

@@ -47,7 +47,10 @@ fn a_stranger_gives_way_even_to_a_single_account() {
     assert!(!exceeds(&FairShares::for_processors(8, HOUR), 7, WorkKind::Stranger));
     assert!(!exceeds(&beside_bob(), 3, WorkKind::Stranger));
     assert!(exceeds(&beside_bob(), 4, WorkKind::Stranger));
-    assert!(!exceeds(&beside_bob(), 7, WorkKind::Frames), "they may be his own");
+    assert!(exceeds(&beside_bob(), 4, WorkKind::Frames));
+    let alone = FairShares::for_processors(8, HOUR);
+    Meter::of_account(&alone, EVE).measure(|| ());
+    assert!(!exceeds(&alone, 7, WorkKind::Frames), "frames do not give way to their own account");
 }
 
 #[tokio::test]
