@@ -51,15 +51,14 @@ pub(super) fn walk(sight: &Sight<'_>, query: &WalkQuery) -> Result<Found, StateE
         Err(absence) => return Ok(Found::Absence(absence)),
     };
     let limit = page(query.limit);
-    let mut open = resume(sight, folder, query)?;
     let mut answer = WalkPage::default();
+    let mut open = resume(sight, folder, query, &mut answer)?;
     let mut paths_bytes = 0;
     while let Some(mut here) = open.pop() {
         let Some((name, current)) = here.left.next().transpose()? else { continue };
         let trail = sight.member_at(&here.trail, &name, &current, query.at)?;
         if !trail.allows(sight.listing_needs()) {
-            let then = sight.former_member(&here.trail, &name, &current, query.at)?;
-            answer.is_incomplete |= then.allows(sight.listing_needs());
+            answer.is_incomplete |= was_listed(sight, &here.trail, (&name, &current), query.at)?;
             open.push(here);
             continue;
         }
@@ -90,6 +89,7 @@ fn resume<'a>(
     sight: &Sight<'a>,
     folder: (EntryId, Trail),
     query: &WalkQuery,
+    answer: &mut WalkPage,
 ) -> Result<Vec<FolderCursor<'a>>, StateError> {
     let state = sight.state;
     let mut open = Vec::new();
@@ -104,14 +104,30 @@ fn resume<'a>(
         };
         here = match current {
             Some(current) => {
-                let trail = sight.member_at(&trail, name, &current, query.at)?;
-                folder_of(&current)?.zip(trail.allows(sight.listing_needs()).then_some(trail))
+                let member = sight.member_at(&trail, name, &current, query.at)?;
+                let (folder, is_listed) =
+                    (folder_of(&current)?, member.allows(sight.listing_needs()));
+                if folder.is_some() && !is_listed {
+                    answer.is_incomplete |= was_listed(sight, &trail, (name, &current), query.at)?;
+                }
+                folder.zip(is_listed.then_some(member))
             }
             None => None,
         };
     }
     open.extend(here.map(|folder| FolderCursor::new(state, folder, "", query.at)));
     Ok(open)
+}
+
+/// Returns true if a member that is hidden now was listed at the instant `at`, outside of any bin.
+fn was_listed(
+    sight: &Sight<'_>,
+    folder: &Trail,
+    (name, current): (&str, &CurrentRecord),
+    at: u64,
+) -> Result<bool, StateError> {
+    let then = sight.former_member(folder, name, current, at)?;
+    Ok(then.allows(sight.listing_needs()) && !then.is_recycled())
 }
 
 fn folder_of(current: &CurrentRecord) -> Result<Option<EntryId>, StateError> {
