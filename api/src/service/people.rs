@@ -55,6 +55,11 @@ impl Viewer {
         self.subjects.is_admin()
     }
 
+    /// Returns true if the viewer owns an external user, and has not become external since.
+    pub(crate) fn looks_after(&self, user: &UserRecord) -> bool {
+        user.owner == self.user.id && is_internal(&self.user)
+    }
+
     pub(crate) fn may(&self, object: &Visibility, action: ObjectAction) -> bool {
         object.allows(&self.subjects, action)
     }

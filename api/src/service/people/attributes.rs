@@ -117,7 +117,7 @@ impl AttributeEdit<'_> {
 
     fn authorize(&self, name: &str) -> Result<(), Failure> {
         let Self { viewer, was, is_confirmed } = *self;
-        let is_preparing = viewer.user.id == was.owner && was.first_sign_in == 0;
+        let is_preparing = viewer.looks_after(was) && was.first_sign_in == 0;
         let is_allowed = match name {
             _ if viewer.is_admin() => true,
             DISPLAY_NAME | AVATAR | LANGUAGE => {

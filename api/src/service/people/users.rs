@@ -65,7 +65,7 @@ pub(crate) async fn save(caller: &Caller, form: &UserForm) -> Result<Viewer, Fai
 pub(crate) async fn withdraw(caller: &Caller, login: &str) -> Result<(), Failure> {
     let plan = |viewer: &Viewer| {
         let user = viewer.user_named(login)?;
-        if user.owner != viewer.user.id || user.first_sign_in != 0 {
+        if !viewer.looks_after(&user) || user.first_sign_in != 0 {
             return Err(forbidden("only an administrator can delete this user"));
         }
         Ok(Some(What::DeleteUser(DeleteUser { user: user.id })))

@@ -68,7 +68,7 @@ impl Service {
     ) -> Result<(), Failure> {
         let sender = Viewer::asking(view, proof.who())?;
         let user = sender.user_named(login)?;
-        if !sender.subjects.is_admin() && user.owner != sender.user.id {
+        if !sender.subjects.is_admin() && !sender.looks_after(&user) {
             let why = "only administrators and the person who added a user can invite them";
             return Err(Failure::new(ErrorCode::Forbidden, why));
         }

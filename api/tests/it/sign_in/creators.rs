@@ -78,6 +78,9 @@ async fn a_disabled_or_demoted_creator_can_use_neither_the_first_password_nor_th
         assert_eq!(submit(&node, &invitation, &[NEW]).await.status, 401);
         let page = submit(&node, "/login", &[("login", "guest"), ("password", PASSWORD)]).await;
         assert_eq!(page.status, 401);
+        let own = json!({"Attributes": {"email": "other@example.org"}});
+        assert_ne!(node.status_as(&ana, "PUT", "/a/user/guest", own).await, 200);
+        assert_ne!(node.status_as(&ana, "POST", INVITE, json!({})).await, 200);
         node.stop().await;
     }
 }

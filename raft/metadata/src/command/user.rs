@@ -245,7 +245,13 @@ pub(super) fn set_password(
     }
     token::end(transaction, key.user, command.end_tokens)?;
     user.password_phc.clone_from(&command.password_phc);
-    user.awaits_invitation = false;
+    // An address that the user has not confirmed may be that of the former owner.
+    if std::mem::take(&mut user.awaits_invitation)
+        && command.revision_was == 0
+        && std::mem::take(&mut user.email_unconfirmed)
+    {
+        user.email.clear();
+    }
     // Clear `must_change_password` only if the user chose the new password. In that case the old
     // password was checked, so `revision_was` is set.
     user.must_change_password &= command.revision_was == 0;
