@@ -199,7 +199,9 @@ mod tests {
             let mut reading = pin!(guard.read_to_end(&mut read));
             (0..10).any(|_| pacer.run(reading.as_mut()).now_or_never().is_some())
         };
-        assert_eq!(read, if has_ended { sent } else { &[][..] }, "a pause comes before decoding");
+        // Only a read that exceeds the opening by its size is passed on in part.
+        let unpaced = sent.get(..limits::BYTES_UNPACED).unwrap_or_default();
+        assert!(read == if has_ended { sent } else { unpaced }, "a pause comes before decoding");
         has_ended
     }
 

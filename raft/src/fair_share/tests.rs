@@ -49,7 +49,8 @@ fn a_stranger_gives_way_even_to_a_single_account() {
     assert!(exceeds(&beside_bob(), 4, WorkKind::Stranger));
     assert!(exceeds(&beside_bob(), 4, WorkKind::Frames));
     let alone = FairShares::for_processors(8, HOUR);
-    Meter::of_account(&alone, EVE).measure(|| ());
+    // `exceeds` charges the share `EVE`, which holds the frames of this account.
+    Meter::of_account(&alone, RecordId(EVE.0.map(|byte| byte ^ 0x55))).measure(|| ());
     assert!(!exceeds(&alone, 7, WorkKind::Frames), "frames do not give way to their own account");
 }
 

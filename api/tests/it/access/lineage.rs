@@ -212,7 +212,7 @@ async fn a_file_that_a_restore_returns_to_the_bin_has_its_former_origin() {
     for elsewhere in ["common-files/a/free/y.txt", "personal-files/y.txt"] {
         let script = format!("MOVE common-files/recycle_bin/x.txt {elsewhere} 201");
         office.expect(&office.ana, &script).await;
-        office.restore("common-files", &then, "Finished").await;
+        office.restore("common-files/recycle_bin", &then, "Finished").await;
         office.expect(&office.ana, "GET common-files/recycle_bin/x.txt 200").await;
         office.expect(&office.bob, "GET common-files/recycle_bin/x.txt 404").await;
     }

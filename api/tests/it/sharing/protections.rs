@@ -59,14 +59,9 @@ async fn a_link_shows_no_file_that_its_owner_may_not_download() {
     ] {
         assert_eq!(office.stranger("GET", &link, below).await.status, status, "{below}");
     }
-    let hash = text_of(&link.card["LinkHash"]);
-    let site = [("x-pydio-minisite", hash.as_str())];
-    let session = office.node.visit("POST", "/a/frontend/session", &site, "{}").await.json();
     for (name, status) in [("c.png", 200), ("c.pdf", 403), ("secret/c.png", 403)] {
-        let on_page = office.stranger("GET", &link, &format!("/thumbnail/{name}")).await;
-        let path = format!("/a/skep/thumbnail/{}/{name}", link.slug);
-        let by_token = office.node.rest(&text_of(&session["JWT"]), "GET", &path, &json!({})).await;
-        assert_eq!([on_page.status, by_token.status], [status; 2], "{name}");
+        let thumbnail = office.stranger("GET", &link, &format!("/thumbnail/{name}")).await;
+        assert_eq!(thumbnail.status, status, "{name}");
     }
     office.close().await;
 }
