@@ -161,3 +161,35 @@ async fn an_entry_that_is_recreated_in_a_bin_does_not_get_the_origin_of_its_copy
     office.play(bob, "GET ~/recycle_bin/pay.txt 404\nGET ~/recycle_bin/d/pay.txt 404").await;
     office.node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn what_was_in_a_bin_before_it_entered_a_cell_stays_hidden() {
+    let files = ["common-files/d/old.txt", "common-files/d/moved.txt", "common-files/p"];
+    let office = Office::with(&files).await;
+    let (_jobs, Office { ana, bob, .. }) = (office.node.start_worker(), &office);
+    let cell = office.share(&["common-files/p"], "r").await;
+    let own = office.share(&["common-files/d"], "r").await;
+    let script = format!(
+        "DELETE {own}/old.txt 204
+        MOVE common-files/d/moved.txt common-files/d/recycle_bin/moved.txt 201
+        MOVE common-files/d common-files/p/d 201"
+    );
+    office.expect(ana, &script).await;
+    let (then, bin) = (now(), "common-files/p/d/recycle_bin");
+    let hidden = format!(
+        "GET {cell}/d/recycle_bin/old.txt 404
+        GET {cell}/d/recycle_bin/moved.txt 404
+        GET {cell}@{then}/d/recycle_bin/old.txt 404"
+    );
+    office.expect(bob, &hidden).await;
+    office.expect(ana, &format!("MOVE {bin}/old.txt common-files/p/taken.txt 201")).await;
+    office.expect(bob, &hidden).await;
+    office.restore("common-files/p", &then, "Finished").await;
+    office.expect(bob, &hidden).await;
+    let nodes = json!({"Nodes": [{"Path": "common-files/p/d"}], "RemovePermanently": true});
+    office.node.call_as(ana, "POST", "/a/tree/delete", nodes).await;
+    office.restore("common-files/p/d", &then, "Finished").await;
+    office.expect(ana, &format!("GET {bin}/old.txt 200")).await;
+    office.expect(bob, &hidden).await;
+    office.node.stop().await;
+}

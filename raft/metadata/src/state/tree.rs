@@ -287,10 +287,10 @@ pub(crate) fn save_history(
     // Store the entry's origin (where it was deleted from) in the history row. The by-id record
     // loses it when the entry leaves the bin, but reads of the bin's past still need it to check
     // rights.
-    let (_, ByIdRecord { recycled_from, recycled_as, .. }) =
+    let (_, ByIdRecord { recycled_from, recycled_as, deleted_at, .. }) =
         by_id(transaction, read::stored_id(&was.entry, "an entry id")?)?;
     let (was, why) = (Some(was.clone()), why.into());
-    transaction.put(&key, &HistoryRecord { was, why, recycled_from, recycled_as });
+    transaction.put(&key, &HistoryRecord { was, why, recycled_from, recycled_as, deleted_at });
     Ok(true)
 }
 

@@ -18,6 +18,9 @@ use crate::state::{limits, lineage, read, tree};
 use crate::store::{Direction, StateError};
 use crate::wire::meta::v1::{FolderSums, HistoryRecord, RejectionCode};
 
+/// The time of a deletion that no share may see.
+const BEFORE_ALL_SHARES: u64 = 1;
+
 /// The place and time from which an entry came into a bin.
 #[derive(Default)]
 pub(crate) struct BinOrigin {
@@ -75,15 +78,18 @@ impl BinOrigin {
     }
 
     /// Adds the folders that the entry, or a predecessor, had been deleted from when it last had
-    /// this name in this bin. A restore brings it back from wherever it has been since.
+    /// this name in this bin, and takes that time. A restore brings it back from wherever it has
+    /// been since.
     pub(crate) fn with_former(
         mut self,
         transaction: &Transaction<'_>,
         member: &Located,
     ) -> Result<Self, StateError> {
         let mut known: BTreeSet<Bytes> = self.folders.iter().cloned().collect();
-        let former = former_origins(transaction, member)?.into_iter();
-        let added = former.flat_map(|then| then.recycled_from);
+        let former = former_origins(transaction, member)?;
+        let times = former.iter().map(|then| then.deleted_at).chain([self.deleted_at]);
+        self.deleted_at = times.filter(|time| *time != 0).min().unwrap_or(0);
+        let added = former.into_iter().flat_map(|then| then.recycled_from);
         // They come first, so that a grant on one cannot override a later restriction.
         self.folders.splice(0..0, added.filter(|it| known.insert(it.clone())));
         Ok(self)
@@ -148,7 +154,33 @@ fn store_recreated(
     if let Some(path) = paths.find(|path| !path.is_empty()) {
         origin.path = path;
     }
+    // The new entry and its new bin are too young to tell which shares came later.
+    if origin.deleted_at == 0 || has_former_bin_moved(transaction, member, origin.deleted_at)? {
+        origin.deleted_at = BEFORE_ALL_SHARES;
+    }
     origin.store(transaction, member)
+}
+
+/// Returns true if a bin that the member's bin has replaced was moved after the stamp `since`,
+/// perhaps into a share.
+fn has_former_bin_moved(
+    transaction: &Transaction<'_>,
+    member: &Located,
+    since: u64,
+) -> Result<bool, StateError> {
+    let Some((bin, _)) = member.place else { return Ok(false) };
+    for row in lineage::relatives(transaction.state(), bin) {
+        let (key, mut record) = row?;
+        while let Some(parent) =
+            EntryId::try_from(record.parent.as_ref()).ok().filter(|_| key.entry != bin)
+        {
+            record = transaction.get(&ByIdKey { entry: parent })?.unwrap_or_default();
+            if record.former_places.iter().any(|place| place.left_at > since) {
+                return Ok(true);
+            }
+        }
+    }
+    Ok(false)
 }
 
 /// Returns an entry's path in the datasource, or the one that it had before it entered a bin.

@@ -459,6 +459,10 @@ impl WorldPair {
     /// Compares the answers to "who?" and "why?" for one entry and right.
     fn compare_holders(&self, allowed: &Allowed) {
         let (entry, (right, needs, _)) = (self.any_entry(0), self.pick(&RIGHTS));
+        // These answers do not consider when an entry came into a bin.
+        if self.model.upwards(entry)[1..].contains(&BIN) {
+            return;
+        }
         let question = Question { target: &self.world.target(entry), needs, draft: None };
         let asked =
             allowed.iter().filter(|case| (case.0.scope, case.2, case.3) == (None, entry, right));

@@ -123,7 +123,8 @@ impl Reference {
         is_given
             && !share.ended
             && up.contains(&way.root)
-            && !self.upwards(way.root)[1..].contains(&BIN)
+            // All entries are older than the shares, which hide what was in a bin before them.
+            && !up[1..].contains(&BIN)
             && !self.is_denied(asker.number, &up)
             && self.in_workspace(share.owner, share.from, &up, right)
     }
