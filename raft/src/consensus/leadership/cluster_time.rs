@@ -9,6 +9,7 @@
 //!   period has no effect.
 //! - If there is no majority, as with two clocks that disagree, the cluster time keeps advancing
 //!   with the monotonic clock.
+//! - A node that hears none of its peers never follows its own clock, however long that lasts.
 //! - A node that has just started adopts the time of the running nodes.
 //! - If no node knows the time, the earlier of two clocks wins, because stamps can catch up but
 //!   never go back.
@@ -52,17 +53,19 @@ impl ClusterTime {
 
     /// Updates the estimate from a sample taken at the given monotonic time.
     pub(crate) fn follow(&mut self, monotonic: u64, seen: ClockSample) {
-        // Adopt a first cluster time at once only if a peer has answered or there are no peers.
-        // Otherwise this node may just have started first, and nothing confirms that its clock is
-        // right.
-        let is_heard = seen.alone || !seen.others.is_empty();
+        // Nothing confirms the clock of an isolated node, and its peers would adopt its time when
+        // they return.
+        if !seen.alone && seen.others.is_empty() {
+            self.step = None;
+            return;
+        }
         let Some((earliest, latest)) = middle(seen.others.into_iter().chain([seen.own]).collect())
         else {
             return;
         };
         let present = self.ahead.or_else(|| middle(seen.times).map(|(earlier, _)| earlier));
         let agreed = present.map_or(earliest, |ahead| ahead.clamp(earliest, latest));
-        if self.ahead.map_or(is_heard, |ahead| is_near(ahead, agreed)) {
+        if self.ahead.is_none_or(|ahead| is_near(ahead, agreed)) {
             (self.ahead, self.step) = (Some(agreed), None);
             return;
         }
@@ -214,16 +217,12 @@ mod tests {
     }
 
     #[test]
-    fn an_isolated_node_waits_before_trusting_its_clock() {
+    fn an_isolated_node_never_trusts_its_clock() {
         let mut node = Node::started();
-        assert_eq!(node.reads(60 * DAY, &[]), None, "the others may not run yet");
+        assert!((0..100).all(|_| node.reads(60 * DAY, &[]).is_none()), "it has started first");
         assert_eq!(node.reads(60 * DAY, &[0, 0]), Some(0), "their clocks count as soon as they do");
-        let mut node = Node::started();
-        assert_eq!(
-            (0..100).find(|_| node.reads(5, &[]).is_some()),
-            Some(15),
-            "without peers it eventually trusts its own clock"
-        );
+        assert!((0..100).all(|_| node.reads(60 * DAY, &[]) == Some(0)), "the others are down");
+        assert_eq!(node.reads(60 * DAY, &[0]), Some(0), "one of them returns");
     }
 
     #[test]
