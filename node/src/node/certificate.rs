@@ -199,6 +199,17 @@ mod tests {
     }
 
     #[test]
+    fn a_renewal_under_a_wrong_clock_leaves_a_valid_certificate() {
+        for days in [365, -365] {
+            let mut rig = rig(0, 0);
+            let before = rig.shown();
+            rig.renewal.renew_if_due(now() + Days::days(days)).unwrap();
+            assert_ne!(rig.shown(), before);
+            assert!(!renewal::is_due(&rig.renewal.tls.certificate(), now()).unwrap(), "{days}");
+        }
+    }
+
+    #[test]
     fn an_expired_certificate_is_renewed() {
         let mut rig = rig(91, 0);
         let before = rig.shown();

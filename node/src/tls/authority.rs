@@ -1,6 +1,8 @@
 //! The cluster's certificate authority (CA), created by `skep init`. Its key is stored sealed in
 //! the system group, so that any node can issue certificates for joining nodes and for itself.
 
+use std::ops::Range;
+
 use std::fmt;
 
 use rcgen::{
@@ -85,6 +87,21 @@ impl Authority {
         public_key: &PublicKeyInfo,
         now: OffsetDateTime,
     ) -> Result<CertificateDer<'static>, TlsError> {
+        self.issue_for(name, public_key, Self::validity_from(now))
+    }
+
+    /// Returns the period in which a certificate that is issued at `now` is valid.
+    pub(super) fn validity_from(now: OffsetDateTime) -> Range<OffsetDateTime> {
+        now - BACKDATED..now + Duration::days(CERTIFICATE_DAYS)
+    }
+
+    /// Signs a node certificate that is valid in the given period.
+    pub(super) fn issue_for(
+        &self,
+        name: PeerName,
+        public_key: &PublicKeyInfo,
+        validity: Range<OffsetDateTime>,
+    ) -> Result<CertificateDer<'static>, TlsError> {
         let mut params = CertificateParams::default();
         params.distinguished_name = rcgen::DistinguishedName::new();
         params.distinguished_name.push(DnType::CommonName, format!("skep node {}", name.node));
@@ -95,8 +112,7 @@ impl Authority {
         params.extended_key_usages =
             vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
         params.use_authority_key_identifier_extension = true;
-        params.not_before = now - BACKDATED;
-        params.not_after = now + Duration::days(CERTIFICATE_DAYS);
+        (params.not_before, params.not_after) = (validity.start, validity.end);
         params.serial_number = Some(serial()?);
         Ok(params.signed_by(&public_key.0, &self.issuer)?.der().clone())
     }

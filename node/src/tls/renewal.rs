@@ -1,5 +1,10 @@
 //! Certificate renewal. Every node has the master key and the sealed CA key, so it signs its own
 //! new certificate.
+//!
+//! Invariant: a new certificate is valid whenever the old one was, because the node's clock may be
+//! wrong.
+
+use std::ops::Range;
 
 use rustls_pki_types::CertificateDer;
 use time::{Duration, OffsetDateTime};
@@ -15,19 +20,27 @@ pub const RENEW_BEFORE: Duration = Duration::days(30);
 /// # Errors
 /// [`TlsError::Malformed`] if it cannot be parsed.
 pub fn ends_at(certificate: &CertificateDer<'_>) -> Result<OffsetDateTime, TlsError> {
-    let parsed = x509_parser::parse_x509_certificate(certificate);
-    let (_rest, parsed) = parsed.map_err(|error| TlsError::Malformed(error.to_string()))?;
-    let seconds = parsed.validity().not_after.timestamp();
-    OffsetDateTime::from_unix_timestamp(seconds)
-        .map_err(|error| TlsError::Malformed(error.to_string()))
+    Ok(validity_of(certificate)?.end)
 }
 
-/// Returns true if a certificate is due for renewal.
+fn validity_of(certificate: &CertificateDer<'_>) -> Result<Range<OffsetDateTime>, TlsError> {
+    let parsed = x509_parser::parse_x509_certificate(certificate);
+    let (_rest, parsed) = parsed.map_err(|error| TlsError::Malformed(error.to_string()))?;
+    let time_of = |seconds| {
+        OffsetDateTime::from_unix_timestamp(seconds)
+            .map_err(|error| TlsError::Malformed(error.to_string()))
+    };
+    let validity = parsed.validity();
+    Ok(time_of(validity.not_before.timestamp())?..time_of(validity.not_after.timestamp())?)
+}
+
+/// Returns true if a certificate expires soon, or is not valid yet.
 ///
 /// # Errors
 /// [`TlsError::Malformed`] if it cannot be parsed.
 pub fn is_due(certificate: &CertificateDer<'_>, now: OffsetDateTime) -> Result<bool, TlsError> {
-    Ok(ends_at(certificate)? - now < RENEW_BEFORE)
+    let validity = validity_of(certificate)?;
+    Ok(now < validity.start || validity.end - now < RENEW_BEFORE)
 }
 
 /// Signs a new certificate for the same node and the same key.
@@ -40,7 +53,9 @@ pub fn renew(
     now: OffsetDateTime,
 ) -> Result<NodeCredentials, TlsError> {
     let public_key = PublicKeyInfo::of(&credentials.key_pair()?)?;
-    let certificate = authority.issue(credentials.name()?, &public_key, now)?;
+    let (old, new) = (validity_of(&credentials.certificate)?, Authority::validity_from(now));
+    let validity = old.start.min(new.start)..old.end.max(new.end);
+    let certificate = authority.issue_for(credentials.name()?, &public_key, validity)?;
     Ok(NodeCredentials {
         certificate,
         authority: authority.certificate().clone(),
