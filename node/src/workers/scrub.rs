@@ -215,7 +215,10 @@ impl ScrubWorker {
         pass: &mut ScrubPass,
     ) -> Result<bool, ProposeError> {
         let (Some(chunk), Some(record)) = (placed.chunk, &placed.record) else { return Ok(true) };
-        if record.begun > pass.started_at.saturating_add(CLOCK_MARGIN_MICROS) {
+        // A chunk that is dated in the future was written under a wrong clock, and may be old.
+        let [start, now] =
+            [pass.started_at, clock_stamp().0].map(|time| time.saturating_add(CLOCK_MARGIN_MICROS));
+        if (start..now).contains(&record.begun) {
             return Ok(true);
         }
         let length = u64::from(record.length);
