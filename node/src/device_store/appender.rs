@@ -141,6 +141,12 @@ impl Appender {
         let length = header.length(class);
         let active = self.active_for(class, length)?;
         let offset = active.end;
+        // An append would fill a truncated file with zeros, and hide the loss from the next start.
+        if active.synced == offset
+            && active.segment.file.length()?.next_multiple_of(class.alignment()) < offset
+        {
+            return Err(AppendError::Io(io::Error::other("a segment has been truncated")));
+        }
         header.synced = active.synced;
         let front_length =
             usize::try_from(header.payload_at(class)).expect("a header and its table are short");

@@ -90,3 +90,13 @@ async fn a_device_that_opens_without_its_index_assumes_a_loss() {
     crate::device_store::recovery::mark_for_rebuild(folder).expect("marked");
     assert!(reports_loss().await);
 }
+
+#[tokio::test]
+async fn an_append_does_not_hide_that_a_segment_was_truncated() {
+    let bench = TestDevice::new();
+    let store = bench.open();
+    store.put(shard(1, 3_000)).await.expect("stored");
+    let file = SystemFiles.open(&bench.segment_path("small")).expect("the segment");
+    file.set_length(8_300).expect("truncated");
+    assert!(matches!(store.put(shard(2, 300)).await, Err(PutError::Failed { .. })));
+}
