@@ -142,7 +142,16 @@ impl Service {
             let growth = if proof.who().identity().link {
                 Growth { entries: 1, ..Growth::default() }
             } else {
-                refuse_early(&proof, &request, &found)?
+                match refuse_early(&proof, &request, &found) {
+                    // A retry may have broken its own condition. Only the commit can tell.
+                    Err(failure)
+                        if failure.code == ErrorCode::PreconditionFailed
+                            && context.repeatable.is_some() =>
+                    {
+                        Growth::default()
+                    }
+                    checked => checked?,
+                }
             };
             self.refuse_over_quota(
                 &mut proof,

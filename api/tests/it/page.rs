@@ -135,3 +135,15 @@ async fn sign_in_without_a_quorum_says_so() {
     let page = node.visit("POST", "/login", &form, "login=admin&password=any").await.text();
     assert!(page.contains("too many servers are offline"), "{page}");
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_retried_upload_gets_its_first_result_although_its_condition_fails_now() {
+    let node = Node::start().await;
+    for (key, status) in [("1", 201), ("1", 201), ("2", 412)] {
+        let headers =
+            [("idempotency-key", key), ("if-none-match", "*"), ("content-length", "9000")];
+        let answer = node.dav("PUT", "/dav/common-files/f", &headers, vec![7; 9_000]).await;
+        assert_eq!(answer.status, status, "{}", answer.text());
+    }
+    node.stop().await;
+}
