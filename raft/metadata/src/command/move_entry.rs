@@ -189,7 +189,12 @@ fn relink(
         enters_bin.then(|| BinOrigin::of(transaction, source.entry, &target.folder)).transpose()?;
     let moved = tree::relink(transaction, source, &target.folder, &target.name, Change::MovedAway)?;
     match from {
-        Some(from) => from.with_former(transaction, &moved)?.store(transaction, &moved)?,
+        Some(mut from) => {
+            if source.chain != moved.chain {
+                from = from.expiring_from(transaction.stamp());
+            }
+            from.with_former(transaction, &moved)?.store(transaction, &moved)?;
+        }
         None => origin::inherit(transaction, &target.folder, &moved)?,
     }
     if command.keeps_past {

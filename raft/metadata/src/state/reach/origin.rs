@@ -50,7 +50,7 @@ impl BinOrigin {
             origin.folders.extend(record.recycled_from.into_iter().rev());
             origin.recycled_at = origin.recycled_at.max(record.recycled_at);
             if origin.deleted_at == 0 {
-                origin.deleted_at = record.deleted_at.max(record.recycled_at);
+                origin.deleted_at = record.deleted_at;
             }
             next = EntryId::try_from(record.parent.as_ref()).ok();
         }
@@ -93,6 +93,12 @@ impl BinOrigin {
         // They come first, so that a grant on one cannot override a later restriction.
         self.folders.splice(0..0, added.filter(|it| known.insert(it.clone())));
         Ok(self)
+    }
+
+    /// Counts the entry's time in a bin from `stamp`, if it expires at all. It may have gained
+    /// members in a folder that is only named like a bin.
+    pub(crate) fn expiring_from(self, stamp: u64) -> Self {
+        Self { recycled_at: if self.recycled_at == 0 { 0 } else { stamp }, ..self }
     }
 
     /// Records that the entry is deleted at `stamp`.

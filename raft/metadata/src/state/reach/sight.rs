@@ -323,8 +323,8 @@ impl<'a> Sight<'a> {
         if trail.is_bin {
             let record = self.record_in_bin(trail, entry, name, at)?;
             // An entry that was moved into the bin may have been there since its creation.
-            let deleted_at = record.deleted_at.max(record.recycled_at);
-            let deleted_at = if deleted_at == 0 { record.created_at } else { deleted_at };
+            let deleted_at =
+                if record.deleted_at == 0 { record.created_at } else { record.deleted_at };
             trail.is_too_old |= (1..self.since_along(&trail.chain)?).contains(&deleted_at);
             if !record.recycled_as.is_empty() {
                 trail.deleted_path = Some(record.recycled_as);
@@ -368,7 +368,6 @@ impl<'a> Sight<'a> {
                 recycled_from: then.recycled_from,
                 recycled_as: then.recycled_as,
                 deleted_at: then.deleted_at,
-                recycled_at: 0,
                 ..record
             },
             Some(_) | None => record,
