@@ -169,7 +169,8 @@ impl<'a> StagedCopy<'a> {
     }
 
     async fn folder_with_members(&mut self, position: &mut JobPosition) -> Result<(), Failure> {
-        self.folder(&[], self.source, if self.is_past() { self.source.mtime } else { 0 }).await?;
+        let keeps_time = self.is_past() || self.endpoints.removal.is_some();
+        self.folder(&[], self.source, if keeps_time { self.source.mtime } else { 0 }).await?;
         self.notes([(&[][..], self.source)]).await?;
         self.members(position).await
     }
