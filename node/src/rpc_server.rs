@@ -80,9 +80,6 @@ pub trait ShardConnectionHandler: Send + Sync {
 /// error is the reason for rejecting it.
 pub type Admission = Arc<dyn Fn(NodeId) -> Result<(), String> + Send + Sync>;
 
-/// The error text with which the calls of a removed node are refused.
-pub(crate) const REMOVED: &str = "was removed from the cluster";
-
 /// The server of the RPC port.
 pub struct RpcServer {
     /// Presents this node's certificate and verifies those of peers.

@@ -103,6 +103,9 @@ pub enum QueryError {
     NoSuchGroup(GroupId),
 }
 
+/// The end of the error text with which the calls of a removed node are refused.
+pub const REMOVED: &str = "was removed from the cluster";
+
 impl QueryError {
     /// Creates the error for a transient failure.
     pub(crate) fn unavailable(why: impl Into<String>) -> Self {

@@ -150,4 +150,17 @@ async fn dead_nodes_are_removed_after_a_recovery() {
     run(&cluster, 0, "node remove n2 --yes --force").await;
     run(&cluster, 0, "node remove n3 --yes --force").await;
     until(&cluster, 0, "a profile for one node", |now| now["pools"][0]["code"] == "1+0").await;
+
+    // The removed nodes are a majority of the old voters, but must not serve anybody.
+    cluster.start_unready(1);
+    cluster.start_unready(2);
+    for client in [cluster.client(1), cluster.client(2)] {
+        wait_for("the news of the removal", LIMIT, async || {
+            let (_, text) = client.open("/readyz").await?;
+            if text.contains("was removed from the cluster") { Ok(()) } else { Err(text) }
+        })
+        .await;
+        let outcome = client.put("common-files/lost", "bytes".into()).await;
+        assert_ne!(outcome, Outcome::Acknowledged);
+    }
 }

@@ -6,12 +6,12 @@ use clap::Args;
 use indicatif::HumanDuration;
 use serde::Deserialize;
 use skep_api::ports::{ProgressStatus, WorkerStatus};
+use skep_raft::errors::REMOVED;
 
 use super::client::{Admin, TargetNode};
 use super::errors::CliError;
 use super::output;
 use crate::admin_rpc::wire::StatusRequest;
-use crate::rpc_server::REMOVED;
 
 const INTERVAL: Duration = Duration::from_millis(500);
 /// The interval between progress lines if the output cannot show a progress bar.

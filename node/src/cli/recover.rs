@@ -20,7 +20,8 @@ majority is permanently gone.
 Without --yes, it shows the surviving replicas, the one it would choose (the one with the most
 recent log), and what may be lost. With --yes, the group restarts from that replica alone, with
 a higher generation, and then adds replicas automatically. Replicas of older generations are
-permanently rejected: changes that only they have are lost, and they start empty if they return.
+permanently rejected: changes that only they have are lost. They start empty if they return while
+the recovered group is running, unless their node was removed.
 
 The replica's last, uncommitted writes are then checked. A file whose newest data is gone is
 reverted to an earlier version. Files that were reverted or could not be checked are listed.
@@ -30,7 +31,7 @@ Steps:
      complete. Otherwise they may keep acknowledging writes, and those writes will be lost.
   2. Recover the group `system`, then the datasources.
   3. Run `skep node remove NAME` for each node that is permanently gone, so that erasure coding and
-     placement adapt to the remaining nodes.
+     placement adapt to the remaining nodes. Wipe it before it is started again.
 
 Votes are shown as term-member, and log entries as term-member:index. If the command is
 interrupted, run it again.

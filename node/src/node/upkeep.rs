@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{BootNumber, GroupId, NodeId};
-use skep_raft::errors::ProposeError;
+use skep_raft::errors::{ProposeError, REMOVED};
 use skep_raft::handle::Metadata;
 use time::OffsetDateTime;
 use tokio::sync::watch;
@@ -19,7 +19,7 @@ use crate::config::Config;
 use crate::identity::{DataFolder, StoredIdentity};
 use crate::known_nodes;
 use crate::peers::AddressBook;
-use crate::rpc_server::{Admission, REMOVED};
+use crate::rpc_server::Admission;
 use crate::telemetry::{self, Metrics, UPKEEP_INTERVAL};
 use crate::tls::{NodeTls, renewal};
 

@@ -74,6 +74,9 @@ pub(crate) struct Context {
     pub(crate) system_shared: Mutex<Option<((RaftId, u64), SystemView)>>,
     /// The last non-empty system view, used while a new local replica is still empty.
     system_last: Mutex<Option<SystemView>>,
+    /// The reason for refusing all requests, once a peer has said that this node was removed. After
+    /// a recovery elsewhere, removed nodes could otherwise form a quorum of their own.
+    pub(crate) removal: std::sync::OnceLock<String>,
     /// Becomes true when the node shuts down.
     pub(crate) stop: watch::Sender<bool>,
     directory: RwLock<Arc<Directory>>,
@@ -127,6 +130,7 @@ impl Context {
             system_generation,
             system_shared: Mutex::default(),
             system_last: Mutex::default(),
+            removal: std::sync::OnceLock::new(),
             stop: watch::Sender::new(false),
             directory: RwLock::default(),
             replicas: RwLock::default(),

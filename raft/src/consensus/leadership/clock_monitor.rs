@@ -1,5 +1,7 @@
 //! Polls the peers' clocks, and hands leadership over when this node's clock is off.
 //!
+//! A peer's refusal of this poll also tells a node that it has been removed.
+//!
 //! A reading is dated to the midpoint of its round trip, and slow replies are discarded. A leader
 //! whose clock is too far from its peers' median hands over to a voter that has caught up and has
 //! an accurate clock and free space. If there is none, it logs a warning and keeps leading: half of
@@ -20,6 +22,7 @@ use crate::consensus::context::Context;
 use crate::consensus::limits;
 use crate::consensus::placement::directory::Directory;
 use crate::consensus::replica::Replica;
+use crate::errors::REMOVED;
 use crate::metrics as names;
 use crate::wire::raft::v1::metadata_client::MetadataClient;
 use crate::wire::raft::v1::{ClockRequest, ElectionReason};
@@ -114,6 +117,7 @@ async fn read_peer_clock(context: &Context, node: NodeId) -> Option<ClockReading
     let reply = tokio::time::timeout(limits::CLOCK_DEADLINE, client.clock(request))
         .await
         .ok()?
+        .inspect_err(|status| note_removal(context, node, status))
         .ok()?
         .into_inner();
     let round_trip = context.clocks.monotonic().saturating_sub(sent);
@@ -127,4 +131,14 @@ async fn read_peer_clock(context: &Context, node: NodeId) -> Option<ClockReading
         low_on_space: reply.low_on_space,
         at: Instant::now(),
     })
+}
+
+/// Takes this node out of service if `peer` has refused it as removed.
+fn note_removal(context: &Context, peer: NodeId, status: &tonic::Status) {
+    if status.code() == tonic::Code::PermissionDenied && status.message().ends_with(REMOVED) {
+        let why = format!("node {peer} says that this node {REMOVED}; shut it down");
+        if context.removal.set(why.clone()).is_ok() {
+            tracing::error!("{why}");
+        }
+    }
 }

@@ -45,6 +45,9 @@ impl Context {
         command: Command,
         deadline: Instant,
     ) -> Result<Outcome, ProposeError> {
+        if let Some(why) = self.removal.get() {
+            return Err(ProposeError::unavailable(why));
+        }
         let started = Instant::now();
         let result = self.propose_in_session(group, command, deadline).await;
         let label = group.to_string();

@@ -34,6 +34,9 @@ impl Context {
     /// Returns a linearizable view of the system group.
     pub(crate) async fn system(&self, deadline: Instant) -> Result<SystemView, QueryError> {
         loop {
+            if let Some(why) = self.removal.get() {
+                return Err(QueryError::unavailable(why));
+            }
             if let Some(replica) = self.replica(GroupId::SYSTEM) {
                 match wait_until_fresh(&replica, deadline).await {
                     Ok(()) => {

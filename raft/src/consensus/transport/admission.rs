@@ -8,6 +8,7 @@ use skep_placement::ids::{BootNumber, ClusterId, Generation, GroupId, NodeId, Ra
 use tonic::{Request, Status};
 
 use crate::consensus::context::Context;
+use crate::errors::REMOVED;
 use crate::metrics as names;
 use crate::options::PeerIdentity;
 use crate::wire::raft::v1::Envelope;
@@ -51,7 +52,7 @@ pub(crate) fn admit(
     if context.directory().nodes.get(&node).is_some_and(|node| node.state == NodeState::Removed) {
         return Err(refused(
             "removed",
-            Status::permission_denied("the calling node was removed from the cluster"),
+            Status::permission_denied(format!("the calling node {REMOVED}")),
         ));
     }
     if !context.admit_boot(node, BootNumber(envelope.from_boot)) {
