@@ -101,14 +101,19 @@ impl Drop for FlagGuard<'_> {
 }
 
 impl Replica {
-    /// Starts an election at once if this replica is the only voter.
-    async fn elect_alone(&self) {
+    /// Returns true if no other replica votes in this group.
+    pub(crate) async fn is_only_voter(&self) -> bool {
         let id = self.id.0;
         let alone = self
             .raft
             .with_raft_state(move |state| state.membership_state.effective().voter_ids().eq([id]))
             .await;
-        if alone.unwrap_or(false)
+        alone.unwrap_or(false)
+    }
+
+    /// Starts an election at once if this replica is the only voter.
+    async fn elect_alone(&self) {
+        if self.is_only_voter().await
             && let Err(fatal) = self.raft.trigger().elect(false).await
         {
             tracing::debug!(group = %self.group, %fatal, "cannot trigger an election");

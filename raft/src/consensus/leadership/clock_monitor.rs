@@ -87,7 +87,7 @@ async fn measure(context: &Arc<Context>) {
     let directory = context.directory();
     let others = others(context.options.node, &directory);
     // If the map does not list this node, the map has not been replicated here yet.
-    let alone = others.is_empty() && directory.nodes.contains_key(&context.options.node);
+    let mut alone = others.is_empty() && directory.nodes.contains_key(&context.options.node);
     let mut asked = JoinSet::new();
     for node in others {
         let context = Arc::clone(context);
@@ -98,6 +98,13 @@ async fn measure(context: &Arc<Context>) {
         });
     }
     while asked.join_next().await.is_some() {}
+    // The survivor of a recovery serves requests by itself, so it must trust its own clock.
+    if !alone
+        && context.clocks.offsets().own().is_none()
+        && let Some(system) = context.replica(GroupId::SYSTEM)
+    {
+        alone = system.is_only_voter().await;
+    }
     context.clocks.follow(alone);
 }
 

@@ -42,7 +42,7 @@ pub(crate) struct ClockSample {
     pub(crate) others: Vec<i64>,
     /// The cluster times of those peers that know one.
     pub(crate) times: Vec<i64>,
-    /// True if the cluster has no other node.
+    /// True if the cluster has no other node, or this node is its only voter.
     pub(crate) alone: bool,
 }
 
