@@ -193,3 +193,14 @@ async fn what_was_in_a_bin_before_it_entered_a_cell_stays_hidden() {
     office.expect(bob, &hidden).await;
     office.node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn no_file_becomes_a_version_of_one_in_a_bin() {
+    let office = Office::with(&["common-files/old.txt", "common-files/new.txt"]).await;
+    office.set(&office.bob.id, "deny", "common-files/old.txt").await;
+    let script = "DELETE common-files/old.txt 204
+        MOVE common-files/new.txt common-files/recycle_bin/old.txt 403
+        GET common-files/new.txt 200";
+    office.expect(&office.ana, script).await;
+    office.node.stop().await;
+}

@@ -9,7 +9,7 @@ use super::recycle::{self, Bin};
 use super::replacement::{self, Replacement};
 use crate::keys::{EntryMetaKey, TrailingName, VersionKey};
 use crate::state::feed::{self, TreeChange};
-use crate::state::path::Located;
+use crate::state::path::{self, Located};
 use crate::state::reach::origin::{self, BinOrigin};
 use crate::state::rejection::{Stop, id, refuse, text};
 use crate::state::rights::bits;
@@ -132,6 +132,11 @@ fn save_into(
     target: &Target,
     existing: &Located,
 ) -> Result<Done, Stop> {
+    // The source would get no entry of its own in the bin, and would expire with that file.
+    if path::names_of(transaction.state(), target.folder.entry)?.iter().any(|it| it == reach::BIN) {
+        let detail = "this file in a recycle bin cannot be replaced; choose another name";
+        return Err(refuse(RejectionCode::Forbidden, detail));
+    }
     let saved = replacement::add_as_version(transaction, source, target, existing)?;
     if Replacement::Successor(saved.entry).lifts_restriction(transaction, source)? {
         return Err(replacement::refusal());
