@@ -94,7 +94,7 @@ impl ConnectionHandler {
         let (stream, fragments) = FragmentScanner::new(stream);
         let counted = Arc::clone(&activity);
         let unread = UnreadBytes::new(streams.clone(), remote.ip(), client.clone());
-        let watcher = unread.clone();
+        let (watcher, paced) = (unread.clone(), Arc::clone(&pacer));
         let first_request = CancellationToken::new();
         let first = first_request.clone();
         let service = hyper::service::service_fn(move |mut request: http::Request<Incoming>| {
@@ -107,8 +107,8 @@ impl ConnectionHandler {
             let has_frames = unsent.is_some() && !request.body().is_end_stream();
             let watch = has_frames.then(|| watcher.watch());
             let open = counted.begin();
-            let request =
-                request.map(|body| Body::new(CountedBody::new(body, Arc::clone(&open), watch)));
+            let count = |body| CountedBody::new(body, Arc::clone(&open), watch);
+            let request = request.map(|body| Body::new(count(body).paced_by(Arc::clone(&paced))));
             let (router, streams) = (router.clone(), streams.clone());
             async move {
                 let Ok(mut response) = if has_fragment {
@@ -147,7 +147,7 @@ impl ConnectionHandler {
             };
         }
         match ended {
-            Some(Ok(())) => {}
+            Some(Ok(())) => pacer.end_http(),
             Some(Err(error)) => tracing::debug!(%remote, %error, "a connection ended early"),
             None => tracing::debug!(%remote, "closed an idle or stalled connection"),
         }

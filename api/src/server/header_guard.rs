@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use super::header_blocks::HeaderBlocks;
@@ -36,6 +37,8 @@ pub(super) struct HeaderGuard<S> {
     /// The read that went beyond the opening. It is passed on only after the first pause, or else
     /// each new connection could have a whole buffer of heads decoded.
     withheld: Bytes,
+    /// The pause before the next read from an HTTP/1 client.
+    pause: Option<BoxFuture<'static, ()>>,
 }
 
 impl<S> HeaderGuard<S> {
@@ -56,6 +59,7 @@ impl<S> HeaderGuard<S> {
             unsent: UnsentHeads::new(),
             read_bytes: 0,
             withheld: Bytes::new(),
+            pause: None,
         }
     }
 
@@ -108,6 +112,10 @@ impl<S: AsyncRead + Unpin> AsyncRead for HeaderGuard<S> {
             self.pacer.record_frames(limits::FRAMES_PER_POLL);
             return Poll::Ready(Ok(()));
         }
+        if let Some(pause) = &mut self.pause {
+            ready!(pause.as_mut().poll(context));
+            self.pause = None;
+        }
         let before = buffer.filled().len();
         ready!(Pin::new(&mut self.stream).poll_read(context, buffer))?;
         self.check(&buffer.filled()[before..]).inspect_err(|_refused| buffer.set_filled(before))?;
@@ -125,6 +133,8 @@ impl<S: AsyncRead + Unpin> AsyncRead for HeaderGuard<S> {
                     return yield_now(context);
                 }
             }
+        } else {
+            self.pause = self.pacer.record_http1(buffer.filled().len() - before);
         }
         Poll::Ready(Ok(()))
     }
@@ -222,6 +232,24 @@ mod tests {
         assert!(guard((), &budget).check(&unfinished).is_err());
         first.check(&frame(9, 4, 1, &[])).expect("the block ends");
         assert!(budget.emptied().now_or_never().is_some());
+    }
+
+    #[tokio::test]
+    async fn an_http1_client_is_paused_for_endless_framing_but_not_for_a_body() {
+        let processors = std::thread::available_parallelism().map_or(1, usize::from);
+        for is_body in [true, false] {
+            let shares = FairShares::default();
+            let pacer = ReadPacer::new(ClientConnection::default(), PEER, Some(shares));
+            // Fewer bytes of a socket than of HTTP use up a share.
+            pacer.end_http();
+            let piece = 64 * 1024;
+            let is_paused = (0..100 * processors).any(|_| {
+                let pause = pacer.record_http1(piece);
+                pacer.record_body(if is_body { piece } else { 0 });
+                pause.is_some()
+            });
+            assert_eq!(is_paused, !is_body);
+        }
     }
 
     #[tokio::test]

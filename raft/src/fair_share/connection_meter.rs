@@ -41,6 +41,11 @@ impl ConnectionMeter {
         polled
     }
 
+    /// Charges an estimate, for work that cannot be measured.
+    pub fn charge(&self, nanos: u64) {
+        self.shares.charge(&self.share, self.shares.now().saturating_sub(nanos), self.kind);
+    }
+
     /// Returns true if more than the share has been used.
     #[must_use]
     pub fn is_in_debt(&self) -> bool {
