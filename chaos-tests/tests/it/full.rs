@@ -100,7 +100,7 @@ fn has_purged(cluster: &Cluster) -> bool {
 
 /// Asserts that the worker purges nothing, for longer than it waits before a purge.
 async fn assert_no_purge(cluster: &Cluster, why: &str) {
-    tokio::time::sleep(Duration::from_secs(65)).await;
+    tokio::time::sleep(Duration::from_secs(35)).await;
     assert!(!has_purged(cluster), "{why}");
 }
 

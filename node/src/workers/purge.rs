@@ -27,8 +27,8 @@ use crate::cluster_map::{ClusterMap, ClusterMaps};
 use crate::device_health::DeviceHealth;
 
 /// How long devices must stay full before a purge starts. If a failed upload filled them, its space
-/// is freed in less time than this.
-const FULL_FOR: Duration = Duration::from_secs(60);
+/// is freed in less time than this. Users are told that a deletion makes room within a minute.
+const FULL_FOR: Duration = Duration::from_secs(30);
 /// The pause between rounds, in which garbage collection frees the space of the purged files.
 const ROUND_PAUSE: Duration = Duration::from_secs(20);
 /// A round ends once it has purged this percentage of the datasource's chunk bytes.
