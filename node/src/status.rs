@@ -254,8 +254,12 @@ impl StatusSource {
 
     async fn counted(&self, map: &ClusterMap) -> BTreeMap<u64, DatasourceCounters> {
         let asked = map.datasources.iter().map(|(id, datasource)| async move {
-            let profile = map.pools.get(&datasource.pool).map(|pool| pool.profile);
-            let counted = timeout(RESPONSE_TIMEOUT, self.count(GroupId::from(*id), profile))
+            // Count against the profile that an automatic pool is about to get.
+            let profile = map.pools.get(&datasource.pool).map(|pool| {
+                let is_due = pool.automatic && pool.topology != map.topology;
+                if is_due { map.view.auto_profile() } else { pool.profile }
+            });
+            let counted = timeout(RESPONSE_TIMEOUT, self.count(map, GroupId::from(*id), profile))
                 .await
                 .ok()
                 .flatten();
@@ -264,7 +268,12 @@ impl StatusSource {
         join_all(asked).await.into_iter().flatten().collect()
     }
 
-    async fn count(&self, group: GroupId, profile: Option<Profile>) -> Option<DatasourceCounters> {
+    async fn count(
+        &self,
+        map: &ClusterMap,
+        group: GroupId,
+        profile: Option<Profile>,
+    ) -> Option<DatasourceCounters> {
         let what = meta::query::What::Totals(meta::TotalsQuery {});
         let answer = self
             .metadata
@@ -276,17 +285,33 @@ impl StatusSource {
             .await
             .ok()?;
         let Some(meta::answer::What::Totals(totals)) = answer.what else { return None };
-        let below_profile = match (totals.repair_queue, profile) {
-            (0, _) | (_, None) => BelowProfile::default(),
-            (_, Some(profile)) => self.below_profile(group, profile).await?,
+        let below_profile = match profile {
+            // Until the scan has filled the repair queue, any chunk may be below the profile.
+            Some(profile) if !map.is_scanned(&totals) => {
+                let all =
+                    |after| meta::query::What::Placed(meta::PlacedQuery { after, limit: PAGE });
+                let found = self.below_profile(group, profile, all).await?;
+                BelowProfile { more: found.more && found.chunks > 0, ..found }
+            }
+            Some(profile) if totals.repair_queue > 0 => {
+                let queued =
+                    |after| meta::query::What::Repair(meta::RepairQuery { after, limit: PAGE });
+                self.below_profile(group, profile, queued).await?
+            }
+            Some(_) | None => BelowProfile::default(),
         };
         Some(DatasourceCounters { totals, below_profile })
     }
 
-    async fn below_profile(&self, group: GroupId, profile: Profile) -> Option<BelowProfile> {
+    async fn below_profile(
+        &self,
+        group: GroupId,
+        profile: Profile,
+        page_after: impl Fn(Option<meta::InstanceId>) -> meta::query::What,
+    ) -> Option<BelowProfile> {
         let (mut chunks, mut looked_at, mut after) = (0, 0, None);
         loop {
-            let what = meta::query::What::Repair(meta::RepairQuery { after, limit: PAGE });
+            let what = page_after(after);
             let answer = self
                 .metadata
                 .query(
@@ -296,7 +321,11 @@ impl StatusSource {
                 )
                 .await
                 .ok()?;
-            let Some(meta::answer::What::Repair(page)) = answer.what else { return None };
+            let (meta::answer::What::Repair(page) | meta::answer::What::Placed(page)) =
+                answer.what?
+            else {
+                return None;
+            };
             let is_below = |placed: &&meta::PlacedChunk| is_below_profile(placed, profile);
             chunks +=
                 u64::try_from(page.chunks.iter().filter(is_below).count()).unwrap_or(u64::MAX);
