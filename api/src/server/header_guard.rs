@@ -236,14 +236,13 @@ mod tests {
 
     #[tokio::test]
     async fn an_http1_client_is_paused_for_endless_framing_but_not_for_a_body() {
-        let processors = std::thread::available_parallelism().map_or(1, usize::from);
         for is_body in [true, false] {
             let shares = FairShares::default();
             let pacer = ReadPacer::new(ClientConnection::default(), PEER, Some(shares));
             // Fewer bytes of a socket than of HTTP use up a share.
             pacer.end_http();
             let piece = 64 * 1024;
-            let is_paused = (0..100 * processors).any(|_| {
+            let is_paused = (0..1_000_000).any(|_| {
                 let pause = pacer.record_http1(piece);
                 pacer.record_body(if is_body { piece } else { 0 });
                 pause.is_some()
