@@ -8,6 +8,8 @@ mod clocks;
 mod discarded;
 #[path = "consensus/feed.rs"]
 mod feed;
+#[path = "consensus/hand_over.rs"]
+mod hand_over;
 #[path = "consensus/harness.rs"]
 mod harness;
 #[path = "consensus/recovery.rs"]

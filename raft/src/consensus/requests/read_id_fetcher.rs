@@ -3,9 +3,14 @@
 //! Only one fetch per group is in flight. A reader that arrives meanwhile waits for the next one,
 //! because the current fetch may predate its request. Fetchers on other nodes queue as readers at
 //! the leader, so one quorum confirmation serves the readers of all nodes.
+//!
+//! A fetch starts again as soon as this node learns of a new leader. During a transfer of the
+//! leadership, the fetchers of the old and the new leader could otherwise wait for each other.
 
+use std::pin::pin;
 use std::sync::Arc;
 
+use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{LinearizableReadError, RaftError};
 use openraft::{LinearizerOption, ReadPolicy};
 use skep_placement::ids::{GroupId, NodeId, RaftId};
@@ -88,7 +93,16 @@ impl ReadIdFetcher {
         loop {
             // Limit the attempt, so that a dead leader leaves time to retry with its successor.
             let attempt = deadline.min(Instant::now() + limits::READ_ID_ATTEMPT);
-            let (why, leader) = match self.try_fetch(hint, attempt).await {
+            let mut elected = pin!(wait_for_new_leader(&self.raft));
+            let tried = tokio::select! {
+                biased;
+                tried = self.try_fetch(hint, attempt) => tried,
+                () = &mut elected => {
+                    hint = None;
+                    continue;
+                }
+            };
+            let (why, leader) = match tried {
                 Ok(index) => {
                     metrics::counter!(names::READ_IDS_TOTAL, "group" => self.label.to_string())
                         .increment(1);
@@ -106,7 +120,9 @@ impl ReadIdFetcher {
             if pause >= deadline || readers.iter().all(|reader| reader.answer.is_closed()) {
                 return Err(why);
             }
-            tokio::time::sleep_until(pause).await;
+            if tokio::time::timeout_at(pause, elected).await.is_ok() {
+                hint = None;
+            }
         }
     }
 
@@ -144,6 +160,19 @@ impl ReadIdFetcher {
                 Err((format!("node {leader} does not lead"), optional_node(reply.leader_node)))
             }
             status => Err((format!("node {leader}: {}", status.as_str_name()), None)),
+        }
+    }
+}
+
+/// Waits until a leader is known that differs from the one at the time of this call.
+fn wait_for_new_leader(raft: &Raft<StateMachine>) -> impl Future<Output = ()> + use<> {
+    let mut server = raft.server_metrics();
+    let known = server.borrow_watched().current_leader;
+    async move {
+        while server.borrow_watched().current_leader.is_none_or(|leader| Some(leader) == known) {
+            if server.changed().await.is_err() {
+                std::future::pending::<()>().await;
+            }
         }
     }
 }
