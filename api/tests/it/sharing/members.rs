@@ -207,3 +207,19 @@ async fn a_person_who_may_only_read_does_not_write_as_their_external_user() {
     }
     office.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_denied_person_does_not_read_as_their_external_user() {
+    let office = Office::open().await;
+    let guest = office.node.external(&office.bob, "guest").await;
+    let rule = json!({"Subject": "profile:standard", "Action": "READ", "Effect": "allow"});
+    office.node.call_as(&office.bob, "PUT", "/a/user/guest", json!({"Policies": [rule]})).await;
+    let team = office.node.team(&office.ana, "Site", &[&office.bob, &guest]).await;
+    let cell = office.cell(&[(&team, "r")]).await;
+    assert_eq!(office.on_plan(&guest, "GET", &cell).await, 200);
+    office.deny(&office.bob, super::PLAN).await;
+    assert_eq!(office.on_plan(&guest, "GET", &cell).await, 404);
+    office.call("PATCH", &members_path(&cell), json!({"Add": [member(&guest.id, "r")]})).await;
+    assert_eq!(office.on_plan(&guest, "GET", &cell).await, 200, "the cell's owner named the guest");
+    office.close().await;
+}

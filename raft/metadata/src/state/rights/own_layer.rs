@@ -2,7 +2,8 @@
 //!
 //! - In an admin workspace, the last role whose grant covers a folder determines the rights on it.
 //! - In a cell, the rights of all roles and teams add up, unless the user has a personal grant.
-//!   An external user without one gets at most what its owner's personal grant gives.
+//!   An external user without one gets at most what its owner's personal grant gives, and is also
+//!   bound by its owner's denials.
 //! - Through a link, only its visitors have rights, and they can never change or remove anything.
 //! - A denial overrides all of these.
 
@@ -28,6 +29,7 @@ impl Evaluation<'_> {
     ) -> Result<(), StateError> {
         let mut draft = self.draft(kind);
         draft.within = root.entry.clone();
+        let mut of_owner = None;
         match (self.principal, workspace.scope()) {
             (Principal::Visitor(link), WorkspaceScope::Link)
                 if workspace.id == link.0.as_slice() =>
@@ -44,7 +46,11 @@ impl Evaluation<'_> {
                 self.add_ordered_grants(layers, &mut draft, user, workspace, root)?;
             }
             (Principal::User(user), WorkspaceScope::Room) => {
-                for grant in cell_grants(&cache::grants(self.view, user, workspace)?, user) {
+                let grants = cache::grants(self.view, user, workspace)?;
+                if grants.iter().all(|grant| grant.user != user.id) {
+                    of_owner = Standing::of_owner(self.view, user)?;
+                }
+                for grant in cell_grants(&grants, user) {
                     let rights = bits::of_grant(grant).unwrap_or(0) & self.limit(layers, grant)?;
                     if draft.rights == 0 {
                         draft.set(None, rights, || cause_of(grant));
@@ -54,7 +60,8 @@ impl Evaluation<'_> {
                 }
             }
         }
-        for denial in &Standing::of(self.view, self.principal)?.denials {
+        let standing = Standing::of(self.view, self.principal)?;
+        for denial in standing.denials.iter().chain(of_owner.iter().flat_map(|of| &of.denials)) {
             let (role, by) = (id_of(&denial.user).unwrap_or_default(), id_of(&denial.granted_by));
             for (entry, _) in rows(denial, root.datasource) {
                 draft.set(Some(entry), 0, || Cause::Denial { role, by, at: denial.granted_at });
