@@ -9,8 +9,8 @@ use skep_metadata::keys::OwnedKind;
 use skep_metadata::state::people::is_internal;
 use skep_metadata::state::rights;
 use skep_metadata::wire::meta::v1::{
-    CreateFolder, EntryPath, HandOver, HeirHome, LocateQuery, MoveEntry, Query, TreeCommand,
-    UserRecord, WorkspaceCommand, WorkspaceRoot, answer, command, query, tree_command,
+    CreateFolder, EntryPath, HandOver, HeirHome, LocateQuery, MoveEntry, Query, StatQuery,
+    TreeCommand, UserRecord, WorkspaceCommand, WorkspaceRoot, answer, command, query, tree_command,
     workspace_command,
 };
 use skep_placement::ids::{DatasourceId, GroupId};
@@ -51,7 +51,7 @@ pub(crate) async fn run(
     // one and never applied.
     let (service, context) = (caller.service(), caller.context().aside().once());
     let disable = UserChange { disabled: Some(true), ..UserChange::default() };
-    service.change_user(caller.administer()?, login, disable, &context).await?;
+    service.change_user(proof, login, disable, &context).await?;
     let mut step = HandOver {
         user: user.id.clone(),
         limit: limits::PAGE_ENTRIES,
@@ -64,6 +64,7 @@ pub(crate) async fn run(
         step.kept_cells = kept.into_iter().map(|cell| id_bytes(cell.0)).collect();
         for workspace in caller.view().admin_workspaces()? {
             for root in workspace.roots.iter().filter(|root| root.folder_per_user) {
+                close_heir_strayed(caller, root, &step).await?;
                 step.homes.push(HeirHome {
                     workspace: workspace.id.clone(),
                     datasource: root.datasource,
@@ -73,14 +74,41 @@ pub(crate) async fn run(
         }
         step.strayed = strayed_shares(caller, &step).await?;
     }
-    loop {
-        let what = Some(workspace_command::What::HandOver(step.clone()));
-        let what = command::What::Workspace(WorkspaceCommand { what });
-        let proposed = service.propose(&proof, GroupId::SYSTEM, what, &context.continued()).await?;
-        if proposed.done.count == 0 {
-            return Ok(());
+    while propose_step(caller, step.clone()).await? > 0 {}
+    Ok(())
+}
+
+/// Proposes one step, and returns the number of records that it changed.
+async fn propose_step(caller: &Caller, step: HandOver) -> Result<u64, Failure> {
+    let what = Some(workspace_command::What::HandOver(step));
+    let what = command::What::Workspace(WorkspaceCommand { what });
+    let (proof, context) = (caller.administer()?, caller.context().aside().once().continued());
+    Ok(caller.service().propose(&proof, GroupId::SYSTEM, what, &context).await?.done.count)
+}
+
+/// Closes the heir's own shares of entries that have since been moved into the user's home folder
+/// below `homes`. They would work again as soon as that folder is inside the heir's.
+async fn close_heir_strayed(
+    caller: &Caller,
+    homes: &WorkspaceRoot,
+    step: &HandOver,
+) -> Result<(), Failure> {
+    let path = Some(home_path(homes, &step.user));
+    let stat = query::What::Stat(StatQuery { path, ..StatQuery::default() });
+    let Some(answer::What::Entry(home)) = ask(caller, homes, stat).await? else { return Ok(()) };
+    let owned = |kind| caller.view().owned(record_id(&step.heir), kind);
+    for id in [owned(OwnedKind::Link)?, owned(OwnedKind::Cell)?].concat() {
+        let Some(share) = caller.view().workspace(id)? else { continue };
+        for root in share.roots.iter().filter(|root| root.datasource == homes.datasource) {
+            let above = ancestors(caller, root).await?.unwrap_or_default();
+            if above.contains(&home.entry) && is_outside(root, &above) {
+                let heir_strayed = vec![share.id.clone()];
+                propose_step(caller, HandOver { heir_strayed, ..step.clone() }).await?;
+                break;
+            }
         }
     }
+    Ok(())
 }
 
 /// Returns the shares that would stay open although one of their roots was moved out of the user's
@@ -96,7 +124,8 @@ async fn strayed_shares(caller: &Caller, step: &HandOver) -> Result<Vec<Bytes>, 
         let Some(share) = caller.view().workspace(id)? else { continue };
         for root in &share.roots {
             let is_personal = step.homes.iter().any(|home| home.workspace == root.from_workspace);
-            if is_personal && has_strayed(caller, root).await? {
+            if is_personal && ancestors(caller, root).await?.is_some_and(|it| is_outside(root, &it))
+            {
                 strayed.push(share.id.clone());
                 break;
             }
@@ -106,14 +135,33 @@ async fn strayed_shares(caller: &Caller, step: &HandOver) -> Result<Vec<Bytes>, 
 }
 
 /// Returns true if the root of a share is outside the folder from which it was shared.
-async fn has_strayed(caller: &Caller, root: &WorkspaceRoot) -> Result<bool, Failure> {
-    let what = Some(query::What::Locate(LocateQuery { entry: root.entry.clone() }));
+fn is_outside(root: &WorkspaceRoot, ancestors: &[Bytes]) -> bool {
+    root.entry != root.from_root && !ancestors.contains(&root.from_root)
+}
+
+/// Returns the ids of the folders above a root, or `None` if it no longer exists.
+async fn ancestors(caller: &Caller, root: &WorkspaceRoot) -> Result<Option<Vec<Bytes>>, Failure> {
+    let locate = query::What::Locate(LocateQuery { entry: root.entry.clone() });
+    let Some(answer::What::Locate(located)) = ask(caller, root, locate).await? else {
+        return Ok(None);
+    };
+    Ok(Some(located.ancestors))
+}
+
+/// Queries the datasource of a root as an administrator.
+async fn ask(
+    caller: &Caller,
+    root: &WorkspaceRoot,
+    what: query::What,
+) -> Result<Option<answer::What>, Failure> {
     let (group, deadline) =
         (DatasourceId(root.datasource).into(), caller.context().continued().deadline());
-    let found =
-        caller.service().metadata().query(group, Query { what, reach: None }, deadline).await?;
-    let Some(answer::What::Locate(located)) = found.what else { return Ok(false) };
-    Ok(root.entry != root.from_root && !located.ancestors.contains(&root.from_root))
+    let query = Query { what: Some(what), reach: None };
+    Ok(caller.service().metadata().query(group, query, deadline).await?.what)
+}
+
+fn home_path(homes: &WorkspaceRoot, user: &[u8]) -> EntryPath {
+    EntryPath { base: homes.entry.clone(), names: vec![home_name(record_id(user))] }
 }
 
 /// Moves a user's home folder, if there is one, into the heir's home folder. Returns the id of the
@@ -124,9 +172,7 @@ async fn move_home(
     user: &UserRecord,
     heir: &[u8],
 ) -> Result<Bytes, Failure> {
-    let home_of = |user: &[u8]| {
-        Some(EntryPath { base: root.entry.clone(), names: vec![home_name(record_id(user))] })
-    };
+    let home_of = |user: &[u8]| Some(home_path(root, user));
     let create = CreateFolder {
         path: home_of(heir),
         entry: id_bytes(caller.service().draw_id()),

@@ -123,3 +123,22 @@ async fn a_hand_over_does_not_reopen_what_was_given_to_the_heir() {
     assert_eq!(office.stranger("GET", &link, "/download").await.status, 404);
     office.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_hand_over_does_not_reopen_what_the_heir_gave_away() {
+    let office = Office::open().await;
+    let (eva, bob) = (office.node.person("eva").await, &office.bob);
+    let (cell, link) = (office.cell(&[(&eva.id, "r")]).await, office.link(PLAN, json!({})).await);
+    office.write("personal-files/kept.txt", "kept").await;
+    let kept = office.link("personal-files/kept.txt", json!({})).await;
+    assert_eq!(office.send(bob, "MKCOL", "/dav/personal-files/in").await.status, 201);
+    let members = [(office.ana.id.as_str(), "rw")];
+    let inbox = office.node.create_cell(&bob.token, "In", &["personal-files/in"], &members).await;
+    let (from, to) = (format!("/dav/{}", super::PLANS), format!("/dav/{}/plans", inbox.slug));
+    assert_eq!(office.send_with("MOVE", &from, ("destination", &to), "").await.status, 201);
+    office.administer("POST", "/a/skep/user/bob/hand-over", json!({"Heir": "ana"})).await;
+    assert_eq!(office.on_plan(&eva, "GET", &cell).await, 404);
+    assert_eq!(office.stranger("GET", &link, "/download").await.status, 404);
+    assert_eq!(office.stranger("GET", &kept, "/download").await.text(), "kept");
+    office.close().await;
+}

@@ -13,7 +13,7 @@ use crate::state::transaction::Transaction;
 use crate::state::{limits, people, read};
 use crate::store::{Direction, StateError};
 use crate::wire::meta::v1::{
-    DeleteWorkspace, Done, HandOver, HeirHome, RejectionCode, WorkspaceRoot,
+    DeleteWorkspace, Done, HandOver, HeirHome, RejectionCode, WorkspaceRecord, WorkspaceRoot,
 };
 
 /// Runs one step. The outcome counts the records that changed.
@@ -23,6 +23,8 @@ pub(super) fn step(transaction: &mut Transaction<'_>, command: &HandOver) -> Res
     let shares = shares_of(transaction, leaving.user, limit)?;
     let count = if command.heir.is_empty() {
         end(transaction, &shares)?
+    } else if !command.heir_strayed.is_empty() {
+        close_heir_strayed(transaction, command)?
     } else {
         let (heir, record) = user::existing(transaction, &command.heir)?;
         if heir == leaving || record.disabled || !people::is_internal(&record) {
@@ -73,6 +75,30 @@ fn end(transaction: &mut Transaction<'_>, shares: &[RecordId]) -> Result<usize, 
     Ok(shares.len())
 }
 
+/// Closes the heir's shares that would work again once the heir has the user's files. Returns their
+/// number.
+fn close_heir_strayed(
+    transaction: &mut Transaction<'_>,
+    command: &HandOver,
+) -> Result<usize, Stop> {
+    for share in &command.heir_strayed {
+        let key = WorkspaceKey { workspace: id(share, "id of a share")? };
+        let found = read::get(transaction.state(), &key)?;
+        let Some(was) = found.filter(|share| share.owner == command.heir) else { continue };
+        let mut share = was.clone();
+        close(&mut share, transaction.stamp());
+        workspace::write(transaction, share, Some(was))?;
+    }
+    Ok(command.heir_strayed.len())
+}
+
+/// Sets the end date of a share to `now`, unless it has already ended.
+fn close(share: &mut WorkspaceRecord, now: u64) {
+    if !(1..now).contains(&share.access_end) {
+        (share.access_start, share.access_end) = (0, now);
+    }
+}
+
 fn give(
     transaction: &mut Transaction<'_>,
     workspace: RecordId,
@@ -89,10 +115,8 @@ fn give(
     } else {
         command.kept_cells.contains(&share.id)
     };
-    let now = transaction.stamp();
-    let ends = !is_kept || command.strayed.contains(&share.id);
-    if ends && !(1..now).contains(&share.access_end) {
-        (share.access_start, share.access_end) = (0, now);
+    if !is_kept || command.strayed.contains(&share.id) {
+        close(&mut share, transaction.stamp());
     }
     for root in &mut share.roots {
         follow_home(transaction, root, &command.homes)?;
