@@ -22,8 +22,14 @@ pub(crate) const COUNTED_TAGS_MAX: usize = 100;
 /// The maximum number of tags, and of authors, for which counts are returned.
 pub(crate) const FACET_VALUES_MAX: usize = 20;
 
-/// The maximum number of candidates that one search examines.
+/// The maximum number of results that a search can skip or count.
 pub(crate) const CANDIDATES_MAX: usize = 1_000;
+
+/// The number of hidden candidates that every search passes over before it may give up.
+pub(crate) const HIDDEN_CANDIDATES_MIN: usize = 2_000;
+
+/// The range of each of the two random numbers that are added to [`HIDDEN_CANDIDATES_MIN`].
+pub(crate) const HIDDEN_CANDIDATES_SPREAD: usize = 5_000;
 
 /// The number of entries that a search locates with one query.
 pub(crate) const LOCATED_AT_ONCE: usize = 256;

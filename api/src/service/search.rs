@@ -14,6 +14,7 @@ use super::place::Place;
 use crate::app::Caller;
 use crate::auth::rights::{Authorized, ReadTree};
 use crate::error_code::{ErrorCode, Failure};
+use crate::ports::Random;
 use crate::search::{SearchHit, SearchTerms, limits};
 
 mod folder;
@@ -70,7 +71,7 @@ pub(crate) async fn search(
     }
     let mut examined = BTreeSet::new();
     // The first, small round is enough unless security policies hide many of the candidates.
-    for wanted in [2 * count, count + limits::CANDIDATES_MAX] {
+    for wanted in [2 * count, count + draw_hidden_max(caller.app().random())] {
         let scopes = folders.iter().map(SearchedFolder::scope).collect();
         let mut hits = index.candidates(terms.clone(), scopes, wanted).await?;
         let are_all = hits.len() < wanted;
@@ -91,6 +92,20 @@ pub(crate) async fn search(
         }
     }
     Ok(outcome)
+}
+
+/// Draws the number of hidden candidates after which a search gives up.
+///
+/// If the number were known, a user could store that many hidden matches, and learn whether someone
+/// else's file matches too from whether a last, visible one is found. The sum of two draws has no
+/// sharp edge either, so one more hidden match shows only in millions of searches.
+fn draw_hidden_max(random: &dyn Random) -> usize {
+    let draw = || {
+        let mut bytes = [0; size_of::<usize>()];
+        random.fill(&mut bytes);
+        usize::from_le_bytes(bytes) % limits::HIDDEN_CANDIDATES_SPREAD
+    };
+    limits::HIDDEN_CANDIDATES_MIN + draw() + draw()
 }
 
 /// Locates the folders a few at a time, because each query takes a thread.

@@ -105,6 +105,35 @@ async fn search_hides_what_the_caller_may_not_read() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_thousand_hidden_matches_do_not_displace_a_visible_one() {
+    let (node, folder) = (Node::start().await, TempDir::new().unwrap());
+    let (ana, bob) = (node.person("ana").await, node.person("bob").await);
+    let create = async |paths: Vec<String>| {
+        let nodes = paths.iter().map(|path| json!({"Path": path, "Type": "LEAF"}));
+        let request = json!({"Nodes": nodes.collect::<Vec<_>>(), "Recursive": true});
+        node.call_as(&ana, "POST", "/a/tree/create", request).await;
+    };
+    create(vec!["personal-files/x/word.txt".into(), "personal-files/x/in/other".into()]).await;
+    let bin = json!({"Nodes": [{"Path": "personal-files/x/in/recycle_bin", "Type": "COLLECTION"}]});
+    node.call_as(&ana, "POST", "/a/tree/create", bin).await;
+    for hundred in 0..11 {
+        let path = |number| format!("personal-files/x/in/recycle_bin/word {hundred} {number}");
+        create((0..100).map(path).collect()).await;
+    }
+    // A cell hides what was recycled before it was shared.
+    let cell = node.create_cell(&ana.token, "X", &["personal-files/x"], &[(&bob.id, "r")]).await;
+    while_indexing(&node, folder.path(), async {
+        let word = json!({"FileName": "word"});
+        assert_eq!(find(&node, &bob.token, word.clone()).await.len(), 1);
+        let first = json!({"Query": word, "Size": 1});
+        let answer = node.call_as(&bob, "POST", "/a/search/nodes", first).await;
+        assert_eq!(answer["Results"][0]["Path"], format!("{}/word.txt", cell.slug));
+    })
+    .await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_index_resumes_after_a_restart_and_is_rebuilt_after_damage() {
     let (node, folder) = (Node::start().await, TempDir::new().unwrap());
     let admin = node.token().await;
