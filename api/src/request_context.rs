@@ -267,6 +267,13 @@ impl RequestContext {
         self.clone().repeatable(Some(IdempotentRequest { key, request, is_one_step: true }))
     }
 
+    /// Returns a copy for a request that sends one command, but plans it from the current state. A
+    /// retry with the client's key gets the first outcome, even if it has planned another command.
+    pub(crate) fn in_one_step(&self) -> Self {
+        let whole = self.repeatable.as_deref().cloned();
+        self.clone().repeatable(whole.map(|sent| IdempotentRequest { is_one_step: true, ..sent }))
+    }
+
     /// Returns the deadline for metadata operations. All of them share it, so that together they
     /// take at most [`limits::METADATA_WAIT`].
     #[must_use]

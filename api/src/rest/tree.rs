@@ -19,6 +19,7 @@ use crate::auth::rights::{ReadTree, WriteContent, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::ports::ByteStream;
+use crate::request_context::RequestContext;
 use crate::service::batch::Step;
 use crate::service::content::PutRequest;
 use crate::service::jobs::{JobKind, job_name};
@@ -128,11 +129,15 @@ pub(crate) async fn create(State(_app): State<App>, request: RestRequest) -> Res
         return Ok(answer(NodesCollection { children }));
     }
     let mut children = Vec::with_capacity(message.nodes.len());
-    for sent in &message.nodes {
+    for (item, sent) in message.nodes.iter().enumerate() {
         let path: UserPath = sent.path.parse()?;
+        // The first item keeps the client's key, so that its reuse for another request is noticed.
+        let context = caller.context().continued();
+        let context = if item == 0 { context } else { context.for_item(item) };
+        let recursive = message.recursive;
         let node = match sent.kind.as_deref() {
-            Some("COLLECTION") => create_folder(&caller, &path, sent, message.recursive).await?,
-            Some("LEAF") => create_file(&caller, &path, sent, message.recursive).await?,
+            Some("COLLECTION") => create_folder(&caller, &path, sent, recursive, &context).await?,
+            Some("LEAF") => create_file(&caller, &path, sent, recursive, &context).await?,
             other => {
                 let why = format!(
                     "Nodes.Type: {} is not COLLECTION or LEAF, at {path}",
@@ -226,12 +231,12 @@ async fn create_folder(
     path: &UserPath,
     sent: &SentNode,
     recursive: bool,
+    context: &RequestContext,
 ) -> Result<TreeNode, Failure> {
     let proof = caller.at::<WriteTree>(path)?;
     let place = proof.subject().clone();
     let request = FolderRequest { recursive, existing_ok: recursive, mtime: micros(sent.mtime) };
-    let entry =
-        caller.service().create_folder(proof, request, &caller.context().continued()).await?;
+    let entry = caller.service().create_folder(proof, request, context).await?;
     Ok(entry_node(&entry, &place, true))
 }
 
@@ -240,6 +245,7 @@ async fn create_file(
     path: &UserPath,
     sent: &SentNode,
     recursive: bool,
+    context: &RequestContext,
 ) -> Result<TreeNode, Failure> {
     let contents = contents_of(sent);
     let proof = caller.at::<WriteContent>(path)?;
@@ -253,16 +259,15 @@ async fn create_file(
         ..PutRequest::default()
     };
     let body: ByteStream = Box::pin(stream::iter([Ok(Bytes::from(contents))]));
-    let put = caller
-        .service()
-        .put_file(proof, request, body, &caller.context().continued())
-        .await
-        .map_err(|failure| match failure.code {
-            ErrorCode::PreconditionFailed => Failure::new(
-                ErrorCode::AlreadyExists,
-                format!("{path}: an entry with this name exists already"),
-            ),
-            _ => failure,
+    let put =
+        caller.service().put_file(proof, request, body, context).await.map_err(|failure| {
+            match failure.code {
+                ErrorCode::PreconditionFailed => Failure::new(
+                    ErrorCode::AlreadyExists,
+                    format!("{path}: an entry with this name exists already"),
+                ),
+                _ => failure,
+            }
         })?;
     Ok(entry_node(&put.entry, &place, true))
 }
@@ -327,7 +332,7 @@ pub(crate) async fn restore(State(_app): State<App>, request: RestRequest) -> Re
         let to = caller.at::<WriteTree>(&from.original_path)?;
         restored.push((
             to.subject().clone(),
-            caller.service().restore_recycled(from, to, &context).await?,
+            caller.service().restore_recycled(from, to, &context.in_one_step()).await?,
         ));
     }
     let Some((place, entry)) = restored.first() else {

@@ -168,7 +168,12 @@ pub(crate) async fn promote(
     let condition = crate::dav::conditions::for_change(&request.headers)?;
     let done = caller
         .service()
-        .revert(proof, version_id(&version)?, condition, &caller.context().continued())
+        .revert(
+            proof,
+            version_id(&version)?,
+            condition,
+            &caller.context().continued().in_one_step(),
+        )
         .await?;
     let version = VersionMessage { is_head: true, ..message_of(&done.version) };
     Ok(answer(VersionChangeResponse {

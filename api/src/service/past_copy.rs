@@ -76,10 +76,15 @@ impl Service {
                     &from,
                     &to,
                     tree_command::What::Batch(TreeBatch { steps }),
-                    &context,
+                    &context.in_one_step(),
                 )
                 .await
             {
+                // The stored outcome belongs to other steps than those just planned.
+                Ok(proposed) if proposed.done.replayed => {
+                    let first = proposed.done.steps.into_iter().find_map(|done| done.entry);
+                    return Ok(Transferred { entry: required(first, "entry")?, created: false });
+                }
                 Ok(proposed) => {
                     let root = proposed.done.steps.into_iter().nth(at);
                     let entry = required(root.and_then(|done| done.entry), "entry")?;

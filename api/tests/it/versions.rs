@@ -221,6 +221,47 @@ async fn retry_is_executed_once_and_gets_the_same_response() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_retry_does_not_undo_what_was_written_since() {
+    let node = Node::start().await;
+    let token = node.token().await;
+    node.mkdir("common-files/p").await;
+    node.write("common-files/p/f", "old").await;
+    let from = format!("/dav/common-files@{}/p", now());
+    let headers = [("destination", "/dav/common-files/q"), ("idempotency-key", "k1")];
+    assert_eq!(node.dav("COPY", &from, &headers, Body::empty()).await.status, 201);
+    node.write("common-files/q/f", "new").await;
+    assert!(node.dav("COPY", &from, &headers, Body::empty()).await.status.is_success());
+    assert_eq!(node.read("common-files/q/f").await.as_deref(), Ok("new"));
+
+    let (uuid, versions) = three(&node, &token).await;
+    let promote = format!("/n/node/{uuid}/versions/{}/promote", versions[2]);
+    let first = repeatable(&node, &token, &promote, "k2", &json!({})).await;
+    let renamed = [("destination", "/dav/common-files/r")];
+    let moved = node.dav("MOVE", "/dav/common-files/v.txt", &renamed, Body::empty()).await;
+    assert_eq!((first.0, moved.status.as_u16()), (200, 201));
+    node.write("common-files/r", "newest").await;
+    assert_eq!(repeatable(&node, &token, &promote, "k2", &json!({})).await.0, 200);
+    assert_eq!(node.read("common-files/r").await.as_deref(), Ok("newest"));
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn one_key_covers_the_creation_of_several_large_files() {
+    let node = Node::start().await;
+    let token = node.token().await;
+    let file = |name: &str| {
+        let contents = json!({"Contents": name.repeat(5_000)});
+        json!({"Path": format!("common-files/{name}"), "Type": "LEAF", "MetaStore": contents})
+    };
+    let both = json!({"Nodes": [file("a"), file("b")]});
+    for _ in 0..2 {
+        assert_eq!(repeatable(&node, &token, "/a/tree/create", "k", &both).await.0, 200);
+    }
+    assert_eq!(node.read("common-files/b").await, Ok("b".repeat(5_000)));
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn each_version_says_when_the_policy_removes_it() {
     let node = Node::start().await;
     let token = node.token().await;
