@@ -25,6 +25,7 @@ use std::net::{IpAddr, Ipv6Addr};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
+use skep_placement::ids::RecordId;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::timeout;
 
@@ -49,6 +50,16 @@ pub fn network_of(address: IpAddr) -> IpAddr {
         IpAddr::V6(address) => IpAddr::V6(Ipv6Addr::from_bits(address.to_bits() >> 64 << 64)),
         address @ IpAddr::V4(_) => address,
     }
+}
+
+/// Returns the id under which the work for an address's network is charged.
+#[must_use]
+pub fn id_of_network(address: IpAddr) -> RecordId {
+    let network = match network_of(address) {
+        IpAddr::V4(address) => address.to_ipv6_mapped(),
+        IpAddr::V6(address) => address,
+    };
+    RecordId(network.octets())
 }
 
 /// One part of a budget. Clones share the same units.
@@ -224,6 +235,12 @@ impl<K: Clone + Eq + Hash> Budget<K> {
         };
         // The box keeps the future small for the many calls that do not wait.
         timeout(wait_max, Box::pin(reclaiming)).await.ok()?
+    }
+
+    /// Returns the number of units that a holder has in this part.
+    #[must_use]
+    pub fn held_by(&self, holder: &K) -> usize {
+        self.ledger().held_by(self.part, holder)
     }
 
     /// Waits until all units are free.

@@ -51,7 +51,7 @@ pub mod search;
 pub mod server;
 pub mod service;
 mod sign_in;
-mod slots;
+pub mod slots;
 mod thumbnails;
 pub mod tolerance;
 pub mod transfer_retry;

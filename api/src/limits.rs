@@ -103,12 +103,12 @@ pub const HEAD_FIELDS: usize = 256;
 pub const HEADS_UNPACED: usize = 2;
 /// The number of bytes that an HTTP/2 connection can send before it may be paused.
 pub const BYTES_UNPACED: usize = 8 * 1024;
-/// The number of bytes outside of bodies for which an HTTP/1 connection is charged at once.
-pub const OVERHEAD_BYTES_STEP: i64 = 16 * 1024;
-/// The estimated time for parsing one byte of an HTTP/1 head, or of the framing of a body.
-pub const OVERHEAD_NANOS_PER_BYTE: u64 = 50;
-/// The estimated time for one byte of a WebSocket, if it carries only the smallest frames.
-pub const SOCKET_NANOS_PER_BYTE: u64 = 1_000;
+/// The number of bytes, including those of TLS, in the opening of a connection.
+pub const OPENING_BYTES: usize = 16 * 1024;
+/// The number of bytes after which a connection yields before it reads more.
+pub const BYTES_PER_POLL: usize = 128 * 1024;
+/// The number of bytes that a connection beyond its share can read between two pauses.
+pub const BYTES_PER_TURN: usize = 16 * 1024;
 /// The number of frames after which an HTTP/2 connection yields before it reads more.
 pub const FRAMES_PER_POLL: usize = 32;
 /// The maximum size of the response heads that one HTTP/2 connection has yet to send.

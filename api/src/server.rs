@@ -4,6 +4,7 @@
 //! It limits every resource that a client can hold, and drains in-flight requests at shutdown.
 
 use std::net::{IpAddr, SocketAddr};
+use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,7 +15,6 @@ use axum::response::{IntoResponse, Response};
 use http::header::{CONNECTION, HOST, X_CONTENT_TYPE_OPTIONS};
 use http::{HeaderValue, Method, StatusCode, Uri, Version};
 use percent_encoding::percent_decode;
-use skep_placement::ids::RecordId;
 use skep_raft::fair_share::Meter;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
@@ -25,10 +25,11 @@ use tracing::Instrument;
 
 use crate::app::{App, remote_or_unspecified};
 use crate::auth::gate::admit_stranger;
-use crate::budget::network_of;
+use crate::budget::id_of_network;
 use crate::client_address::client_address;
 use crate::error_code::{ErrorCode, Failure};
 use crate::metrics::{Interface, OpenConnection};
+use crate::page::peers::allow_peers;
 use crate::protocols::ProtocolMeter;
 use crate::refusals::Refused;
 use crate::request_conditions::RequestConditions;
@@ -44,7 +45,8 @@ mod connection;
 mod header_blocks;
 mod header_guard;
 mod log_allowance;
-mod read_pacer;
+mod paced_socket;
+pub(crate) mod read_pacer;
 mod request_line;
 mod response_budget;
 mod stream_budget;
@@ -53,7 +55,8 @@ mod unsent_heads;
 mod write_timeout;
 
 use connection::ConnectionHandler;
-use log_allowance::LogAllowance;
+pub use log_allowance::LogAllowance;
+use paced_socket::PacedSocket;
 
 /// The server's limits and timeouts.
 #[derive(Clone, Debug)]
@@ -114,8 +117,7 @@ pub fn routes(app: App) -> Router {
         .merge(openapi::routes())
         .fallback(web::unknown)
         .layer(DefaultBodyLimit::disable())
-        .layer(middleware::from_fn_with_state((app.clone(), Arc::default()), with_context))
-        .layer(middleware::from_fn_with_state(app.clone(), crate::page::peers::allow_peers))
+        .layer(middleware::from_fn_with_state((app.clone(), Arc::default()), around_request))
         .with_state(app)
 }
 
@@ -209,22 +211,23 @@ impl Server {
         slot: Slot,
     ) -> impl Future<Output = ()> + Send + 'static {
         let (handler, tls) = (self.handler.clone(), self.tls.clone());
-        let (client, evicted) = (slot.connection.clone(), slot.connection.evicted().clone());
+        let pacer = handler.pacer(remote.ip(), &slot.connection);
+        let evicted = slot.connection.evicted().clone();
         let serving = Box::pin(async move {
             if let Err(error) = stream.set_nodelay(true) {
                 tracing::debug!(%error, "could not set TCP_NODELAY");
             }
-            match tls {
-                None => handler.serve(stream, remote, Transport { secure: false }, client).await,
-                Some(acceptor) => match timeout(limits::HANDSHAKE_WAIT, acceptor.accept(stream))
-                    .await
-                {
-                    Ok(Ok(stream)) => {
-                        handler.serve(stream, remote, Transport { secure: true }, client).await;
-                    }
-                    Ok(Err(error)) => tracing::debug!(%remote, %error, "a TLS handshake failed"),
-                    Err(_too_slow) => tracing::debug!(%remote, "a TLS handshake took too long"),
-                },
+            let stream = PacedSocket::new(stream, Arc::clone(&pacer));
+            let Some(acceptor) = tls else {
+                return handler.serve(stream, remote, Transport { secure: false }, pacer).await;
+            };
+            let mut handshake = acceptor.accept(stream);
+            match timeout(limits::HANDSHAKE_WAIT, pacer.run(Pin::new(&mut handshake))).await {
+                Ok(Ok(stream)) => {
+                    handler.serve(stream, remote, Transport { secure: true }, pacer).await;
+                }
+                Ok(Err(error)) => tracing::debug!(%remote, %error, "a TLS handshake failed"),
+                Err(_too_slow) => tracing::debug!(%remote, "a TLS handshake took too long"),
             }
         });
         async move {
@@ -234,9 +237,20 @@ impl Server {
     }
 }
 
-/// Middleware that gives each request a context and a tracing span, and records its metrics.
-async fn with_context(
+/// The middleware of all routes. There is only one, because each clones those inside it for every
+/// request.
+async fn around_request(
     State((app, allowance)): State<(App, Arc<LogAllowance>)>,
+    request: Request,
+    next: Next,
+) -> Response {
+    allow_peers(&app, request, |request| with_context(&app, &allowance, request, next)).await
+}
+
+/// Gives a request a context and a tracing span, and records its metrics.
+async fn with_context(
+    app: &App,
+    allowance: &LogAllowance,
     mut request: Request,
     next: Next,
 ) -> Response {
@@ -269,16 +283,16 @@ async fn with_context(
     let shown = path_without_secrets(uri.path());
     let shown = &shown[..shown.floor_char_boundary(limits::PATH_LOGGED_BYTES)];
     let span = tracing::info_span!("request", request_id = %id, %method, path = %shown, %remote);
-    let admitted = admit_stranger(&app, &context).map_err(rest::wire::RestFailure);
+    let admitted = admit_stranger(app, &context).map_err(rest::wire::RestFailure);
     let mut response = async {
         let protocol = app.service().node().protocols().get(interface);
         let _open = protocol.map(ProtocolMeter::open);
         let response = match admitted {
-            Ok(()) => run_metered(&app, remote, request, next).await,
+            Ok(()) => run_metered(app, remote, request, next).await,
             Err(refusal) => refusal.into_response(),
         };
         let (status, took) = (response.status().as_u16(), started.elapsed());
-        log_answer(&allowance, status, took);
+        log_answer(allowance, status, took);
         metrics::request(interface, status, took);
         protocol.inspect(|protocol| count_response(protocol, &response));
         response
@@ -333,15 +347,6 @@ async fn run_metered(app: &App, remote: IpAddr, request: Request, next: Next) ->
         return response;
     };
     response_budget::charge(app.responses(), (shares, account), &method, response)
-}
-
-/// Returns the id under which the work for the strangers in a network is charged.
-fn id_of_network(remote: IpAddr) -> RecordId {
-    let network = match network_of(remote) {
-        IpAddr::V4(address) => address.to_ipv6_mapped(),
-        IpAddr::V6(address) => address,
-    };
-    RecordId(network.octets())
 }
 
 /// Formats a request's method and path for the audit log. The query string is omitted, because it

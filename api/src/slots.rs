@@ -19,7 +19,7 @@ use crate::client_connection::ClientConnection;
 
 /// A fixed number of slots, counted per client network.
 #[derive(Debug)]
-pub(crate) struct Slots {
+pub struct Slots {
     budget: Budget<IpAddr>,
     modest: usize,
     occupants: Arc<Mutex<Occupants>>,
@@ -40,20 +40,26 @@ struct Occupant {
 
 /// One slot, which is freed on drop.
 #[derive(Debug)]
-pub(crate) struct Slot {
+pub struct Slot {
     occupants: Arc<Mutex<Occupants>>,
     network: IpAddr,
     arrival: u64,
-    pub(crate) connection: ClientConnection,
+    /// The connection, which must close when it is evicted.
+    pub connection: ClientConnection,
 }
 
 impl Slots {
-    pub(crate) fn new(total: usize, modest: usize) -> Self {
+    /// Creates `total` slots. A holder of at most `modest` can take any free one.
+    #[must_use]
+    pub fn new(total: usize, modest: usize) -> Self {
         Self { budget: Budget::new(total, modest), modest, occupants: Arc::default() }
     }
 
     /// Takes a free slot, or else evicts a connection of the largest holder and takes its slot.
-    pub(crate) fn take(&self, remote: IpAddr) -> Option<Slot> {
+    ///
+    /// # Panics
+    /// Never: no holder of the lock panics.
+    pub fn take(&self, remote: IpAddr) -> Option<Slot> {
         let network = network_of(remote);
         let mut occupants = self.occupants.lock().expect("no holder of this lock panics");
         let permit = self

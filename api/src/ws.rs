@@ -7,6 +7,8 @@
 //!
 //! Source: RFC 6455.
 
+use std::sync::Arc;
+
 use axum::extract::State;
 use axum::extract::ws::rejection::WebSocketUpgradeRejection;
 use axum::extract::ws::{WebSocketUpgrade, close_code};
@@ -22,6 +24,7 @@ use crate::limits;
 use crate::metrics::Interface;
 use crate::protocols::ProtocolMeter;
 use crate::rest::wire::{Context, RestFailure};
+use crate::server::read_pacer::ReadPacer;
 
 mod account_events;
 mod chat;
@@ -44,6 +47,7 @@ pub(crate) fn routes() -> Router<App> {
 async fn open(
     State(app): State<App>,
     Extension(kind): Extension<SocketKind>,
+    pacer: Option<Extension<Arc<ReadPacer>>>,
     context: Context,
     upgrade: Result<WebSocketUpgrade, WebSocketUpgradeRejection>,
 ) -> Result<Response, RestFailure> {
@@ -64,8 +68,16 @@ async fn open(
             let _open = protocol.map(ProtocolMeter::open);
             let evicted = greeting.connection.evicted().clone();
             let meter = Meter::new(app.service().metadata().shares());
-            let serving = Socket::new(app, context.0, kind, socket, greeting).run().boxed();
-            evicted.run_until_cancelled(meter.run(serving)).await;
+            let mut serving = Socket::new(app, context.0, kind, socket, greeting).run().boxed();
+            // The pacer is inside the meter, so the connection pays for all work too. Only that can
+            // pause a client whose frames never complete a message.
+            let paced = async {
+                match pacer {
+                    Some(Extension(pacer)) => pacer.run(serving.as_mut()).await,
+                    None => serving.await,
+                }
+            };
+            evicted.run_until_cancelled(meter.run(paced)).await;
         })
         .into_response())
 }

@@ -6,8 +6,8 @@
 //! certificate is valid.
 //!
 //! Unauthenticated peers cannot starve the nodes either. Their handshakes and connections are
-//! limited in number, in duration and per address, and a separate gRPC server with small buffers
-//! serves them.
+//! limited in number, duration, bytes and processor time, and a separate gRPC server with small
+//! buffers serves them.
 
 mod connection;
 mod router;
@@ -20,12 +20,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use skep_api::budget::{Budget, network_of};
+use skep_api::budget::{Budget, id_of_network, network_of};
+use skep_api::server::LogAllowance;
+use skep_api::slots::Slots;
 use skep_placement::ids::NodeId;
+use skep_raft::fair_share::{ConnectionMeter, FairShares, StrangerWork};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 use tokio_stream::wrappers::ReceiverStream;
@@ -54,6 +57,8 @@ const JOINERS_MAX: usize = 32;
 const JOINERS_MODEST: usize = 2;
 /// The maximum lifetime of a connection without a certificate. A join takes less time.
 const JOINER_TIME_MAX: Duration = Duration::from_secs(60);
+/// The processor time that is charged for such a connection. Its bytes cannot cost more.
+const JOINER_WORK: Duration = Duration::from_millis(50);
 const JOINER_STREAMS_MAX: u32 = 4;
 const JOINER_WINDOW_BYTES: u32 = 64 << 10;
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(5);
@@ -90,6 +95,8 @@ pub struct RpcServer {
     pub shards: Arc<dyn ShardConnectionHandler>,
     /// Checks that a peer is still a member of the cluster.
     pub admission: Admission,
+    /// Limits the processor time of peers without a certificate.
+    pub shares: FairShares,
 }
 
 impl std::fmt::Debug for RpcServer {
@@ -135,6 +142,8 @@ impl RpcServer {
             admission: self.admission.clone(),
             cluster: self.tls.name(),
             cut,
+            shares: self.shares,
+            log: LogAllowance::default(),
             connections: Budget::new(CONNECTIONS_MAX, CONNECTIONS_MAX),
             joiners: Budget::new(JOINERS_MAX, JOINERS_MODEST),
         };
@@ -176,27 +185,31 @@ struct ConnectionGate {
     admission: Admission,
     cluster: PeerName,
     cut: CancellationToken,
+    shares: FairShares,
+    log: LogAllowance,
     connections: Budget<IpAddr>,
     joiners: Budget<IpAddr>,
 }
 
 async fn accept(listener: TcpListener, gate: Arc<ConnectionGate>, stop: CancellationToken) {
-    let handshakes = Budget::new(HANDSHAKES_MAX, HANDSHAKES_MODEST);
+    let handshakes = Slots::new(HANDSHAKES_MAX, HANDSHAKES_MODEST);
     let mut tasks = JoinSet::new();
     loop {
         while tasks.try_join_next().is_some() {}
         match stop.run_until_cancelled(listener.accept()).await {
             None => break,
             Some(Ok((stream, address))) => {
-                let Some(shaking) = handshakes.try_take(&network_of(address.ip()), 1) else {
+                let Some(shaking) = handshakes.take(address.ip()) else {
                     tracing::debug!(%address, "dropped an RPC connection: too many handshakes");
                     continue;
                 };
                 let (gate, stop) = (gate.clone(), stop.clone());
                 tasks.spawn(async move {
-                    let admitted = gate.handshake(stream, address).await;
+                    let handshake = gate.handshake(stream, address);
+                    let admitted =
+                        shaking.connection.evicted().run_until_cancelled(handshake).await;
                     drop(shaking);
-                    if let Some(admitted) = admitted {
+                    if let Some(admitted) = admitted.flatten() {
                         gate.route(admitted, address, stop).await;
                     }
                 });
@@ -230,9 +243,7 @@ impl ConnectionGate {
         stream: TcpStream,
         address: SocketAddr,
     ) -> Option<AcceptedConnection> {
-        let refused = |why: &dyn std::fmt::Display| {
-            tracing::info!(%address, "refused an RPC connection: {why}");
-        };
+        let refused = |why: &dyn std::fmt::Display| self.log_refusal(address, why);
         if let Err(error) = stream.set_nodelay(true) {
             refused(&error);
             return None;
@@ -241,8 +252,10 @@ impl ConnectionGate {
             tracing::debug!(%address, "an RPC connection sent no data");
             return None;
         }
-        let stream = match timeout(HANDSHAKE_TIMEOUT, self.acceptor.accept(buffered(stream))).await
-        {
+        let network = id_of_network(address.ip());
+        let meter = ConnectionMeter::of_network(&self.shares, network, StrangerWork::Joining);
+        let accepting = meter.pace(self.acceptor.accept(buffered(stream).of_stranger()));
+        let mut stream = match timeout(HANDSHAKE_TIMEOUT, accepting).await {
             Ok(Ok(stream)) => stream,
             Ok(Err(error)) => {
                 refused(&error);
@@ -274,7 +287,17 @@ impl ConnectionGate {
                 return None;
             }
         };
+        match peer {
+            Some(_) => stream.get_mut().0.trust(),
+            None => meter.charge(JOINER_WORK),
+        }
         Some(AcceptedConnection { stream, peer, alpn })
+    }
+
+    fn log_refusal(&self, address: SocketAddr, why: &dyn std::fmt::Display) {
+        if let Some(omitted_before) = self.log.take(Instant::now()) {
+            tracing::info!(%address, omitted_before, "refused an RPC connection: {why}");
+        }
     }
 
     /// Waits until a node is no longer admitted, and returns the reason.
@@ -296,8 +319,7 @@ impl ConnectionGate {
         let AcceptedConnection { stream, peer, alpn } = admitted;
         let budget = if peer.is_some() { &self.connections } else { &self.joiners };
         let Some(slot) = budget.try_take(&network_of(address.ip()), 1) else {
-            tracing::info!(%address, "refused an RPC connection: too many are open");
-            return;
+            return self.log_refusal(address, &"too many are open");
         };
         match (peer, alpn) {
             // Sending fails only during shutdown.
@@ -321,9 +343,7 @@ impl ConnectionGate {
                 }
                 Err(why) => tracing::info!(%node, "a shard connection was refused: {why}"),
             },
-            (None, Alpn::Shard) => {
-                tracing::info!(%address, "a shard connection was refused: no certificate");
-            }
+            (None, Alpn::Shard) => self.log_refusal(address, &"shards need a certificate"),
         }
     }
 }

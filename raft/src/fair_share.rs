@@ -20,6 +20,7 @@ mod ledger;
 #[cfg(test)]
 mod tests;
 
+use std::cell::Cell;
 use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::atomic::Ordering::Relaxed;
@@ -32,12 +33,17 @@ use tokio::task::{JoinError, spawn_blocking};
 use tokio::time::{Instant, sleep};
 
 pub use self::connection_meter::ConnectionMeter;
-pub use self::ledger::FairShares;
 use self::ledger::{AccountShare, WorkKind};
+pub use self::ledger::{FairShares, StrangerWork};
 use crate::consensus::limits;
 
 tokio::task_local! {
     static METER: Meter;
+}
+
+thread_local! {
+    /// The total time for which this thread has polled under a [`Meter`].
+    static METERED_NANOS: Cell<u64> = const { Cell::new(0) };
 }
 
 /// The meter of one request, socket or job. Clones share it.
@@ -108,15 +114,17 @@ impl Meter {
     /// Runs one poll under this meter.
     pub fn measure<T>(&self, poll: impl FnOnce() -> T) -> T {
         let MeterState { shares, share, uncharged_nanos, .. } = &*self.0;
-        let started = shares.now();
+        let (started, metered) = (shares.now(), METERED_NANOS.get());
         let polled = METER.sync_scope(self.clone(), poll);
+        let length = shares.now().saturating_sub(started);
+        METERED_NANOS.set(metered + length);
         match share.get() {
             Some(share) => {
                 let earlier = uncharged_nanos.swap(0, Relaxed);
                 shares.charge(share, started.saturating_sub(earlier), WorkKind::Poll);
             }
             None => {
-                uncharged_nanos.fetch_add(shares.now().saturating_sub(started), Relaxed);
+                uncharged_nanos.fetch_add(length, Relaxed);
             }
         }
         polled
@@ -138,7 +146,8 @@ impl Meter {
 impl MeterState {
     /// Charges the work so far to the network and returns its share, unless there is an account.
     fn charge_network(&self) -> Option<Arc<AccountShare>> {
-        let share = self.shares.of(self.network.filter(|_| self.share.get().is_none())?);
+        let network = self.network.filter(|_| self.share.get().is_none())?;
+        let share = self.shares.of_network(network, StrangerWork::Serving);
         let started = self.shares.now().saturating_sub(self.uncharged_nanos.swap(0, Relaxed));
         self.shares.charge(&share, started, WorkKind::Stranger);
         Some(share)

@@ -4,8 +4,7 @@
 //!
 //! Source: WHATWG Fetch, "CORS protocol".
 
-use axum::extract::{Request, State};
-use axum::middleware::Next;
+use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
 use http::header::{
     ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS, ACCESS_CONTROL_ALLOW_ORIGIN,
@@ -38,9 +37,14 @@ pub(crate) fn origins(app: &App) -> Vec<String> {
 }
 
 /// Answers the preflight requests of the cluster's own pages, and lets them read REST responses.
-pub(crate) async fn allow_peers(State(app): State<App>, request: Request, next: Next) -> Response {
-    let Some(origin) = peer_origin(&app, &request) else { return next.run(request).await };
-    let is_preflight = request.method() == Method::OPTIONS
+pub(crate) async fn allow_peers<F: Future<Output = Response>>(
+    app: &App,
+    request: Request,
+    answer: impl FnOnce(Request) -> F,
+) -> Response {
+    let origin = peer_origin(app, &request);
+    let is_preflight = origin.is_some()
+        && request.method() == Method::OPTIONS
         && request.headers().contains_key(ACCESS_CONTROL_REQUEST_METHOD);
     let mut response = if is_preflight {
         let allowed = [
@@ -50,8 +54,9 @@ pub(crate) async fn allow_peers(State(app): State<App>, request: Request, next: 
         ];
         (StatusCode::NO_CONTENT, allowed).into_response()
     } else {
-        next.run(request).await
+        answer(request).await
     };
+    let Some(origin) = origin else { return response };
     let headers = response.headers_mut();
     headers.insert(ACCESS_CONTROL_ALLOW_ORIGIN, origin);
     headers.insert(ACCESS_CONTROL_EXPOSE_HEADERS, HeaderValue::from_static("*"));

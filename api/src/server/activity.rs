@@ -13,7 +13,6 @@ use bytes::Buf;
 use http_body::{Body, Frame, SizeHint};
 use tokio::time::{Instant, sleep_until};
 
-use super::read_pacer::ReadPacer;
 use super::unread_bytes::BodyWatch;
 use crate::limits;
 
@@ -134,18 +133,11 @@ pub(super) struct CountedBody<B> {
     request: Arc<RequestInFlight>,
     /// Present for the body of an HTTP/2 request, until it ends.
     watch: Option<BodyWatch>,
-    /// Present for the body of a request.
-    pacer: Option<Arc<ReadPacer>>,
 }
 
 impl<B> CountedBody<B> {
     pub(super) fn new(body: B, request: Arc<RequestInFlight>, watch: Option<BodyWatch>) -> Self {
-        Self { body, request, watch, pacer: None }
-    }
-
-    /// Tells the pacer about the bytes of this body, which it must not count as overhead.
-    pub(super) fn paced_by(self, pacer: Arc<ReadPacer>) -> Self {
-        Self { pacer: Some(pacer), ..self }
+        Self { body, request, watch }
     }
 }
 
@@ -160,9 +152,6 @@ impl<B: Body + Unpin> Body for CountedBody<B> {
         let frame = Pin::new(&mut self.body).poll_frame(context);
         if frame.is_ready() {
             self.request.0.record_progress();
-        }
-        if let (Poll::Ready(Some(Ok(piece))), Some(pacer)) = (&frame, &self.pacer) {
-            pacer.record_body(piece.data_ref().map_or(0, Buf::remaining));
         }
         let Self { request, watch, .. } = &mut *self;
         match (&frame, watch.as_mut()) {

@@ -15,6 +15,7 @@ use std::time::Duration;
 use axum::Router;
 use axum::body::Body;
 use axum::response::IntoResponse;
+use http::header::UPGRADE;
 use http::{StatusCode, Version};
 use hyper::body::{Body as _, Incoming};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
@@ -69,7 +70,7 @@ impl ConnectionHandler {
         Self { trusted_proxies: proxies.into(), ..self }
     }
 
-    fn pacer(&self, peer: IpAddr, client: &ClientConnection) -> Arc<ReadPacer> {
+    pub(super) fn pacer(&self, peer: IpAddr, client: &ClientConnection) -> Arc<ReadPacer> {
         let is_proxy = self.trusted_proxies.iter().any(|it| it.contains(&peer.to_canonical()));
         ReadPacer::new(client.clone(), peer, (!is_proxy).then(|| self.shares.clone()))
     }
@@ -79,11 +80,11 @@ impl ConnectionHandler {
         stream: S,
         remote: SocketAddr,
         transport: Transport,
-        client: ClientConnection,
+        pacer: Arc<ReadPacer>,
     ) where
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
-        let pacer = self.pacer(remote.ip(), &client);
+        let client = pacer.client.clone();
         let Self { builder, router, head_wait, streams, ending, .. } = self;
         let activity = Arc::new(Activity::new(ProgressTimeouts {
             idle: head_wait,
@@ -103,12 +104,15 @@ impl ConnectionHandler {
             request.extensions_mut().insert(remote);
             request.extensions_mut().insert(transport);
             request.extensions_mut().insert(client.clone());
+            if request.headers().contains_key(UPGRADE) {
+                request.extensions_mut().insert(Arc::clone(&paced));
+            }
             let unsent = (request.version() == Version::HTTP_2).then(|| Arc::clone(&unsent));
             let has_frames = unsent.is_some() && !request.body().is_end_stream();
             let watch = has_frames.then(|| watcher.watch());
             let open = counted.begin();
             let count = |body| CountedBody::new(body, Arc::clone(&open), watch);
-            let request = request.map(|body| Body::new(count(body).paced_by(Arc::clone(&paced))));
+            let request = request.map(|body| Body::new(count(body)));
             let (router, streams) = (router.clone(), streams.clone());
             async move {
                 let Ok(mut response) = if has_fragment {
@@ -147,7 +151,7 @@ impl ConnectionHandler {
             };
         }
         match ended {
-            Some(Ok(())) => pacer.end_http(),
+            Some(Ok(())) => {}
             Some(Err(error)) => tracing::debug!(%remote, %error, "a connection ended early"),
             None => tracing::debug!(%remote, "closed an idle or stalled connection"),
         }
@@ -235,7 +239,8 @@ mod tests {
         client.write_all(sent).await.expect("it is open");
         let (remote, transport) =
             (SocketAddr::from(([192, 0, 2, 1], 1)), Transport { secure: false });
-        tokio::spawn(handler.serve(server, remote, transport, ClientConnection::default()));
+        let pacer = handler.pacer(remote.ip(), &ClientConnection::default());
+        tokio::spawn(handler.serve(server, remote, transport, pacer));
         (client, budget)
     }
 

@@ -11,7 +11,6 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
-use futures_util::future::BoxFuture;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use super::header_blocks::HeaderBlocks;
@@ -37,8 +36,6 @@ pub(super) struct HeaderGuard<S> {
     /// The read that went beyond the opening. It is passed on only after the first pause, or else
     /// each new connection could have a whole buffer of heads decoded.
     withheld: Bytes,
-    /// The pause before the next read from an HTTP/1 client.
-    pause: Option<BoxFuture<'static, ()>>,
 }
 
 impl<S> HeaderGuard<S> {
@@ -59,7 +56,6 @@ impl<S> HeaderGuard<S> {
             unsent: UnsentHeads::new(),
             read_bytes: 0,
             withheld: Bytes::new(),
-            pause: None,
         }
     }
 
@@ -112,10 +108,6 @@ impl<S: AsyncRead + Unpin> AsyncRead for HeaderGuard<S> {
             self.pacer.record_frames(limits::FRAMES_PER_POLL);
             return Poll::Ready(Ok(()));
         }
-        if let Some(pause) = &mut self.pause {
-            ready!(pause.as_mut().poll(context));
-            self.pause = None;
-        }
         let before = buffer.filled().len();
         ready!(Pin::new(&mut self.stream).poll_read(context, buffer))?;
         self.check(&buffer.filled()[before..]).inspect_err(|_refused| buffer.set_filled(before))?;
@@ -133,8 +125,6 @@ impl<S: AsyncRead + Unpin> AsyncRead for HeaderGuard<S> {
                     return yield_now(context);
                 }
             }
-        } else {
-            self.pause = self.pacer.record_http1(buffer.filled().len() - before);
         }
         Poll::Ready(Ok(()))
     }
@@ -179,12 +169,12 @@ mod tests {
 
     use futures_util::FutureExt;
     use skep_placement::ids::RecordId;
-    use skep_raft::fair_share::{ConnectionMeter, FairShares};
+    use skep_raft::fair_share::{ConnectionMeter, FairShares, StrangerWork};
     use tokio::io::AsyncReadExt;
 
     use super::super::header_blocks::tests::{frame, opening};
-    use super::super::id_of_network;
     use super::{Arc, Budget, HeaderGuard, IpAddr, ReadPacer, UNFINISHED_BLOCK_BYTES, limits};
+    use crate::budget::id_of_network;
     use crate::client_connection::ClientConnection;
 
     const PEER: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 1));
@@ -215,14 +205,6 @@ mod tests {
         has_ended
     }
 
-    /// Works on many threads until the share of `meter` is used up for a while.
-    fn exhaust(meter: &ConnectionMeter) {
-        let work = || meter.measure(|| std::thread::park_timeout(Duration::from_millis(200)));
-        let threads = 16 * std::thread::available_parallelism().map_or(1, usize::from);
-        std::thread::scope(|scope| (0..threads).for_each(|_| drop(scope.spawn(work))));
-        assert!(meter.is_in_debt());
-    }
-
     #[tokio::test]
     async fn a_block_is_charged_while_it_is_unfinished() {
         let budget = Budget::new(2 * UNFINISHED_BLOCK_BYTES, 0);
@@ -235,23 +217,6 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_http1_client_is_paused_for_endless_framing_but_not_for_a_body() {
-        for is_body in [true, false] {
-            let shares = FairShares::default();
-            let pacer = ReadPacer::new(ClientConnection::default(), PEER, Some(shares));
-            // Fewer bytes of a socket than of HTTP use up a share.
-            pacer.end_http();
-            let piece = 64 * 1024;
-            let is_paused = (0..1_000_000).any(|_| {
-                let pause = pacer.record_http1(piece);
-                pacer.record_body(if is_body { piece } else { 0 });
-                pause.is_some()
-            });
-            assert_eq!(is_paused, !is_body);
-        }
-    }
-
-    #[tokio::test]
     async fn only_the_opening_of_a_greedy_client_is_decoded_without_a_pause() {
         let (few, many) = (heads(limits::HEADS_UNPACED), heads(limits::HEADS_UNPACED + 1));
         let junk = opening(&[frame(0xf0, 0, 0, &[0; limits::BYTES_UNPACED])]);
@@ -260,9 +225,11 @@ mod tests {
             let shares = FairShares::default();
             let meter = match greedy {
                 Some(user) => ConnectionMeter::of_account(&shares, user),
-                None => ConnectionMeter::of_network(&shares, id_of_network(PEER)),
+                None => {
+                    ConnectionMeter::of_network(&shares, id_of_network(PEER), StrangerWork::Serving)
+                }
             };
-            exhaust(&meter);
+            meter.charge(Duration::from_secs(3_600));
             for sent in [&few, &http1] {
                 assert!(passes_at_once(sent, greedy, Some(&shares)));
             }

@@ -11,7 +11,7 @@ const PERIOD: Duration = Duration::from_secs(1);
 
 /// Counts the lines of the current second.
 #[derive(Debug, Default)]
-pub(super) struct LogAllowance(Mutex<Counts>);
+pub struct LogAllowance(Mutex<Counts>);
 
 #[derive(Debug, Default)]
 struct Counts {
@@ -23,7 +23,7 @@ struct Counts {
 impl LogAllowance {
     /// Asks to log a line. Returns `None` if it must be omitted, and otherwise the number of lines
     /// that were omitted just before it.
-    pub(super) fn take(&self, now: Instant) -> Option<u64> {
+    pub fn take(&self, now: Instant) -> Option<u64> {
         let mut counts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if counts.since.is_none_or(|since| now.duration_since(since) >= PERIOD) {
             (counts.since, counts.logged) = (Some(now), 0);

@@ -1,41 +1,55 @@
-//! Pauses a connection between reads while its payer has used more than its share of time.
+//! Measures all work of a connection, and pauses it while its payer has used more than its share.
 //!
 //! The payer is the client's network, or the account once a user has signed in on the connection.
-//! Its opening is charged too but never paused, so that a user in a greedy network can sign in.
+//! The opening of a connection has a separate share, so that a user in a greedy network can sign
+//! in.
 //!
-//! The polls of an HTTP/2 connection are measured. Those of an HTTP/1 connection include its
-//! handlers, which have their own meters and must not be paused. It is therefore charged by the
-//! number of bytes that are not part of a body, and only its reads are paused.
+//! Invariant: the socket is used only within [`ReadPacer::run`], which measures each poll and
+//! limits the bytes that it reads. It therefore does not matter which layer the bytes keep busy.
+//!
+//! An HTTP/2 connection pauses as a whole. The polls of other connections include their handlers,
+//! which must not be paused, so only their socket stops ([`super::paced_socket`]).
 
 use std::future::poll_fn;
 use std::net::IpAddr;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize};
-use std::task::ready;
+use std::sync::atomic::{AtomicBool, AtomicUsize};
+use std::task::Poll;
 
-use futures_util::future::BoxFuture;
 use skep_placement::ids::RecordId;
-use skep_raft::fair_share::{ConnectionMeter, FairShares};
+use skep_raft::fair_share::{ConnectionMeter, FairShares, StrangerWork};
 
-use super::id_of_network;
+use crate::budget::id_of_network;
 use crate::client_connection::ClientConnection;
 use crate::limits;
 
-/// The pacing of one connection. Its stream reports what it reads.
-pub(super) struct ReadPacer {
+/// The pacing of one connection. Its streams report what they read.
+pub(crate) struct ReadPacer {
     pub(super) client: ClientConnection,
     peer: IpAddr,
     /// `None` for a trusted proxy, whose connections carry the requests of many clients.
     shares: Option<FairShares>,
-    is_measured: AtomicBool,
+    is_http2: AtomicBool,
     is_past_opening: AtomicBool,
-    /// The number of frames that the current poll of the connection has read.
+    /// The number of frames that the current poll has read.
     frames: AtomicUsize,
-    /// The HTTP/1 bytes that were read, minus those that were charged or belonged to a body.
-    overhead_bytes: AtomicI64,
-    is_socket: AtomicBool,
+    /// The number of bytes that the current poll may read in all. If it is 0, the poll may not
+    /// write either.
+    allowed_bytes: AtomicUsize,
+    /// The number of bytes that the current poll has read.
+    polled_bytes: AtomicUsize,
+    total_bytes: AtomicUsize,
+    /// True if the socket has refused a read or a write since the last poll began.
+    has_refused: AtomicBool,
+}
+
+/// The owner of the share that a connection is charged to.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Payer {
+    Network(StrangerWork),
+    Account(RecordId),
 }
 
 impl ReadPacer {
@@ -44,107 +58,130 @@ impl ReadPacer {
         peer: IpAddr,
         shares: Option<FairShares>,
     ) -> Arc<Self> {
-        let (is_measured, is_past_opening, frames, overhead_bytes, is_socket) = Default::default();
         Arc::new(Self {
             client,
             peer,
             shares,
-            is_measured,
-            is_past_opening,
-            frames,
-            overhead_bytes,
-            is_socket,
+            is_http2: AtomicBool::new(false),
+            is_past_opening: AtomicBool::new(false),
+            frames: AtomicUsize::new(0),
+            allowed_bytes: AtomicUsize::new(0),
+            polled_bytes: AtomicUsize::new(0),
+            total_bytes: AtomicUsize::new(0),
+            has_refused: AtomicBool::new(false),
         })
     }
 
-    /// Runs the connection whose stream reports to this pacer.
+    /// Runs the work that uses the connection's socket. The work must try the socket again whenever
+    /// it is polled, because a socket that refuses keeps no waker.
     ///
     /// # Cancel safety
-    /// The connection can be run again.
-    pub(super) async fn run<F: Future>(&self, mut connection: Pin<&mut F>) -> F::Output {
-        let mut payer: Option<(Option<RecordId>, ConnectionMeter)> = None;
+    /// The work can be run again.
+    pub(crate) async fn run<F: Future + ?Sized>(&self, mut work: Pin<&mut F>) -> F::Output {
+        let Some(shares) = &self.shares else { return work.await };
+        let mut charged: Option<(Payer, ConnectionMeter)> = None;
         let mut pause = pin!(None);
         poll_fn(|context| {
-            let Some(shares) = self.shares.as_ref().filter(|_| self.is_measured.load(Relaxed))
-            else {
-                return connection.as_mut().poll(context);
-            };
-            let account = self.client.account();
-            if payer.take_if(|(known, _)| *known != account).is_some() {
+            let payer = self.payer();
+            if charged.take_if(|(known, _)| *known != payer).is_some() {
                 pause.set(None);
             }
-            let (_, meter) = payer.get_or_insert_with(|| (account, self.meter(shares, account)));
-            if pause.is_none() && self.is_past_opening.load(Relaxed) && meter.is_in_debt() {
-                pause.set(Some(self.settle(meter.clone(), account)));
+            let (_, meter) = charged.get_or_insert_with(|| (payer, self.meter(shares, payer)));
+            let is_whole = self.is_http2.load(Relaxed) && self.is_past_opening.load(Relaxed);
+            let mut allowed = limits::BYTES_PER_POLL;
+            if pause.is_some() || meter.is_in_debt() {
+                allowed = 0;
+                if pause.is_none() && (is_whole || self.has_refused.load(Relaxed)) {
+                    pause.set(Some(self.settle(meter.clone(), payer)));
+                }
             }
-            if let Some(waiting) = pause.as_mut().as_pin_mut() {
-                ready!(waiting.poll(context));
-                pause.set(None);
+            match pause.as_mut().as_pin_mut().map(|waiting| waiting.poll(context)) {
+                Some(Poll::Ready(())) => {
+                    pause.set(None);
+                    allowed = limits::BYTES_PER_TURN;
+                }
+                Some(Poll::Pending) if is_whole => return Poll::Pending,
+                Some(Poll::Pending) | None => {}
             }
-            self.frames.store(0, Relaxed);
-            meter.measure(|| connection.as_mut().poll(context))
+            self.begin_poll(allowed);
+            let polled = meter.measure(|| work.as_mut().poll(context));
+            if pause.is_none() && self.has_refused.load(Relaxed) {
+                context.waker().wake_by_ref();
+            }
+            polled
         })
         .await
     }
 
-    fn meter(&self, shares: &FairShares, account: Option<RecordId>) -> ConnectionMeter {
-        match account {
-            Some(id) => ConnectionMeter::of_account(shares, id),
-            None => ConnectionMeter::of_network(shares, id_of_network(self.peer)),
-        }
+    fn begin_poll(&self, allowed_bytes: usize) {
+        self.allowed_bytes.store(allowed_bytes, Relaxed);
+        self.polled_bytes.store(0, Relaxed);
+        self.frames.store(0, Relaxed);
+        self.has_refused.store(false, Relaxed);
     }
 
-    /// Records a read from an HTTP/1 connection. Returns the pause before the next read, if any.
-    pub(super) fn record_http1(self: &Arc<Self>, bytes: usize) -> Option<BoxFuture<'static, ()>> {
-        let (shares, bytes) = (self.shares.as_ref()?, i64::try_from(bytes).ok()?);
-        let unpaid = self.overhead_bytes.fetch_add(bytes, Relaxed) + bytes;
-        if unpaid < limits::OVERHEAD_BYTES_STEP {
-            return None;
-        }
-        // If these bytes turn out to be a body, they pay for the next ones.
-        self.overhead_bytes.fetch_sub(unpaid, Relaxed);
-        let nanos_per_byte = match self.is_socket.load(Relaxed) {
-            true => limits::SOCKET_NANOS_PER_BYTE,
-            false => limits::OVERHEAD_NANOS_PER_BYTE,
-        };
-        let (pacer, account) = (Arc::clone(self), self.client.account());
-        let meter = self.meter(shares, account);
-        meter.charge(unpaid.unsigned_abs() * nanos_per_byte);
-        if !meter.is_in_debt() {
-            return None;
-        }
-        Some(Box::pin(async move { pacer.settle(meter, account).await }))
+    fn payer(&self) -> Payer {
+        let is_opening = !self.is_past_opening.load(Relaxed)
+            && self.total_bytes.load(Relaxed) < limits::OPENING_BYTES;
+        let work = if is_opening { StrangerWork::Opening } else { StrangerWork::Serving };
+        self.client.account().map_or(Payer::Network(work), Payer::Account)
     }
 
-    /// Records that a request has taken bytes of its body.
-    pub(super) fn record_body(&self, bytes: usize) {
-        self.overhead_bytes.fetch_sub(i64::try_from(bytes).unwrap_or(0), Relaxed);
-    }
-
-    /// Records that HTTP has ended. Any further bytes belong to a WebSocket.
-    pub(super) fn end_http(&self) {
-        self.is_socket.store(true, Relaxed);
+    fn meter(&self, shares: &FairShares, payer: Payer) -> ConnectionMeter {
+        match payer {
+            Payer::Account(account) => ConnectionMeter::of_account(shares, account),
+            Payer::Network(work) => {
+                ConnectionMeter::of_network(shares, id_of_network(self.peer), work)
+            }
+        }
     }
 
     /// Waits for the payer's debt. A network's debt no longer counts once a user has signed in.
-    async fn settle(&self, meter: ConnectionMeter, account: Option<RecordId>) {
-        match account {
-            Some(_) => meter.settle().await,
-            None => self.client.signed_in().run_until_cancelled(meter.settle()).await.unwrap_or(()),
+    async fn settle(&self, meter: ConnectionMeter, payer: Payer) {
+        match payer {
+            Payer::Account(_) => meter.settle().await,
+            Payer::Network(_) => {
+                self.client.signed_in().run_until_cancelled(meter.settle()).await;
+            }
         }
+    }
+
+    /// Returns the number of bytes that the socket may read now, or `Pending` if it must wait.
+    pub(super) fn poll_readable(&self) -> Poll<usize> {
+        if self.shares.is_none() {
+            return Poll::Ready(usize::MAX);
+        }
+        let allowed = self.allowed_bytes.load(Relaxed);
+        let left = allowed.saturating_sub(self.polled_bytes.load(Relaxed));
+        if left > 0 { Poll::Ready(left) } else { self.refuse() }
+    }
+
+    /// Returns `Pending` if the socket must wait before it writes.
+    pub(super) fn poll_writable(&self) -> Poll<()> {
+        let is_stopped = self.shares.is_some() && self.allowed_bytes.load(Relaxed) == 0;
+        if is_stopped { self.refuse() } else { Poll::Ready(()) }
+    }
+
+    fn refuse<T>(&self) -> Poll<T> {
+        self.has_refused.store(true, Relaxed);
+        Poll::Pending
+    }
+
+    /// Records a read from the socket.
+    pub(super) fn record_bytes(&self, bytes: usize) {
+        self.polled_bytes.fetch_add(bytes, Relaxed);
+        self.total_bytes.fetch_add(bytes, Relaxed);
     }
 
     /// Records that HTTP/2 frames were read.
     pub(super) fn record_frames(&self, frames: usize) {
         if self.shares.is_some() {
-            // The poll that finds the preface is not measured, so it must read no more.
-            let is_measured = self.is_measured.swap(true, Relaxed);
-            let frames = if is_measured { frames } else { limits::FRAMES_PER_POLL };
+            self.is_http2.store(true, Relaxed);
             self.frames.fetch_add(frames, Relaxed);
         }
     }
 
-    /// Allows pauses from now on. Returns true if it had not been called before.
+    /// Ends the opening of an HTTP/2 connection. Returns true if it had not been called before.
     pub(super) fn end_opening(&self) -> bool {
         !self.is_past_opening.swap(true, Relaxed)
     }

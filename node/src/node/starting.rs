@@ -75,6 +75,7 @@ impl StartingNode {
             router,
             shards: shards.clone(),
             admission: upkeep::admission(metadata),
+            shares: metadata.shares().clone(),
         };
         let (stop, cut) = (CancellationToken::new(), CancellationToken::new());
         let serving = server.serve(listener, stop.clone(), cut.clone());

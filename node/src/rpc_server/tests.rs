@@ -19,6 +19,7 @@ use super::*;
 use crate::peers::{self, AddressBook, NodePeers};
 use crate::tls::authority::fingerprint;
 use crate::tls::session::joining_client_config;
+use crate::tls::socket::STRANGER_BYTES_MAX;
 use crate::tls::testing::{CLUSTER, authority, credentials, node, now};
 
 /// A service that responds with the caller's node id.
@@ -113,7 +114,13 @@ async fn start(tls: Arc<NodeTls>) -> TestRpcServer {
             false => Ok(()),
         });
     let router = RpcRouter::new().with(WhoAmI).with_open_to_joiners(JoinerService);
-    let server = RpcServer { tls, router, shards: Arc::new(shards.clone()), admission };
+    let server = RpcServer {
+        tls,
+        router,
+        shards: Arc::new(shards.clone()),
+        admission,
+        shares: FairShares::default(),
+    };
     let (stop, cut) = (CancellationToken::new(), CancellationToken::new());
     let task = tokio::spawn(server.serve(listener, stop.clone(), cut.clone()));
     TestRpcServer { address, stop, cut, shards, removed, task }
@@ -248,9 +255,13 @@ async fn idle_unauthenticated_connections_do_not_block_nodes() {
     let two = Arc::new(NodeTls::new(&node(&ca, 2)).unwrap());
     let server = start(one).await;
     let mut silent = Vec::new();
-    for _ in 0..300 {
+    // Each address takes as many places as it can, so together they take all.
+    for host in [vec![2; 384], vec![3; 96], vec![4; 24], vec![5; 8]].concat() {
+        if silent.len().is_multiple_of(32) {
+            tokio::task::yield_now().await;
+        }
         let socket = tokio::net::TcpSocket::new_v4().unwrap();
-        socket.bind("127.0.0.2:0".parse().unwrap()).unwrap();
+        socket.bind(SocketAddr::from(([127, 0, 0, host], 0))).unwrap();
         silent.push(socket.connect(server.address.parse().unwrap()).await.unwrap());
     }
     let channel = peers_of(&two, 1, &server.address).channel(NodeId(1)).unwrap();
@@ -263,6 +274,18 @@ async fn idle_unauthenticated_connections_do_not_block_nodes() {
     server.stop.cancel();
     server.cut.cancel();
     server.task.await.unwrap().unwrap();
+}
+
+#[tokio::test]
+async fn a_stranger_is_cut_off_after_a_few_bytes() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+    let mut socket = buffered(listener.accept().await.unwrap().0).of_stranger();
+    client.write_all(&[0; STRANGER_BYTES_MAX + 1]).await.unwrap();
+    socket.read_exact(&mut [0; STRANGER_BYTES_MAX]).await.unwrap();
+    assert!(socket.read_u8().await.is_err());
+    socket.trust();
+    assert_eq!(socket.read_u8().await.unwrap(), 0);
 }
 
 #[tokio::test]

@@ -21,6 +21,9 @@ pub const ACCOUNT_EIGHTHS_ALONE: u64 = 7;
 /// The share of the processors, in eighths, that an account may use while others are active.
 pub const ACCOUNT_EIGHTHS_CONTENDED: u64 = 3;
 
+/// The share of the processors, in eighths, that all strangers together may use.
+pub const CROWD_EIGHTHS: u64 = 4;
+
 /// The time for which an account counts as active after its last work.
 pub const ACCOUNT_ACTIVE: Duration = Duration::from_secs(1);
 

@@ -3,8 +3,8 @@
 //! burst allowance is paused.
 //!
 //! An account that is alone may use nearly all threads. While others are active too, it gets less
-//! than half of them. So does a stranger's network while any account is active. Times are in
-//! nanoseconds.
+//! than half of them. So does a stranger's network, and all networks together get half. Times are
+//! in nanoseconds.
 
 use std::collections::BTreeMap;
 use std::num::NonZero;
@@ -35,6 +35,8 @@ struct WorkLedger {
     contended_until: AtomicU64,
     /// The time until which any account counts as active.
     active_until: AtomicU64,
+    /// The share of all networks together, for each [`StrangerWork`].
+    crowds: [Arc<AccountShare>; 3],
 }
 
 #[derive(Debug, Default)]
@@ -54,6 +56,20 @@ pub(super) struct AccountShare {
     paid_at: AtomicU64,
     /// The queue of the account's paused tasks.
     paused: tokio::sync::Mutex<()>,
+    /// The share of all networks together, or `None` if this is not the share of a network.
+    crowd: Option<Arc<AccountShare>>,
+}
+
+/// The kinds of work for strangers. Each has shares of its own, so that a flood of one kind does
+/// not delay the others.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StrangerWork {
+    /// Requests, and connections after their opening.
+    Serving = 0,
+    /// The TLS handshake and the first bytes of a client's connection, which are enough to sign in.
+    Opening = 1,
+    /// Connections to the port for other nodes, until they have shown a certificate.
+    Joining = 2,
 }
 
 /// The kinds of work, which are charged under different conditions.
@@ -65,7 +81,7 @@ pub(super) enum WorkKind {
     Blocking,
     /// A request that did not authenticate, such as a health check. It slows down no account.
     Stranger,
-    /// The frames of a user's connection. They slow down no account either.
+    /// The work of a user's connection outside of requests. It slows down no account either.
     Frames,
 }
 
@@ -86,6 +102,7 @@ impl FairShares {
             latest: AtomicU64::new(0),
             contended_until: AtomicU64::new(0),
             active_until: AtomicU64::new(0),
+            crowds: std::array::from_fn(|_| AccountShare::new(RecordId::default(), 0, None)),
         }))
     }
 
@@ -108,6 +125,25 @@ impl FairShares {
     }
 
     pub(super) fn of(&self, account: RecordId) -> Arc<AccountShare> {
+        self.get_or_create(account, None)
+    }
+
+    /// Returns the share of a network, whose id is its address as IPv6.
+    pub(super) fn of_network(
+        &self,
+        mut network: RecordId,
+        work: StrangerWork,
+    ) -> Arc<AccountShare> {
+        // These bytes are equal in all IPv4 networks, and in all IPv6 networks.
+        network.0[8] ^= work as u8;
+        self.get_or_create(network, Some(&self.0.crowds[work as usize]))
+    }
+
+    fn get_or_create(
+        &self,
+        account: RecordId,
+        crowd: Option<&Arc<AccountShare>>,
+    ) -> Arc<AccountShare> {
         let mut table = self.0.accounts.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(share) = table.shares.get(&account) {
             return Arc::clone(share);
@@ -119,13 +155,8 @@ impl FairShares {
                 .retain(|_, it| Arc::strong_count(it) > 1 || it.paid_at.load(Relaxed) > now);
             table.sweep_at = 2 * table.shares.len();
         }
-        let share = Arc::new(AccountShare {
-            account,
-            requests: AtomicUsize::new(0),
-            threads: Arc::new(Semaphore::new(self.0.processors.max(limits::ACCOUNT_THREADS_MIN))),
-            paid_at: AtomicU64::new(0),
-            paused: tokio::sync::Mutex::default(),
-        });
+        let threads = self.0.processors.max(limits::ACCOUNT_THREADS_MIN);
+        let share = AccountShare::new(account, threads, crowd.cloned());
         table.shares.insert(account, Arc::clone(&share));
         share
     }
@@ -150,11 +181,22 @@ impl FairShares {
         time: std::ops::Range<u64>,
         kind: WorkKind,
     ) {
+        self.charge_length(share, time.end.saturating_sub(time.start), time, kind);
+    }
+
+    /// Charges `length` of thread time for work that was done during `time`.
+    pub(super) fn charge_length(
+        &self,
+        share: &AccountShare,
+        length: u64,
+        time: std::ops::Range<u64>,
+        kind: WorkKind,
+    ) {
         let processors = u64::try_from(self.0.processors).unwrap_or(1);
-        let is_of_another = kind == WorkKind::Stranger
+        let gives_way = kind == WorkKind::Stranger
             || (kind == WorkKind::Frames
-                && self.0.latest.load(Relaxed) != digest_of(share.account));
-        let gives_way = is_of_another && time.end < self.0.active_until.load(Relaxed);
+                && self.0.latest.load(Relaxed) != digest_of(share.account)
+                && time.end < self.0.active_until.load(Relaxed));
         let eighths = if gives_way {
             limits::ACCOUNT_EIGHTHS_CONTENDED * processors
         } else if time.end < self.0.contended_until.load(Relaxed) {
@@ -164,33 +206,74 @@ impl FairShares {
         } else {
             limits::ACCOUNT_EIGHTHS_ALONE * processors
         };
-        let cost = time.end.saturating_sub(time.start).saturating_mul(8) / eighths;
-        // Cap the debt. If the process was suspended during a poll, that poll seems very long, and
-        // the account would otherwise be slowed down for a long time.
-        let latest = time.end + nanos(limits::ACCOUNT_BURST + limits::ACCOUNT_DEBT_MAX);
-        let add = |paid_at: u64| Some((paid_at.max(time.start) + cost).min(latest));
-        let _always_updated = share.paid_at.fetch_update(Relaxed, Relaxed, add);
+        // One network alone must not put the crowd in debt, however much it has overdrawn.
+        if let Some(crowd) = share.crowd.as_ref().filter(|_| share.debt_at(time.end).is_zero()) {
+            let cost = length.saturating_mul(8) / (limits::CROWD_EIGHTHS * processors);
+            crowd.book(cost.min(nanos(limits::ACCOUNT_BURST) / 8), &time);
+        }
+        share.book(length.saturating_mul(8) / eighths, &time);
     }
 
     /// Returns the time until the account is within its share again.
     pub(super) fn debt(&self, share: &AccountShare) -> Duration {
-        let ahead = Duration::from_nanos(share.paid_at.load(Relaxed).saturating_sub(self.now()));
-        ahead.saturating_sub(limits::ACCOUNT_BURST)
+        let now = self.now();
+        let of_crowd = share.crowd.as_ref().map(|crowd| crowd.debt_at(now));
+        share.debt_at(now).max(of_crowd.unwrap_or_default())
     }
 
     /// Waits until the debt is paid, or until `latest`. An account's tasks wait in a queue, and
     /// each sleeps briefly even if its `latest` has passed. They therefore resume one at a time and
-    /// cannot flood the runtime's run queue.
+    /// cannot flood the runtime's run queue. Only the first task of each network is in the queue of
+    /// the crowd, so networks take turns.
     pub(super) async fn pause(&self, share: &AccountShare, latest: impl Into<Option<Instant>>) {
         if self.debt(share).is_zero() {
             return;
         }
-        let _first_in_line = share.paused.lock().await;
-        let (now, debt) = (Instant::now(), self.debt(share));
+        let latest = latest.into();
+        let _first_in_line = self.wait_in_line(share, latest).await;
+        if let Some(crowd) = share.crowd.as_ref().filter(|it| !it.debt_at(self.now()).is_zero()) {
+            drop(self.wait_in_line(crowd, latest).await);
+        }
+    }
+
+    async fn wait_in_line<'a>(
+        &self,
+        share: &'a AccountShare,
+        latest: Option<Instant>,
+    ) -> tokio::sync::MutexGuard<'a, ()> {
+        let first_in_line = share.paused.lock().await;
+        let (now, debt) = (Instant::now(), share.debt_at(self.now()));
         if !debt.is_zero() {
-            let end = latest.into().map_or(now + debt, |latest| latest.min(now + debt));
+            let end = latest.map_or(now + debt, |latest| latest.min(now + debt));
             sleep_until(end.max(now + limits::ACCOUNT_PAUSE_MIN)).await;
         }
+        first_in_line
+    }
+}
+
+impl AccountShare {
+    fn new(account: RecordId, threads: usize, crowd: Option<Arc<Self>>) -> Arc<Self> {
+        Arc::new(Self {
+            account,
+            requests: AtomicUsize::new(0),
+            threads: Arc::new(Semaphore::new(threads)),
+            paid_at: AtomicU64::new(0),
+            paused: tokio::sync::Mutex::default(),
+            crowd,
+        })
+    }
+
+    fn book(&self, cost: u64, time: &std::ops::Range<u64>) {
+        // Cap the debt. If the process was suspended during a poll, that poll seems very long, and
+        // the account would otherwise be slowed down for a long time.
+        let latest = time.end + nanos(limits::ACCOUNT_BURST + limits::ACCOUNT_DEBT_MAX);
+        let add = |paid_at: u64| Some(paid_at.max(time.start).saturating_add(cost).min(latest));
+        let _always_updated = self.paid_at.fetch_update(Relaxed, Relaxed, add);
+    }
+
+    fn debt_at(&self, now: u64) -> Duration {
+        let ahead = Duration::from_nanos(self.paid_at.load(Relaxed).saturating_sub(now));
+        ahead.saturating_sub(limits::ACCOUNT_BURST)
     }
 }
 

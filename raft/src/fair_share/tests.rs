@@ -9,6 +9,7 @@ use super::*;
 const EVE: RecordId = RecordId([1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 2]);
 const BOB: RecordId = RecordId([1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 3]);
 const HOUR: u64 = 3_600_000_000_000;
+const TURN: Duration = Duration::from_millis(10);
 
 /// Charges threads that were all busy for the same ten seconds, and returns true if that is more
 /// than the account's share. The work ends now, so this takes no time.
@@ -38,13 +39,13 @@ fn the_share_is_smaller_while_others_are_active() {
 }
 
 #[test]
-fn a_stranger_gives_way_even_to_a_single_account() {
+fn strangers_and_connections_give_way_even_to_a_single_account() {
     let beside_bob = || {
         let shares = FairShares::for_processors(8, HOUR);
         Meter::of_account(&shares, BOB).measure(|| ());
         shares
     };
-    assert!(!exceeds(&FairShares::for_processors(8, HOUR), 7, WorkKind::Stranger));
+    assert!(exceeds(&FairShares::for_processors(8, HOUR), 4, WorkKind::Stranger));
     assert!(!exceeds(&beside_bob(), 3, WorkKind::Stranger));
     assert!(exceeds(&beside_bob(), 4, WorkKind::Stranger));
     assert!(exceeds(&beside_bob(), 4, WorkKind::Frames));
@@ -90,11 +91,41 @@ async fn a_stranger_who_hangs_up_delays_the_next_one_from_that_network() {
 #[tokio::test]
 async fn settling_in_full_leaves_no_debt() {
     let shares = FairShares::for_processors(1, HOUR);
-    let meter = ConnectionMeter::of_network(&shares, EVE);
+    let meter = ConnectionMeter::of_network(&shares, EVE, StrangerWork::Serving);
     assert!(exceeds(&shares, 2, WorkKind::Stranger) && meter.is_in_debt());
     meter.settle().await;
     assert!(shares.debt(&shares.of(EVE)) < limits::ACCOUNT_PAUSE_MAX / 2);
     assert!(!shares.is_contended(), "a stranger slows down no account");
+}
+
+#[test]
+fn many_networks_together_are_limited_too() {
+    let shares = FairShares::for_processors(1, HOUR);
+    let of = |host, work| ConnectionMeter::of_network(&shares, RecordId([host; 16]), work);
+    let flood = |host| (0..100).for_each(|_| of(host, StrangerWork::Serving).charge(TURN));
+    flood(1);
+    assert!(of(1, StrangerWork::Serving).is_in_debt());
+    assert!(!of(1, StrangerWork::Opening).is_in_debt(), "a user in that network can sign in");
+    assert!(!of(0, StrangerWork::Serving).is_in_debt(), "one network delays no other");
+    (2..20).for_each(flood);
+    assert!(of(0, StrangerWork::Serving).is_in_debt());
+    assert!(!of(0, StrangerWork::Opening).is_in_debt());
+}
+
+#[test]
+fn a_connection_does_not_pay_for_the_requests_that_it_polls() {
+    let shares = FairShares::for_processors(1, HOUR);
+    let connection = ConnectionMeter::of_network(&shares, EVE, StrangerWork::Serving);
+    let work = || {
+        let began = std::time::Instant::now();
+        while began.elapsed() < 2 * limits::ACCOUNT_BURST {
+            std::thread::yield_now();
+        }
+    };
+    connection.measure(|| Meter::of_account(&shares, BOB).measure(work));
+    assert!(!connection.is_in_debt());
+    connection.measure(work);
+    assert!(connection.is_in_debt());
 }
 
 #[test]
