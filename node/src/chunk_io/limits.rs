@@ -39,6 +39,13 @@ pub const BUDGET_WAIT_MAX: Duration = Duration::from_secs(30);
 /// holds.
 pub const SHORT_WAIT_MAX: Duration = Duration::from_secs(1);
 
+/// The number of a user's chunks that must be on their way to the devices for the user's other
+/// writes to keep waiting for memory. With fewer, a write stores its partial chunk.
+pub const CHUNKS_STORING_MIN: usize = 2;
+
+/// The interval at which a write that waits for memory checks [`CHUNKS_STORING_MIN`].
+pub const STORING_CHECK_INTERVAL: Duration = Duration::from_millis(5);
+
 /// How long a write waits for a chunk's remaining shards once the write quorum is reached. Later
 /// shards are left to the repair queue.
 pub const LINGER: Duration = Duration::from_millis(30);

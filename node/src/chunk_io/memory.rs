@@ -6,22 +6,26 @@
 //! - A reservation is released when the last reference to the bytes is dropped, which may be in a
 //!   slow client's connection or a slow device's queue.
 //! - A write that waits for more memory releases what it holds after [`SHORT_WAIT_MAX`], so writes
-//!   cannot deadlock.
+//!   cannot deadlock. It does so sooner if its user's memory is nearly all in partial chunks,
+//!   because waiting would then free nothing.
 //! - There are four uses: small requests, whole chunks of large reads, short pieces of large reads,
 //!   and large writes. Each has a reserved share, which no single user can exhaust.
 //! - A read needs no more than a short piece to continue. Whole chunks only make it faster, so no
 //!   connection is closed for them.
 //! - If a user waits too long for a piece, the node closes a stalled download to free its pieces.
 
+use std::pin::pin;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use skep_api::budget::{Budget, BudgetPermit};
 use skep_api::ports::WriteError;
 use skep_placement::limits::CHUNK_LENGTH_BYTES_MAX;
+use tokio::time::timeout;
 
 use super::limits::{
-    BUDGET_WAIT_MAX, CHARGED_AT_ONCE_BYTES, SHORT_WAIT_MAX, SMALL_REQUEST_BYTES_MAX,
+    BUDGET_WAIT_MAX, CHARGED_AT_ONCE_BYTES, CHUNKS_STORING_MIN, SHORT_WAIT_MAX,
+    SMALL_REQUEST_BYTES_MAX, STORING_CHECK_INTERVAL,
 };
 
 /// The record id of a user, or empty for the cluster itself.
@@ -37,6 +41,8 @@ pub(super) struct Memory {
     /// Limits the read memory handed to clients without copying, since a slow client keeps it for
     /// long.
     lent: Budget<User>,
+    /// Counts each user's finished chunks that still hold memory. It limits nothing.
+    storing: Budget<User>,
 }
 
 /// The part of the budget that a read is charged to.
@@ -59,7 +65,8 @@ impl Memory {
         small.reclaim_after(grace);
         pieces.reclaim_after(grace);
         let lent = Budget::new(total_bytes / 4, CHUNK_LENGTH_BYTES_MAX);
-        Self { small, chunks, pieces, writing, lent }
+        let storing = Budget::new(usize::MAX, usize::MAX);
+        Self { small, chunks, pieces, writing, lent, storing }
     }
 
     pub(super) fn for_reading(&self, part: ReadPart) -> &Budget<User> {
@@ -81,6 +88,7 @@ impl Memory {
         let budget = if is_small { self.small.clone() } else { self.writing.clone() };
         FillingChunk {
             budget,
+            storing: (!is_small).then(|| self.storing.clone()),
             user: user.clone(),
             buffer: BytesMut::new(),
             held: None,
@@ -101,6 +109,8 @@ pub(super) enum FillOutcome {
 /// A buffer for the next chunk of a body, with its memory reservation.
 pub(super) struct FillingChunk {
     budget: Budget<User>,
+    /// The count of finished chunks, or `None` for a small body, which is stored in one chunk.
+    storing: Option<Budget<User>>,
     user: User,
     buffer: BytesMut,
     held: Option<BudgetPermit<User>>,
@@ -142,8 +152,7 @@ impl FillingChunk {
                 .min(CHUNK_LENGTH_BYTES_MAX - self.buffer.len())
                 .min(CHARGED_AT_ONCE_BYTES);
             // Reserve twice the size: the buffer grows by doubling, and parity is added later.
-            let patience = if self.held.is_none() { BUDGET_WAIT_MAX } else { SHORT_WAIT_MAX };
-            let Some(more) = self.budget.take(&self.user, 2 * bytes, patience).await else {
+            let Some(more) = self.reserve(2 * bytes).await else {
                 return if self.held.is_some() {
                     Ok(FillOutcome::NoMemory)
                 } else {
@@ -163,12 +172,27 @@ impl FillingChunk {
         Ok(FillOutcome::Filled)
     }
 
+    async fn reserve(&self, bytes: usize) -> Option<BudgetPermit<User>> {
+        if self.held.is_none() {
+            return self.budget.take(&self.user, bytes, BUDGET_WAIT_MAX).await;
+        }
+        let taking = self.budget.take(&self.user, bytes, SHORT_WAIT_MAX);
+        let Some(storing) = &self.storing else { return taking.await };
+        let mut taking = pin!(taking);
+        loop {
+            match timeout(STORING_CHECK_INTERVAL, &mut taking).await {
+                Ok(taken) => return taken,
+                Err(_elapsed) if storing.held_by(&self.user) < CHUNKS_STORING_MIN => return None,
+                Err(_elapsed) => {}
+            }
+        }
+    }
+
     /// Returns the bytes. They keep their reservation until their last slice is dropped.
     pub(super) fn finish(self) -> Bytes {
-        match self.held {
-            Some(held) => charged(self.buffer.freeze(), held),
-            None => Bytes::new(),
-        }
+        let Some(held) = self.held else { return Bytes::new() };
+        let counted = self.storing.and_then(|storing| storing.try_take(&self.user, 1));
+        charged(self.buffer.freeze(), (held, counted))
     }
 }
 
@@ -184,4 +208,33 @@ pub(super) fn charged<M: Send + 'static>(bytes: Bytes, memory: M) -> Bytes {
         }
     }
     Bytes::from_owner(Charged { bytes, _memory: memory })
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::Instant;
+
+    use super::*;
+
+    /// Fills a chunk until memory is short, and returns it with the time that this took.
+    async fn fill_up(memory: &Memory, user: &User) -> (FillingChunk, Duration) {
+        let (mut chunk, began) = (memory.chunk_of(user, None), Instant::now());
+        let filled = chunk.fill(&mut Bytes::from(vec![0; CHUNK_LENGTH_BYTES_MAX])).await;
+        assert!(matches!(filled, Ok(FillOutcome::NoMemory)), "{filled:?}");
+        (chunk, began.elapsed())
+    }
+
+    #[tokio::test]
+    async fn a_write_waits_only_for_memory_that_is_about_to_be_released() {
+        let (memory, user) = (Memory::new(24 << 20, Duration::MAX), User::from_static(b"ana"));
+        let mut partial = Vec::new();
+        for _ in 0..CHUNKS_STORING_MIN {
+            let mut chunk = memory.chunk_of(&user, None);
+            chunk.fill(&mut Bytes::from(vec![0; 2 << 20])).await.expect("there is room");
+            partial.push(chunk);
+        }
+        assert!(fill_up(&memory, &user).await.1 < SHORT_WAIT_MAX, "nothing is being stored");
+        let _storing: Vec<Bytes> = partial.into_iter().map(FillingChunk::finish).collect();
+        assert!(fill_up(&memory, &user).await.1 >= SHORT_WAIT_MAX, "the devices are slow");
+    }
 }
