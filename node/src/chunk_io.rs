@@ -231,7 +231,8 @@ impl ChunkIoContext {
         &self,
         work: impl Future<Output = T> + Send + 'static,
     ) -> oneshot::Receiver<T> {
-        let (sender, result) = oneshot::channel();
+        // The box saves copying a large future several times on its way into the task.
+        let ((sender, result), work) = (oneshot::channel(), Box::pin(work));
         self.background.spawn(async move { drop(sender.send(work.await)) });
         result
     }

@@ -111,10 +111,13 @@ impl DeviceHealth {
 
     /// Returns the latency above which a device is slow: max(1 s, 4 × p99 of recent puts).
     pub fn slow_after(&self) -> Duration {
-        let mut latencies = self.state().latencies.clone();
-        latencies.sort_unstable();
-        let p99 = latencies.get(latencies.len() * 99 / 100).copied().unwrap_or_default();
-        SLOW_AFTER_MIN.max(4 * p99)
+        // Every write asks, so only the few latencies that can raise the result are sorted.
+        let (state, least) = (self.state(), SLOW_AFTER_MIN / 4);
+        let mut long: Vec<_> = state.latencies.iter().filter(|it| **it > least).collect();
+        long.sort_unstable();
+        let place =
+            (state.latencies.len() * 99 / 100).checked_sub(state.latencies.len() - long.len());
+        place.and_then(|place| long.get(place)).map_or(SLOW_AFTER_MIN, |p99| 4 * **p99)
     }
 
     /// Returns the latest usage report of each device.

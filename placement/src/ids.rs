@@ -103,11 +103,11 @@ impl From<DatasourceId> for GroupId {
 fn uuid_text(bytes: &[u8; 16]) -> [u8; 36] {
     let digit = |half: u8| if half < 10 { b'0' + half } else { b'a' + half - 10 };
     let mut text = [b'-'; 36];
-    let digits = bytes.iter().flat_map(|byte| [digit(byte >> 4), digit(byte & 15)]);
-    let places =
-        text.iter_mut().enumerate().filter(|(place, _)| !matches!(place, 8 | 13 | 18 | 23));
-    for ((_, place), digit) in places.zip(digits) {
-        *place = digit;
+    let places = [0, 2, 4, 6, 9, 11, 14, 16, 19, 21, 24, 26, 28, 30, 32, 34];
+    for (place, byte) in places.into_iter().zip(bytes) {
+        if let Some(pair) = text.get_mut(place..place + 2) {
+            pair.copy_from_slice(&[digit(byte >> 4), digit(byte & 15)]);
+        }
     }
     text
 }

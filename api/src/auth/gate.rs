@@ -28,7 +28,8 @@ pub(crate) fn admit(view: &SystemView, who: &SignedIn) -> Result<&'static str, F
         Person::of_link(identity.user)
     } else {
         let gone = || Failure::new(ErrorCode::Unauthorized, "there is no such user any more");
-        rules.person(view, &view.user(identity.user)?.ok_or_else(gone)?)?
+        let user = view.shared_user(identity.user)?.ok_or_else(gone)?;
+        rules.person(view, &user)?
     };
     rules.admit(&person, who.facts()).map_err(refusal)?;
     if identity.link && !who.facts().request.path.starts_with("/public/") {

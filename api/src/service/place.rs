@@ -121,7 +121,7 @@ impl Place {
         let slug = path.slug().ok_or_else(|| {
             Failure::new(ErrorCode::BadRequest, "name a workspace: the path is empty")
         })?;
-        if let Some(workspace) = view.workspace_by_slug(slug)? {
+        if let Some(workspace) = view.shared_workspace_by_slug(slug)? {
             return Self::in_workspace(workspace, who, path)?.with_parent_quotas(view);
         }
         // `slug@time` refers to the workspace at a past instant.
@@ -167,10 +167,11 @@ impl Place {
 
     /// Resolves a path in a workspace whose record has already been read.
     pub(crate) fn in_workspace(
-        workspace: WorkspaceRecord,
+        workspace: impl Into<Arc<WorkspaceRecord>>,
         who: &SignedIn,
         path: UserPath,
     ) -> Result<Self, Failure> {
+        let workspace = workspace.into();
         let workspace_id = RecordId::try_from(workspace.id.as_ref()).ok();
         let Some(workspace_id) = workspace_id.filter(|_| !workspace.roots.is_empty()) else {
             let why = format!("{}: the workspace's record is malformed", workspace.slug);
@@ -185,7 +186,7 @@ impl Place {
             }
         };
         let top = Self {
-            workspace: Arc::new(workspace),
+            workspace,
             workspace_id,
             root_index: None,
             root: EntryPath::default(),

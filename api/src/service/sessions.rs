@@ -166,7 +166,7 @@ impl Service {
     ) -> Result<(), Failure> {
         let Some(hash) = who.token_hash() else { return Ok(()) };
         let now = Stamp(view.stamp()?.max(self.now_micros()));
-        if !view.token_by_hash(&hash)?.is_some_and(|record| wants_extension(&record, now)) {
+        if !view.shared_token(hash)?.is_some_and(|record| wants_extension(&record, now)) {
             return Ok(());
         }
         let extend = ExtendToken { hash: bytes::Bytes::copy_from_slice(&hash) };

@@ -78,7 +78,8 @@ pub(super) async fn arrives_promptly(body: &mut ByteStream, length: u64) -> bool
             let bytes = piece.as_ref().map_or(usize::MAX, |bytes| bytes.len().max(1));
             received = u64::try_from(bytes).unwrap_or(u64::MAX).saturating_add(received);
             pieces.push(piece);
-            if received > length {
+            // An empty piece counts as one byte, and an empty body may consist of one.
+            if received > length.max(1) {
                 return false;
             }
         }
@@ -105,6 +106,8 @@ mod tests {
             assert_eq!(arrives_promptly(&mut body, length).await, is_prompt);
             assert_eq!(body.try_collect::<Vec<_>>().await.expect("no error").concat(), b"abc");
         }
+        let mut empty: ByteStream = Box::pin(stream::iter([Ok(Bytes::new())]));
+        assert!(arrives_promptly(&mut empty, 0).await);
         let mut stalled: ByteStream = Box::pin(pieces().chain(stream::pending()));
         assert!(!arrives_promptly(&mut stalled, 4).await);
     }

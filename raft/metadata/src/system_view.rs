@@ -4,6 +4,7 @@
 //! Invariant: all reads through one view see the same snapshot.
 
 mod account;
+mod decoded;
 mod roots;
 mod sharing;
 mod sign_in;
@@ -19,7 +20,7 @@ use crate::keys::{
     AppliedIndexKey, ClusterKey, DatasourceByNameKey, DatasourceKey, DeviceKey, DeviceNonceKey,
     GrantByWorkspaceKey, GrantKey, GroupKey, JobByStateKey, JobKey, JoinTokenKey, KeyKind, KeyPart,
     NamespaceKey, NodeKey, PgKey, PolicyKey, PoolKey, StampKey, StateKey, TokenByUserKey, TokenKey,
-    TrailingName, UserByLoginKey, UserKey, WorkspaceBySlugKey, WorkspaceKey,
+    TrailingName, UserByLoginKey, UserKey, WorkspaceKey,
 };
 use crate::state::rights::cache::RightsCache;
 use crate::state::{namespace, policy, read};
@@ -37,6 +38,7 @@ pub struct SystemView {
     state: Arc<dyn ReadState>,
     rights: Arc<RightsCache>,
     roots: Arc<roots::RootBuckets>,
+    decoded: Arc<decoded::DecodedRecords>,
 }
 
 impl fmt::Debug for SystemView {
@@ -62,7 +64,8 @@ impl SystemView {
     /// Wraps a snapshot of the system group's state.
     #[must_use]
     pub fn new(state: Box<dyn ReadState>) -> Self {
-        Self { state: Arc::from(state), rights: Arc::default(), roots: Arc::default() }
+        let (rights, roots, decoded) = Default::default();
+        Self { state: Arc::from(state), rights, roots, decoded }
     }
 
     /// Takes over the cached rights of an earlier view of the same replica, if they are unchanged.
@@ -126,12 +129,12 @@ impl SystemView {
     /// Returns the index of the last applied log entry that contained commands. Authorization
     /// decisions are tagged with this index.
     pub fn index(&self) -> Result<u64, StateError> {
-        Ok(self.one(&AppliedIndexKey {})?.unwrap_or(0))
+        self.number(&self.decoded.index, &AppliedIndexKey {})
     }
 
     /// Returns the last stamp assigned.
     pub fn stamp(&self) -> Result<u64, StateError> {
-        Ok(self.one(&StampKey {})?.unwrap_or(0))
+        self.number(&self.decoded.stamp, &StampKey {})
     }
 
     /// Returns the cluster record, or `None` before the cluster is initialized.
@@ -339,14 +342,7 @@ impl SystemView {
 
     /// Looks up a workspace by slug.
     pub fn workspace_by_slug(&self, slug: &str) -> Result<Option<WorkspaceRecord>, StateError> {
-        match self.one(&WorkspaceBySlugKey { slug: TrailingName(slug.to_owned()) })? {
-            Some(id) => read::expect(
-                &*self.state,
-                &WorkspaceKey { workspace: read::stored_id(&id, "a workspace id")? },
-            )
-            .map(Some),
-            None => Ok(None),
-        }
+        Ok(self.shared_workspace_by_slug(slug)?.map(Arc::unwrap_or_clone))
     }
 
     /// Returns all workspaces.

@@ -19,7 +19,7 @@ pub(super) fn by_token_hash(
     let record = unexpired(view, &hash, now_micros)?;
     check_issuers(view, &record, now_micros)?;
     let id = RecordId::try_from(record.user.as_ref()).map_err(|_bad_id| bad_token())?;
-    let user = view.user(id)?.ok_or_else(bad_token)?;
+    let user = view.shared_user(id)?.ok_or_else(bad_token)?;
     if record.kind() == TokenKind::Document && !record.family.is_empty() {
         // No single token stands for a session, because OAuth clients keep exchanging theirs.
         let is_of_session = |token: &TokenRecord| {
@@ -46,7 +46,7 @@ pub(super) fn by_token_hash(
         AccessSession { family, token_expires_at: record.expires_at, user_revision: user.revision }
     });
     Ok(SignedIn {
-        identity: identity_of(&user, bound, record.scopes)?,
+        identity: identity_of(&user, bound, record.scopes.clone())?,
         method: SignInMethod::Token { hash, session },
         facts: Arc::default(),
         quota,
@@ -78,11 +78,15 @@ pub(crate) fn check_issuers(
 }
 
 /// Returns the record of a token that signs its user in, and that is neither revoked nor expired.
-fn unexpired(view: &SystemView, hash: &[u8; 32], now_micros: u64) -> Result<TokenRecord, Failure> {
-    let is_valid = |record: &TokenRecord| {
+fn unexpired(
+    view: &SystemView,
+    hash: &[u8; 32],
+    now_micros: u64,
+) -> Result<Arc<TokenRecord>, Failure> {
+    let is_valid = |record: &Arc<TokenRecord>| {
         record.kind().signs_in() && (record.expires_at == 0 || now_micros < record.expires_at)
     };
-    view.token_by_hash(hash)?.filter(is_valid).ok_or_else(bad_token)
+    view.shared_token(*hash)?.filter(is_valid).ok_or_else(bad_token)
 }
 
 /// Returns true if the password has a token's form: two parts of 43 characters. People do not

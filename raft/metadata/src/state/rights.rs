@@ -276,7 +276,7 @@ fn of_object(
 
 /// The user or link visitor that an [`Identity`] resolves to.
 enum Principal {
-    User(Box<UserRecord>),
+    User(Arc<UserRecord>),
     /// A visitor of the public link with this id.
     Visitor(RecordId),
 }
@@ -292,11 +292,13 @@ impl Principal {
             };
             (link.revision, Self::Visitor(identity.user))
         } else {
-            let Some(user) = view.user(identity.user)? else { return Ok(Err(Denial::NoUser)) };
+            let Some(user) = view.shared_user(identity.user)? else {
+                return Ok(Err(Denial::NoUser));
+            };
             if user.disabled {
                 return Ok(Err(Denial::Disabled));
             }
-            (user.revision, Self::User(Box::new(user)))
+            (user.revision, Self::User(user))
         };
         let is_current = identity.revision == 0 || identity.revision == revision;
         Ok(if is_current { Ok(principal) } else { Err(Denial::Revised) })

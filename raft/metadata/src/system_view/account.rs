@@ -27,7 +27,8 @@ impl SystemView {
     }
 
     fn creator_or_self(&self, user: RecordId) -> Result<RecordId, StateError> {
-        let creator = self.user(user)?.and_then(|it| RecordId::try_from(it.owner.as_ref()).ok());
+        let creator =
+            self.shared_user(user)?.and_then(|it| RecordId::try_from(it.owner.as_ref()).ok());
         Ok(creator.unwrap_or(user))
     }
 }

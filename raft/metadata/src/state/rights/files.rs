@@ -83,7 +83,7 @@ pub(super) fn decide(
         candidate.datasource == datasource.0 && candidate.entry == root.0.as_slice()
     };
     let mut reason = Denial::NoResource;
-    let workspace = evaluation.view.workspace(workspace)?.unwrap_or_default();
+    let workspace = evaluation.view.shared_workspace(workspace)?.unwrap_or_default();
     for root in workspace.roots.iter().filter(is_asked) {
         let mut reach = match evaluation.layers(&workspace, root)? {
             Ok(layers) => Reach { purpose: purpose.into(), ..layers.reach },

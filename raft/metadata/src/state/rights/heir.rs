@@ -29,7 +29,7 @@ pub fn cells_that_keep_their_limits(
     if rules.restrict_only(&Person::of_user(view, owner)?, &Person::of_user(view, heir)?) {
         return Ok(kept);
     }
-    let principal = &Principal::User(Box::new(owner.clone()));
+    let principal = &Principal::User(owner.clone().into());
     let evaluation = Evaluation {
         view,
         principal,

@@ -145,7 +145,7 @@ impl<'a> Evaluation<'a> {
         let parent = parent.filter(|parent| parent.scope() == WorkspaceScope::Admin);
         let (Some(owner), Some(parent)) = (owner, parent) else { return Ok(false) };
         let Some(parent_root) = parent_root(&parent, root) else { return Ok(false) };
-        let owner = Principal::User(Box::new(owner));
+        let owner = Principal::User(owner.into());
         let as_owner = Evaluation { principal: &owner, rules: Arc::clone(&self.rules), ..*self };
         as_owner.add_own_layer(layers, LayerKind::Owner, &parent, parent_root)?;
         as_owner.add_file_rules(layers)?;

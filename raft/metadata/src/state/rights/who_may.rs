@@ -73,7 +73,7 @@ pub fn who_may(
             let principal = &match holder {
                 Holder::Link(link) => Principal::Visitor(link),
                 Holder::User(user) => match view.user(user)? {
-                    Some(user) if !user.disabled => Principal::User(Box::new(user)),
+                    Some(user) if !user.disabled => Principal::User(user.into()),
                     Some(_) | None => continue,
                 },
                 Holder::Role(_) => {

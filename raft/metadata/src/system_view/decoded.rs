@@ -1,0 +1,100 @@
+//! Shares the decoded records that every request reads several times: its token, its user and its
+//! workspace.
+//!
+//! Invariant: the cache is never stale, because it belongs to one snapshot.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock, PoisonError, RwLock};
+
+use prost::Message;
+use skep_placement::ids::RecordId;
+
+use super::SystemView;
+use crate::keys::{StateKey, TokenKey, TrailingName, UserKey, WorkspaceBySlugKey, WorkspaceKey};
+use crate::state::read;
+use crate::store::StateError;
+use crate::wire::meta::v1::{TokenRecord, UserRecord, WorkspaceRecord};
+
+/// The maximum number of cached records of one kind.
+const RECORDS_MAX: usize = 1_024;
+
+/// The maximum encoded size of a cached record.
+const RECORD_BYTES_MAX: usize = 2_048;
+
+/// The records that have been decoded from one snapshot.
+#[derive(Default)]
+pub(super) struct DecodedRecords {
+    users: RecordCache<RecordId, UserRecord>,
+    workspaces: RecordCache<RecordId, WorkspaceRecord>,
+    tokens: RecordCache<[u8; 32], TokenRecord>,
+    pub(super) index: OnceLock<u64>,
+    pub(super) stamp: OnceLock<u64>,
+}
+
+type RecordCache<Id, Record> = RwLock<BTreeMap<Id, Arc<Record>>>;
+
+/// The getters fail only if the store fails or is corrupt.
+#[expect(clippy::missing_errors_doc, reason = "documented on the impl block")]
+impl SystemView {
+    /// Like [`SystemView::user`], for a caller that does not change the record.
+    pub fn shared_user(&self, user: RecordId) -> Result<Option<Arc<UserRecord>>, StateError> {
+        self.shared(&self.decoded.users, user, &UserKey { user })
+    }
+
+    /// Like [`SystemView::workspace`], for a caller that does not change the record.
+    pub fn shared_workspace(
+        &self,
+        workspace: RecordId,
+    ) -> Result<Option<Arc<WorkspaceRecord>>, StateError> {
+        self.shared(&self.decoded.workspaces, workspace, &WorkspaceKey { workspace })
+    }
+
+    /// Like [`SystemView::workspace_by_slug`], for a caller that does not change the record.
+    pub fn shared_workspace_by_slug(
+        &self,
+        slug: &str,
+    ) -> Result<Option<Arc<WorkspaceRecord>>, StateError> {
+        let key = WorkspaceBySlugKey { slug: TrailingName(slug.to_owned()) };
+        let Some(id) = self.one(&key)? else { return Ok(None) };
+        let found = self.shared_workspace(read::stored_id(&id, "a workspace id")?)?;
+        found.map(Some).ok_or_else(|| StateError::corrupt(format!("{slug} names no workspace")))
+    }
+
+    /// Like [`SystemView::token_by_hash`], for a caller that does not change the record.
+    pub fn shared_token(&self, hash: [u8; 32]) -> Result<Option<Arc<TokenRecord>>, StateError> {
+        self.shared(&self.decoded.tokens, hash, &TokenKey { hash })
+    }
+
+    fn shared<Id: Ord, K: StateKey>(
+        &self,
+        cache: &RecordCache<Id, K::Record>,
+        id: Id,
+        key: &K,
+    ) -> Result<Option<Arc<K::Record>>, StateError> {
+        if let Some(known) = cache.read().unwrap_or_else(PoisonError::into_inner).get(&id) {
+            return Ok(Some(Arc::clone(known)));
+        }
+        let Some(record) = self.one(key)?.map(Arc::new) else { return Ok(None) };
+        if record.encoded_len() <= RECORD_BYTES_MAX {
+            let mut cache = cache.write().unwrap_or_else(PoisonError::into_inner);
+            if cache.len() >= RECORDS_MAX {
+                cache.clear();
+            }
+            cache.insert(id, Arc::clone(&record));
+        }
+        Ok(Some(record))
+    }
+
+    /// Returns a stored number, or 0 if there is none.
+    pub(super) fn number<K: StateKey<Record = u64>>(
+        &self,
+        cache: &OnceLock<u64>,
+        key: &K,
+    ) -> Result<u64, StateError> {
+        if let Some(known) = cache.get() {
+            return Ok(*known);
+        }
+        let number = self.one(key)?.unwrap_or(0);
+        Ok(*cache.get_or_init(|| number))
+    }
+}
