@@ -349,9 +349,12 @@ impl App {
             let account = view.account_of(who.identity())?;
             account::admit(account)?;
             fair_share::pause().await;
-            // Anybody can visit a link, so a visitor's connection still counts as a stranger's.
-            if let Some(connection) = context.connection.as_ref().filter(|_| !who.identity().link) {
-                connection.sign_in(account);
+            // Anybody can visit a link, so a visitor's connection keeps a stranger's limits. Only
+            // its time is charged to the link.
+            match &context.connection {
+                Some(connection) if who.identity().link => connection.visit(account),
+                Some(connection) => connection.sign_in(account),
+                None => {}
             }
         }
         let now_micros = self.authenticator().now_micros(&view)?;

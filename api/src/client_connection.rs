@@ -14,6 +14,7 @@ pub struct ClientConnection(Arc<ClientConnectionState>);
 #[derive(Debug, Default)]
 struct ClientConnectionState {
     account: OnceLock<RecordId>,
+    visitors: OnceLock<RecordId>,
     signed_in: CancellationToken,
     evicted: CancellationToken,
     repaid_at: Mutex<Option<Instant>>,
@@ -25,6 +26,16 @@ impl ClientConnection {
         if self.0.account.set(account).is_ok() {
             self.0.signed_in.cancel();
         }
+    }
+
+    /// Records that a visitor has been let into a link. Only the first account counts.
+    pub(crate) fn visit(&self, visitors: RecordId) {
+        self.0.visitors.get_or_init(|| visitors);
+    }
+
+    /// Returns the account of the first link that was visited, if any.
+    pub(crate) fn visitors(&self) -> Option<RecordId> {
+        self.0.visitors.get().copied()
     }
 
     /// Returns a token that is cancelled when the first user has authenticated.

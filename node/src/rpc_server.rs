@@ -14,9 +14,10 @@ mod router;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeSet;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
@@ -43,7 +44,7 @@ use crate::tls::{Alpn, NodeTls, PeerName, TlsError};
 
 /// The maximum number of open connections from nodes.
 const CONNECTIONS_MAX: usize = 4096;
-/// The maximum number of concurrent handshakes.
+/// The maximum number of concurrent handshakes from the addresses of nodes, and from all others.
 const HANDSHAKES_MAX: usize = 512;
 /// The number of concurrent handshakes that each address may have even when the port is busy.
 const HANDSHAKES_MODEST: usize = 8;
@@ -97,6 +98,8 @@ pub struct RpcServer {
     pub admission: Admission,
     /// Limits the processor time of peers without a certificate.
     pub shares: FairShares,
+    /// The addresses of the other nodes, as far as they are known.
+    pub node_addresses: Vec<IpAddr>,
 }
 
 impl std::fmt::Debug for RpcServer {
@@ -143,6 +146,7 @@ impl RpcServer {
             cluster: self.tls.name(),
             cut,
             shares: self.shares,
+            node_networks: Mutex::new(self.node_addresses.into_iter().map(network_of).collect()),
             log: LogAllowance::default(),
             connections: Budget::new(CONNECTIONS_MAX, CONNECTIONS_MAX),
             joiners: Budget::new(JOINERS_MAX, JOINERS_MODEST),
@@ -186,26 +190,33 @@ struct ConnectionGate {
     cluster: PeerName,
     cut: CancellationToken,
     shares: FairShares,
+    /// The networks of nodes. Their handshakes do not wait for those of strangers.
+    node_networks: Mutex<BTreeSet<IpAddr>>,
     log: LogAllowance,
     connections: Budget<IpAddr>,
     joiners: Budget<IpAddr>,
 }
 
 async fn accept(listener: TcpListener, gate: Arc<ConnectionGate>, stop: CancellationToken) {
-    let handshakes = Slots::new(HANDSHAKES_MAX, HANDSHAKES_MODEST);
+    let [of_nodes, of_others] = [(); 2].map(|()| Slots::new(HANDSHAKES_MAX, HANDSHAKES_MODEST));
     let mut tasks = JoinSet::new();
     loop {
         while tasks.try_join_next().is_some() {}
         match stop.run_until_cancelled(listener.accept()).await {
             None => break,
             Some(Ok((stream, address))) => {
+                let (handshakes, work) =
+                    match gate.node_networks().contains(&network_of(address.ip())) {
+                        true => (&of_nodes, StrangerWork::Reconnecting),
+                        false => (&of_others, StrangerWork::Joining),
+                    };
                 let Some(shaking) = handshakes.take(address.ip()) else {
                     tracing::debug!(%address, "dropped an RPC connection: too many handshakes");
                     continue;
                 };
                 let (gate, stop) = (gate.clone(), stop.clone());
                 tasks.spawn(async move {
-                    let handshake = gate.handshake(stream, address);
+                    let handshake = gate.handshake(stream, address, work);
                     let admitted =
                         shaking.connection.evicted().run_until_cancelled(handshake).await;
                     drop(shaking);
@@ -242,6 +253,7 @@ impl ConnectionGate {
         &self,
         stream: TcpStream,
         address: SocketAddr,
+        work: StrangerWork,
     ) -> Option<AcceptedConnection> {
         let refused = |why: &dyn std::fmt::Display| self.log_refusal(address, why);
         if let Err(error) = stream.set_nodelay(true) {
@@ -253,7 +265,7 @@ impl ConnectionGate {
             return None;
         }
         let network = id_of_network(address.ip());
-        let meter = ConnectionMeter::of_network(&self.shares, network, StrangerWork::Joining);
+        let meter = ConnectionMeter::of_network(&self.shares, network, work);
         let accepting = meter.pace(self.acceptor.accept(buffered(stream).of_stranger()));
         let mut stream = match timeout(HANDSHAKE_TIMEOUT, accepting).await {
             Ok(Ok(stream)) => stream,
@@ -288,10 +300,24 @@ impl ConnectionGate {
             }
         };
         match peer {
-            Some(_) => stream.get_mut().0.trust(),
+            Some(_) => {
+                stream.get_mut().0.trust();
+                self.note_node_at(address.ip());
+            }
             None => meter.charge(JOINER_WORK),
         }
         Some(AcceptedConnection { stream, peer, alpn })
+    }
+
+    fn node_networks(&self) -> MutexGuard<'_, BTreeSet<IpAddr>> {
+        self.node_networks.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn note_node_at(&self, address: IpAddr) {
+        let mut networks = self.node_networks();
+        if networks.len() < CONNECTIONS_MAX {
+            networks.insert(network_of(address));
+        }
     }
 
     fn log_refusal(&self, address: SocketAddr, why: &dyn std::fmt::Display) {

@@ -123,6 +123,13 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn the_visitor_of_a_link_does_not_wait_for_other_strangers() {
+        let pacer = pacer_in_debt_for(StrangerWork::Serving);
+        pacer.client.visit(skep_placement::ids::RecordId([2; 16]));
+        assert_eq!(read_at_once(&pacer), 3 * limits::BYTES_PER_POLL);
+    }
+
+    #[tokio::test]
     async fn a_flood_of_openings_is_paused_but_goes_on() {
         let pacer = pacer_in_debt_for(StrangerWork::Opening);
         assert_eq!(read_at_once(&pacer), 0);

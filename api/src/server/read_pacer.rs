@@ -1,8 +1,7 @@
 //! Measures all work of a connection, and pauses it while its payer has used more than its share.
 //!
-//! The payer is the client's network, or the account once a user has signed in on the connection.
-//! The opening of a connection has a separate share, so that a user in a greedy network can sign
-//! in.
+//! The payer is the client's network, or the account once a user or a link's visitor has used the
+//! connection. Its opening has a separate share, so that a user in a greedy network can sign in.
 //!
 //! Invariant: the socket is used only within [`ReadPacer::run`], which measures each poll and
 //! limits the bytes that it reads. It therefore does not matter which layer the bytes keep busy.
@@ -49,6 +48,7 @@ pub(crate) struct ReadPacer {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Payer {
     Network(StrangerWork),
+    Visitors(RecordId),
     Account(RecordId),
 }
 
@@ -124,23 +124,26 @@ impl ReadPacer {
         let is_opening = !self.is_past_opening.load(Relaxed)
             && self.total_bytes.load(Relaxed) < limits::OPENING_BYTES;
         let work = if is_opening { StrangerWork::Opening } else { StrangerWork::Serving };
-        self.client.account().map_or(Payer::Network(work), Payer::Account)
+        let stranger = self.client.visitors().map_or(Payer::Network(work), Payer::Visitors);
+        self.client.account().map_or(stranger, Payer::Account)
     }
 
     fn meter(&self, shares: &FairShares, payer: Payer) -> ConnectionMeter {
         match payer {
-            Payer::Account(account) => ConnectionMeter::of_account(shares, account),
+            Payer::Account(account) | Payer::Visitors(account) => {
+                ConnectionMeter::of_account(shares, account)
+            }
             Payer::Network(work) => {
                 ConnectionMeter::of_network(shares, id_of_network(self.peer), work)
             }
         }
     }
 
-    /// Waits for the payer's debt. A network's debt no longer counts once a user has signed in.
+    /// Waits for the payer's debt. The debt of strangers no longer counts once a user has signed in.
     async fn settle(&self, meter: ConnectionMeter, payer: Payer) {
         match payer {
             Payer::Account(_) => meter.settle().await,
-            Payer::Network(_) => {
+            Payer::Network(_) | Payer::Visitors(_) => {
                 self.client.signed_in().run_until_cancelled(meter.settle()).await;
             }
         }

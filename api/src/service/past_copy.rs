@@ -83,7 +83,8 @@ impl Service {
                 // The stored outcome belongs to other steps than those just planned.
                 Ok(proposed) if proposed.done.replayed => {
                     let first = proposed.done.steps.into_iter().find_map(|done| done.entry);
-                    return Ok(Transferred { entry: required(first, "entry")?, created: false });
+                    let entry = required(there.or(first), "entry")?;
+                    return Ok(Transferred { entry, created: false });
                 }
                 Ok(proposed) => {
                     let root = proposed.done.steps.into_iter().nth(at);

@@ -1,5 +1,6 @@
 //! The second half of a node's start-up, from running metadata groups to a served client port.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use skep_api::app::{App, AppOptions, AppParts};
@@ -70,12 +71,15 @@ impl StartingNode {
             .with_open_to_joiners(
                 JoinService::new(metadata.clone(), base.master.clone()).into_server(),
             );
+        let nodes = metadata.system_stale().nodes().unwrap_or_default();
+        let numeric = nodes.iter().filter_map(|node| node.rpc_address.parse::<SocketAddr>().ok());
         let server = RpcServer {
             tls: base.tls.clone(),
             router,
             shards: shards.clone(),
             admission: upkeep::admission(metadata),
             shares: metadata.shares().clone(),
+            node_addresses: numeric.map(|address| address.ip()).collect(),
         };
         let (stop, cut) = (CancellationToken::new(), CancellationToken::new());
         let serving = server.serve(listener, stop.clone(), cut.clone());

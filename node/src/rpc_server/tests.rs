@@ -120,6 +120,7 @@ async fn start(tls: Arc<NodeTls>) -> TestRpcServer {
         shards: Arc::new(shards.clone()),
         admission,
         shares: FairShares::default(),
+        node_addresses: Vec::new(),
     };
     let (stop, cut) = (CancellationToken::new(), CancellationToken::new());
     let task = tokio::spawn(server.serve(listener, stop.clone(), cut.clone()));

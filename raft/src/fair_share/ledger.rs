@@ -36,7 +36,7 @@ struct WorkLedger {
     /// The time until which any account counts as active.
     active_until: AtomicU64,
     /// The share of all networks together, for each [`StrangerWork`].
-    crowds: [Arc<AccountShare>; 3],
+    crowds: [Arc<AccountShare>; 4],
 }
 
 #[derive(Debug, Default)]
@@ -58,6 +58,8 @@ pub(super) struct AccountShare {
     paused: tokio::sync::Mutex<()>,
     /// The share of all networks together, or `None` if this is not the share of a network.
     crowd: Option<Arc<AccountShare>>,
+    /// The time until which this network has used up what it may charge to the crowd.
+    passed_until: AtomicU64,
 }
 
 /// The kinds of work for strangers. Each has shares of its own, so that a flood of one kind does
@@ -70,6 +72,8 @@ pub enum StrangerWork {
     Opening = 1,
     /// Connections to the port for other nodes, until they have shown a certificate.
     Joining = 2,
+    /// The same for the addresses of nodes, which a flood from elsewhere must not delay.
+    Reconnecting = 3,
 }
 
 /// The kinds of work, which are charged under different conditions.
@@ -206,12 +210,11 @@ impl FairShares {
         } else {
             limits::ACCOUNT_EIGHTHS_ALONE * processors
         };
-        // One network alone must not put the crowd in debt, however much it has overdrawn.
-        if let Some(crowd) = share.crowd.as_ref().filter(|_| share.debt_at(time.end).is_zero()) {
-            let cost = length.saturating_mul(8) / (limits::CROWD_EIGHTHS * processors);
-            crowd.book(cost.min(nanos(limits::ACCOUNT_BURST) / 8), &time);
+        let cost = length.saturating_mul(8) / eighths;
+        share.book(cost, &time);
+        if let Some(crowd) = &share.crowd {
+            crowd.book(share.pass_on(cost, time.end) * eighths / limits::CROWD_EIGHTHS, &time);
         }
-        share.book(length.saturating_mul(8) / eighths, &time);
     }
 
     /// Returns the time until the account is within its share again.
@@ -260,6 +263,7 @@ impl AccountShare {
             paid_at: AtomicU64::new(0),
             paused: tokio::sync::Mutex::default(),
             crowd,
+            passed_until: AtomicU64::new(0),
         })
     }
 
@@ -269,6 +273,15 @@ impl AccountShare {
         let latest = time.end + nanos(limits::ACCOUNT_BURST + limits::ACCOUNT_DEBT_MAX);
         let add = |paid_at: u64| Some(paid_at.max(time.start).saturating_add(cost).min(latest));
         let _always_updated = self.paid_at.fetch_update(Relaxed, Relaxed, add);
+    }
+
+    /// Returns the part of a network's cost that also counts for the crowd. It is at most the
+    /// network's share, so one network alone cannot put the crowd in debt.
+    fn pass_on(&self, cost: u64, now: u64) -> u64 {
+        let latest = now + nanos(limits::ACCOUNT_BURST);
+        let add = |until: u64| until.max(now).saturating_add(cost).min(latest);
+        let before = self.passed_until.fetch_update(Relaxed, Relaxed, |until| Some(add(until)));
+        before.map_or(0, |until| add(until).saturating_sub(until.max(now)))
     }
 
     fn debt_at(&self, now: u64) -> Duration {
