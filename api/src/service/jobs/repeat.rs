@@ -79,12 +79,13 @@ impl Service {
         // before it stopped. Look at the target to find out.
         if let (Some(target), Some(node)) = (&position.target, parameters.nodes.get(done)) {
             let source = EntryId::try_from(position.source_bytes().as_ref()).unwrap_or_default();
-            let results =
-                [source, copied_entry(job_id(job), done, source), staged_root(job, &position)];
+            let is_copy = JobKind::of(job) == Some(JobKind::Copy);
+            let copies = [copied_entry(job_id(job), done, source), staged_root(job, &position)];
+            // Only a move brings the source itself. An entry's past has the same id as its present.
+            let is_result = |there| copies.contains(&there) || (!is_copy && there == source);
             let there = self.entry_at(view, owner, target, context).await?;
-            let has_arrived = there.is_some_and(|there| results.contains(&there))
-                && (JobKind::of(job) == Some(JobKind::Copy)
-                    || self.entry_at(view, owner, node, context).await? != Some(source));
+            let has_arrived = there.is_some_and(is_result)
+                && (is_copy || self.entry_at(view, owner, node, context).await? != Some(source));
             done += usize::from(has_arrived || position.taken);
         }
         parameters.nodes = parameters.nodes.into_iter().skip(done).collect();

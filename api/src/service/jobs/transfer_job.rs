@@ -227,7 +227,9 @@ async fn is_already_transferred(
     let source: EntryId =
         position.source.as_deref().unwrap_or_default().parse().unwrap_or_default();
     let there = entry_id(&there);
-    if there == source || there == copied_entry(running.id(), position.item, source) {
+    // Only a move brings the source itself. The past of an entry has the same id as its present.
+    let is_moved = endpoints.removal.is_some() && there == source;
+    if is_moved || there == copied_entry(running.id(), position.item, source) {
         return Ok(true);
     }
     if endpoints.overwrite {
