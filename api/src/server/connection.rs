@@ -104,7 +104,7 @@ impl ConnectionHandler {
             request.extensions_mut().insert(remote);
             request.extensions_mut().insert(transport);
             request.extensions_mut().insert(client.clone());
-            if request.headers().contains_key(UPGRADE) {
+            if request.version() == Version::HTTP_2 || request.headers().contains_key(UPGRADE) {
                 request.extensions_mut().insert(Arc::clone(&paced));
             }
             let unsent = (request.version() == Version::HTTP_2).then(|| Arc::clone(&unsent));

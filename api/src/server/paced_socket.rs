@@ -130,6 +130,24 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn the_tasks_of_http2_requests_are_charged_and_paused_too() {
+        let pacer = ReadPacer::new(ClientConnection::default(), PEER, Some(FairShares::default()));
+        pacer.client.sign_in(skep_placement::ids::RecordId([2; 16]));
+        let work = || async { std::thread::park_timeout(Duration::from_millis(500)) };
+        let threads = 8 * std::thread::available_parallelism().map_or(1, usize::from);
+        std::thread::scope(|scope| {
+            for _ in 0..threads {
+                let (pacer, runtime) = (&pacer, tokio::runtime::Handle::current());
+                scope.spawn(move || {
+                    let _entered = runtime.enter();
+                    pacer.run_stream(work()).now_or_never()
+                });
+            }
+        });
+        assert!(pacer.run_stream(async {}).now_or_never().is_none());
+    }
+
+    #[tokio::test]
     async fn a_flood_of_openings_is_paused_but_goes_on() {
         let pacer = pacer_in_debt_for(StrangerWork::Opening);
         assert_eq!(read_at_once(&pacer), 0);

@@ -7,7 +7,8 @@
 //! limits the bytes that it reads. It therefore does not matter which layer the bytes keep busy.
 //!
 //! An HTTP/2 connection pauses as a whole. The polls of other connections include their handlers,
-//! which must not be paused, so only their socket stops ([`super::paced_socket`]).
+//! which must not be paused, so only their socket stops ([`super::paced_socket`]). The tasks of
+//! HTTP/2 requests are measured too ([`ReadPacer::run_stream`]).
 
 use std::future::poll_fn;
 use std::net::IpAddr;
@@ -40,6 +41,8 @@ pub(crate) struct ReadPacer {
     /// The number of bytes that the current poll has read.
     polled_bytes: AtomicUsize,
     total_bytes: AtomicUsize,
+    /// The number of HTTP/2 requests that have begun.
+    streams: AtomicUsize,
     /// True if the socket has refused a read or a write since the last poll began.
     has_refused: AtomicBool,
 }
@@ -68,6 +71,7 @@ impl ReadPacer {
             allowed_bytes: AtomicUsize::new(0),
             polled_bytes: AtomicUsize::new(0),
             total_bytes: AtomicUsize::new(0),
+            streams: AtomicUsize::new(0),
             has_refused: AtomicBool::new(false),
         })
     }
@@ -111,6 +115,21 @@ impl ReadPacer {
             polled
         })
         .await
+    }
+
+    /// Answers an HTTP/2 request, which has a task of its own. It waits for the connection's debt
+    /// first, and charges the connection for all work that the request's own meter does not see.
+    pub(super) async fn run_stream<F: Future>(&self, answer: F) -> F::Output {
+        let mut answer = pin!(answer);
+        let Some(shares) = &self.shares else { return answer.await };
+        let is_opening = self.streams.fetch_add(1, Relaxed) < limits::HEADS_UNPACED;
+        let payer = match self.payer() {
+            Payer::Network(_) if is_opening => Payer::Network(StrangerWork::Opening),
+            payer => payer,
+        };
+        let meter = self.meter(shares, payer);
+        self.settle(meter.clone(), payer).await;
+        poll_fn(|context| meter.measure(|| answer.as_mut().poll(context))).await
     }
 
     fn begin_poll(&self, allowed_bytes: usize) {

@@ -6,6 +6,7 @@
 
 use std::convert::Infallible;
 use std::net::IpAddr;
+use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::Request;
@@ -14,6 +15,7 @@ use http::header::RETRY_AFTER;
 use http::{StatusCode, Version};
 use tower::ServiceExt;
 
+use super::read_pacer::ReadPacer;
 use crate::budget::{Budget, network_of};
 use crate::limits;
 use crate::rest::charged_response::hold_until_sent;
@@ -46,7 +48,12 @@ pub(super) async fn answer_within(
         return Ok((StatusCode::SERVICE_UNAVAILABLE, [(RETRY_AFTER, "1")]).into_response());
     };
     let permit = permit.lent_to(request.extensions().get());
-    router.oneshot(request).await.map(|response| hold_until_sent(response, permit))
+    let pacer = request.extensions().get::<Arc<ReadPacer>>().cloned();
+    let answered = match pacer.filter(|_| request.version() == Version::HTTP_2) {
+        Some(pacer) => Box::pin(pacer.run_stream(router.oneshot(request))).await,
+        None => router.oneshot(request).await,
+    };
+    answered.map(|response| hold_until_sent(response, permit))
 }
 
 fn estimated_bytes(request: &Request) -> usize {

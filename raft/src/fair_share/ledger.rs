@@ -213,7 +213,8 @@ impl FairShares {
         let cost = length.saturating_mul(8) / eighths;
         share.book(cost, &time);
         if let Some(crowd) = &share.crowd {
-            crowd.book(share.pass_on(cost, time.end) * eighths / limits::CROWD_EIGHTHS, &time);
+            let passed = share.pass_on(cost, time.end);
+            crowd.book(passed * limits::ACCOUNT_EIGHTHS_CONTENDED / limits::CROWD_EIGHTHS, &time);
         }
     }
 

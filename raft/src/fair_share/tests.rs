@@ -100,9 +100,9 @@ async fn settling_in_full_leaves_no_debt() {
 
 #[test]
 fn many_networks_together_are_limited_too() {
-    let shares = FairShares::for_processors(1, HOUR);
+    let shares = FairShares::for_processors(8, HOUR);
     let of = |host, work| ConnectionMeter::of_network(&shares, RecordId([host; 16]), work);
-    let flood = |host| (0..100).for_each(|_| of(host, StrangerWork::Serving).charge(TURN));
+    let flood = |host| (0..800).for_each(|_| of(host, StrangerWork::Serving).charge(TURN));
     flood(1);
     assert!(of(1, StrangerWork::Serving).is_in_debt());
     assert!(!of(1, StrangerWork::Opening).is_in_debt(), "a user in that network can sign in");
