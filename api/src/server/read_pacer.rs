@@ -158,7 +158,7 @@ impl ReadPacer {
         }
     }
 
-    /// Waits for the payer's debt. The debt of strangers no longer counts once a user has signed in.
+    /// Waits for the payer's debt. The debt of strangers ends when a user signs in.
     async fn settle(&self, meter: ConnectionMeter, payer: Payer) {
         match payer {
             Payer::Account(_) => meter.settle().await,
