@@ -1,4 +1,8 @@
-//! Tunes the C library's allocator, which both Rust and RocksDB use.
+//! Allocates small objects with mimalloc, and tunes the C library's allocator for buffers and for
+//! RocksDB.
+//!
+//! A request allocates hundreds of small objects, for which glibc took a fifth of a node's CPU
+//! time. mimalloc is much faster at that, but keeps too much memory if it also serves buffers.
 //!
 //! By default glibc opens up to eight arenas per core, and memory freed in one arena is not reused
 //! by another. While reading 64 MiB files, the largest node used 338 MiB with the default and 223
@@ -9,7 +13,13 @@
 //! freed. The kernel must then map and clear fresh pages for the next chunk, which took up to a
 //! third of the CPU time of large transfers.
 
-use std::thread;
+use std::alloc::{GlobalAlloc, Layout, System};
+use std::{ptr, thread};
+
+use mimalloc::MiMalloc;
+
+/// The size of the largest object that mimalloc serves.
+const SMALL_BYTES_MAX: usize = 1 << 10;
 
 const ARENAS_PER_CORE: usize = 2;
 
@@ -21,8 +31,55 @@ const REUSED_BYTES_MAX: usize = 8 << 20;
 /// exceed this total.
 const KEPT_BYTES_MAX: usize = 256 << 20;
 
-/// Tunes the allocator. Must be called before any thread starts. Does nothing unless the C library
-/// is glibc.
+/// The global allocator, which chooses between mimalloc and the C library by an object's size.
+#[derive(Debug)]
+pub struct BySize;
+
+// SAFETY: Each call is passed to an allocator that keeps the contract. Callers must name the size
+// that a block was allocated with, so a block always returns to the allocator that it came from.
+#[expect(unsafe_code, reason = "an allocator cannot be written in safe code")]
+unsafe impl GlobalAlloc for BySize {
+    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        // SAFETY: The caller's guarantees are passed on unchanged.
+        unsafe { allocator_for(layout.size()).alloc(layout) }
+    }
+
+    unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
+        // SAFETY: The caller's guarantees are passed on unchanged.
+        unsafe { allocator_for(layout.size()).alloc_zeroed(layout) }
+    }
+
+    unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
+        // SAFETY: The same size chose the allocator that made the block.
+        unsafe { allocator_for(layout.size()).dealloc(block, layout) }
+    }
+
+    unsafe fn realloc(&self, block: *mut u8, old: Layout, new_size: usize) -> *mut u8 {
+        if (old.size() <= SMALL_BYTES_MAX) == (new_size <= SMALL_BYTES_MAX) {
+            // SAFETY: Both sizes belong to the allocator that made the block.
+            return unsafe { allocator_for(new_size).realloc(block, old, new_size) };
+        }
+        let Ok(new) = Layout::from_size_align(new_size, old.align()) else {
+            return ptr::null_mut();
+        };
+        // SAFETY: The caller guarantees that the new size is not zero.
+        let moved = unsafe { self.alloc(new) };
+        if !moved.is_null() {
+            // SAFETY: The blocks are separate, and both have at least this length.
+            unsafe { ptr::copy_nonoverlapping(block, moved, old.size().min(new_size)) };
+            // SAFETY: The block has this layout, and the caller no longer uses it.
+            unsafe { self.dealloc(block, old) };
+        }
+        moved
+    }
+}
+
+fn allocator_for(size: usize) -> &'static dyn GlobalAlloc {
+    if size <= SMALL_BYTES_MAX { &MiMalloc } else { &System }
+}
+
+/// Tunes the C library's allocator. Must be called before any thread starts. Does nothing unless
+/// that library is glibc.
 pub fn tune() {
     let cores = thread::available_parallelism().map_or(1, usize::from);
     let arenas = cores.saturating_mul(ARENAS_PER_CORE);
@@ -50,3 +107,24 @@ fn set_limits(arenas: usize, kept_bytes_per_arena: usize) {
 
 #[cfg(not(all(target_os = "linux", target_env = "gnu")))]
 fn set_limits(_arenas: usize, _kept_bytes_per_arena: usize) {}
+
+#[cfg(test)]
+mod tests {
+    use super::{BySize, SMALL_BYTES_MAX};
+
+    #[global_allocator]
+    static ALLOCATOR: BySize = BySize;
+
+    #[test]
+    fn a_block_keeps_its_bytes_when_it_changes_its_allocator() {
+        let sizes = [1, SMALL_BYTES_MAX, SMALL_BYTES_MAX + 1, 1 << 20];
+        let pattern = |size| (0..=250_u8).cycle().take(size);
+        for (from, to) in sizes.into_iter().flat_map(|from| sizes.map(|to| (from, to))) {
+            let mut block: Vec<u8> = pattern(from).collect();
+            block.truncate(to);
+            block.shrink_to_fit();
+            block.reserve_exact(to - block.len());
+            assert!(block.into_iter().eq(pattern(from.min(to))), "from {from} to {to} bytes");
+        }
+    }
+}
