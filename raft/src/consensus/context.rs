@@ -212,7 +212,7 @@ impl Context {
             .filter(|replica| replica.state.applied_position().last_log_id.is_some());
         let last = || self.system_last.lock().unwrap_or_else(PoisonError::into_inner).clone();
         match here {
-            Some(replica) => SystemView::new(replica.watched_state()),
+            Some(replica) => self.system_now(&replica),
             None => last().unwrap_or_else(|| {
                 SystemView::new(skep_metadata::store::StateStore::snapshot(
                     &skep_metadata::store::MemoryStore::new(),

@@ -108,6 +108,7 @@ pub(crate) async fn start_replica(
 /// Publishes changes of leadership, and reports failures of Raft. A panic stops the process.
 async fn follow_leadership(context: Arc<Context>, replica: Arc<Replica>) {
     let published = context.leadership(replica.group);
+    let leads = metrics::gauge!(names::LEADS, "group" => replica.label.to_string());
     let mut metrics = replica.raft.metrics();
     loop {
         let (now, failure) = {
@@ -138,8 +139,7 @@ async fn follow_leadership(context: Arc<Context>, replica: Arc<Replica>) {
         if now.leads {
             replica.record_leading(now.term);
         }
-        let leads = if now.leads { 1.0 } else { 0.0 };
-        metrics::gauge!(names::LEADS, "group" => replica.label.to_string()).set(leads);
+        leads.set(if now.leads { 1.0 } else { 0.0 });
         published.send_if_modified(|old| {
             // A new term matters to subscribers only if this node leads in it.
             let changed = old.leads != now.leads || (now.leads && old.term != now.term);

@@ -65,7 +65,7 @@ impl Context {
 
     /// Returns a view of the system replica's current state. Requests share one view and its row
     /// cache until the state changes.
-    fn system_now(&self, replica: &Arc<Replica>) -> SystemView {
+    pub(crate) fn system_now(&self, replica: &Arc<Replica>) -> SystemView {
         let mut shared = self.system_shared.lock().unwrap_or_else(PoisonError::into_inner);
         // Read the index before the state, so that the view is never older than the index it is
         // cached under. If it is newer, it is merely replaced sooner than necessary.
