@@ -214,3 +214,65 @@ proptest! {
         prop_assert_eq!(on_disk.rows(), in_memory.rows());
     }
 }
+
+/// Returns a store with 60,000 rows, of which all but every 20,000th have been deleted.
+fn store_with_tombstones(dir: &std::path::Path) -> RocksStore {
+    let store = RocksStore::open(dir, &RocksShared::new(RocksOptions::default()).unwrap()).unwrap();
+    let (mut puts, mut deletions) = (Changes::new(), Changes::new());
+    for number in 1..60_000 {
+        puts.put(Family::Tree, key_in_folder(number).into(), bytes::Bytes::new());
+        if number % 20_000 != 0 {
+            deletions.delete(Family::Tree, key_in_folder(number).into());
+        }
+    }
+    store.commit(puts).unwrap();
+    store.commit(deletions).unwrap();
+    store
+}
+
+fn key_in_folder(number: u32) -> Vec<u8> {
+    [[7; 17].as_slice(), &number.to_be_bytes()].concat()
+}
+
+fn keys_between(state: &dyn ReadState, range: [u32; 2], direction: Direction) -> Vec<Vec<u8>> {
+    let [start, end] = range.map(key_in_folder);
+    let rows = state.scan(Family::Tree, Bound::Included(&start), Bound::Excluded(&end), direction);
+    rows.map(|row| row.unwrap().0.to_vec()).collect()
+}
+
+#[test]
+fn scans_of_a_snapshot_cross_deleted_rows_only_once() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = store_with_tombstones(dir.path());
+    for direction in [Direction::Forward, Direction::Backward] {
+        let state = store.snapshot();
+        let scan = || {
+            let began = std::time::Instant::now();
+            assert_eq!(keys_between(state.as_ref(), [0, 70_000], direction).len(), 2);
+            began.elapsed()
+        };
+        let (first, later) = (scan(), (0..20).map(|_| scan()).min().unwrap());
+        assert!(later * 20 < first, "{direction:?}: first {first:?}, later {later:?}");
+    }
+}
+
+#[test]
+fn remembered_gaps_hide_no_row() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = store_with_tombstones(dir.path());
+    let bounds = [0, 9_000, 20_000, 20_001, 30_000, 40_000, 40_001, 70_000];
+    let ranges = bounds.into_iter().flat_map(|start| bounds.map(|end| [start, end]));
+    let ranges: Vec<_> = ranges.filter(|[start, end]| start < end).collect();
+    for first in [Direction::Forward, Direction::Backward] {
+        let state = store.snapshot();
+        for [start, end] in ranges.iter().chain(ranges.iter().rev()).copied() {
+            let live = [20_000, 40_000].into_iter().filter(|it| (start..end).contains(it));
+            let live: Vec<_> = live.map(key_in_folder).collect();
+            for direction in [first, Direction::Forward, Direction::Backward] {
+                let mut found = keys_between(state.as_ref(), [start, end], direction);
+                found.sort();
+                assert_eq!(found, live, "{start}..{end} {direction:?}");
+            }
+        }
+    }
+}

@@ -111,6 +111,10 @@ pub trait ReadState: Send + Sync {
             .try_fold(0, |count, row| row.map(|_row| count + 1))
     }
 
+    /// Counts work in memory that is as expensive as this number of reads. Only the state that
+    /// commands read counts it, towards their limit and their account's pause.
+    fn charge(&self, _reads: usize) {}
+
     /// Returns a view of this snapshot that fails with [`StateError::NotInMemory`] instead of
     /// reading from disk. Returns `None` if the whole state is in memory anyway.
     fn in_memory<'a>(&'a self) -> Option<Box<dyn ReadState + 'a>> {
@@ -195,10 +199,11 @@ impl Changes {
 
 /// One value per family.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct PerFamily<T>([T; Family::ALL.len()]);
+pub struct PerFamily<T>([T; Family::ALL.len()]);
 
 impl<T> PerFamily<T> {
-    pub(crate) fn of(&self, family: Family) -> &T {
+    /// Returns the value of a family.
+    pub fn of(&self, family: Family) -> &T {
         let [meta, tree, data, inline] = &self.0;
         match family {
             Family::Meta => meta,

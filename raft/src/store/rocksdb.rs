@@ -6,6 +6,7 @@
 //! entry is therefore never half applied**: a crash leaves the state after some complete entry,
 //! together with that entry's log id.
 
+mod gaps;
 mod owned_snapshot;
 mod read;
 
@@ -144,7 +145,7 @@ impl RocksShared {
         // Use LZ4 on all levels. The data is mostly ids and hashes, which stronger compression does
         // not shrink.
         options.set_compression_type(DBCompressionType::Lz4);
-        if matches!(family, Family::Tree | Family::Data) {
+        if matches!(family, Family::Meta | Family::Tree | Family::Data) {
             // Commands check that a key is absent before creating it, so most lookups find nothing.
             // A Bloom filter on the write buffer makes those lookups cheap.
             options.set_memtable_whole_key_filtering(true);

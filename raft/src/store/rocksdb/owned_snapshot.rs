@@ -12,12 +12,16 @@ use std::mem;
 use std::sync::Arc;
 
 use rocksdb::{DB, Snapshot};
+use skep_metadata::store::{Family, PerFamily};
+
+use super::gaps::Gaps;
 
 /// A point-in-time view that keeps its database open.
 pub(super) struct OwnedSnapshot {
     /// Borrows from `db`. It must be declared first so that it is dropped first.
     snapshot: Snapshot<'static>,
     db: Arc<DB>,
+    gaps: PerFamily<Gaps>,
 }
 
 impl OwnedSnapshot {
@@ -29,7 +33,11 @@ impl OwnedSnapshot {
         // snapshot first. The extended lifetime never leaves this module: `Snapshot` is covariant
         // in it, and the accessor below shortens it to that of `&self`.
         let snapshot = unsafe { mem::transmute::<Snapshot<'_>, Snapshot<'static>>(snapshot) };
-        Self { snapshot, db }
+        Self { snapshot, db, gaps: PerFamily::default() }
+    }
+
+    pub(super) fn gaps(&self, family: Family) -> &Gaps {
+        self.gaps.of(family)
     }
 
     pub(super) fn snapshot(&self) -> &Snapshot<'_> {

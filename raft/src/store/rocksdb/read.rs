@@ -1,13 +1,18 @@
 //! Point lookups and range scans on a RocksDB snapshot.
 
 use std::ops::Bound;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use rocksdb::{DB, DBRawIteratorWithThreadMode, ReadOptions, ReadTier};
 use skep_metadata::store::{Direction, Family, LastRow, ReadState, Row, Rows, StateError};
 
+use super::gaps::Gaps;
 use super::owned_snapshot::OwnedSnapshot;
 use super::{PREFIX_BYTES, failed, handle};
+
+/// The time from which a step of a scan has probably crossed many deleted rows.
+const SLOW_STEP: Duration = Duration::from_micros(20);
 
 impl ReadState for OwnedSnapshot {
     fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, StateError> {
@@ -130,16 +135,13 @@ fn scan<'a>(
         }
         Direction::Forward | Direction::Backward => Seek::Ordered,
     };
-    let mut rows = match cursor(state, tier, range, seek) {
+    let rows = match cursor(state, tier, range, seek) {
         Ok(Some(rows)) => rows,
         Ok(None) => return Box::new(std::iter::empty()),
         Err(error) => return Box::new(std::iter::once(Err(error))),
     };
-    match direction {
-        Direction::Forward => rows.seek_to_first(),
-        Direction::Backward => rows.seek_to_last(),
-    }
-    Box::new(RocksRows { rows, direction, at_row: true, ended: false })
+    let (lower, upper, gaps) = (lower_bound(start), upper_bound(end), state.gaps(family));
+    Box::new(RocksRows { rows, direction, gaps, lower, upper, started: false, ended: false })
 }
 
 /// The seek mode of an iterator.
@@ -188,17 +190,73 @@ fn cursor<'a>(
 struct RocksRows<'a> {
     rows: DBRawIteratorWithThreadMode<'a, DB>,
     direction: Direction,
-    /// True if the iterator is at a row that has not been returned yet.
-    at_row: bool,
+    gaps: &'a Gaps,
+    /// The inclusive start of the keys that have not been passed yet.
+    lower: Vec<u8>,
+    /// The exclusive end of those keys, if they have one.
+    upper: Option<Vec<u8>>,
+    started: bool,
     ended: bool,
 }
 
 impl RocksRows<'_> {
     fn step(&mut self) {
-        match self.direction {
-            Direction::Forward => self.rows.next(),
-            Direction::Backward => self.rows.prev(),
+        match (self.direction, std::mem::replace(&mut self.started, true)) {
+            (Direction::Forward, false) => self.rows.seek_to_first(),
+            (Direction::Forward, true) => self.rows.next(),
+            (Direction::Backward, false) => self.rows.seek_to_last(),
+            (Direction::Backward, true) => self.rows.prev(),
         }
+    }
+
+    /// Steps to the next row, but jumps over a known gap. Returns false if that gap ends the scan.
+    fn step_over_gap(&mut self) -> bool {
+        let beyond = match self.direction {
+            Direction::Forward => self.gaps.end_after(&self.lower),
+            Direction::Backward => self.upper.as_ref().and_then(|end| self.gaps.start_before(end)),
+        };
+        match (self.direction, beyond) {
+            (_, None) => self.step(),
+            (Direction::Forward, Some(end)) if self.upper.as_ref().is_none_or(|it| end < *it) => {
+                self.rows.seek(end);
+            }
+            (Direction::Backward, Some(start)) if start > self.lower => {
+                self.rows.seek_for_prev(start);
+            }
+            (_, Some(_)) => return false,
+        }
+        self.started = true;
+        true
+    }
+
+    /// Remembers the keys that the last step has crossed.
+    fn record_gap(&self) {
+        let (start, end) = match (self.direction, self.rows.key()) {
+            (_, None) => (self.lower.clone(), self.upper.clone()),
+            (Direction::Forward, Some(key)) => (self.lower.clone(), Some(key.to_vec())),
+            (Direction::Backward, Some(key)) => (next_key(key), self.upper.clone()),
+        };
+        if let Some(end) = end.filter(|_| self.rows.status().is_ok()) {
+            self.gaps.add(start, end);
+        }
+    }
+
+    /// Notes that all keys up to the iterator's row have been passed.
+    fn pass_row(&mut self) {
+        let Some(key) = self.rows.key() else { return };
+        match self.direction {
+            Direction::Forward => {
+                key.clone_into(&mut self.lower);
+                self.lower.push(0);
+            }
+            Direction::Backward => key.clone_into(self.upper.get_or_insert_default()),
+        }
+    }
+
+    /// Ends the scan, with the iterator's error if it has one.
+    fn end(&mut self) -> Option<Result<Row, StateError>> {
+        self.ended = true;
+        self.rows.status().err().map(|error| Err(failed(error)))
     }
 }
 
@@ -206,30 +264,35 @@ impl Iterator for RocksRows<'_> {
     type Item = Result<Row, StateError>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        self.nth(0)
+        let began = Instant::now();
+        if self.ended || !self.step_over_gap() {
+            self.ended = true;
+            return None;
+        }
+        if began.elapsed() >= SLOW_STEP {
+            self.record_gap();
+        }
+        self.pass_row();
+        match self.rows.item() {
+            Some((key, value)) => {
+                Some(Ok((Bytes::copy_from_slice(key), Bytes::copy_from_slice(value))))
+            }
+            None => self.end(),
+        }
     }
 
     /// Skips rows without copying them.
     fn nth(&mut self, passed: usize) -> Option<Self::Item> {
-        if self.ended {
-            return None;
-        }
-        for _ in 0..passed + usize::from(!self.at_row) {
-            if !self.rows.valid() {
-                break;
+        if passed > 0 && !self.ended {
+            for _ in 0..passed {
+                self.step();
+                if !self.rows.valid() {
+                    return self.end();
+                }
             }
-            self.step();
+            self.pass_row();
         }
-        self.at_row = false;
-        let row: Option<Row> = self
-            .rows
-            .item()
-            .map(|(key, value)| (Bytes::copy_from_slice(key), Bytes::copy_from_slice(value)));
-        if row.is_none() {
-            self.ended = true;
-            return self.rows.status().err().map(|error| Err(failed(error)));
-        }
-        row.map(Ok)
+        self.next()
     }
 }
 
