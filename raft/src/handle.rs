@@ -20,7 +20,7 @@ use crate::consensus::context::Context;
 use crate::consensus::integrity::{rebuild, rejoin};
 use crate::consensus::leadership::hand_over::{HandOver, hand_over};
 use crate::consensus::leadership::{clock_monitor, full_leader};
-use crate::consensus::placement::{groups, reconciler, system_placement};
+use crate::consensus::placement::{first_voters, groups, reconciler, system_placement};
 use crate::consensus::replica::{recount, replicated, status};
 use crate::consensus::requests::forwarder;
 use crate::consensus::requests::read::wait_until_fresh;
@@ -289,6 +289,11 @@ impl Metadata {
     )]
     pub async fn replicas(&self) -> Vec<ReplicaStatus> {
         status::of_all(&self.context)
+    }
+
+    /// Waits for a limited time until a datasource that this node has created is replicated.
+    pub async fn wait_for_first_voters(&self, datasource: DatasourceId) {
+        first_voters::wait(&self.context, datasource.into()).await;
     }
 
     /// Returns the possibly stale scrub record of a group's local replica, if there is one.

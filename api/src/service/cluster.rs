@@ -1,6 +1,8 @@
 //! Carries out an administrator's changes to nodes, devices and datasources.
 
 use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::cluster_command;
+use skep_placement::ids::DatasourceId;
 
 use super::Service;
 use crate::auth::rights::{Administer, Authorized, Cluster};
@@ -33,7 +35,10 @@ impl Service {
             // idempotency key.
             context = context.repeatable(None);
         }
-        self.propose_cluster(&proof, prepared.command.clone(), &context).await?;
+        let done = self.propose_cluster(&proof, prepared.command.clone(), &context).await?;
+        if matches!(prepared.command, cluster_command::What::CreateDatasource(_)) {
+            self.metadata().wait_for_first_voters(DatasourceId(done.number)).await;
+        }
         Ok(prepared)
     }
 }

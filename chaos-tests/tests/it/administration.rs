@@ -385,6 +385,10 @@ async fn a_datasource_is_created_and_used(cluster: &Cluster) {
         .skep(1, &["datasource", "create", "archive", "--profile", "1+2"])
         .into_stdout()
         .unwrap();
+    let status = cluster.skep(1, &["status", "--json"]).into_stdout().unwrap();
+    let status: Value = serde_json::from_str(&status).unwrap();
+    let newest = status["groups"].as_array().unwrap().last().unwrap();
+    assert_eq!(newest["voters"].as_array().unwrap().len(), 3, "it is replicated at once: {newest}");
     let listed = cluster.skep(2, &["datasource", "list"]).into_stdout().unwrap();
     assert!(
         listed.lines().any(|line| line.contains("archive") && line.contains("1+2")),

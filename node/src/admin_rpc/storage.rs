@@ -86,6 +86,7 @@ impl AdminParts {
         let new = NewDatasource { name, profile, quota_bytes, degraded_writes_device };
         let create = self.actions.create_datasource(new).map_err(status)?;
         let proposed = self.propose_cluster(&call, create).await?;
+        self.metadata.wait_for_first_voters(DatasourceId(proposed.done.number)).await;
         Ok(CreateDatasourceReply { id: proposed.done.number })
     }
 

@@ -172,6 +172,9 @@ pub const CHANGE_DEADLINE: Duration = Duration::from_secs(8);
 /// The pause between the reconciler's rounds while it is making progress.
 pub const RECONCILER_STEP_PAUSE: Duration = Duration::from_millis(100);
 
+/// How long the creation of a datasource waits for its group to get all its voters.
+pub const FIRST_VOTERS_WAIT: Duration = Duration::from_secs(15);
+
 /// The timeout of the reconciler's status calls to other nodes.
 pub const STATUS_DEADLINE: Duration = Duration::from_secs(2);
 

@@ -5,6 +5,7 @@
 //! match the [`directory`].
 
 pub(crate) mod directory;
+pub(crate) mod first_voters;
 pub(crate) mod groups;
 pub(crate) mod membership;
 pub(crate) mod plan;

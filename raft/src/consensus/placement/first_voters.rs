@@ -1,0 +1,27 @@
+//! Waits for a new group to get its voters. It starts with a single one, so the loss of that node
+//! would lose whatever the group had acknowledged until then.
+
+use skep_metadata::wire::meta::v1::NodeState;
+use skep_placement::ids::GroupId;
+use tokio::time::Instant;
+
+use super::plan::voters_wanted;
+use crate::consensus::context::Context;
+use crate::consensus::limits;
+use crate::consensus::replica::status;
+
+/// Waits until a group that this node bootstraps has all its voters. Gives up after a while,
+/// because some nodes may be down.
+pub(crate) async fn wait(context: &Context, group: GroupId) {
+    let directory = context.directory();
+    let nodes = directory.nodes.values().filter(|node| node.state == NodeState::Active).count();
+    let wanted = voters_wanted(group, nodes);
+    let is_complete = || {
+        let status = context.replica(group).map(|replica| status::of(context, &replica));
+        status.is_some_and(|it| it.voters.len() >= wanted && !it.joint && !it.unsettled)
+    };
+    let deadline = Instant::now() + limits::FIRST_VOTERS_WAIT;
+    while wanted > 1 && !is_complete() && Instant::now() < deadline {
+        tokio::time::sleep(limits::RECONCILER_STEP_PAUSE).await;
+    }
+}
