@@ -6,7 +6,8 @@
 //! Invariant: a feed position is saved only together with, or after, the index updates for all
 //! changes up to it, so a crash never skips a change.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
+use std::hash::BuildHasher;
 use std::sync::Arc;
 
 use futures_util::future::{join_all, try_join_all};
@@ -89,6 +90,7 @@ impl FeedFollower {
 
     async fn follow(&mut self, tree: &TreeReader) -> Result<(), IndexingError> {
         let mut end_index = None;
+        let mut listed = ListedFolders::default();
         loop {
             let known = self.positions.get(&tree.datasource.0).copied();
             let IndexedUntil { index: after_index, sub: after_sub, .. } = known.unwrap_or_default();
@@ -109,8 +111,10 @@ impl FeedFollower {
                         && change.entry_kind() == EntryKind::Folder
                         && (!is_rename(change) || *index <= until.listed_at)
                     {
+                        let covers = (*index, page.end_index);
                         let chain = folder.hit.chain.clone();
-                        until.listed_at = self.add_descendants(tree, chain).await?;
+                        let at = self.add_descendants(tree, chain, &mut listed, covers).await?;
+                        until.listed_at = until.listed_at.max(at);
                     }
                     self.push(update).await?;
                 }
@@ -133,21 +137,27 @@ impl FeedFollower {
     ) -> Result<(), IndexingError> {
         self.positions.remove(&tree.datasource.0);
         self.push(IndexUpdate::Remove(tree.key(EntryId::ROOT))).await?;
+        let (root, listed) = (vec![EntryId::ROOT], &mut ListedFolders::default());
         let until = IndexedUntil {
             generation: page.generation,
             index: page.end_index,
             sub: u32::MAX,
-            listed_at: self.add_descendants(tree, vec![EntryId::ROOT]).await?,
+            listed_at: self.add_descendants(tree, root, listed, (0, 0)).await?,
         };
         self.positions.insert(tree.datasource.0, until);
         Ok(())
     }
 
     /// Indexes everything below the last folder of `chain`. Returns the log index of the last read.
+    ///
+    /// Skips folders whose listing already includes the log index `needed`. New listings include
+    /// at least the index `known`.
     async fn add_descendants(
         &mut self,
         tree: &TreeReader,
         mut chain: Vec<EntryId>,
+        listed: &mut ListedFolders,
+        (needed, known): (u64, u64),
     ) -> Result<u64, IndexingError> {
         let top = chain.pop().unwrap_or(EntryId::ROOT);
         // Each item is a folder, its depth, and the name after which its listing continues.
@@ -156,6 +166,12 @@ impl FeedFollower {
         while let Some((folder, depth, after)) = unlisted.pop() {
             chain.truncate(depth);
             chain.push(folder);
+            if after.is_empty() {
+                if listed.includes(&chain, needed) {
+                    continue;
+                }
+                listed.add(&chain, known);
+            }
             let list = ListQuery {
                 path: by_id(folder),
                 after,
@@ -196,6 +212,33 @@ impl FeedFollower {
         let (index, updates) = (Arc::clone(&self.index), std::mem::take(&mut self.pending));
         let positions = serde_json::to_string(&self.positions)?;
         on_blocking_thread(move || index.commit(&updates, &positions)).await
+    }
+}
+
+/// The folders that one round has listed, so that many moves above the same files cost only one
+/// listing of them.
+#[derive(Default)]
+struct ListedFolders {
+    /// For each folder, the hash of its chain and a log index that its listing includes.
+    folders: HashMap<EntryId, (u64, u64)>,
+}
+
+impl ListedFolders {
+    /// Returns true if the last folder of a chain was listed at this place, at or after `index`.
+    fn includes(&self, chain: &[EntryId], index: u64) -> bool {
+        let listing = chain.last().and_then(|folder| self.folders.get(folder));
+        listing.is_some_and(|(place, at)| *place == self.place_of(chain) && index <= *at)
+    }
+
+    fn add(&mut self, chain: &[EntryId], index: u64) {
+        let Some(folder) = chain.last() else { return };
+        if self.folders.len() < limits::LISTED_FOLDERS_MAX || self.folders.contains_key(folder) {
+            self.folders.insert(*folder, (self.place_of(chain), index));
+        }
+    }
+
+    fn place_of(&self, chain: &[EntryId]) -> u64 {
+        self.folders.hasher().hash_one(chain)
     }
 }
 

@@ -100,3 +100,6 @@ pub(super) const PREFIX_LETTERS_MAX: usize = 12;
 
 /// The number of times that the bytes of an office document may be read while it is unpacked.
 pub(crate) const OFFICE_PASSES_MAX: usize = 5;
+
+/// The maximum number of folders whose listing one round of indexing remembers.
+pub(crate) const LISTED_FOLDERS_MAX: usize = 200_000;

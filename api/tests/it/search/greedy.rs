@@ -59,3 +59,41 @@ async fn only_the_beginning_of_long_tags_is_indexed() {
     .await;
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_folder_that_a_batch_moves_many_times_is_indexed_once() {
+    let (node, folder) = (Node::start().await, TempDir::new().unwrap());
+    let admin = node.token().await;
+    for path in ["common-files/a", "common-files/a/big", "common-files/b"] {
+        node.mkdir(path).await;
+    }
+    for number in 0..20 {
+        node.write(&format!("common-files/a/big/file{number}"), "").await;
+    }
+    let indexed = || node.metadata.worker(skep_raft::workers::WorkerName::Search).report().done;
+    while_indexing(&node, &folder.path().join("index"), async {
+        let query = json!({"FileName": "file", "PathPrefix": ["common-files/b"]});
+        assert!(find(&node, &admin, query).await.is_empty());
+        let (before, places) = (indexed(), ["common-files/a/big", "common-files/b/big"]);
+        let moves = (0..101).map(
+            |it| json!({"Type": "MOVE", "Path": places[it % 2], "Target": places[1 - it % 2]}),
+        );
+        let wrappings = (0..40).flat_map(|_| {
+            [
+                json!({"Type": "CREATE_FOLDER", "Path": "common-files/b/new"}),
+                json!({"Type": "MOVE", "Path": places[1], "Target": "common-files/b/new/big"}),
+                json!({"Type": "MOVE", "Path": "common-files/b/new", "Target": places[1]}),
+            ]
+        });
+        let batch = json!({"Operations": moves.chain(wrappings).collect::<Vec<_>>()});
+        assert_eq!(node.rest(&admin, "POST", "/a/tree/batch", &batch).await.status, 200);
+        let query = json!({"FileName": "file7", "PathPrefix": ["common-files/b"]});
+        assert_eq!(
+            find(&node, &admin, query).await,
+            [format!("common-files/b/{}file7", "big/".repeat(41))]
+        );
+        assert!(indexed() - before < 500, "{} entries were indexed", indexed() - before);
+    })
+    .await;
+    node.stop().await;
+}
