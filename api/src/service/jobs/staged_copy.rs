@@ -162,6 +162,8 @@ impl<'a> StagedCopy<'a> {
             if is_folder(self.source) {
                 self.check_totals(position).await?;
             }
+        } else if is_folder(self.source) {
+            self.check_staged_count(position).await?;
         }
         // The folders above the target may have been replaced while the copy was staged.
         self.endpoints.check_return(self.running).await?;

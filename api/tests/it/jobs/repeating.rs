@@ -119,6 +119,59 @@ async fn an_item_that_arrived_just_before_the_stop_is_not_repeated() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_interrupted_copy_does_not_take_a_folder_for_its_own_past() {
+    for is_stopped in [false, true] {
+        let node = Node::start().await;
+        let token = node.token().await;
+        node.mkdir("common-files/p").await;
+        node.write("common-files/p/a", "good").await;
+        let past = format!("common-files@{}/p", crate::shortcuts::now());
+        node.write("common-files/p/a", "bad").await;
+        let parameters = json!({"nodes": [past], "target": "common-files/p"});
+        let mut name = begin(&node, &token, "copy", &parameters).await;
+        // Only WebDAV queues jobs that overwrite, so replace the record with such a one.
+        let id = parse_job_name(&name).unwrap();
+        let mut record = node.metadata.system_stale().job(id).unwrap().unwrap();
+        let mut stored: Value = serde_json::from_str(&record.parameters_json).unwrap();
+        stored["overwrite"] = json!(true);
+        record.parameters_json = stored.to_string();
+        stop_job(&node, &token, &name).await;
+        node.skip_seconds(2).await;
+        let job = record.id.clone();
+        let source = node.stat(&token, "common-files/p").await["Uuid"].take();
+        let position = json!({"target": "common-files/p", "source": source, "stepwise": true});
+        let claim = ClaimJob { job: job.clone(), node: 1, lease_seconds: 60 };
+        let report = ReportJob {
+            job,
+            node: 1,
+            lease_number: 1,
+            lease_seconds: 60,
+            position_json: position.to_string(),
+            ..ReportJob::default()
+        };
+        for what in [
+            job_command::What::Prune(PruneJobs { retention_seconds: 1, limit: 10 }),
+            job_command::What::Create(CreateJob { job: Some(record) }),
+            job_command::What::Claim(claim),
+            job_command::What::Report(report),
+        ] {
+            let what = command::What::Job(JobCommand { what: Some(what) });
+            node.propose_command(GroupId::SYSTEM, what).await;
+        }
+        if is_stopped {
+            stop_job(&node, &token, &name).await;
+            name = text_of(&again(&node, &name).await.json()["JobUuid"]);
+        }
+        node.skip_seconds(61).await;
+        let worker = node.start_worker();
+        assert_eq!(end_of(&node, &token, &name).await["Status"], "Finished");
+        assert_eq!(node.read("common-files/p/a").await.as_deref(), Ok("good"));
+        worker.stop().await;
+        node.stop().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_repeated_job_refuses_entries_that_have_only_taken_the_names() {
     let node = Node::start().await;
     let token = node.token().await;
@@ -168,6 +221,41 @@ async fn a_waiting_job_copies_a_file_that_was_saved_by_rename() {
     let worker = node.start_worker();
     assert_eq!(end_of(&node, &token, &job).await["Status"], "Finished");
     assert_eq!(node.dav("GET", "/dav/common-files/b", &[], "").await.text(), "new");
+    worker.stop().await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_copy_fails_if_entries_that_it_had_staged_are_gone() {
+    let node = Node::start().await;
+    let token = node.token().await;
+    node.mkdir("common-files/p").await;
+    node.write("common-files/p/a", "alpha").await;
+    let parameters = json!({"nodes": ["common-files/p"], "target": "personal-files/p"});
+    let name = begin(&node, &token, "copy", &parameters).await;
+    let source = node.stat(&token, "common-files/p").await["Uuid"].take();
+    let position = json!({
+        "target": "personal-files/p", "source": source, "stepwise": true,
+        "after": ["a"], "built": 1,
+    });
+    let job = bytes::Bytes::from(parse_job_name(&name).unwrap().0.to_vec());
+    let claim = ClaimJob { job: job.clone(), node: 1, lease_seconds: 60 };
+    let report = ReportJob {
+        job,
+        node: 1,
+        lease_number: 1,
+        lease_seconds: 60,
+        position_json: position.to_string(),
+        ..ReportJob::default()
+    };
+    for what in [job_command::What::Claim(claim), job_command::What::Report(report)] {
+        let what = command::What::Job(JobCommand { what: Some(what) });
+        node.propose_command(GroupId::SYSTEM, what).await;
+    }
+    node.skip_seconds(61).await;
+    let worker = node.start_worker();
+    let task = end_of(&node, &token, &name).await;
+    assert!(task["StatusMessage"].to_string().contains("was lost"), "{task}");
     worker.stop().await;
     node.stop().await;
 }

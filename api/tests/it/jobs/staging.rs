@@ -178,6 +178,22 @@ async fn a_resumed_move_accepts_a_copy_that_was_edited_and_renamed() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_resumed_move_leaves_a_renamed_copy_alone_if_its_source_has_changed() {
+    let node = Node::start().await;
+    let token = node.token().await;
+    let job = interrupted_move(&node, &token).await;
+    move_to(&node, "common-files/dir", "common-files/kept").await;
+    node.write("personal-files/dir/a", "newer").await;
+    let worker = node.start_worker();
+    let task = end_of(&node, &token, &job).await;
+    let kept = node.dav("PROPFIND", "/dav/common-files/kept", &[("depth", "0")], "").await;
+    assert_eq!(kept.status, 207, "{task}");
+    assert_eq!(node.read("personal-files/dir/a").await, Ok("newer".to_owned()));
+    worker.stop().await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_former_owner_of_a_move_deletes_nothing_from_the_staged_copy() {
     let node = Node::start().await;
     let (worker, token) = (node.start_worker(), node.token().await);

@@ -1,6 +1,6 @@
-//! Checks that a move has copied everything before it removes its source. A job copies only the
-//! entries that its user may see, but removes the whole source, so entries that are hidden from the
-//! user could be lost.
+//! Checks that a job has staged everything before it links its copy. A move copies only the entries
+//! that its user may see, but removes the whole source, so entries that are hidden from the user
+//! could be lost.
 //!
 //! These checks also read entries that are hidden from the user. Their error reveals nothing about
 //! those entries.
@@ -26,6 +26,20 @@ impl StagedCopy<'_> {
         let copy = self.stat_unrestricted(to, self.built_path(&[])).await?;
         let totals = |entry: Entry| entry.sums.map(|sums| (sums.files, sums.folders, sums.bytes));
         if copy.and_then(totals) == totals(source) { Ok(()) } else { Err(incomplete()) }
+    }
+
+    /// Fails unless a copy's staged folder has all entries that the job has counted. The job's
+    /// position is kept in another group, so it can outlive them, for example in a recovery.
+    pub(super) async fn check_staged_count(&self, position: &JobPosition) -> Result<(), Failure> {
+        let target = self.endpoints.target.subject();
+        let copy = self.stat_unrestricted(target, self.built_path(&[])).await?;
+        let sums = copy.and_then(|copy| copy.sums);
+        // A folder that is gone has been linked by an earlier owner of the job, or fails to link.
+        if sums.is_none_or(|sums| sums.files + sums.folders >= position.built) {
+            return Ok(());
+        }
+        let why = "a part of the unfinished copy was lost, so nothing was copied; copy it again";
+        Err(Failure::new(ErrorCode::Conflict, why))
     }
 
     /// Fails if the source has more differences than the `seen` ones that were visible to the user.

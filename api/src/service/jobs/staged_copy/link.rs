@@ -162,7 +162,7 @@ impl StagedCopy<'_> {
         Ok(HoldsStill { path: Some(path), condition, ..HoldsStill::default() })
     }
 
-    /// Moves the linked copy back into the hidden folder, unless someone has changed it.
+    /// Moves the linked copy back into the hidden folder, unless someone has changed or moved it.
     pub(in crate::service::jobs) async fn unlink(
         &mut self,
         position: &mut JobPosition,
@@ -177,7 +177,8 @@ impl StagedCopy<'_> {
             ..Precondition::default()
         };
         let back = MoveEntry {
-            from: Some(EntryPath { base: id_bytes(root.0), names: Vec::new() }),
+            from: Some(self.endpoints.target.subject().entry()),
+            expected: id_bytes(root.0),
             to: Some(self.built_path(&[])),
             condition: Some(condition),
             ..MoveEntry::default()
