@@ -488,3 +488,6 @@ pub(crate) const PROTOCOL_ERROR_CHARACTERS: usize = 400;
 pub(crate) const PLACEMENT_RECORDS_READ: u64 = 20_000;
 /// The number of such records per query.
 pub(crate) const PLACEMENT_RECORDS_PER_PAGE: u32 = 1_000;
+
+/// The time between attempts to commit an upload while its account must pause.
+pub(crate) const PAUSED_COMMIT_INTERVAL: Duration = Duration::from_secs(1);

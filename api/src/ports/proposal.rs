@@ -8,11 +8,13 @@ use skep_metadata::wire::meta::v1::{Command, NewContent, RejectionCode};
 use skep_raft::errors::ProposeError;
 use skep_raft::handle::Proposed;
 
+use crate::limits;
+
 /// A callback that reauthorizes a command. It yields `None` if the command must not be repeated.
 type Renewal = dyn Fn(Command) -> BoxFuture<'static, Option<Command>> + Send + Sync;
 
-/// A command that is reauthorized and retried if its only reason for rejection is that rights have
-/// changed.
+/// A command that is reauthorized and retried if it was rejected only because its account must
+/// pause or rights have changed.
 pub struct Proposal {
     command: Command,
     renewal: Option<Box<Renewal>>,
@@ -45,10 +47,16 @@ impl Proposal {
         let Some(renewal) = renewal else { return propose(command).await };
         loop {
             match propose(command.clone()).await {
-                Err(ProposeError::Rejected(stale))
-                    if stale.code() == RejectionCode::RightsStale =>
+                Err(ProposeError::Rejected(passing))
+                    if matches!(
+                        passing.code(),
+                        RejectionCode::RightsStale | RejectionCode::TooFrequent
+                    ) =>
                 {
-                    command = renewal(command).await.ok_or(ProposeError::Rejected(stale))?;
+                    if passing.code() == RejectionCode::TooFrequent {
+                        tokio::time::sleep(limits::PAUSED_COMMIT_INTERVAL).await;
+                    }
+                    command = renewal(command).await.ok_or(ProposeError::Rejected(passing))?;
                 }
                 answer => return answer,
             }

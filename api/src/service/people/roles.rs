@@ -1,5 +1,7 @@
 //! Roles, teams and their members. Administrators manage roles, and users manage teams.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
 use skep_metadata::state::limits::USERS_NAMED_MAX;
 use skep_metadata::state::people::{RoleHolder, group_of};
@@ -111,8 +113,9 @@ pub(crate) async fn change_members(caller: &Caller, sent: &TeamChange) -> Result
             Ok(id) => Ok(id_bytes(id.0)),
             Err(_login) => find(name),
         };
-        let add = sent.add.iter().map(find).collect::<Result<_, _>>()?;
-        let remove = sent.remove.iter().map(any).collect::<Result<_, _>>()?;
+        let add = sent.add.iter().map(find).collect::<Result<BTreeSet<_>, _>>()?;
+        let remove = sent.remove.iter().map(any).collect::<Result<BTreeSet<_>, _>>()?;
+        let (add, remove) = (add.into_iter().collect(), remove.into_iter().collect());
         Ok(Some(What::SetMembers(SetMembers { team: team.id, add, remove })))
     };
     change(caller, plan).await

@@ -19,16 +19,20 @@ use crate::wire::meta::v1::{
     TreeCommand, command, tree_command,
 };
 
-/// Captures the rights that a command may change, before it runs. Returns `None` if the command is
-/// not audited.
+/// Captures the rights that a command may change, before it runs.
 pub(super) fn before(
     transaction: &Transaction<'_>,
     command: &Command,
-) -> Result<Option<Statements>, StateError> {
-    if transaction.actor().login.is_empty() && transaction.client_address().is_empty() {
-        return Ok(None);
+) -> Result<Statements, StateError> {
+    if is_audited(transaction) {
+        Statements::of(transaction.state(), command)
+    } else {
+        Ok(Statements::default())
     }
-    Statements::of(transaction.state(), command).map(Some)
+}
+
+fn is_audited(transaction: &Transaction<'_>) -> bool {
+    !transaction.actor().login.is_empty() || !transaction.client_address().is_empty()
 }
 
 /// Writes the audit record of a completed command. A successful batch gets one record per change.
@@ -36,12 +40,14 @@ pub(super) fn record_outcome(
     transaction: &mut Transaction<'_>,
     command: &Command,
     outcome: &Outcome,
-    before: Option<Statements>,
+    before: &Statements,
 ) -> Result<(), StateError> {
-    let Some(before) = before else { return Ok(()) };
+    if !is_audited(transaction) {
+        return Ok(());
+    }
     match outcome {
         Outcome::Done(done) if done.replayed => {}
-        Outcome::Done(done) => record_success(transaction, command, done, &before)?,
+        Outcome::Done(done) => record_success(transaction, command, done, before)?,
         Outcome::Rejection(rejection) => record_rejection(transaction, command, rejection)?,
         Outcome::SessionOpened(_)
         | Outcome::SessionExpired(_)

@@ -12,34 +12,55 @@ use crate::state::rejection::{Stop, refuse_with};
 use crate::state::transaction::Transaction;
 use crate::store::StateError;
 use crate::wire::meta::v1::tree_command::What;
-use crate::wire::meta::v1::{Command, RejectionCode, TreeCommand, command};
+use crate::wire::meta::v1::{Command, RejectionCode, TreeCommand, command, outcome};
 
 const SECOND: u64 = 1_000_000;
 /// The time in which a full bucket drains.
 const BURST: u64 = (limits::READS_WITHOUT_PAUSE / limits::READS_PER_SECOND) as u64 * SECOND;
 
-/// Rejects a tree command during its account's pause. The rejection's value is the seconds left.
-pub(super) fn check(transaction: &mut Transaction<'_>, command: &Command) -> Result<(), Stop> {
-    let Some(command::What::Tree(tree)) = &command.what else { return Ok(()) };
-    // Never reject `PutFile`, because that would throw away the file's whole upload. Reject other
-    // commands only if they can be large, or if others are waiting.
-    let may_pause = is_large(tree) || transaction.is_contended();
-    if matches!(tree.what, Some(What::PutFile(_))) || !may_pause {
-        return Ok(());
+/// Runs a command unless its account must pause. A rejection's value is the seconds left.
+///
+/// Changes to the tree are rejected during a pause. Commits of files and all other commands still
+/// run if they are cheap, so that an upload is not thrown away.
+pub(super) fn run<T>(
+    transaction: &mut Transaction<'_>,
+    command: &Command,
+    work: impl FnOnce(&mut Transaction<'_>) -> Result<T, Stop>,
+) -> Result<T, Stop> {
+    let tree = if let Some(command::What::Tree(tree)) = &command.what { Some(tree) } else { None };
+    let may_pause = tree.is_some_and(is_large) || transaction.is_contended();
+    let seconds = if may_pause { seconds_left(transaction)? } else { 0 };
+    if seconds == 0 {
+        return work(transaction);
     }
-    let Some(key) = key_of(transaction) else { return Ok(()) };
-    let Some(empty_at) = transaction.get(&key)? else { return Ok(()) };
+    let refusal = || {
+        let detail = format!("your last changes were very large; try again in {seconds} s");
+        refuse_with(RejectionCode::TooFrequent, detail, seconds)
+    };
+    if tree.is_some_and(|tree| !matches!(tree.what, Some(What::PutFile(_)))) {
+        return Err(refusal());
+    }
+    // Nearly all reads so far have checked new chunks, which also take a few reads to record.
+    let reads_max = limits::READS_FREE + limits::READS_PER_CHECKED_CHUNK * transaction.reads();
+    match transaction.with_read_limit(reads_max, work) {
+        Err(Stop::Refused(_)) if transaction.reads() > reads_max => Err(refusal()),
+        result => result,
+    }
+}
+
+/// Returns the seconds for which the command's account must still pause.
+fn seconds_left(transaction: &mut Transaction<'_>) -> Result<u64, StateError> {
+    let Some(key) = key_of(transaction) else { return Ok(0) };
+    let Some(empty_at) = transaction.get(&key)? else { return Ok(0) };
     let left = empty_at.saturating_sub(transaction.clock());
     let seconds = left.saturating_sub(BURST).div_ceil(SECOND);
     // Delete the bucket if it has drained. Also delete it if the pause exceeds the maximum, which
     // can only happen if the clock has been set back.
     if left == 0 || seconds > limits::PAUSE_SECONDS_MAX {
         transaction.delete(&key);
-    } else if seconds > 0 {
-        let detail = format!("your last changes were very large; try again in {seconds} s");
-        return Err(refuse_with(RejectionCode::TooFrequent, detail, seconds));
+        return Ok(0);
     }
-    Ok(())
+    Ok(seconds)
 }
 
 /// Returns true for the kinds of commands that change many entries.
@@ -48,7 +69,17 @@ pub(super) fn is_large(tree: &TreeCommand) -> bool {
 }
 
 /// Adds the reads of the command that has just run to its account's bucket.
-pub(super) fn count(transaction: &mut Transaction<'_>) -> Result<(), StateError> {
+pub(super) fn count(
+    transaction: &mut Transaction<'_>,
+    outcome: &outcome::What,
+) -> Result<(), StateError> {
+    // Retries during a pause are cheap, and must not prolong it.
+    if let outcome::What::Rejection(rejection) = outcome
+        && rejection.code() == RejectionCode::TooFrequent
+        && rejection.value > 0
+    {
+        return Ok(());
+    }
     let reads = transaction.reads();
     let free =
         if transaction.is_contended() { limits::READS_FREE } else { limits::READS_WITHOUT_PAUSE };

@@ -8,6 +8,7 @@
 //! - While a session is open, every outcome that its sender still awaits is retained.
 //! - A proposal for an unknown session never opens that session implicitly.
 
+use super::rights_change::Statements;
 use super::{audit, pace};
 use crate::command;
 use crate::keys::{AnswerKey, SessionKey};
@@ -84,9 +85,10 @@ fn execute(transaction: &mut Transaction<'_>, command: &Command) -> Result<Outco
     transaction.keep();
     let totals = transaction.totals();
     transaction.set_caller(command)?;
-    let before = audit::before(transaction, command)?;
+    let mut before = Statements::default();
     let reads_max = reads_max(transaction, command);
-    let what = match transaction.with_read_limit(reads_max, |it| execute_once(it, command)) {
+    let work = |it: &mut Transaction<'_>| execute_once(it, command, &mut before);
+    let what = match transaction.with_read_limit(reads_max, work) {
         Ok(what) => what,
         Err(Stop::Refused(rejection)) => {
             transaction.roll_back();
@@ -95,8 +97,8 @@ fn execute(transaction: &mut Transaction<'_>, command: &Command) -> Result<Outco
         }
         Err(Stop::Failed(error)) => return Err(error),
     };
-    pace::count(transaction)?;
-    audit::record_outcome(transaction, command, &what, before)?;
+    audit::record_outcome(transaction, command, &what, &before)?;
+    pace::count(transaction, &what)?;
     transaction.keep();
     Ok(outcome(transaction, what))
 }
@@ -109,15 +111,26 @@ fn reads_max(transaction: &Transaction<'_>, command: &Command) -> usize {
 }
 
 /// Runs a command subject to its conditions, fence and quotas. Returns the stored result instead if
-/// it has already run under its idempotency key.
-fn execute_once(transaction: &mut Transaction<'_>, command: &Command) -> Result<What, Stop> {
+/// it has already run under its idempotency key. `before` gets the rights that it may change.
+fn execute_once(
+    transaction: &mut Transaction<'_>,
+    command: &Command,
+    before: &mut Statements,
+) -> Result<What, Stop> {
     new_instances::check(transaction, command)?;
     if let Some(asked) = &command.idempotency
         && let Some(done) = idempotent::replay(transaction, asked)?
     {
         return Ok(What::Done(done));
     }
-    pace::check(transaction, command)?;
+    pace::run(transaction, command, |transaction| {
+        *before = audit::before(transaction, command)?;
+        execute_new(transaction, command)
+    })
+}
+
+fn execute_new(transaction: &mut Transaction<'_>, command: &Command) -> Result<What, Stop> {
+    transaction.set_reaches(command)?;
     let before = quota::before(transaction, command)?;
     if_header::check(transaction, command)?;
     let what = command::apply(transaction, command)?;

@@ -72,7 +72,7 @@ pub(super) fn versions(
     let mut count = 0;
     let mut more = was_full;
     for key in due {
-        if room == 0 {
+        if room == 0 || transaction.reads() > limits::UPKEEP_READS {
             more = true;
             break;
         }

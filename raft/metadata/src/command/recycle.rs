@@ -134,13 +134,19 @@ pub(super) fn empty(transaction: &mut Transaction<'_>, command: &EmptyBins) -> R
             .take(limit)
             .collect::<Result<Vec<_>, _>>()?
     };
-    let cursor = rows
+    let mut cursor = rows
         .last()
         .filter(|_| rows.len() == limit)
         .map(|(key, ())| key.to_bytes())
         .unwrap_or_default();
     let mut count = 0;
+    let mut previous: Option<RecycledKey> = None;
     for (key, ()) in rows {
+        if let Some(previous) = previous.filter(|_| transaction.reads() > limits::UPKEEP_READS) {
+            cursor = previous.to_bytes();
+            break;
+        }
+        previous = Some(RecycledKey { since: key.since, entry: key.entry });
         let located = path::locate(transaction.state(), key.entry)?;
         let record = transaction.get(&ByIdKey { entry: key.entry })?;
         let is_recycled = record

@@ -20,6 +20,8 @@ pub(crate) const READS_MAX: usize = 3_000_000;
 pub(crate) const READS_WITHOUT_PAUSE: usize = 1_000_000;
 /// The number of reads up to which a command never counts towards a pause.
 pub(crate) const READS_FREE: usize = 256;
+/// The number of reads after which a step of upkeep leaves its remaining entries to the next.
+pub(crate) const UPKEEP_READS: usize = 100_000;
 /// The number of reads beyond that burst that adds one second to the account's pause.
 pub(crate) const READS_PER_SECOND: usize = 100_000;
 /// The longest such pause. Jobs retry for longer than this.
@@ -28,6 +30,12 @@ pub(crate) const PAUSE_SECONDS_MAX: u64 = 45;
 pub(crate) const BYTES_PER_READ: usize = 256;
 /// The number of reads that starting a scan counts as.
 pub(crate) const READS_PER_SCAN: usize = 4;
+/// The reads that a paused account's command may make for each one that checked a new chunk.
+pub(crate) const READS_PER_CHECKED_CHUNK: usize = 5;
+/// The number of comparisons of a folder with a layer or a rule that count as one read.
+pub(crate) const COMPARISONS_PER_READ: usize = 32;
+/// The bytes of a note that count as one read when a rule tests each of its tags.
+pub(crate) const TESTED_BYTES_PER_READ: usize = 16;
 /// The maximum number of present and former ancestors that are checked to find the rights on a
 /// recycled entry.
 pub(crate) const JUDGED_FOLDERS_MAX: usize = 2_048;

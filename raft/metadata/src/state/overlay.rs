@@ -196,6 +196,10 @@ fn encoded(record: impl Message) -> Bytes {
 }
 
 impl ReadState for Overlay<'_> {
+    fn charge(&self, reads: usize) {
+        self.reads.fetch_add(reads, Relaxed);
+    }
+
     fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, StateError> {
         if let Some(value) = self.decoded(family, key) {
             return Ok(Some(value));
@@ -219,12 +223,14 @@ impl ReadState for Overlay<'_> {
         if !is_nonempty_range(start, end) {
             return base;
         }
-        let changed = self
-            .changes
-            .of(family)
-            .range::<[u8], _>((start, end))
-            .map(|(key, value)| (key.clone(), value.clone()));
-        self.reads.fetch_add(limits::READS_PER_SCAN, Relaxed);
+        let changed = self.changes.of(family).range::<[u8], _>((start, end)).map(|(key, value)| {
+            // A scan does not return a deleted row, but must step over it.
+            self.charge(usize::from(value.is_none()));
+            (key.clone(), value.clone())
+        });
+        if self.reads.fetch_add(limits::READS_PER_SCAN, Relaxed) > self.reads_max {
+            return Box::new(std::iter::once(Err(StateError::TooManyReads)));
+        }
         let rows: Rows<'a> = Box::new(merged(base, changed, direction).map(move |row| {
             let (key, value) = row?;
             self.count_read(Some(&value))?;
@@ -314,6 +320,15 @@ mod tests {
         let rows =
             state.scan(Family::Tree, Bound::Included(&[from]), Bound::Excluded(&[to]), direction);
         rows.map(|row| row.map(|(key, value)| (key[0], value[0])).unwrap()).collect()
+    }
+
+    #[test]
+    fn a_scan_is_charged_for_the_rows_that_the_entry_has_deleted() {
+        let snapshot = MemoryStore::new().snapshot();
+        let mut overlay = Overlay::over(&*snapshot);
+        (0..200).for_each(|number| overlay.set(Family::Tree, key(number), None));
+        assert!(read(&overlay, Direction::Forward, 0, 200).is_empty(), "all rows are deleted");
+        assert!(overlay.reads() >= 200, "{} reads", overlay.reads());
     }
 
     proptest! {

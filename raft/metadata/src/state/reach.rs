@@ -34,7 +34,7 @@ pub(crate) use file_checks::{check_arrival, check_new_time};
 pub(crate) use sight::{Sight, Trail};
 
 use crate::state::rights::bits;
-use crate::state::{lineage, path};
+use crate::state::{limits, lineage, path};
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::{Layer, Reach};
 
@@ -52,6 +52,13 @@ static CLOSED: LazyLock<Reach> =
 #[must_use]
 pub fn rights_at(reach: &Reach, chain: &[EntryId]) -> u32 {
     reach.layers.iter().fold(bits::ALL, |all, layer| all & judge(layer, chain).0)
+}
+
+/// Like [`rights_at`] for an optional reach, and charges the command for a long chain.
+fn charged_rights_at(state: &dyn ReadState, reach: Option<&Reach>, chain: &[EntryId]) -> u32 {
+    let Some(reach) = reach else { return bits::ALL };
+    state.charge(reach.layers.len() * chain.len() / limits::COMPARISONS_PER_READ);
+    rights_at(reach, chain)
 }
 
 /// Returns the rights that one layer allows on an entry, and the entry named by the row that

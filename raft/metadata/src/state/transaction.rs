@@ -125,12 +125,6 @@ impl<'a> Transaction<'a> {
     pub(crate) fn set_caller(&mut self, command: &Command) -> Result<(), StateError> {
         assert!(self.overlay.is_at_savepoint(), "a rejection would roll back earlier changes");
         assert!(!self.is_folder_cache_enabled(), "the folder cache outlived its batch");
-        let reaches_of = |sent| Reaches::of(&self.overlay, sent, self.stamp);
-        let mut step_reaches = BTreeMap::new();
-        for own in &command.step_reaches {
-            let reaches = reaches_of((&own.reach, &own.source_reach))?;
-            step_reaches.extend(own.steps.iter().map(|step| (*step, reaches.clone())));
-        }
         let user = command.actor.as_ref().map_or(&[][..], |actor| &actor.user);
         self.context = CommandContext {
             account: [&command.account[..], user].into_iter().find_map(|id| id.try_into().ok()),
@@ -142,8 +136,8 @@ impl<'a> Transaction<'a> {
             fence: command.fence,
             restrictions: command.restrictions.clone().unwrap_or_default(),
             inspected: Cell::new(0),
-            reaches: reaches_of((&command.reach, &command.source_reach))?,
-            step_reaches,
+            reaches: Reaches::default(),
+            step_reaches: BTreeMap::new(),
             changed_rights: false,
         };
         self.fence_met = false;
@@ -151,6 +145,17 @@ impl<'a> Transaction<'a> {
         let highest = self.get(&RightsIndexKey {})?.unwrap_or(0);
         if command.rights_index > highest {
             self.put(&RightsIndexKey {}, &command.rights_index);
+        }
+        Ok(())
+    }
+
+    /// Resolves a command's reaches, which can be expensive. Nothing is restricted before this.
+    pub(crate) fn set_reaches(&mut self, command: &Command) -> Result<(), StateError> {
+        let reaches_of = |sent| Reaches::of(&self.overlay, sent, self.stamp);
+        self.context.reaches = reaches_of((&command.reach, &command.source_reach))?;
+        for own in &command.step_reaches {
+            let reaches = reaches_of((&own.reach, &own.source_reach))?;
+            self.context.step_reaches.extend(own.steps.iter().map(|step| (*step, reaches.clone())));
         }
         Ok(())
     }

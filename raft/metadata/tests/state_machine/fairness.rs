@@ -5,10 +5,10 @@ use skep_metadata::wire::meta::v1::{
     Actor, Batch, BatchStep, CancelJob, ClaimJob, Command, CreateJob, JobCommand, JobRecord,
     JobState, LockKind, LocksQuery, OpenUpload, Proposal, PruneJobs, RejectionCode, ReportJob,
     SetLock, SetMeta, TreeBatch, answer, batch_step, command, content_command, job_command,
-    outcome, query, tree_command,
+    new_content, outcome, query, tree_command,
 };
 
-use super::group::{Group, content, id, path, tree};
+use super::group::{Group, content, id, path, put_of, tree};
 
 const EVE: u64 = 1;
 const BOB: u64 = 2;
@@ -66,6 +66,26 @@ fn one_entry_cannot_hold_any_number_of_expensive_batches() {
     let (mut group, batch) = expensive_batch();
     let refused = refusals(&mut group, entry(vec![by(EVE, 0, batch); 30]));
     assert_eq!(refused.last(), Some(&RejectionCode::TooFrequent));
+}
+
+#[test]
+fn a_paused_account_commits_only_cheap_files() {
+    let (mut group, batch) = expensive_batch();
+    let deep = "/e".repeat(200);
+    for depth in 1..=200 {
+        group.mkdir(&deep[..2 * depth]).unwrap();
+    }
+    assert!(!refusals(&mut group, entry(vec![by(EVE, 0, batch); 30])).is_empty());
+    let mut put = |account: u64, folder: &str| {
+        let empty = new_content::From::Inlined(bytes::Bytes::new());
+        let put = put_of(&format!("{folder}/file"), group.id(), group.id(), 0, empty);
+        let put = by(account, 0, tree(tree_command::What::PutFile(put)));
+        refusals(&mut group, Batch { contended: true, ..entry([put]) })
+    };
+    assert_eq!(put(EVE, "/d"), []);
+    assert_eq!(put(EVE, &deep), [RejectionCode::TooFrequent]);
+    assert_eq!(put(BOB, &deep), []);
+    group.check();
 }
 
 #[test]

@@ -1,10 +1,11 @@
 //! Tests that small commands and queries cannot produce huge changes or answers.
 
+use skep_metadata::state::rights::bits;
 use skep_metadata::wire::meta::v1::batch_step::What;
 use skep_metadata::wire::meta::v1::{
-    Actor, BatchStep, Command, CopyEntry, CreateFolder, DeleteEntry, DiffQuery, Done, MoveEntry,
-    OpenSession, Proposal, Rejection, RejectionCode, SetMeta, TreeBatch, WalkQuery, answer,
-    command, outcome, query, tree_command,
+    Actor, BatchStep, Command, CopyEntry, CreateFolder, DeleteEntry, DiffQuery, Done, HoldsStill,
+    Layer, MoveEntry, OpenSession, Proposal, Reach, Rejection, RejectionCode, SetMeta, TreeBatch,
+    WalkQuery, answer, command, outcome, query, tree_command,
 };
 
 use super::group::{Group, code, id, path, tree};
@@ -170,4 +171,24 @@ fn the_search_for_a_free_name_does_not_overflow() {
         DeleteEntry { path: path("/a"), recycle_root: path("/"), ..DeleteEntry::default() };
     let refused = group.tree(tree_command::What::DeleteEntry(delete));
     assert_eq!(code(refused), RejectionCode::LimitReached);
+}
+
+#[test]
+fn judging_deep_folders_counts_as_reading() {
+    let mut group = Group::datasource();
+    let mut deep = String::new();
+    for _ in 0..200 {
+        deep.push_str("/d");
+        group.mkdir(&deep).unwrap();
+    }
+    let still = HoldsStill { path: path(&deep), ..HoldsStill::default() };
+    let steps = vec![BatchStep { what: Some(What::HoldsStill(still)) }; 2_000];
+    let what = Some(tree(tree_command::What::Batch(TreeBatch { steps })));
+    let layers = vec![Layer { rights: bits::ALL, ..Layer::default() }; 4];
+    for reach in [None, Some(Reach { layers, ..Reach::default() })] {
+        let is_judged = reach.is_some();
+        let command = Some(Command { what: what.clone(), reach, ..Command::default() });
+        let outcome = group.batch(vec![Proposal { command, ..Proposal::default() }]).remove(0);
+        assert_eq!(matches!(outcome.what, Some(outcome::What::Rejection(_))), is_judged);
+    }
 }

@@ -6,9 +6,9 @@
 
 use super::{Sight, Trail};
 use crate::keys::ByIdKey;
-use crate::state::read;
 use crate::state::rights::{bits, entry_rules};
 use crate::state::tree::bytes_of;
+use crate::state::{limits, read};
 use crate::store::StateError;
 use crate::wire::meta::v1::{CurrentRecord, EntryKind};
 
@@ -45,7 +45,9 @@ impl Sight<'_> {
     ) -> Result<u32, StateError> {
         let mut denied = 0;
         let paths = || self.tested_paths(trail, name);
-        for rule in self.reach.into_iter().flat_map(|reach| &reach.entry_rules) {
+        let rules = self.reach.map_or(&[][..], |reach| &reach.entry_rules);
+        self.state.charge(rules.len() * trail.judged_chain().len() / limits::COMPARISONS_PER_READ);
+        for rule in rules {
             for name in trail.tested_names(name) {
                 if trail.is_within(&rule.within)
                     && entry_rules::record_passes(self.state, &rule.tests, name, current, paths)?

@@ -82,9 +82,10 @@ fn collect(
         let moves =
             read::get(state, &ByIdKey { entry: *folder })?.unwrap_or_default().former_places;
         for place in moves.into_iter().filter(|place| place.left_at > arrived_at) {
-            let below = concatenated(chain.get(depth..).unwrap_or_default());
-            let ancestors = place.ancestors.into_iter().chain(below).collect();
-            places.push(FormerPlace { ancestors, left_at: place.left_at });
+            let mut ancestors = place.ancestors.to_vec();
+            ancestors.extend(concatenated(chain.get(depth..).unwrap_or_default()));
+            state.charge(ancestors.len() / limits::BYTES_PER_READ);
+            places.push(FormerPlace { ancestors: ancestors.into(), left_at: place.left_at });
         }
     }
     Ok(places)

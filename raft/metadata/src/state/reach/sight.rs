@@ -7,7 +7,7 @@
 
 use skep_placement::ids::EntryId;
 
-use super::{BIN, CLOSED, PRESENT_ONLY, former_places, judge, rights_at};
+use super::{BIN, CLOSED, PRESENT_ONLY, charged_rights_at, former_places, judge};
 use crate::keys::{ByIdKey, CurrentKey, Descending, HistoryKey, TerminatedName, VersionKey};
 use crate::state::path::{self, Located, Lookup};
 use crate::state::rights::bits;
@@ -375,7 +375,7 @@ impl<'a> Sight<'a> {
     }
 
     fn judged(&self, trail: Trail) -> Trail {
-        let at = |chain: &[EntryId]| self.reach.map_or(bits::ALL, |reach| rights_at(reach, chain));
+        let at = |chain: &[EntryId]| charged_rights_at(self.state, self.reach, chain);
         let rights = at(&trail.chain) & trail.with_origin.as_deref().map_or(bits::ALL, at);
         Trail { rights: if trail.is_too_old { 0 } else { rights }, ..trail }
     }

@@ -7,7 +7,7 @@
 
 use super::pattern::Pattern;
 use crate::keys::{EntryMetaKey, TrailingName};
-use crate::state::read;
+use crate::state::{limits, read};
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::{CurrentRecord, Entry, EntryKind, EntryProperty, EntryTest};
 
@@ -70,6 +70,7 @@ pub(crate) fn record_passes(
             None
         };
         let note = note.as_ref().map(|note| note.json.as_str());
+        state.charge(note.map_or(0, str::len) / limits::TESTED_BYTES_PER_READ);
         let paths = &if test.property() == EntryProperty::Path { paths()? } else { Vec::new() };
         let file = TestedFile {
             kind: current.kind(),
