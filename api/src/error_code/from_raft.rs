@@ -12,7 +12,7 @@ const ALREADY_COMMITTED: &str = "this content was already committed; \
 const WORKSPACES_OVERLAP: &str = "two workspaces would show the same files, \
     so access to one would also expose the other; \
     choose another folder, or allow the overlap";
-const HOLDS_WORKSPACE: &str = "a workspace would lose its folder; \
+const HOLDS_WORKSPACE: &str = "a workspace would lose its folder, or lie inside another one; \
     delete the workspace first, or leave this folder where it is";
 
 impl From<QueryError> for Failure {

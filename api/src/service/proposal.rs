@@ -109,7 +109,7 @@ impl Service {
     ) -> Result<Proposed, Failure> {
         let place = proof.subject();
         place.refuse_top_level()?;
-        let restrictions = self.restrictions_for(place, &what, context).await?;
+        let restrictions = self.restrictions_for(proof, &what, context).await?;
         let what = command::What::Tree(TreeCommand { what: Some(what) });
         let command = Command { restrictions, ..self.command_for(proof, what, context) };
         let proposed = self.submit(proof, place.group(), command, context, further).await;

@@ -5,30 +5,87 @@
 
 use std::collections::BTreeSet;
 
+use bytes::Bytes;
 use skep_metadata::state::limits::PAGE_MAX;
 use skep_metadata::state::{lineage, rights};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::tree_command::What;
 use skep_metadata::wire::meta::v1::{
-    BatchStep, Command, Entry, EntryPath, LocateManyQuery, Query, Restrictions, answer, batch_step,
-    query,
+    BatchStep, Command, Entry, EntryPath, LocateAnswer, LocateManyQuery, MoveEntry, Query, Reach,
+    Restrictions, answer, batch_step, query,
 };
+use skep_placement::ids::EntryId;
 
 use super::place::Place;
 use super::tree::{entry_id, is_folder};
 use super::{Service, required};
+use crate::auth::rights::{Action, Authorized};
 use crate::error_code::Failure;
 use crate::request_context::RequestContext;
 
 impl Service {
     /// Returns the restrictions for a command, or `None` if it cannot lift any.
-    pub(super) async fn restrictions_for(
+    pub(super) async fn restrictions_for<A: Action>(
+        &self,
+        proof: &Authorized<A, Place>,
+        what: &What,
+        context: &RequestContext,
+    ) -> Result<Option<Restrictions>, Failure> {
+        let place = proof.subject();
+        let mut restrictions = self.restrictions_on_targets(place, what, context).await?;
+        if moves(what).next().is_some() && !proof.who().is_operator() {
+            let view = self.metadata().system(context.deadline()).await?;
+            restrictions.granted = rights::granted_entries(&view, proof.who().identity().user)?;
+        }
+        if proof.reach().is_some_and(|reach| withholds_downloads(reach)) {
+            restrictions.unshared = self.unshared_above_targets(place, what, context).await?;
+        }
+        Ok((restrictions != Restrictions::default()).then_some(restrictions))
+    }
+
+    /// Returns the sorted ids of the folders that a command moves entries into, and of their
+    /// ancestors, without the roots of workspaces and shares.
+    async fn unshared_above_targets(
         &self,
         place: &Place,
         what: &What,
         context: &RequestContext,
-    ) -> Result<Option<Restrictions>, Failure> {
-        let Some(ends) = overwrites(what) else { return Ok(None) };
+    ) -> Result<Vec<Bytes>, Failure> {
+        let parents: BTreeSet<_> = moves(what)
+            .filter_map(|command| command.to.as_ref())
+            .filter_map(|to| Some((&to.base, to.names.split_last()?.1)))
+            .collect();
+        let parents: Vec<_> = parents
+            .into_iter()
+            .map(|(base, names)| EntryPath { base: base.clone(), names: names.to_vec() })
+            .collect();
+        if parents.is_empty() {
+            return Ok(Vec::new());
+        }
+        let mut folders = BTreeSet::new();
+        for found in self.located_at(place, &parents, context).await? {
+            folders.extend(found.ancestors.into_iter().chain(found.entry.map(|it| it.entry)));
+        }
+        let view = self.metadata().system(context.deadline()).await?;
+        let mut unshared = Vec::new();
+        for folder in folders {
+            if let Ok(id) = EntryId::try_from(folder.as_ref())
+                && view.workspaces_at(place.datasource(), id)?.is_empty()
+            {
+                unshared.push(folder);
+            }
+        }
+        Ok(unshared)
+    }
+
+    /// Returns the restrictions and shares that a command could lift by replacing an entry.
+    async fn restrictions_on_targets(
+        &self,
+        place: &Place,
+        what: &What,
+        context: &RequestContext,
+    ) -> Result<Restrictions, Failure> {
+        let Some(ends) = overwrites(what) else { return Ok(Restrictions::default()) };
         let ends = self.entries_at(place, &ends, context).await?;
         let view = self.metadata().system(context.deadline()).await?;
         let mut restrictions = rights::restrictions(&view)?;
@@ -67,7 +124,7 @@ impl Service {
             }
             _ => {}
         }
-        Ok((restrictions != Restrictions::default()).then_some(restrictions))
+        Ok(restrictions)
     }
 
     /// Returns the entry at each path, even if it is hidden from the caller.
@@ -77,6 +134,16 @@ impl Service {
         paths: &[EntryPath],
         context: &RequestContext,
     ) -> Result<Vec<Option<Entry>>, Failure> {
+        let located = self.located_at(place, paths, context).await?;
+        Ok(located.into_iter().map(|found| found.entry).collect())
+    }
+
+    async fn located_at(
+        &self,
+        place: &Place,
+        paths: &[EntryPath],
+        context: &RequestContext,
+    ) -> Result<Vec<LocateAnswer>, Failure> {
         let mut entries = Vec::with_capacity(paths.len());
         for some in paths.chunks(PAGE_MAX) {
             let wanted = LocateManyQuery { paths: some.to_vec(), ..LocateManyQuery::default() };
@@ -87,7 +154,7 @@ impl Service {
                 Some(answer::What::LocateMany(located)) => Some(located.found),
                 _ => None,
             };
-            entries.extend(required(found, "entries")?.into_iter().map(|found| found.entry));
+            entries.extend(required(found, "entries")?);
         }
         Ok(entries)
     }
@@ -108,6 +175,29 @@ pub(super) fn confine_notes(
     Ok(())
 }
 
+/// Returns true if there may be an entry that a reach does not allow to download.
+fn withholds_downloads(reach: &Reach) -> bool {
+    let lacks = |rights: u32| rights & rights::bits::DOWNLOAD == 0;
+    reach.entry_rules.iter().any(|rule| !lacks(rule.denied))
+        || reach
+            .layers
+            .iter()
+            .any(|layer| lacks(layer.rights) || layer.at.iter().any(|row| lacks(row.rights)))
+}
+
+/// Returns the moves in a command.
+fn moves(what: &What) -> impl Iterator<Item = &MoveEntry> {
+    let (single, steps) = match what {
+        What::MoveEntry(command) => (Some(command), [].as_slice()),
+        What::Batch(batch) => (None, batch.steps.as_slice()),
+        _ => (None, [].as_slice()),
+    };
+    single.into_iter().chain(steps.iter().filter_map(|step| match &step.what {
+        Some(batch_step::What::MoveEntry(command)) => Some(command),
+        _ => None,
+    }))
+}
+
 /// Returns the source and then the target of each move or copy that may overwrite, or `None` if the
 /// command can replace nothing.
 fn overwrites(what: &What) -> Option<Vec<EntryPath>> {
@@ -115,10 +205,7 @@ fn overwrites(what: &What) -> Option<Vec<EntryPath>> {
         What::MoveEntry(command) if command.overwrite => vec![&command.from, &command.to],
         What::CopyEntry(command) if command.overwrite => vec![&command.from, &command.to],
         What::Batch(batch) if batch.steps.iter().any(may_replace) => {
-            let moves = batch.steps.iter().filter_map(|step| match &step.what {
-                Some(batch_step::What::MoveEntry(command)) if command.overwrite => Some(command),
-                _ => None,
-            });
+            let moves = moves(what).filter(|command| command.overwrite);
             moves.flat_map(|command| [&command.from, &command.to]).collect()
         }
         _ => return None,

@@ -108,6 +108,12 @@ impl UserPlan<'_> {
         let policies = policies.map(|rows| self.without_own_rights(rows));
         viewer.set_policies(&Visibility::of_user(&was), policies.as_ref(), &mut user.policies)?;
         let roles = self.roles(viewer, &was)?;
+        // Anybody can create an external user under the login of a future colleague.
+        let is_guessed = !is_new && !was.owner.is_empty() && self.form.id.is_none();
+        if is_guessed && (user.group != was.group || roles.is_some()) {
+            let detail = "this login belongs to an external user; send its Uuid too";
+            return Err(Failure::new(ErrorCode::Conflict, detail));
+        }
         let password = if is_new { None } else { self.password(&edit)? };
         let is_changed = is_new || user != was;
         let put = PutUser { user: Some(user), changed_at_was: was.changed_at };

@@ -11,7 +11,7 @@ impl Office {
         self.rule_on("acl", action, matching(key, pattern)).await;
     }
 
-    async fn rule_on(&self, resource: &str, action: &str, conditions: Value) {
+    pub(super) async fn rule_on(&self, resource: &str, action: &str, conditions: Value) {
         let group = json!({"Uuid": new_uuid(), "ResourceGroup": "acl", "Policies": [{
             "id": "rule", "effect": "deny", "subjects": ["user:bob"], "resources": [resource],
             "actions": [action], "conditions": conditions,

@@ -1,4 +1,6 @@
-//! Tests that a move to another datasource does not lose entries that the moving user cannot see.
+//! Tests that a move neither loses nor uncovers entries that are restricted for the moving user.
+
+use serde_json::json;
 
 use super::Office;
 
@@ -45,5 +47,31 @@ async fn a_restricted_move_catches_up_only_with_changes_that_it_can_see() {
     }
     assert_eq!(office.dav(bob, "GET", "personal-files/old/a.txt", "").await.text(), "later");
     worker.stop().await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_file_that_may_not_be_downloaded_cannot_enter_a_shared_folder() {
+    let files = ["common-files/a.txt", "common-files/team/old.txt", "common-files/plain/deep"];
+    let office = Office::with(&files).await;
+    office.share(&["common-files/team"], "r").await;
+    office.rule_on("acl", "download", json!({})).await;
+    let script = "MOVE ~/a.txt ~/team/a.txt 403
+                  MOVE ~/a.txt ~/plain/deep/a.txt 201
+                  MOVE ~/plain ~/team/plain 403
+                  DELETE ~/team/old.txt 204
+                  MOVE ~/recycle_bin/old.txt ~/team/old.txt 403
+                  MOVE ~/recycle_bin/old.txt ~/plain/old.txt 201";
+    office.play(&office.bob, script).await;
+    let batch = json!({"Operations": [
+        {"Type": "MOVE", "Path": "common-files/team", "Target": "common-files/other"},
+        {"Type": "MOVE", "Path": "common-files/plain", "Target": "common-files/other/plain"},
+    ]});
+    assert_eq!(office.node.status_as(&office.bob, "POST", "/a/tree/batch", batch).await, 403);
+    let batch = json!({"Operations": [
+        {"Type": "CREATE_FOLDER", "Path": "common-files/new"},
+        {"Type": "MOVE", "Path": "common-files/plain", "Target": "common-files/new/plain"},
+    ]});
+    office.node.call_as(&office.bob, "POST", "/a/tree/batch", batch).await;
     office.node.stop().await;
 }

@@ -136,3 +136,36 @@ async fn the_event_socket_follows_every_root() {
     server.stop().await;
     office.node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_root_cannot_be_moved_into_another_workspace() {
+    let office = Office::with(&[]).await;
+    let attributes = json!({"DEFAULT_RIGHTS": "rw"}).to_string();
+    for (slug, path) in [("outer", "outer"), ("inner", "outer/a/inner"), ("side", "side")] {
+        let roots = json!({"1": {"Path": format!("pydiods1/{path}")}});
+        let body = json!({"RootNodes": roots, "Attributes": attributes, "AllowOverlap": true});
+        office.node.call_as(&office.admin, "PUT", &format!("/a/workspace/{slug}"), body).await;
+    }
+    let script = "MOVE outer/a/inner side/inner 409
+                  MOVE outer/a side/a 409
+                  MOVE outer/a/inner outer/renamed 201";
+    office.expect(&office.bob, script).await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_member_cannot_nest_a_workspace_and_a_cells_entries() {
+    let office = Office::with(&["common-files/c/a.txt"]).await;
+    let roots = json!({
+        "1": {"Path": "pydiods1/common-files/c/inside"},
+        "2": {"Path": "pydiods1/common-files/beside"},
+    });
+    put_workspace(&office, roots, "rw").await;
+    let cell = office.share(&["common-files/c"], "rw").await;
+    let script = format!(
+        "MOVE common-files/beside {cell}/beside 403
+         MOVE {cell}/a.txt {cell}/inside/a.txt 403"
+    );
+    office.expect(&office.bob, &script).await;
+    office.node.stop().await;
+}

@@ -202,3 +202,31 @@ async fn the_lock_of_a_removed_member_can_be_broken() {
     office.expect(ana, "PUT personal-files/f/a.txt x 204").await;
     office.node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_member_cannot_put_a_cells_entries_under_a_grant_of_their_own() {
+    let files = ["common-files/c/docs/a.txt", "common-files/c/his", "common-files/up/own/b.txt"];
+    let office = Office::with(&files).await;
+    for folder in ["common-files/c/his", "common-files/up/own"] {
+        for action in ["read", "write"] {
+            office.set(&office.bob.id, action, folder).await;
+        }
+    }
+    let cell = office.share(&["common-files/c"], "rw").await;
+    let script = format!(
+        "MOVE common-files/up/own {cell}/own 403
+         MOVE common-files/up {cell}/up 403
+         MOVE common-files/up/own/b.txt {cell}/b.txt 201
+         MOVE {cell}/docs {cell}/his/docs 403
+         MOVE {cell}/docs common-files/c/his/docs 403
+         MKCOL {cell}/his/empty 201
+         DELETE {cell}/his/empty 204
+         MOVE {cell}/recycle_bin/empty {cell}/his/empty 403
+         COPY {cell}/docs {cell}/his/docs 201
+         DELETE {cell}/his/docs/a.txt 204
+         MOVE {cell}/recycle_bin/a.txt {cell}/his/docs/a.txt 201
+         MOVE {cell}/b.txt {cell}/docs/b.txt 201"
+    );
+    office.expect(&office.bob, &script).await;
+    office.node.stop().await;
+}

@@ -223,3 +223,36 @@ async fn a_denied_person_does_not_read_as_their_external_user() {
     assert_eq!(office.on_plan(&guest, "GET", &cell).await, 200, "the cell's owner named the guest");
     office.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_rule_on_a_person_binds_their_external_user() {
+    let office = Office::open().await;
+    let guest = office.node.external(&office.bob, "guest").await;
+    let rule = json!({"Subject": "profile:standard", "Action": "READ", "Effect": "allow"});
+    office.node.call_as(&office.bob, "PUT", "/a/user/guest", json!({"Policies": [rule]})).await;
+    let team = office.node.team(&office.ana, "Site", &[&office.bob, &guest]).await;
+    let cell = office.cell(&[(&team, "r")]).await;
+    assert_eq!(office.on_plan(&guest, "GET", &cell).await, 200);
+    let group = json!({"Uuid": "ban", "ResourceGroup": "acl", "Policies": [{
+        "id": "rule", "effect": "deny", "subjects": ["user:bob"], "resources": ["acl"],
+        "actions": ["download"],
+    }]});
+    office.administer("PUT", "/a/policy", group).await;
+    assert_eq!(office.on_plan(&guest, "GET", &cell).await, 403);
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_external_user_does_not_get_the_group_of_a_new_colleague() {
+    let office = Office::open().await;
+    let guest = office.node.external(&office.bob, "new").await;
+    office.node.user_group("/staff").await;
+    let admin = office.node.admin().await;
+    let mut form = json!({"GroupPath": "/staff"});
+    assert_eq!(office.node.status_as(&admin, "PUT", "/a/user/new", form.clone()).await, 409);
+    let roles = json!({"Roles": [{"Uuid": office.node.role(json!({"Label": "HR"})).await}]});
+    assert_eq!(office.node.status_as(&admin, "PUT", "/a/user/new", roles).await, 409);
+    form["Uuid"] = json!(guest.id);
+    office.administer("PUT", "/a/user/new", form).await;
+    office.close().await;
+}

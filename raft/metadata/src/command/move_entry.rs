@@ -49,6 +49,7 @@ pub(super) fn apply(transaction: &mut Transaction<'_>, command: &MoveEntry) -> R
     tree::check_depth(&target.folder, tree::weight(transaction, &source)?)?;
     transaction.as_source(|transaction| lock::check_removal(transaction, &source))?;
     reach::check_move(transaction, &source, &target.folder, &target.name)?;
+    root::check_move(transaction, &source, &target.folder)?;
     let mut final_path = String::new();
     if let Some(existing) = &target.existing {
         if !command.overwrite {

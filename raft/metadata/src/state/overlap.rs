@@ -3,8 +3,8 @@
 //!
 //! Only workspaces created by administrators are compared, because a cell shares another
 //! workspace's files on purpose. The check uses the ancestors that a root had when it became a
-//! root, even if it has moved since. That is sufficient, because a root can only be moved through
-//! another workspace that contains it, and in that case the two workspaces already overlap.
+//! root, even if it has moved since. That is sufficient, because a root cannot be moved into a
+//! workspace that does not already contain it.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -81,14 +81,31 @@ pub(crate) fn check_removal(transaction: &Transaction<'_>, located: &Located) ->
     let name = located.place.as_ref().map_or("", |(_, name)| name);
     let is_it = if key.root == located.entry { "is" } else { "is inside" };
     let detail = format!("the root of the workspace {:?} {is_it} {name:?}", mark.slug);
+    Err(held(&key, RejectionCode::HoldsWorkspace, detail))
+}
+
+/// Rejects a move that would put a workspace root inside another workspace, whose users would then
+/// see its files. Only an administrator may allow such an overlap, by choosing the roots.
+pub(crate) fn check_move(
+    transaction: &Transaction<'_>,
+    source: &Located,
+    folder: &Located,
+) -> Result<(), Stop> {
+    let Some((key, mark)) = first_within(transaction.state(), source)? else { return Ok(()) };
+    for entered in folder.chain_with_self().into_iter().filter(|it| !source.is_within(*it)) {
+        if mark_on(transaction.state(), entered)?.is_some() {
+            let detail = format!("the workspace {:?} cannot move into another one", mark.slug);
+            return Err(held(&key, RejectionCode::HoldsWorkspace, detail));
+        }
+    }
+    Ok(())
+}
+
+/// Returns a rejection that names a mark, so that the caller can release it if it is orphaned.
+pub(crate) fn held(key: &RootWithinKey, code: RejectionCode, detail: String) -> Stop {
     let held =
         HeldRoot { entry: key.root.0.to_vec().into(), workspace: key.workspace.0.to_vec().into() };
-    Err(Stop::Refused(Rejection {
-        code: RejectionCode::HoldsWorkspace.into(),
-        detail,
-        held: Some(held),
-        ..Rejection::default()
-    }))
+    Stop::Refused(Rejection { code: code.into(), detail, held: Some(held), ..Rejection::default() })
 }
 
 /// Returns the first workspace root at or below an entry, if any.
@@ -102,10 +119,13 @@ pub(crate) fn first_within(
     read::rows::<RootWithinKey>(state, &[&located.entry], Direction::Forward).next().transpose()
 }
 
-/// Returns true if a folder is itself the root of a workspace.
-pub(crate) fn is_marked(state: &dyn ReadState, folder: EntryId) -> Result<bool, StateError> {
+/// Returns the mark of a folder that is itself the root of a workspace.
+pub(crate) fn mark_on(
+    state: &dyn ReadState,
+    folder: EntryId,
+) -> Result<Option<RootWithinKey>, StateError> {
     let mut marks = read::rows::<RootWithinKey>(state, &[&folder, &folder], Direction::Forward);
-    Ok(marks.next().transpose()?.is_some())
+    Ok(marks.next().transpose()?.map(|(key, _)| key))
 }
 
 /// Moves the marks for the roots within a moved folder from its old ancestors to its new ones.

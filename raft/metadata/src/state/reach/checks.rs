@@ -3,6 +3,7 @@
 //! Invariants: a rejection never names an entry that the caller may not read. Nothing is deleted
 //! permanently through a share.
 
+use bytes::Bytes;
 use skep_placement::ids::EntryId;
 
 use super::file_checks::is_denied_below;
@@ -12,9 +13,9 @@ use crate::state::path::{self, Located};
 use crate::state::rejection::{Stop, refuse};
 use crate::state::rights::bits;
 use crate::state::transaction::Transaction;
-use crate::state::{bin_role, limits, read, root};
+use crate::state::{bin_role, limits, read, root, tree};
 use crate::store::Direction;
-use crate::wire::meta::v1::{Done, EntryKind, EntryPath, RejectionCode};
+use crate::wire::meta::v1::{Done, EntryKind, EntryPath, RejectionCode, Restrictions};
 
 /// Resolves a command's path. Rejects the command if the entry is missing or hidden.
 pub(crate) fn existing(
@@ -166,10 +167,11 @@ pub(crate) fn check_move(
     folder: &Located,
     name: &str,
 ) -> Result<(), Stop> {
-    let Some(reach) = transaction.source_sight().reach else { return Ok(()) };
     if is_detached(source) {
         return Ok(());
     }
+    check_no_grant_enters_share(transaction, source)?;
+    let Some(reach) = transaction.source_sight().reach else { return Ok(()) };
     // Refuse to move an entry out of a share. In their own workspace, a member could read all its
     // old versions, and delete them permanently.
     if EntryId::try_from(reach.share_root.as_ref()).is_ok_and(|root| !folder.is_within(root)) {
@@ -180,18 +182,34 @@ pub(crate) fn check_move(
     let sight = transaction.sight();
     let leaves_workspace = sight.reach != Some(reach) || is_detached(folder);
     let there = sight.member(&sight.trail(folder)?, name, &source.current)?;
-    let may_download =
-        there.allows(bits::DOWNLOAD) || sight.lifts_download_ban(&sight.trail(source)?, &there);
-    let mut enters_workspace = false;
+    let here = sight.trail(source)?;
+    let may_download = there.allows(bits::DOWNLOAD) || sight.lifts_download_ban(&here, &there);
+    let Restrictions { unshared, granted, .. } = transaction.restrictions();
+    let (mut enters_workspace, mut may_enter_share) = (false, false);
     for entered in folder.chain_with_self().into_iter().filter(|it| !source.is_within(*it)) {
-        enters_workspace |= root::is_marked(sight.state, entered)?;
+        let mark = root::mark_on(sight.state, entered)?;
+        enters_workspace |= mark.is_some();
+        // A folder that this command has created has no shares.
+        may_enter_share |= !lists(unshared, entered)
+            && tree::by_id(transaction, entered)?.1.created_at != transaction.stamp();
+        // Through such a folder, the member could reach the entry without the limits of the share.
+        // A deleted file may return there, but a folder may have been filled since.
+        let is_return = !source.is_folder() && here.judged_chain().contains(&entered);
+        if !reach.share_root.is_empty() && !is_return {
+            let detail = "this folder can also be reached outside the share; copy into it instead";
+            if let Some(mark) = mark {
+                return Err(root::held(&mark, RejectionCode::Forbidden, detail.to_owned()));
+            } else if lists(granted, entered) {
+                return Err(forbidden(detail));
+            }
+        }
     }
     transaction.as_source(|transaction| {
-        if may_download || leaves_workspace {
+        if may_download || leaves_workspace || may_enter_share {
             check(transaction, source, bits::DOWNLOAD)?;
         }
         // A grant's restrictions on entries below the folder do not apply in another workspace.
-        if leaves_workspace {
+        if leaves_workspace || may_enter_share {
             check_below(transaction, source, bits::DOWNLOAD, "downloaded")?;
         }
         // Neither do those on deleted entries. A detached folder is in no workspace.
@@ -202,6 +220,38 @@ pub(crate) fn check_move(
         }
         Ok(())
     })
+}
+
+/// Rejects bringing an entry into a share if it is or contains a workspace root, or an entry on
+/// which the caller has a grant. Either would open whatever others put there, even after the caller
+/// has left the share.
+fn check_no_grant_enters_share(
+    transaction: &Transaction<'_>,
+    source: &Located,
+) -> Result<(), Stop> {
+    let root = transaction.sight().reach.map(|reach| EntryId::try_from(reach.share_root.as_ref()));
+    if !matches!(root, Some(Ok(root)) if !source.is_within(root)) {
+        return Ok(());
+    }
+    if let Some((mark, _)) = root::first_within(transaction.state(), source)? {
+        let detail = "the root of a workspace cannot be moved into a share".to_owned();
+        return Err(root::held(&mark, RejectionCode::Forbidden, detail));
+    }
+    for granted in &transaction.restrictions().granted {
+        if let Ok(entry) = EntryId::try_from(granted.as_ref())
+            && path::locate(transaction.state(), entry)?
+                .is_some_and(|it| it.is_within(source.entry))
+        {
+            let detail = "an entry with a grant of its own cannot be moved into a share; copy it";
+            return Err(forbidden(detail));
+        }
+    }
+    Ok(())
+}
+
+/// Returns true if a sorted list of ids has an entry.
+fn lists(sorted: &[Bytes], entry: EntryId) -> bool {
+    sorted.binary_search_by(|id| id.as_ref().cmp(entry.0.as_slice())).is_ok()
 }
 
 /// Removes the folder totals from a command's result if they could include hidden entries.

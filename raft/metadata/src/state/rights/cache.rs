@@ -60,15 +60,6 @@ impl Standing {
             Ok((Self { roles, teams, denials }, weight))
         })
     }
-
-    /// Returns the standing of an external user's owner, who could sign in as that user.
-    pub(super) fn of_owner(
-        view: &SystemView,
-        user: &UserRecord,
-    ) -> Result<Option<Arc<Self>>, StateError> {
-        let Some(owner) = people::optional_id(&user.owner) else { return Ok(None) };
-        view.user(owner)?.map(|owner| Self::of_user(view, &owner)).transpose()
-    }
 }
 
 /// Returns the entries on which a grant or a denial withholds a right from anybody.

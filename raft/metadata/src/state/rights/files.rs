@@ -16,7 +16,7 @@ use super::{
 use crate::keys::{OwnedKind, RightsRevisionKey, WorkspaceKey};
 use crate::state::reach::BIN;
 use crate::state::tree::bytes_of;
-use crate::state::{lineage, read};
+use crate::state::{lineage, people, read};
 use crate::store::StateError;
 use crate::system_view::SystemView;
 use crate::wire::meta::v1::{
@@ -303,6 +303,24 @@ pub fn restrictions(view: &SystemView) -> Result<Restrictions, StateError> {
     let mut entries = cache::restricted_by_grants(view)?.to_vec();
     entries.extend(rules.folders().map(bytes_of));
     Ok(Restrictions { entries, namespaces: rules.tested_namespaces(), ..Restrictions::default() })
+}
+
+/// Returns the entries on which a row of a grant gives a right to a user, or to the owner of an
+/// external user. Such a row follows its entry wherever that is moved.
+///
+/// # Errors
+/// [`StateError`] if the state cannot be read.
+pub fn granted_entries(view: &SystemView, user: RecordId) -> Result<Vec<Bytes>, StateError> {
+    let Some(user) = view.user(user)? else { return Ok(Vec::new()) };
+    let owner = people::optional_id(&user.owner).map(|owner| view.user(owner)).transpose()?;
+    let mut entries = BTreeSet::new();
+    for person in owner.flatten().iter().chain([&user]) {
+        for role in &Standing::of_user(view, person)?.roles {
+            let rows = view.grants_of(*role)?.into_iter().flat_map(|grant| grant.at);
+            entries.extend(rows.filter(|row| row.rights != 0).map(|row| row.entry));
+        }
+    }
+    Ok(entries.into_iter().collect())
 }
 
 /// Returns the entries that a security policy names, or that someone may not read or download.

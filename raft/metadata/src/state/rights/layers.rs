@@ -112,6 +112,11 @@ impl<'a> Evaluation<'a> {
             layers.reach.ends_at = workspace.access_end;
         }
         self.add_file_rules(&mut layers)?;
+        if let Some(owner) = self.binding_owner(workspace)? {
+            let principal = &Principal::User(owner.into());
+            let as_owner = Evaluation { principal, rules: Arc::clone(&self.rules), ..*self };
+            as_owner.add_file_rules(&mut layers)?;
+        }
         if cache::is_frozen(self.view, root.datasource)? {
             let mut draft = self.draft(LayerKind::FileRule);
             draft.set(None, bits::READING, || Cause::Frozen);

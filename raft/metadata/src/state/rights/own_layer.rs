@@ -2,10 +2,10 @@
 //!
 //! - In an admin workspace, the last role whose grant covers a folder determines the rights on it.
 //! - In a cell, the rights of all roles and teams add up, unless the user has a personal grant.
-//!   An external user without one gets at most what its owner's personal grant gives, and is also
-//!   bound by its owner's denials.
+//!   An external user without one gets at most what its owner's personal grant gives.
 //! - Through a link, only its visitors have rights, and they can never change or remove anything.
-//! - A denial overrides all of these.
+//! - A denial overrides all of these. An external user without a personal grant is also bound by
+//!   its owner's denials.
 
 use skep_placement::ids::{EntryId, RecordId};
 
@@ -29,7 +29,6 @@ impl Evaluation<'_> {
     ) -> Result<(), StateError> {
         let mut draft = self.draft(kind);
         draft.within = root.entry.clone();
-        let mut of_owner = None;
         match (self.principal, workspace.scope()) {
             (Principal::Visitor(link), WorkspaceScope::Link)
                 if workspace.id == link.0.as_slice() =>
@@ -47,9 +46,6 @@ impl Evaluation<'_> {
             }
             (Principal::User(user), WorkspaceScope::Room) => {
                 let grants = cache::grants(self.view, user, workspace)?;
-                if grants.iter().all(|grant| grant.user != user.id) {
-                    of_owner = Standing::of_owner(self.view, user)?;
-                }
                 for grant in cell_grants(&grants, user) {
                     let rights = bits::of_grant(grant).unwrap_or(0) & self.limit(layers, grant)?;
                     if draft.rights == 0 {
@@ -61,6 +57,8 @@ impl Evaluation<'_> {
             }
         }
         let standing = Standing::of(self.view, self.principal)?;
+        let owner = self.binding_owner(workspace)?;
+        let of_owner = owner.map(|owner| Standing::of_user(self.view, &owner)).transpose()?;
         for denial in standing.denials.iter().chain(of_owner.iter().flat_map(|of| &of.denials)) {
             let (role, by) = (id_of(&denial.user).unwrap_or_default(), id_of(&denial.granted_by));
             for (entry, _) in rows(denial, root.datasource) {
@@ -69,6 +67,20 @@ impl Evaluation<'_> {
         }
         layers.push(draft);
         Ok(())
+    }
+
+    /// Returns the owner of an external user who has no personal grant in a workspace. The owner
+    /// could sign in as that user, so the owner's restrictions must apply too.
+    pub(super) fn binding_owner(
+        &self,
+        workspace: &WorkspaceRecord,
+    ) -> Result<Option<UserRecord>, StateError> {
+        let Principal::User(user) = self.principal else { return Ok(None) };
+        let Some(owner) = people::optional_id(&user.owner) else { return Ok(None) };
+        if cache::grants(self.view, user, workspace)?.iter().any(|grant| grant.user == user.id) {
+            return Ok(None);
+        }
+        self.view.user(owner)
     }
 
     fn add_ordered_grants(
