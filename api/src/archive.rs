@@ -19,6 +19,7 @@ use http::header::{CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_TYPE};
 use skep_metadata::query::path_bytes;
 use skep_metadata::wire::meta::v1::{Entry, WalkQuery, answer, query};
 use skep_placement::chunk::FileHasher;
+use skep_placement::ids::EntryId;
 use time::OffsetDateTime;
 use zip::write::{SimpleFileOptions, StreamWriter};
 use zip::{CompressionMethod, DateTime, ZipWriter};
@@ -34,7 +35,7 @@ use crate::service::Service;
 use crate::service::collected_size::CollectedSize;
 use crate::service::content::OpenRequest;
 use crate::service::place::{Place, RECYCLE_BIN};
-use crate::service::tree::{StatRequest, absent_or_fault, is_folder};
+use crate::service::tree::{StatRequest, absent_or_fault, entry_id, is_folder};
 use crate::service::user_path::UserPath;
 use crate::transfer_retry::TransferRetry;
 
@@ -68,6 +69,7 @@ struct ArchiveEntry {
     /// The index of the selected item, and the path below it.
     selected: usize,
     below: Vec<String>,
+    id: EntryId,
     is_folder: bool,
     mtime: u64,
 }
@@ -138,7 +140,8 @@ impl Archive {
         self.versions.update(&entry.entry);
         self.versions.update(&entry.version);
         let (selected, is_folder) = (self.selected.len(), is_folder(entry));
-        self.entries.push_back(ArchiveEntry { selected, below, is_folder, mtime: entry.mtime });
+        let (id, mtime) = (entry_id(entry), entry.mtime);
+        self.entries.push_back(ArchiveEntry { selected, below, id, is_folder, mtime });
         Ok(())
     }
 
@@ -194,6 +197,10 @@ impl Archive {
         let path = proof.subject().path().descendant(&entry.below)?;
         let proof = proof.also_at(&path).ok_or_else(|| Failure::not_found(&path.to_string()))?;
         let file = service.open_file(proof, OpenRequest::default(), &context).await?;
+        // The listed file may have moved to a name that the archive has already passed.
+        if entry_id(&file.entry) != entry.id {
+            return Err(Failure::not_found(&path.to_string()));
+        }
         let size = file.size();
         Ok((size, file.read_uncounted(0, size, &context).await?))
     }

@@ -83,3 +83,15 @@ async fn an_archive_that_cannot_be_finished_is_aborted() {
     assert!(to_bytes(started.into_body(), 1 << 20).await.is_err());
     office.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_archive_is_aborted_if_another_file_takes_a_listed_name() {
+    let office = Office::open().await;
+    let link = office.link(PLANS, json!({})).await;
+    let request = Request::get(format!("{}/download", link.url)).body(Body::empty()).unwrap();
+    let started = office.node.open(request).await;
+    office.send(&office.ana, "DELETE", &format!("/dav/{PLAN}")).await;
+    office.write(PLAN, "another file").await;
+    assert!(to_bytes(started.into_body(), 1 << 20).await.is_err());
+    office.close().await;
+}
