@@ -170,7 +170,7 @@ impl FeedFollower {
                 if listed.includes(&chain, needed) {
                     continue;
                 }
-                listed.add(&chain, known);
+                listed.add(top, &chain, known);
             }
             let list = ListQuery {
                 path: by_id(folder),
@@ -219,26 +219,36 @@ impl FeedFollower {
 /// listing of them.
 #[derive(Default)]
 struct ListedFolders {
-    /// For each folder, the hash of its chain and a log index that its listing includes.
-    folders: HashMap<EntryId, (u64, u64)>,
+    /// The folders that were moved themselves. There is at most one for each change.
+    moved: Listings,
+    /// The folders below those. They are forgotten when there are too many.
+    below: Listings,
 }
+
+/// For each folder, the hash of its chain and a log index that its listing includes.
+type Listings = HashMap<EntryId, (u64, u64)>;
 
 impl ListedFolders {
     /// Returns true if the last folder of a chain was listed at this place, at or after `index`.
     fn includes(&self, chain: &[EntryId], index: u64) -> bool {
-        let listing = chain.last().and_then(|folder| self.folders.get(folder));
-        listing.is_some_and(|(place, at)| *place == self.place_of(chain) && index <= *at)
+        let listings = [&self.moved, &self.below].map(|all| all.get(chain.last()?));
+        let mut listings = listings.into_iter().flatten();
+        listings.any(|(place, at)| *place == self.place_of(chain) && index <= *at)
     }
 
-    fn add(&mut self, chain: &[EntryId], index: u64) {
-        let Some(folder) = chain.last() else { return };
-        if self.folders.len() < limits::LISTED_FOLDERS_MAX || self.folders.contains_key(folder) {
-            self.folders.insert(*folder, (self.place_of(chain), index));
+    /// Records the listing of a chain's last folder, which is or lies below the folder `moved`.
+    fn add(&mut self, moved: EntryId, chain: &[EntryId], index: u64) {
+        let Some(&folder) = chain.last() else { return };
+        if self.below.len() >= limits::LISTED_FOLDERS_MAX {
+            self.below.clear();
         }
+        let listing = (self.place_of(chain), index);
+        let listings = if folder == moved { &mut self.moved } else { &mut self.below };
+        listings.insert(folder, listing);
     }
 
     fn place_of(&self, chain: &[EntryId]) -> u64 {
-        self.folders.hasher().hash_one(chain)
+        self.moved.hasher().hash_one(chain)
     }
 }
 
