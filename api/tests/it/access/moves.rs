@@ -55,8 +55,13 @@ async fn a_file_that_may_not_be_downloaded_cannot_enter_a_shared_folder() {
     let files = ["common-files/a.txt", "common-files/team/old.txt", "common-files/plain/deep"];
     let office = Office::with(&files).await;
     office.share(&["common-files/team"], "r").await;
+    office.create(&["common-files/his"]).await;
+    for action in ["read", "write"] {
+        office.set(&office.bob.id, action, "common-files/his").await;
+    }
     office.rule_on("acl", "download", json!({})).await;
     let script = "MOVE ~/a.txt ~/team/a.txt 403
+                  MOVE ~/a.txt ~/his/a.txt 403
                   MOVE ~/a.txt ~/plain/deep/a.txt 201
                   MOVE ~/plain ~/team/plain 403
                   DELETE ~/team/old.txt 204

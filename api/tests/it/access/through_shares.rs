@@ -224,7 +224,7 @@ async fn a_member_cannot_put_a_cells_entries_under_a_grant_of_their_own() {
          MOVE {cell}/recycle_bin/empty {cell}/his/empty 403
          COPY {cell}/docs {cell}/his/docs 201
          DELETE {cell}/his/docs/a.txt 204
-         MOVE {cell}/recycle_bin/a.txt {cell}/his/docs/a.txt 201
+         MOVE {cell}/recycle_bin/a.txt {cell}/his/docs/a.txt 403
          MOVE {cell}/b.txt {cell}/docs/b.txt 201"
     );
     office.expect(&office.bob, &script).await;

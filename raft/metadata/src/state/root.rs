@@ -16,7 +16,7 @@ use crate::keys::RootWithinKey;
 use crate::state::path::{self, Located};
 use crate::state::rejection::{Stop, id, refuse, text};
 use crate::state::transaction::Transaction;
-use crate::state::{bin_role, limits, read};
+use crate::state::{bin_role, limits, reach, read};
 use crate::store::{Direction, ReadState, StateError};
 use crate::wire::meta::v1::{
     Done, HeldRoot, MarkedRoot, Rejection, RejectionCode, ReleaseRoot, RootOf,
@@ -85,13 +85,17 @@ pub(crate) fn check_removal(transaction: &Transaction<'_>, located: &Located) ->
 }
 
 /// Rejects a move that would put a workspace root inside another workspace, whose users would then
-/// see its files. Only an administrator may allow such an overlap, by choosing the roots.
+/// see its files. Only an administrator may allow such an overlap, by choosing the roots. A move
+/// into a recycle bin counts as a removal.
 pub(crate) fn check_move(
     transaction: &Transaction<'_>,
     source: &Located,
     folder: &Located,
 ) -> Result<(), Stop> {
     let Some((key, mark)) = first_within(transaction.state(), source)? else { return Ok(()) };
+    if path::names_of(transaction.state(), folder.entry)?.iter().any(|name| name == reach::BIN) {
+        return check_removal(transaction, source);
+    }
     for entered in folder.chain_with_self().into_iter().filter(|it| !source.is_within(*it)) {
         if mark_on(transaction.state(), entered)?.is_some() {
             let detail = format!("the workspace {:?} cannot move into another one", mark.slug);

@@ -185,17 +185,17 @@ pub(crate) fn check_move(
     let here = sight.trail(source)?;
     let may_download = there.allows(bits::DOWNLOAD) || sight.lifts_download_ban(&here, &there);
     let Restrictions { unshared, granted, .. } = transaction.restrictions();
-    let (mut enters_workspace, mut may_enter_share) = (false, false);
+    let (mut enters_workspace, mut may_lift_ban) = (false, false);
     for entered in folder.chain_with_self().into_iter().filter(|it| !source.is_within(*it)) {
         let mark = root::mark_on(sight.state, entered)?;
         enters_workspace |= mark.is_some();
+        // A grant may apply in an overlapping workspace, which has no ban on downloads.
+        may_lift_ban |= lists(granted, entered);
         // A folder that this command has created has no shares.
-        may_enter_share |= !lists(unshared, entered)
+        may_lift_ban |= !lists(unshared, entered)
             && tree::by_id(transaction, entered)?.1.created_at != transaction.stamp();
         // Through such a folder, the member could reach the entry without the limits of the share.
-        // A deleted file may return there, but a folder may have been filled since.
-        let is_return = !source.is_folder() && here.judged_chain().contains(&entered);
-        if !reach.share_root.is_empty() && !is_return {
+        if !reach.share_root.is_empty() {
             let detail = "this folder can also be reached outside the share; copy into it instead";
             if let Some(mark) = mark {
                 return Err(root::held(&mark, RejectionCode::Forbidden, detail.to_owned()));
@@ -205,11 +205,11 @@ pub(crate) fn check_move(
         }
     }
     transaction.as_source(|transaction| {
-        if may_download || leaves_workspace || may_enter_share {
+        if may_download || leaves_workspace || may_lift_ban {
             check(transaction, source, bits::DOWNLOAD)?;
         }
         // A grant's restrictions on entries below the folder do not apply in another workspace.
-        if leaves_workspace || may_enter_share {
+        if leaves_workspace || may_lift_ban {
             check_below(transaction, source, bits::DOWNLOAD, "downloaded")?;
         }
         // Neither do those on deleted entries. A detached folder is in no workspace.
