@@ -354,7 +354,8 @@ pub(super) fn expire(
 ) -> Result<Done, Stop> {
     let limit = usize::try_from(command.limit).unwrap_or(usize::MAX).clamp(1, limits::PAGE_MAX);
     let count = sweep(transaction, limit)?;
-    let cursor = if count == limit { vec![1].into() } else { bytes::Bytes::new() };
+    let has_more = count == limit || transaction.reads() > limits::UPKEEP_READS;
+    let cursor = if has_more { vec![1].into() } else { bytes::Bytes::new() };
     Ok(Done { count: u64::try_from(count).unwrap_or(u64::MAX), cursor, ..Done::default() })
 }
 
@@ -367,7 +368,10 @@ fn sweep(transaction: &mut Transaction<'_>, limit: usize) -> Result<usize, State
     let over = rows
         .map(|row| row.map(|(key, ())| key))
         .collect::<Result<Vec<LockExpiryKey>, StateError>>()?;
-    for row in &over {
+    for (count, row) in over.iter().enumerate() {
+        if transaction.reads() > limits::UPKEEP_READS {
+            return Ok(count);
+        }
         let key = LockKey { entry: row.entry, token: row.token };
         let lock = read::expect(transaction.state(), &key)?;
         lock::delete(transaction, &key, &lock)?;

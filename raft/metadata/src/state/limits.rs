@@ -28,6 +28,11 @@ pub(crate) const READS_PER_SECOND: usize = 100_000;
 pub(crate) const PAUSE_SECONDS_MAX: u64 = 45;
 /// The number of bytes of a record that count as one more read.
 pub(crate) const BYTES_PER_READ: usize = 256;
+/// The number of bytes of a written row that count as one more read.
+pub(crate) const BYTES_PER_WRITE: usize = 1_024;
+/// The number of reads that one row of a lock's index counts as. A deep lock has hundreds of them,
+/// scattered over the store.
+pub(crate) const READS_PER_LOCK_ROW: usize = 8;
 /// The number of reads that starting a scan counts as.
 pub(crate) const READS_PER_SCAN: usize = 4;
 /// The reads that a paused account's command may make for each one that checked a new chunk.

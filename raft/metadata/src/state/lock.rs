@@ -21,10 +21,10 @@ use crate::keys::{ByIdKey, LockBelowKey, LockByAccountKey, LockExpiryKey, LockKe
 use crate::state::feed::{self, TreeChange};
 use crate::state::path::Located;
 use crate::state::reach::{self, Sight};
-use crate::state::read;
 use crate::state::rejection::{Stop, refuse};
 use crate::state::rights::bits;
 use crate::state::transaction::{Transaction, take};
+use crate::state::{limits, read};
 use crate::store::{Direction, ReadState, StateError};
 use crate::wire::meta::v1::command::What;
 use crate::wire::meta::v1::{Actor, ChangeKind, Command, LockKind, LockRecord, RejectionCode};
@@ -153,6 +153,7 @@ pub(crate) fn put(
     key: &LockKey,
     lock: &LockRecord,
 ) -> Result<(), StateError> {
+    charge(transaction, lock);
     transaction.put(key, lock);
     transaction.put(&expiry(key, lock), &());
     if let Some(row) = by_account(key, lock) {
@@ -173,6 +174,7 @@ pub(crate) fn delete(
     key: &LockKey,
     lock: &LockRecord,
 ) -> Result<(), StateError> {
+    charge(transaction, lock);
     transaction.delete(key);
     transaction.delete(&expiry(key, lock));
     if let Some(row) = by_account(key, lock) {
@@ -194,10 +196,16 @@ pub(crate) fn delete_within(
     }
     let mut gone = on(transaction.state(), located.entry)?;
     gone.extend(below(transaction.state(), located)?);
-    for (key, lock) in &gone {
-        delete(transaction, key, lock)?;
+    for (key, _) in &gone {
+        // Reading the lock again ends the command as soon as it has exceeded its limit.
+        let lock = read::expect(transaction.state(), key)?;
+        delete(transaction, key, &lock)?;
     }
     Ok(())
+}
+
+fn charge(transaction: &Transaction<'_>, lock: &LockRecord) {
+    transaction.state().charge(lock.chain.len() * limits::READS_PER_LOCK_ROW);
 }
 
 /// Reports a change of a content lock in the feed, because clients display content locks with the

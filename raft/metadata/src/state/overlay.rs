@@ -71,7 +71,10 @@ impl<'a> Overlay<'a> {
             Some(DecodedKey::Totals) => self.totals.forget(()),
             None => {}
         }
-        self.written_bytes += key.len() + value.as_ref().map_or(0, Bytes::len);
+        let bytes = key.len() + value.as_ref().map_or(0, Bytes::len);
+        self.written_bytes += bytes;
+        // A write takes time too, even if it is rolled back.
+        self.charge(1 + bytes / limits::BYTES_PER_WRITE);
         let before = self.changes.set(family, key.clone(), value);
         self.undo.push(((family, key), before));
     }

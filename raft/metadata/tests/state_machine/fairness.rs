@@ -3,9 +3,9 @@
 use skep_metadata::system_view::JobFilter;
 use skep_metadata::wire::meta::v1::{
     Actor, Batch, BatchStep, CancelJob, ClaimJob, Command, CreateJob, JobCommand, JobRecord,
-    JobState, LockKind, LocksQuery, OpenUpload, Proposal, PruneJobs, RejectionCode, ReportJob,
-    SetLock, SetMeta, TreeBatch, answer, batch_step, command, content_command, job_command,
-    new_content, outcome, query, tree_command,
+    JobState, LockKind, LocksQuery, MoveEntry, OpenUpload, Proposal, PruneJobs, RejectionCode,
+    ReportJob, SetLock, SetMeta, TreeBatch, answer, batch_step, command, content_command,
+    job_command, new_content, outcome, query, tree_command,
 };
 
 use super::group::{Group, content, id, path, put_of, tree};
@@ -86,6 +86,35 @@ fn a_paused_account_commits_only_cheap_files() {
     assert_eq!(put(EVE, &deep), [RejectionCode::TooFrequent]);
     assert_eq!(put(BOB, &deep), []);
     group.check();
+}
+
+#[test]
+fn deleting_deep_locks_is_charged_even_if_it_is_rolled_back() {
+    let mut group = Group::datasource();
+    let deep = "/e".repeat(250);
+    for depth in 1..=250 {
+        group.mkdir(&deep[..2 * depth]).unwrap();
+    }
+    for number in 1..=600 {
+        let set = SetLock {
+            path: path(&format!("{deep}/{number}")),
+            token: id(number),
+            lifetime_seconds: 600,
+            kind: LockKind::Webdav.into(),
+            entry: group.id(),
+            version: group.id(),
+            ..SetLock::default()
+        };
+        let lock = by(BOB, 0, tree(tree_command::What::SetLock(set)));
+        assert_eq!(refusals(&mut group, entry([lock])), []);
+    }
+    let rename = MoveEntry { from: path("/e"), to: path("/f"), ..MoveEntry::default() };
+    // The second step fails, so the locks stay.
+    let steps = vec![BatchStep { what: Some(batch_step::What::MoveEntry(rename)) }; 2];
+    let mut batch = by(EVE, 0, tree(tree_command::What::Batch(TreeBatch { steps })));
+    batch.command.as_mut().unwrap().lock_tokens = (1..=600).map(id).collect();
+    assert_eq!(refusals(&mut group, entry([batch.clone()])), [RejectionCode::NotFound]);
+    assert_eq!(refusals(&mut group, entry([batch])), [RejectionCode::TooFrequent]);
 }
 
 #[test]
