@@ -48,6 +48,7 @@
       'PUT',
       userPath(form.login),
       {
+        Uuid: user?.Uuid,
         CreateOnly: !user,
         GroupPath: form.group,
         Password: form.password || undefined,
