@@ -430,7 +430,9 @@ pub const AUDIT_WORKBOOKS_AT_ONCE: usize = 2;
 pub const DRY_RUN_EXAMPLES: usize = 20;
 /// The number of entries after which a dry run of file rules stops looking them up.
 pub const DRY_RUN_ENTRIES: usize = 2_000;
-/// The maximum length of a share's label or description.
+/// The maximum length of a share's label. Every entry of a listing repeats it.
+pub const SHARE_LABEL_BYTES: usize = 255;
+/// The maximum length of a share's description.
 pub const SHARE_TEXT_BYTES: usize = 4 * 1024;
 /// The estimated memory for one member or item on the card of a share.
 pub const CARD_ROW_BYTES: usize = 2 * 1024;

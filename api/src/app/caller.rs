@@ -1,7 +1,7 @@
 //! The authenticated user of one request. A [`Caller`] turns paths into authorization proofs, using
 //! the system view that was read for the request.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use skep_metadata::state::rights::{self, Facts, Identity};
 use skep_metadata::system_view::SystemView;
@@ -13,9 +13,11 @@ use crate::auth::authenticator::{SignInContext, SignedIn};
 use crate::auth::rights::{
     Account, Action, Administer, Authorized, Cluster, Job, ReadTree, Subject, if_allowed,
 };
-use crate::error_code::Failure;
+use crate::error_code::{ErrorCode, Failure};
 use crate::request_conditions::RequestConditions;
 use crate::request_context::RequestContext;
+use crate::service::collected_size::CollectedSize;
+use crate::service::identity::record_id;
 use crate::service::metadata::{Namespace, VisibleNotes};
 use crate::service::place::Place;
 use crate::service::scan_turns::ScanKind;
@@ -24,6 +26,11 @@ use crate::service::workspaces::{SeenWorkspace, seen_by};
 use crate::service::{Service, instant};
 use crate::turns::Turn;
 
+/// The maximum number of workspace roots in which one request names paths.
+const ROOTS_NAMED_MAX: usize = 256;
+/// The estimated memory of a proof for one root.
+const PROOF_BYTES: usize = 1_024;
+
 /// An authenticated user, with the system view and the context of their request.
 #[derive(Clone, Debug)]
 pub struct Caller {
@@ -31,6 +38,8 @@ pub struct Caller {
     who: Arc<SignedIn>,
     view: SystemView,
     context: RequestContext,
+    /// The memory for the largest list of workspaces that the request has read.
+    workspaces_size: Arc<Mutex<Option<CollectedSize>>>,
 }
 
 impl Caller {
@@ -40,14 +49,14 @@ impl Caller {
         view: SystemView,
         context: RequestContext,
     ) -> Self {
-        Self { app, who, view, context }
+        Self { app, who, view, context, workspaces_size: Arc::default() }
     }
 
     /// Revalidates the caller against a fresh view that includes every acknowledged change.
     pub(crate) async fn refreshed(&self, context: &RequestContext) -> Result<Self, Failure> {
         let view = self.service().metadata().system(context.deadline()).await?;
         let who = self.who.still_valid(&view, self.app.authenticator().now_micros(&view)?)?;
-        Ok(Self { app: self.app.clone(), who: Arc::new(who), view, context: context.clone() })
+        Ok(Self::new(self.app.clone(), Arc::new(who), view, context.clone()))
     }
 
     /// Waits for the account's turn at an expensive read, and then revalidates the caller.
@@ -114,7 +123,18 @@ impl Caller {
     pub(crate) fn workspaces(&self) -> Result<Vec<WorkspaceRecord>, Failure> {
         let mut workspaces = rights::workspaces_of(&self.view, self.identity(), self.facts())?;
         workspaces.sort_by(|a, b| a.slug.cmp(&b.slug));
+        self.charge_for(workspaces.iter())?;
         Ok(workspaces)
+    }
+
+    /// Charges the account for holding these workspaces and their proofs until the request ends.
+    fn charge_for<'a>(
+        &self,
+        workspaces: impl Iterator<Item = &'a WorkspaceRecord>,
+    ) -> Result<(), Failure> {
+        let bytes = workspaces.map(|it| it.memory_bytes() + it.roots.len() * PROOF_BYTES);
+        let mut size = self.workspaces_size.lock().unwrap_or_else(PoisonError::into_inner);
+        size.get_or_insert_with(|| self.service().collected_size()).grow_to(bytes.sum())
     }
 
     /// Returns the workspaces to list for the caller. A token that is restricted to certain folders
@@ -123,13 +143,18 @@ impl Caller {
         if self.identity().link {
             return seen_by(&self.view, &self.who);
         }
-        self.service().workspaces_of(self.own()?, &self.view)
+        let seen = self.service().workspaces_of(self.own()?, &self.view)?;
+        self.charge_for(seen.iter().map(|seen| &seen.record))?;
+        Ok(seen)
     }
 
     /// Authorizes an action at every workspace root that allows it, in the order of the slugs.
     pub(crate) fn roots<A: Action>(&self) -> Result<Vec<Authorized<A, Place>>, Failure> {
         let mut proofs = Vec::new();
         for workspace in self.workspaces()? {
+            // Each decision reads the workspace again, and finds this shared copy.
+            let workspace =
+                self.view.shared_workspace(record_id(&workspace.id))?.unwrap_or_default();
             for root in Place::roots_of(&self.view, &self.who, workspace)? {
                 proofs.extend(if_allowed(self.authorize(root))?);
             }
@@ -178,7 +203,7 @@ impl Caller {
 
     /// Returns a cache for authorizing many paths.
     pub(crate) fn proofs<A: Action>(&self) -> Proofs<'_, A> {
-        Proofs { caller: self, last: None }
+        Proofs { caller: self, known: Vec::new() }
     }
 
     /// Authorizes an action on a path as of the instant `at`, or as it is now if `at` is empty.
@@ -212,20 +237,26 @@ impl Caller {
     }
 }
 
-/// Authorizes many paths, reusing one decision for consecutive paths below the same root.
+/// Authorizes many paths, reusing one decision for all paths below the same root.
 pub(crate) struct Proofs<'a, A> {
     caller: &'a Caller,
-    last: Option<Authorized<A, Place>>,
+    known: Vec<Authorized<A, Place>>,
 }
 
 impl<A: Action> Proofs<'_, A> {
     /// Authorizes the action on a path.
     pub(crate) fn at(&mut self, path: &UserPath) -> Result<Authorized<A, Place>, Failure> {
-        if let Some(known) = self.last.as_ref().and_then(|last| last.also_at(path)) {
+        if let Some(known) = self.known.iter().rev().find_map(|known| known.also_at(path)) {
             return Ok(known);
         }
+        if self.known.len() >= ROOTS_NAMED_MAX {
+            let why = format!(
+                "name paths in at most {ROOTS_NAMED_MAX} workspaces or shared items at a time"
+            );
+            return Err(Failure::new(ErrorCode::TooLarge, why));
+        }
         let proof = self.caller.at::<A>(path)?;
-        self.last = proof.also_at(path);
+        self.known.extend(proof.also_at(path));
         Ok(proof)
     }
 }

@@ -270,7 +270,7 @@ impl BulkResults {
                 all.sort_by(|a, b| order.compare(a, b));
                 for mut entry in page.cut(all) {
                     self.visible.of_member(&folder, &mut entry)?;
-                    self.nodes.push(nodes.member(&entry)?);
+                    self.collect([nodes.member(&entry)?])?;
                 }
             }
         }
@@ -300,12 +300,13 @@ impl BulkResults {
                     .iter()
                     .map(|version| version_node(&entry, version, &place, writable)),
             )?;
+            self.collect(std::mem::take(&mut window.kept))?;
             if !versions.more || before == 0 {
                 break;
             }
         }
         self.count(window.seen);
-        self.collect(window.kept)
+        Ok(())
     }
 
     fn collect(&mut self, nodes: impl IntoIterator<Item = TreeNode>) -> Result<(), Failure> {

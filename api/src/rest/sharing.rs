@@ -130,3 +130,14 @@ fn done(message: &str) -> Response {
 fn bad(why: impl Into<String>) -> Failure {
     Failure::new(ErrorCode::BadRequest, why)
 }
+
+/// Checks the lengths of a share's label and description.
+fn check_texts(label: &str, description: &str) -> Result<(), Failure> {
+    let (label_max, text_max) = (limits::SHARE_LABEL_BYTES, limits::SHARE_TEXT_BYTES);
+    if label.len() > label_max || description.len() > text_max {
+        return Err(bad(format!(
+            "Label has at most {label_max} bytes, and Description {text_max}"
+        )));
+    }
+    Ok(())
+}

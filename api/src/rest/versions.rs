@@ -123,7 +123,7 @@ pub(crate) async fn list(
         seen: 0,
         kept: Vec::new(),
     };
-    let mut before = 0;
+    let (mut before, mut size) = (0, caller.service().collected_size());
     loop {
         let proof = caller.authorize::<ReadTree, _>(place.clone())?;
         let page = caller.service().versions(proof, before, &caller.context().continued()).await?;
@@ -139,6 +139,9 @@ pub(crate) async fn list(
                 }),
             ..message_at(&place, version)
         }))?;
+        let bytes =
+            |it: &VersionMessage| size_of_val(it) + it.description.len() + it.owner_name.len();
+        size.grow_to(window.kept.iter().map(bytes).sum())?;
         if !page.more || before == 0 || window.is_full() {
             break;
         }
@@ -284,6 +287,7 @@ pub(super) struct VersionWindow<T> {
     /// The size of the page, or 0 for all versions.
     pub limit: u64,
     pub seen: usize,
+    /// The versions of the page. The caller may take them out at any time.
     pub kept: Vec<T>,
 }
 
@@ -296,7 +300,7 @@ impl<T> VersionWindow<T> {
             }
             self.seen += 1;
         }
-        if self.kept.len() > limits::SORTED_ENTRIES {
+        if self.count() > limits::SORTED_ENTRIES as u64 {
             let why = format!("Limit: ask for at most {} versions at once", limits::SORTED_ENTRIES);
             return Err(Failure::new(ErrorCode::TooLarge, why));
         }
@@ -304,7 +308,13 @@ impl<T> VersionWindow<T> {
     }
 
     fn is_full(&self) -> bool {
-        self.limit != 0 && u64::try_from(self.kept.len()) == Ok(self.limit)
+        self.limit != 0 && self.count() == self.limit
+    }
+
+    /// Returns the number of versions that have been put on the page.
+    fn count(&self) -> u64 {
+        let after_offset = (self.seen as u64).saturating_sub(self.offset);
+        if self.limit == 0 { after_offset } else { after_offset.min(self.limit) }
     }
 }
 

@@ -76,6 +76,11 @@ impl CollectedSize {
         Err(Failure::new(ErrorCode::TooLarge, why))
     }
 
+    /// Raises the count to at least `bytes`, and fails like [`Self::add`].
+    pub(crate) fn grow_to(&mut self, bytes: usize) -> Result<(), Failure> {
+        self.add(bytes.saturating_sub(self.bytes))
+    }
+
     /// Reserves memory from the node's budget, in multiples of `step`. It never waits, because
     /// requests that already hold memory could deadlock waiting for each other.
     fn charge(&mut self) -> Result<(), Failure> {

@@ -36,6 +36,7 @@ mod pins;
 mod plan;
 mod position;
 pub mod record;
+mod recoveries;
 mod remove_source;
 mod repeat;
 mod restore_job;

@@ -125,10 +125,10 @@ impl Service {
         let mut last = 0;
         for receiver in receivers {
             let entry = EntryId::try_from(receiver.as_ref()).unwrap_or_default();
-            let shares = view.workspaces_at(place.datasource(), entry)?;
-            let roots = shares.iter().flat_map(|share| &share.roots);
-            for root in roots.filter(|root| root.entry == *receiver) {
-                last = last.max(root.shared_at);
+            for share in view.workspaces_at(place.datasource(), entry)? {
+                let roots = view.workspace(share)?.unwrap_or_default().roots;
+                let roots = roots.iter().filter(|root| root.entry == *receiver);
+                last = roots.map(|root| root.shared_at).fold(last, u64::max);
             }
         }
         Ok(last)

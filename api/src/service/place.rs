@@ -128,8 +128,9 @@ impl Place {
         let (plain, time) =
             slug.rsplit_once('@').ok_or_else(|| Failure::not_found(&path.to_string()))?;
         let at = instant::parse(time).map_err(|failure| failure.at(slug))?;
-        let workspace =
-            view.workspace_by_slug(plain)?.ok_or_else(|| Failure::not_found(&path.to_string()))?;
+        let workspace = view
+            .shared_workspace_by_slug(plain)?
+            .ok_or_else(|| Failure::not_found(&path.to_string()))?;
         Ok(Self::in_workspace(workspace, who, path)?.at(at))
     }
 
@@ -137,8 +138,9 @@ impl Place {
     pub(crate) fn roots_of(
         view: &SystemView,
         who: &SignedIn,
-        workspace: WorkspaceRecord,
+        workspace: impl Into<Arc<WorkspaceRecord>>,
     ) -> Result<Vec<Self>, Failure> {
+        let workspace = workspace.into();
         let path = UserPath::default().child(&workspace.slug)?;
         Self::in_workspace(workspace, who, path)?.roots(view, who)
     }

@@ -66,7 +66,6 @@ pub(crate) use described::{
 };
 pub(crate) use note::by_value;
 pub use operator::dry_run;
-pub(crate) use prune::policy_versions;
 
 use crate::state::GroupKind;
 use crate::state::rejection::{Stop, invalid, refuse, required};
@@ -119,7 +118,9 @@ pub(crate) fn apply(transaction: &mut Transaction<'_>, command: &Command) -> Res
         What::PruneMeta(command) => {
             let count =
                 idempotent::prune(transaction, command)? + audit::prune(transaction, command)?;
-            Ok(Done { count, ..Done::default() })
+            let is_cut_short = transaction.reads() > crate::state::limits::UPKEEP_READS;
+            let cursor = if is_cut_short { vec![1].into() } else { bytes::Bytes::new() };
+            Ok(Done { count, cursor, ..Done::default() })
         }
     }?;
     rights_revision::check_rate(transaction)?;

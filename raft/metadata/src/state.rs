@@ -46,6 +46,7 @@ mod ticket;
 pub(crate) mod topology;
 pub(crate) mod transaction;
 pub(crate) mod tree;
+pub(crate) mod version_window;
 
 use skep_placement::ids::{DatasourceId, GroupId};
 

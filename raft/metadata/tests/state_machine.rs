@@ -36,6 +36,8 @@ mod instances;
 mod lock_steps;
 #[path = "state_machine/locks.rs"]
 mod locks;
+#[path = "state_machine/many_versions.rs"]
+mod many_versions;
 #[path = "state_machine/metadata.rs"]
 mod metadata;
 #[path = "state_machine/model.rs"]
@@ -44,6 +46,8 @@ mod model;
 mod moves;
 #[path = "state_machine/operator.rs"]
 mod operator;
+#[path = "state_machine/origins.rs"]
+mod origins;
 #[path = "state_machine/pair.rs"]
 mod pair;
 #[path = "state_machine/past_model.rs"]

@@ -250,9 +250,11 @@ pub const PRUNED_ROWS_MAX: u32 = 1_000;
 /// The maximum number of due rows of one kind that are counted for the pruning worker's queue.
 pub const DUE_ROWS_COUNTED_MAX: usize = 10_000;
 /// The maximum number of commands with which one sweep prunes the audit log.
-pub const META_PRUNE_STEPS_MAX: u32 = 500;
+pub const META_PRUNE_STEPS_MAX: usize = 500;
 /// The maximum number of consecutive steps of one kind, before other sweeps get a turn.
 pub const PRUNING_STEPS_MAX: usize = 100;
+/// The time after which a sweep starts no further step of one kind.
+pub const SWEEP_TIME_MAX: Duration = Duration::from_secs(2);
 /// The minimum interval between checks for condemned contents.
 pub const COLLECT_INTERVAL_MIN: Duration = Duration::from_secs(1);
 /// The maximum interval between checks for condemned contents.

@@ -41,6 +41,8 @@ const PREFIX_BYTES: usize = 17;
 const WRITE_BUFFER_BYTES: usize = 32 << 20;
 /// The fraction of a write buffer used for its Bloom filter, about 20 bits per key.
 const MEMTABLE_FILTER_RATIO: f64 = 0.01;
+/// The number of consecutive rows in a table of which at most half may be tombstones.
+const TOMBSTONE_RUN: usize = 1 << 16;
 /// The minimum size of a block cache shard.
 const CACHE_SHARD_BYTES_MIN: usize = 32 << 20;
 /// The size of the block cache that each opened checkpoint has to itself.
@@ -151,6 +153,9 @@ impl RocksShared {
             options.set_memtable_whole_key_filtering(true);
             options.set_memtable_prefix_bloom_ratio(MEMTABLE_FILTER_RATIO);
         }
+        // Queues are deleted from the front, and every scan of one crosses those tombstones. Compact
+        // a table that has a long run of them, even if its level is not full.
+        options.add_compact_on_deletion_collector_factory(TOMBSTONE_RUN, TOMBSTONE_RUN / 2, 0.0);
         if family == Family::Tree {
             options.set_prefix_extractor(SliceTransform::create_fixed_prefix(PREFIX_BYTES));
         }

@@ -138,10 +138,7 @@ fn request_of(sent: &PutCellRequest) -> Result<CellRequest, Failure> {
         check_count(rows.len())?;
         rows.iter().map(|(key, member)| member_of(key, member)).collect()
     });
-    if room.label.len().max(room.description.len()) > limits::SHARE_TEXT_BYTES {
-        let most = limits::SHARE_TEXT_BYTES;
-        return Err(bad(format!("Label and Description have at most {most} bytes each")));
-    }
+    super::check_texts(&room.label, &room.description)?;
     Ok(CellRequest {
         label: room.label.clone(),
         description: room.description.clone(),

@@ -151,6 +151,7 @@ fn request_of(sent: PutLinkRequest) -> Result<LinkRequest, Failure> {
     };
     let quota = link.quota_bytes.map(|value| count_of("QuotaBytes", number(value).ok()));
     let downloads = link.max_downloads.map(|most| count_of("MaxDownloads", Some(most)));
+    super::check_texts(&link.label, &link.description)?;
     Ok(LinkRequest {
         label: link.label,
         description: link.description,

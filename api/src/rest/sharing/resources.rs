@@ -91,8 +91,7 @@ async fn candidates(
     if !node.is_empty() {
         let datasource = place_of_text(caller, node).await?.datasource();
         let entry = EntryId(node.parse::<RecordId>().unwrap_or_default().0);
-        let rooted = view.workspaces_at(datasource, entry)?;
-        return Ok(rooted.iter().map(|share| record_id(&share.id)).collect());
+        return Ok(view.workspaces_at(datasource, entry)?.into_iter().collect());
     }
     let Some(subject) = subject else {
         return Ok(view.workspaces()?.iter().map(|share| record_id(&share.id)).collect());

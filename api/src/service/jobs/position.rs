@@ -1,5 +1,7 @@
 //! The checkpoint stored in a job's record, from which any node can resume the job.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use skep_metadata::wire::meta::v1::JobRecord;
@@ -49,6 +51,8 @@ pub(crate) struct JobPosition {
     pub keeps_lineage: bool,
     /// True if the item itself gets the lineage of its source, to keep a restriction on it.
     pub keeps_restriction: bool,
+    /// The generation that each group had when the job first used it, for any item.
+    pub generations: BTreeMap<u64, u64>,
 }
 
 /// Returns true if a move to another datasource may have reached the phase in which it makes its
@@ -73,7 +77,7 @@ impl JobPosition {
 
     /// Returns the position at the start of the next item.
     pub(crate) fn next_item(&self) -> Self {
-        Self { item: self.item + 1, ..Self::default() }
+        Self { item: self.item + 1, generations: self.generations.clone(), ..Self::default() }
     }
 
     /// The id of the item's source entry.

@@ -14,7 +14,6 @@ use skep_placement::ids::{EntryId, RecordId};
 
 use super::claimed_job::ClaimedJob;
 use super::endpoints::TransferEndpoints;
-use super::leftovers;
 use super::position::JobPosition;
 use super::record::{JobKind, TransferParameters, derived_id};
 use super::remove_source::{
@@ -23,6 +22,7 @@ use super::remove_source::{
 use super::staged_copy::StagedCopy;
 use super::steps::transfer_step;
 use super::work::ItemProgress;
+use super::{leftovers, recoveries};
 use crate::auth::rights::{Authorized, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
@@ -47,8 +47,9 @@ pub(super) async fn run(running: &ClaimedJob, kind: JobKind) -> Result<(), Failu
         running.show_item(begins, share, format!("item {} of {items}: {node}", position.item + 1));
         item(running, kind, &parameters, node).await.map_err(|failure| failure.at(node))?;
         crossed_datasources |= running.position().linked;
-        running.set_position(position.next_item());
+        running.set_position(running.position().next_item());
     }
+    recoveries::check(running).await?;
     if crossed_datasources && kind == JobKind::Move {
         running.show(
             1_000,
@@ -161,6 +162,8 @@ async fn begin(
     if endpoints.is_across() {
         endpoints.check_removable(running).await?;
     }
+    let groups = [endpoints.source.subject().group(), endpoints.target.subject().group()];
+    recoveries::note(running, position, &groups).await?;
     // A copy that may overwrite its target is always staged. If it were a single command, a retry
     // would overwrite the copy that the first attempt made, whereas a staged copy is linked only
     // once.
@@ -339,6 +342,7 @@ async fn move_across(
         let removal = if position.taken {
             Ok(SourceRemoval::Removed)
         } else {
+            recoveries::check(running).await?;
             remove_source(running, endpoints, position).await
         };
         let why = match removal {

@@ -186,7 +186,9 @@ fn default_label(viewer: &Viewer, cell: &Share) -> Result<String, Failure> {
     for role in [cell.owner()].into_iter().chain(cell.roles()).take(3) {
         names.extend(viewer.holder(role)?.map(|holder| holder.label().to_owned()));
     }
-    Ok(names.join(", "))
+    let mut label = names.join(", ");
+    label.truncate(label.floor_char_boundary(limits::SHARE_LABEL_BYTES));
+    Ok(label)
 }
 
 /// Derives a slug from a label. The suffix is random, because a counter would reveal that other

@@ -9,11 +9,14 @@ use skep_metadata::wire::meta::v1::{Entry, EntryMeta};
 use super::Share;
 use crate::auth::authenticator::SignedIn;
 use crate::error_code::Failure;
-use crate::limits;
-use crate::service::identity::record_id;
 use crate::service::people::Viewer;
 use crate::service::place::Place;
 use crate::service::tree::entry_id;
+
+/// The maximum number of an entry's shares that are read for its note.
+const SHARES_EXAMINED: usize = 64;
+/// The maximum number of shares that the note names. `/a/share/resources` lists them all.
+const SHARES_SHOWN: usize = 8;
 
 /// Adds `workspaces_shares` to an entry at or below `place`, if the caller may see a share of it.
 pub(crate) fn mark(
@@ -28,14 +31,16 @@ pub(crate) fn mark(
         return Ok(());
     }
     let mut shown = Vec::new();
-    for record in view.workspaces_at(place.datasource(), entry_id(entry))? {
-        if shown.len() < limits::SHARES_LISTED
-            && let Some(share) = Share::read(view, record_id(&record.id))?
+    for id in
+        view.workspaces_at(place.datasource(), entry_id(entry))?.into_iter().take(SHARES_EXAMINED)
+    {
+        if shown.len() < SHARES_SHOWN
+            && let Some(share) = Share::read(view, id)?
             && share.allows(&Viewer::asking(view, who)?.subjects, ObjectAction::Read)
         {
             let scope = if share.is_link() { "LINK" } else { "ROOM" };
             let uuid = share.id().to_string();
-            shown.push(json!({"UUID": uuid, "Label": record.label, "Scope": scope}));
+            shown.push(json!({"UUID": uuid, "Label": share.record.label, "Scope": scope}));
         }
     }
     if !shown.is_empty() {

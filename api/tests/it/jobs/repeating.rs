@@ -238,7 +238,34 @@ async fn a_copy_fails_if_entries_that_it_had_staged_are_gone() {
         "target": "personal-files/p", "source": source, "stepwise": true,
         "after": ["a"], "built": 1,
     });
-    let job = bytes::Bytes::from(parse_job_name(&name).unwrap().0.to_vec());
+    resume_at(&node, &name, &position).await;
+    let worker = node.start_worker();
+    let task = end_of(&node, &token, &name).await;
+    assert!(task["StatusMessage"].to_string().contains("was lost"), "{task}");
+    worker.stop().await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_move_keeps_its_source_if_a_datasource_was_recovered_meanwhile() {
+    let node = Node::start().await;
+    let token = node.token().await;
+    node.write("common-files/a", "alpha").await;
+    let parameters = json!({"nodes": ["common-files/a"], "target": "personal-files/a"});
+    let name = begin(&node, &token, "move", &parameters).await;
+    // The job has started while these groups had an earlier generation than they have now.
+    resume_at(&node, &name, &json!({"generations": {"1": 0, "2": 0}})).await;
+    let worker = node.start_worker();
+    let task = end_of(&node, &token, &name).await;
+    assert!(task["StatusMessage"].to_string().contains("was recovered"), "{task}");
+    assert_eq!(node.read("common-files/a").await.as_deref(), Ok("alpha"));
+    worker.stop().await;
+    node.stop().await;
+}
+
+/// Makes it look as if a node had saved this position of a job, and then died.
+async fn resume_at(node: &Node, name: &str, position: &Value) {
+    let job = bytes::Bytes::from(parse_job_name(name).expect("it names a job").0.to_vec());
     let claim = ClaimJob { job: job.clone(), node: 1, lease_seconds: 60 };
     let report = ReportJob {
         job,
@@ -253,9 +280,4 @@ async fn a_copy_fails_if_entries_that_it_had_staged_are_gone() {
         node.propose_command(GroupId::SYSTEM, what).await;
     }
     node.skip_seconds(61).await;
-    let worker = node.start_worker();
-    let task = end_of(&node, &token, &name).await;
-    assert!(task["StatusMessage"].to_string().contains("was lost"), "{task}");
-    worker.stop().await;
-    node.stop().await;
 }

@@ -109,14 +109,15 @@ pub(super) fn put_activities(transaction: &mut Transaction<'_>) -> Result<Done, 
         }
         delivered += users.len();
         users.into_iter().try_for_each(|user| deliver(transaction, user, &row))?;
-        if delivered >= limits::PAGE_MAX {
+        if delivered >= limits::PAGE_MAX || transaction.reads() > limits::UPKEEP_READS {
             break;
         }
     }
     if let Some(position) = position {
         transaction.put(&ActivityPositionKey {}, &position);
     }
-    Ok(progress(changes.len().max(delivered) >= limits::PAGE_MAX))
+    let is_full = changes.len().max(delivered) >= limits::PAGE_MAX;
+    Ok(progress(is_full || transaction.reads() > limits::UPKEEP_READS))
 }
 
 /// Notifies the watchers of reads. Stops after a page of reads or of notices, and counts the reads
@@ -139,7 +140,7 @@ pub(super) fn put_reads(
         delivered += users.len();
         users.into_iter().try_for_each(|user| deliver(transaction, user, &row))?;
         count += 1;
-        if delivered >= limits::PAGE_MAX {
+        if delivered >= limits::PAGE_MAX || transaction.reads() > limits::UPKEEP_READS {
             break;
         }
     }

@@ -18,6 +18,7 @@ use crate::state::path::Located;
 use crate::state::rejection::{Stop, invalid};
 use crate::state::transaction::{Transaction, take_saturating};
 use crate::state::tree;
+use crate::state::version_window::{self, VersionWindow};
 use crate::state::{limits, read};
 use crate::store::{Direction, StateError};
 use crate::wire::meta::v1::{
@@ -113,7 +114,7 @@ pub(super) fn reap(transaction: &mut Transaction<'_>, command: &ReapEntries) -> 
     let due = rows.collect::<Result<Vec<(ReapKey, ReapRecord)>, StateError>>()?;
     let mut count = 0;
     for (key, _) in due {
-        if room == 0 {
+        if room == 0 || transaction.reads() > limits::UPKEEP_READS {
             break;
         }
         let by_id = ByIdKey { entry: key.entry };
@@ -180,7 +181,9 @@ fn file(
     rules: &crate::state::policy::Rules,
     room: &mut usize,
 ) -> Result<bool, Stop> {
-    let versions = prune::policy_versions(transaction.state(), key.entry, record.unlinked_at)?;
+    // The last version may stay. One more than that shows whether anything is left to drop.
+    let pass = version_window::first_pass(record.unlinked_at);
+    let versions = VersionWindow::read(transaction.state(), key.entry, pass, *room + 2)?.versions;
     if !record.reaped {
         // The file's size no longer counts towards the unlinked bytes.
         let last = versions.iter().max_by_key(|version| version.number);

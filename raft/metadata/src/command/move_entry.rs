@@ -171,11 +171,13 @@ fn remove_saved(
     replace(transaction, source, bin, "").map(|_path| ())
 }
 
-/// Returns true if a file has an older version that is not empty.
+/// Returns true if a file has an older version that is not empty, or too many versions to tell.
 fn has_older_content(transaction: &Transaction<'_>, file: &Located) -> Result<bool, Stop> {
-    for row in read::rows::<VersionKey>(transaction.state(), &[&file.entry], Direction::Forward) {
+    let rows = read::rows::<VersionKey>(transaction.state(), &[&file.entry], Direction::Forward);
+    for (count, row) in rows.enumerate() {
         let (_, version) = row?;
-        if version.size != 0 && version.version != file.current.version {
+        let is_older_content = version.size != 0 && version.version != file.current.version;
+        if is_older_content || count == limits::VERSIONS_PER_WINDOW_MAX {
             return Ok(true);
         }
     }

@@ -3,21 +3,22 @@
 //!
 //! Invariants:
 //! - A file with old versions that the policy may drop is in the queue exactly once.
-//! - Each command processes files in queue order and deletes a bounded number of versions.
+//! - Each command processes files in queue order, and reads and deletes a bounded number of
+//!   versions.
 //! - Once no file is due, every version that the policy does not keep has been freed.
 
 use skep_placement::ids::{EntryId, Stamp};
 
 use super::version;
 use crate::keys::{ByIdKey, LimitsKey, PruneDueKey, ReapKey, VersionKey};
-use crate::state::policy::{PolicyVersion, Rules};
+use crate::state::policy::Rules;
 use crate::state::rejection::{Stop, invalid, required};
 use crate::state::transaction::Transaction;
+use crate::state::version_window::{self, VersionWindow};
 use crate::state::{limits, read, tree};
-use crate::store::{Direction, ReadState, StateError};
+use crate::store::{Direction, StateError};
 use crate::wire::meta::v1::{
-    ByIdRecord, Done, EntryKind, PruneVersions, QueuePruning, ReapRecord, VersionRecord,
-    VersioningPolicyRecord,
+    ByIdRecord, Done, EntryKind, PruneVersions, QueuePruning, ReapRecord, VersioningPolicyRecord,
 };
 
 /// The maximum number of files that one command evaluates.
@@ -31,9 +32,16 @@ pub(super) fn wait(
     record: &mut ByIdRecord,
     due: u64,
 ) {
-    if record.prune_due != 0 && record.prune_due <= due {
-        return;
+    // A pass that is under way has missed this change, so another one must follow it.
+    if let Some(pass) = &mut record.prune_pass {
+        pass.look_again = Some(pass.look_again.unwrap_or(due).min(due));
     }
+    if record.prune_due == 0 || record.prune_due > due {
+        enqueue(transaction, entry, record, due);
+    }
+}
+
+fn enqueue(transaction: &mut Transaction<'_>, entry: EntryId, record: &mut ByIdRecord, due: u64) {
     leave(transaction, entry, record);
     transaction.put(&PruneDueKey { due: Stamp(due), entry }, &());
     record.prune_due = due;
@@ -76,39 +84,67 @@ pub(super) fn versions(
             more = true;
             break;
         }
-        let by_id = ByIdKey { entry: key.entry };
-        let mut record = read::expect(transaction.state(), &by_id)?;
-        // The last version of a permanently deleted file counts as current until the file is reaped
-        // (see `history`). After that, it counts as superseded at the time of the deletion.
-        let ended_at = if record.reaped { record.unlinked_at } else { 0 };
-        let versions = policy_versions(transaction.state(), key.entry, ended_at)?;
-        let plan = rules.plan(&versions, clock);
-        let current = versions.iter().find(|version| version.superseded_at.is_none());
-        assert!(
-            current.is_none_or(|current| !plan.dropped.contains(&current.number)),
-            "pruning would drop the current version of entry {}",
-            key.entry
-        );
-        let now: Vec<u64> = plan.dropped.iter().copied().take(room).collect();
-        drop_versions(transaction, key.entry, &now)?;
-        room -= now.len();
-        count += u64::try_from(now.len()).unwrap_or(u64::MAX);
-        if now.len() < plan.dropped.len() {
-            more = true;
-            break;
-        }
-        leave(transaction, key.entry, &mut record);
-        if now.len() == versions.len() && record.reaped {
-            forget(transaction, key.entry)?;
-            continue;
-        }
-        if let Some(due) = plan.look_again {
-            wait(transaction, key.entry, &mut record, due);
-        }
-        transaction.put(&by_id, &record);
+        let step = prune_file(transaction, key.entry, &rules, room)?;
+        room -= step.dropped;
+        count += u64::try_from(step.dropped).unwrap_or(u64::MAX);
+        more |= step.is_still_due;
     }
     let cursor = if more { vec![1].into() } else { bytes::Bytes::new() };
     Ok(Done { count, cursor, ..Done::default() })
+}
+
+/// The result of one step of pruning a file.
+struct FileStep {
+    dropped: usize,
+    is_still_due: bool,
+}
+
+/// Evaluates the next window of a file's versions, and drops at most `room` of them. A file with
+/// further windows goes to the end of the queue, so that it cannot hold up the others.
+fn prune_file(
+    transaction: &mut Transaction<'_>,
+    entry: EntryId,
+    rules: &Rules,
+    room: usize,
+) -> Result<FileStep, Stop> {
+    let by_id = ByIdKey { entry };
+    let mut record = read::expect(transaction.state(), &by_id)?;
+    // The last version of a permanently deleted file counts as current until the file is reaped
+    // (see `history`). After that, it counts as superseded at the time of the deletion.
+    let ended_at = if record.reaped { record.unlinked_at } else { 0 };
+    let resumed = record.prune_pass.take().filter(|_| rules.can_drop_versions());
+    let pass = resumed.unwrap_or_else(|| version_window::first_pass(ended_at));
+    let limit = if rules.can_drop_versions() { limits::VERSIONS_PER_WINDOW_MAX } else { 1 };
+    let window = VersionWindow::read(transaction.state(), entry, pass, limit)?;
+    let mut plan = window.plan(rules, transaction.clock());
+    let current = window.versions.iter().find(|version| version.superseded_at.is_none());
+    assert!(
+        current.is_none_or(|current| !plan.dropped.contains(&current.number)),
+        "pruning would drop the current version of entry {entry}"
+    );
+    let now: Vec<u64> = plan.dropped.iter().copied().take(room).collect();
+    drop_versions(transaction, entry, &now)?;
+    let dropped = now.len();
+    if dropped < plan.dropped.len() {
+        return Ok(FileStep { dropped, is_still_due: true });
+    }
+    leave(transaction, entry, &mut record);
+    let is_whole = resumed.is_none() && !window.has_older;
+    if is_whole && dropped == window.versions.len() && record.reaped {
+        forget(transaction, entry)?;
+        return Ok(FileStep { dropped, is_still_due: false });
+    }
+    if !is_whole && dropped > 0 {
+        plan.look_again = Some(due_now(transaction));
+    }
+    record.prune_pass = window.next(&plan).filter(|_| rules.can_drop_versions());
+    let due = record.prune_pass.map(|_| due_now(transaction)).or(plan.look_again);
+    let due = due.map(|due| due.max(due_now(transaction)));
+    if let Some(due) = due {
+        enqueue(transaction, entry, &mut record, due);
+    }
+    transaction.put(&by_id, &record);
+    Ok(FileStep { dropped, is_still_due: due.is_some_and(|due| due <= transaction.clock()) })
 }
 
 /// Removes the last traces of a permanently deleted entry: its notes and its by-id record.
@@ -133,28 +169,6 @@ pub(super) fn drop_versions(
         version::drop_version(transaction, &key, &record)?;
     }
     Ok(())
-}
-
-/// Returns a file's versions in the form that policies evaluate. If `unlinked_at` is not 0, the
-/// last version counts as superseded at that stamp.
-pub(crate) fn policy_versions(
-    state: &dyn ReadState,
-    entry: EntryId,
-    unlinked_at: u64,
-) -> Result<Vec<PolicyVersion>, StateError> {
-    let mut newer = (unlinked_at != 0).then_some(unlinked_at);
-    let mut versions = Vec::new();
-    for row in read::rows::<VersionKey>(state, &[&entry], Direction::Forward) {
-        let (key, record): (VersionKey, VersionRecord) = row?;
-        versions.push(PolicyVersion {
-            number: key.number.0,
-            created_at: record.created_at,
-            superseded_at: newer,
-            size: record.size,
-        });
-        newer = Some(record.created_at);
-    }
-    Ok(versions)
 }
 
 /// Queues one page of files for re-evaluation, including deleted files that still have versions.
@@ -187,6 +201,7 @@ pub(super) fn queue(
             );
         }
         if record.last_version > 1 || record.unlinked_at != 0 {
+            record.prune_pass = None;
             wait(transaction, key.entry, &mut record, due);
             transaction.put(&key, &record);
             count += 1;

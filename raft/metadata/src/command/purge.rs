@@ -31,7 +31,7 @@ pub(super) fn apply(
     };
     let mut done = Done::default();
     for _ in 0..command.limit.clamp(1, limits::PRUNED_ROWS_MAX) {
-        if done.number >= command.bytes {
+        if done.number >= command.bytes || transaction.reads() > limits::UPKEEP_READS {
             break;
         }
         let Some(entry) = next(transaction.state(), last)? else { break };
@@ -101,7 +101,8 @@ fn next_deletion(state: &dyn ReadState, after: &ReapKey) -> Result<Option<EntryI
 }
 
 /// Drops the newest version that takes room on devices, and returns the number of bytes that this
-/// queues for collection. Returns `None` if the entry has no version to purge.
+/// queues for collection. Returns `None` if the entry has no version to purge among its newest
+/// ones.
 fn drop_one_version(
     transaction: &mut Transaction<'_>,
     entry: EntryId,
@@ -114,6 +115,7 @@ fn drop_one_version(
     }
     let is_inline = |size| usize::try_from(size).is_ok_and(|size| size <= limits::INLINE_BYTES_MAX);
     let found = read::rows::<VersionKey>(transaction.state(), &[&entry], Direction::Forward)
+        .take(limits::VERSIONS_PER_WINDOW_MAX)
         .find(|row| !matches!(row, Ok((_, version)) if is_inline(version.size)));
     let Some((key, version)) = found.transpose()? else { return Ok(None) };
     assert!(is_deleted(transaction.state(), entry)?, "the live entry {entry} would be purged");

@@ -12,7 +12,7 @@ use crate::state::reach::BIN;
 use crate::state::reach::origin::BinOrigin;
 use crate::state::rejection::{Stop, id, invalid, refuse};
 use crate::state::transaction::Transaction;
-use crate::state::{limits, read, root, tree};
+use crate::state::{limits, lock, read, root, tree};
 use crate::store::{Direction, StateError};
 use crate::wire::meta::v1::{Change, Done, EmptyBins, EntryPath, RejectionCode};
 
@@ -170,7 +170,8 @@ pub(super) fn empty(transaction: &mut Transaction<'_>, command: &EmptyBins) -> R
                 <= transaction.clock();
         let bin = located.chain.last().copied().unwrap_or(EntryId::ROOT);
         let held = transaction.sums(bin)?.unwrap_or_default().bytes;
-        if is_old || (command.bytes != 0 && held > command.bytes) {
+        let is_due = is_old || (command.bytes != 0 && held > command.bytes);
+        if is_due && lock::delete_some_below(transaction, &located)? {
             tree::discard(transaction, &located, Change::Deleted)?;
             transaction.delete(&key);
             count += 1;

@@ -11,6 +11,7 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
+use prost::Message;
 use skep_placement::ids::{EntryId, RecordId};
 
 use super::{compare_and_set, grant, link, rights_revision, user, workspace};
@@ -53,6 +54,9 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutShare) -> Resu
         }
     }
     link::prepare(&mut share, was.as_ref())?;
+    if was.as_ref().is_none_or(|was| was.encoded_len() < share.encoded_len()) {
+        check_size(transaction, &share)?;
+    }
     let created = workspace::write(transaction, share.clone(), was)?;
     replace_grants(transaction, &share, &command.grants)?;
     Ok(Done { created, share: share.id, ..Done::default() })
@@ -96,6 +100,28 @@ fn check_room(transaction: &Transaction<'_>, share: &WorkspaceRecord) -> Result<
     if read::count::<OwnedKey>(transaction.state(), &[&owner.user, &kind])? >= most {
         let detail = format!("a user can have at most {most} {what}; delete some first");
         return Err(refuse(RejectionCode::LimitReached, detail));
+    }
+    Ok(())
+}
+
+/// Checks that a share is small enough, by itself and together with its owner's other cells.
+fn check_size(transaction: &Transaction<'_>, share: &WorkspaceRecord) -> Result<(), Stop> {
+    let mut bytes = share.encoded_len();
+    if bytes > limits::SHARE_BYTES_MAX {
+        let detail = "this share has too many items that lie deep in the tree; share their folder";
+        return Err(refuse(RejectionCode::LimitReached, detail));
+    }
+    if share.link.is_some() {
+        return Ok(());
+    }
+    let (state, owner) = (transaction.state(), id::<RecordId>(&share.owner, "owner id")?);
+    for row in read::rows::<OwnedKey>(state, &[&owner, &OwnedKind::Cell], Direction::Forward) {
+        let other = read::expect(state, &WorkspaceKey { workspace: row?.0.id })?;
+        bytes += if other.id == share.id { 0 } else { other.encoded_len() };
+        if bytes > limits::CELLS_BYTES_PER_USER_MAX {
+            let detail = "the owner's cells together have too many items; delete some first";
+            return Err(refuse(RejectionCode::LimitReached, detail));
+        }
     }
     Ok(())
 }

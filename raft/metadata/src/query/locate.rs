@@ -51,7 +51,7 @@ fn show(sight: &Sight<'_>, located: Option<Located>) -> Result<Option<LocateAnsw
     names.extend(located.place.as_ref().map(|(_, name)| name.clone()));
     let record = read::get(sight.state, &ByIdKey { entry: located.entry })?.unwrap_or_default();
     Ok(Some(LocateAnswer {
-        recycled_from: record.recycled_from,
+        recycled_from: record.recycled_from.into_iter().filter(|id| !id.is_empty()).collect(),
         names,
         ancestors: located.chain.iter().map(|folder| folder.0.to_vec().into()).collect(),
         entry: Some(sight.present(entry::show(sight.state, &located, false)?, &trail)),

@@ -3,20 +3,20 @@
 //! Invariant: a page counts exactly the versions that `PruneVersions` and `ReapEntries` would drop
 //! if they evaluated its files now. A content counts as freed if the page drops all its references.
 //! Other contents are listed separately, so that the caller can add up their references across
-//! pages.
+//! pages. For a file with several windows of versions, only the first pass is counted.
 
 use std::collections::BTreeMap;
 
 use skep_placement::ids::{ContentId, EntryId};
 
 use super::{Found, absent};
-use crate::command::policy_versions;
 use crate::keys::{
     ByIdKey, ChangeKey, ContentKey, Descending, FeedBeginKey, HistoryHorizonKey, StampKey,
     VersionKey,
 };
 use crate::state::policy::{PolicyVersion, Rules};
-use crate::state::read;
+use crate::state::version_window::{self, VersionWindow};
+use crate::state::{limits, read};
 use crate::store::{Direction, ReadState, StateError};
 use crate::wire::meta::v1::{ByIdRecord, EntryKind, PartlyDropped, PruneAnswer, PruneQuery};
 
@@ -107,40 +107,41 @@ impl PruneEstimator<'_> {
         dropped: &mut BTreeMap<u64, u64>,
     ) -> Result<(), StateError> {
         answer.files += 1;
-        let (numbers, mut kept) = self.plan(entry, record)?;
-        kept.retain(|version| version.superseded_at.is_some());
-        let earlier = (answer.oldest_kept != 0).then_some(answer.oldest_kept);
-        let stamps = kept.iter().map(|version| version.created_at);
-        answer.oldest_kept = stamps.chain(earlier).min().unwrap_or(0);
-        answer.files_protected +=
-            u64::from(kept.iter().any(|version| self.rules.protects(version, self.now)));
-        for number in numbers {
-            let version =
-                read::expect(self.state, &VersionKey { entry, number: Descending(number) })?;
-            answer.versions += 1;
-            answer.bytes += version.size;
-            *dropped.entry(version.content).or_default() += 1;
-        }
-        Ok(())
-    }
-
-    /// Returns the numbers of the versions that would be dropped, and the remaining versions.
-    fn plan(
-        &self,
-        entry: EntryId,
-        record: &ByIdRecord,
-    ) -> Result<(Vec<u64>, Vec<PolicyVersion>), StateError> {
         let is_reaped =
             record.reaped || (record.unlinked_at != 0 && record.unlinked_at <= self.reaped_until);
         // A permanently deleted file keeps its last version until it is reaped.
         let ended_at = if is_reaped { record.unlinked_at } else { 0 };
-        let mut versions = policy_versions(self.state, entry, ended_at)?;
-        let mut numbers =
-            if is_reaped { self.rules.dropped_on_reap(&versions) } else { Vec::new() };
-        versions.retain(|version| !numbers.contains(&version.number));
-        let pruned = self.rules.plan(&versions, self.now).dropped;
-        versions.retain(|version| pruned.binary_search(&version.number).is_err());
-        numbers.extend(pruned);
-        Ok((numbers, versions))
+        let (mut next, mut last) = (Some(version_window::first_pass(ended_at)), None);
+        let mut is_protected = false;
+        while let Some(pass) = next {
+            let mut window =
+                VersionWindow::read(self.state, entry, pass, limits::VERSIONS_PER_WINDOW_MAX)?;
+            let all = window.versions.clone();
+            last = last.or_else(|| all.first().map(|version| version.number));
+            let is_dropped_on_reap = |version: &PolicyVersion| {
+                is_reaped && !self.rules.keeps_on_reap(version.number, last)
+            };
+            window.versions.retain(|version| !is_dropped_on_reap(version));
+            let plan = window.plan(&self.rules, self.now);
+            window.versions = all;
+            next = window.next(&plan);
+            for version in window.versions {
+                if is_dropped_on_reap(&version)
+                    || plan.dropped.binary_search(&version.number).is_ok()
+                {
+                    let key = VersionKey { entry, number: Descending(version.number) };
+                    answer.versions += 1;
+                    answer.bytes += version.size;
+                    *dropped.entry(read::expect(self.state, &key)?.content).or_default() += 1;
+                } else if version.superseded_at.is_some() {
+                    if answer.oldest_kept == 0 || version.created_at < answer.oldest_kept {
+                        answer.oldest_kept = version.created_at;
+                    }
+                    is_protected |= self.rules.protects(&version, self.now);
+                }
+            }
+        }
+        answer.files_protected += u64::from(is_protected);
+        Ok(())
     }
 }

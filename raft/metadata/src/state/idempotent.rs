@@ -92,7 +92,7 @@ pub(crate) fn prune(transaction: &mut Transaction<'_>, command: &PruneMeta) -> R
     let mut room = limit;
     let mut dropped = 0;
     for key in over.into_iter().filter(|key| is_over(key.since.0, stamp)) {
-        if room == 0 {
+        if room == 0 || transaction.reads() > limits::UPKEEP_READS {
             break;
         }
         let rows = forget(transaction, &key, room)?;

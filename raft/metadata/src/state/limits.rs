@@ -44,6 +44,8 @@ pub(crate) const TESTED_BYTES_PER_READ: usize = 16;
 /// The maximum number of present and former ancestors that are checked to find the rights on a
 /// recycled entry.
 pub(crate) const JUDGED_FOLDERS_MAX: usize = 2_048;
+/// The maximum number of former places that are checked for a recycled entry.
+pub(crate) const JUDGED_PLACES_MAX: usize = 64;
 /// The memory that the paths in one answer may take.
 pub(crate) const PAGE_PATHS_BYTES: usize = 8 << 20;
 /// The memory that the paths in a page of the feed may take, per change requested. The page is cut
@@ -136,6 +138,8 @@ pub(crate) const HISTORY_ROWS_SEARCHED: usize = 1_000;
 pub(crate) const KEEP_ALL_SECONDS: u64 = 24 * 3_600;
 /// The maximum number of rows that one pruning command deletes.
 pub(crate) const PRUNED_ROWS_MAX: u32 = 1_000;
+/// The maximum number of one file's versions that a step of upkeep evaluates together.
+pub(crate) const VERSIONS_PER_WINDOW_MAX: usize = 10_000;
 /// The maximum number of locks in a datasource.
 pub(crate) const LOCKS_MAX: usize = 10_000;
 /// The maximum ratio of one account's locks to the locks that can still be taken.
@@ -197,6 +201,10 @@ pub(crate) const MAIL_RETRY_SECONDS: u64 = 60;
 pub(crate) const MAIL_RETRY_DOUBLINGS: u32 = 6;
 /// The maximum number of cells that a user can create.
 pub(crate) const CELLS_PER_USER_MAX: u64 = 1_000;
+/// The maximum encoded size of a share. Each root takes more the deeper it lies.
+pub(crate) const SHARE_BYTES_MAX: usize = 32 << 10;
+/// The maximum encoded size of all cells of one user. Many requests read all of a member's cells.
+pub(crate) const CELLS_BYTES_PER_USER_MAX: usize = 1 << 20;
 /// The maximum number of public links that a user can create.
 pub(crate) const LINKS_PER_USER_MAX: u64 = 10_000;
 /// The minimum length of the hash in a link's URL.

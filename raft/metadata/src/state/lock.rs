@@ -204,6 +204,28 @@ pub(crate) fn delete_within(
     Ok(())
 }
 
+/// Deletes the locks below an entry for as long as a step of upkeep may work. Returns true if none
+/// is left.
+pub(crate) fn delete_some_below(
+    transaction: &mut Transaction<'_>,
+    located: &Located,
+) -> Result<bool, StateError> {
+    if transaction.totals().locks == 0 {
+        return Ok(true);
+    }
+    let rows =
+        read::rows::<LockBelowKey>(transaction.state(), &[&located.entry], Direction::Forward);
+    for (below, ()) in rows.collect::<Result<Vec<_>, StateError>>()? {
+        if transaction.reads() > limits::UPKEEP_READS {
+            return Ok(false);
+        }
+        let key = LockKey { entry: below.entry, token: below.token };
+        let lock = read::expect(transaction.state(), &key)?;
+        delete(transaction, &key, &lock)?;
+    }
+    Ok(true)
+}
+
 fn charge(transaction: &Transaction<'_>, lock: &LockRecord) {
     transaction.state().charge(lock.chain.len() * limits::READS_PER_LOCK_ROW);
 }

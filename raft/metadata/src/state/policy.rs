@@ -35,6 +35,15 @@ pub struct PrunePlan {
     pub look_again: Option<u64>,
 }
 
+/// The sizes of the versions that are newer than those which a policy evaluates.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct NewerBytes {
+    /// The size of the current version.
+    pub(crate) current: u64,
+    /// The total size of the others.
+    pub(crate) old: u64,
+}
+
 /// A parsed and validated versioning policy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rules {
@@ -97,6 +106,16 @@ impl Rules {
     /// Decides which of a file's versions to drop at time `now`. They may be passed in any order.
     #[must_use]
     pub fn plan(&self, versions: &[PolicyVersion], now: u64) -> PrunePlan {
+        self.plan_below(NewerBytes::default(), versions, now)
+    }
+
+    /// Like [`Self::plan`], for versions that are older than some which have been kept already.
+    pub(crate) fn plan_below(
+        &self,
+        newer: NewerBytes,
+        versions: &[PolicyVersion],
+        now: u64,
+    ) -> PrunePlan {
         let mut old: BTreeMap<u64, (PolicyVersion, u64)> = BTreeMap::new();
         let mut plan = PrunePlan::default();
         for version in versions {
@@ -129,12 +148,12 @@ impl Rules {
                 dropped.insert(version.number);
             }
         }
-        let of_current = versions
+        let beside_total = versions
             .iter()
             .filter(|version| version.superseded_at.is_none())
             .map(|version| version.size)
-            .sum();
-        for (limit, beside) in [(self.size_per_file, 0), (self.total_size, of_current)] {
+            .fold(newer.current.saturating_add(newer.old), u64::saturating_add);
+        for (limit, beside) in [(self.size_per_file, newer.old), (self.total_size, beside_total)] {
             if let Some(most) = limit {
                 drop_oldest(
                     &old,
@@ -153,12 +172,17 @@ impl Rules {
     #[must_use]
     pub fn dropped_on_reap(&self, versions: &[PolicyVersion]) -> Vec<u64> {
         let last = versions.iter().map(|version| version.number).max();
-        let stays = |number: u64| match self.deleted {
+        let numbers = versions.iter().map(|version| version.number);
+        numbers.filter(|number| !self.keeps_on_reap(*number, last)).collect()
+    }
+
+    /// Returns true if a version stays when its file is reaped. `last` is the file's newest.
+    pub(crate) fn keeps_on_reap(&self, number: u64, last: Option<u64>) -> bool {
+        match self.deleted {
             DeletedStrategy::Unspecified | DeletedStrategy::KeepAll => true,
             DeletedStrategy::KeepLast => Some(number) == last,
             DeletedStrategy::KeepNone => false,
-        };
-        versions.iter().map(|version| version.number).filter(|number| !stays(*number)).collect()
+        }
     }
 
     /// Returns true if an old version was still current too recently to be dropped.
@@ -173,7 +197,8 @@ impl Rules {
         self.can_drop_versions().then_some(self.keep_all)
     }
 
-    fn can_drop_versions(&self) -> bool {
+    /// Returns false if the policy keeps all versions of a file that exists.
+    pub(crate) fn can_drop_versions(&self) -> bool {
         self.size_per_file.is_some()
             || self.total_size.is_some()
             || self.ignore_greater.is_some()

@@ -19,6 +19,7 @@ pub(crate) mod former_places;
 pub(crate) mod origin;
 mod sight;
 mod tested_path;
+mod trail;
 mod ways;
 
 use std::borrow::Cow;
@@ -31,7 +32,8 @@ pub(crate) use checks::{
     check, check_below, check_destruction, check_move, check_removal, existing, find, hide_totals,
 };
 pub(crate) use file_checks::{check_arrival, check_new_time};
-pub(crate) use sight::{Sight, Trail};
+pub(crate) use sight::Sight;
+pub(crate) use trail::Trail;
 
 use crate::state::rights::bits;
 use crate::state::{limits, lineage, path};

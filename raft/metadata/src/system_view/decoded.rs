@@ -4,7 +4,7 @@
 //! Invariant: the cache is never stale, because it belongs to one snapshot.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, OnceLock, PoisonError, RwLock};
+use std::sync::{Arc, OnceLock, PoisonError, RwLock, Weak};
 
 use prost::Message;
 use skep_placement::ids::RecordId;
@@ -18,7 +18,8 @@ use crate::wire::meta::v1::{TokenRecord, UserRecord, WorkspaceRecord};
 /// The maximum number of cached records of one kind.
 const RECORDS_MAX: usize = 1_024;
 
-/// The maximum encoded size of a cached record.
+/// The maximum encoded size of a record that the cache keeps alive. A larger one is shared only
+/// while it is in use, so that a request which names it many times still has one copy.
 const RECORD_BYTES_MAX: usize = 2_048;
 
 /// The records that have been decoded from one snapshot.
@@ -31,7 +32,21 @@ pub(super) struct DecodedRecords {
     pub(super) stamp: OnceLock<u64>,
 }
 
-type RecordCache<Id, Record> = RwLock<BTreeMap<Id, Arc<Record>>>;
+type RecordCache<Id, Record> = RwLock<BTreeMap<Id, CachedRecord<Record>>>;
+
+enum CachedRecord<Record> {
+    Small(Arc<Record>),
+    Large(Weak<Record>),
+}
+
+impl<Record> CachedRecord<Record> {
+    fn get(&self) -> Option<Arc<Record>> {
+        match self {
+            Self::Small(record) => Some(Arc::clone(record)),
+            Self::Large(record) => record.upgrade(),
+        }
+    }
+}
 
 /// The getters fail only if the store fails or is corrupt.
 #[expect(clippy::missing_errors_doc, reason = "documented on the impl block")]
@@ -71,17 +86,25 @@ impl SystemView {
         id: Id,
         key: &K,
     ) -> Result<Option<Arc<K::Record>>, StateError> {
-        if let Some(known) = cache.read().unwrap_or_else(PoisonError::into_inner).get(&id) {
-            return Ok(Some(Arc::clone(known)));
+        let known = cache
+            .read()
+            .unwrap_or_else(PoisonError::into_inner)
+            .get(&id)
+            .and_then(CachedRecord::get);
+        if known.is_some() {
+            return Ok(known);
         }
         let Some(record) = self.one(key)?.map(Arc::new) else { return Ok(None) };
-        if record.encoded_len() <= RECORD_BYTES_MAX {
-            let mut cache = cache.write().unwrap_or_else(PoisonError::into_inner);
-            if cache.len() >= RECORDS_MAX {
-                cache.clear();
-            }
-            cache.insert(id, Arc::clone(&record));
+        let cached = if record.encoded_len() <= RECORD_BYTES_MAX {
+            CachedRecord::Small(Arc::clone(&record))
+        } else {
+            CachedRecord::Large(Arc::downgrade(&record))
+        };
+        let mut cache = cache.write().unwrap_or_else(PoisonError::into_inner);
+        if cache.len() >= RECORDS_MAX {
+            cache.clear();
         }
+        cache.insert(id, cached);
         Ok(Some(record))
     }
 
@@ -96,5 +119,13 @@ impl SystemView {
         }
         let number = self.one(key)?.unwrap_or(0);
         Ok(*cache.get_or_init(|| number))
+    }
+}
+
+impl WorkspaceRecord {
+    /// Estimates the memory that the decoded record takes.
+    #[must_use]
+    pub fn memory_bytes(&self) -> usize {
+        3 * self.encoded_len()
     }
 }

@@ -8,20 +8,20 @@
 use std::collections::HashMap;
 use std::sync::{PoisonError, RwLock};
 
-use skep_placement::ids::{DatasourceId, EntryId};
+use skep_placement::ids::{DatasourceId, EntryId, RecordId};
 
 use super::SystemView;
-use crate::keys::{WorkspaceByRootKey, WorkspaceKey};
+use crate::keys::WorkspaceByRootKey;
 use crate::state::{limits, read};
 use crate::store::{Direction, StateError};
-use crate::wire::meta::v1::WorkspaceRecord;
 
 /// The buckets that have been read. A bucket with too many roots is `None`.
 #[derive(Default)]
 pub(super) struct RootBuckets(RwLock<HashMap<u8, Option<Vec<EntryId>>>>);
 
 impl SystemView {
-    /// Returns the workspaces, cells and links that have an entry as a root.
+    /// Returns the ids of the workspaces, cells and links that have an entry as a root. One user
+    /// can make thousands of them, so do not hold all their records at once.
     ///
     /// # Errors
     /// The store failed or is corrupt.
@@ -29,12 +29,12 @@ impl SystemView {
         &self,
         datasource: DatasourceId,
         entry: EntryId,
-    ) -> Result<Vec<WorkspaceRecord>, StateError> {
+    ) -> Result<Vec<RecordId>, StateError> {
         if !self.may_be_root(entry)? {
             return Ok(Vec::new());
         }
         read::rows::<WorkspaceByRootKey>(self.state(), &[&entry, &datasource], Direction::Forward)
-            .map(|row| read::expect(self.state(), &WorkspaceKey { workspace: row?.0.workspace }))
+            .map(|row| Ok(row?.0.workspace))
             .collect()
     }
 
@@ -60,7 +60,6 @@ impl SystemView {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use skep_placement::ids::RecordId;
 
     use super::*;
     use crate::keys::StateKey;

@@ -175,3 +175,16 @@ fn former_members_are_excluded_but_do_not_fill_a_cell() {
     let excluded = stored.iter().filter(|grant| grant.rights == Some(0)).count();
     assert_eq!((stored.len(), excluded), (1_000, 999));
 }
+
+#[test]
+fn shares_are_limited_in_size_singly_and_together() {
+    let mut group = with_ana();
+    let deep = |roots: u64, number| {
+        let root = |number| WorkspaceRoot { above: vec![id(9); 500], ..root(number) };
+        WorkspaceRecord { roots: (1..=roots).map(root).collect(), ..cell(number) }
+    };
+    assert_eq!(code(put(&mut group, deep(4, 100))), RejectionCode::LimitReached);
+    let created = (100..200).take_while(|number| put(&mut group, deep(3, *number)).is_ok());
+    assert_eq!(created.count(), 38);
+    put(&mut group, cell(300)).unwrap();
+}

@@ -3,7 +3,7 @@
 //! It prunes versions according to the policy, history that is past its retention period,
 //! permanently deleted entries and expired locks. It also copies the datasource's quotas and
 //! indexed namespaces from the system group. Each step is a separate command that a later leader
-//! can repeat, so this module keeps no state.
+//! can repeat.
 
 use std::sync::Arc;
 
@@ -21,13 +21,18 @@ use skep_metadata::wire::meta::v1::{
 use skep_placement::ids::DatasourceId;
 
 use super::note_index;
-use super::sweep_step::propose;
+use super::sweep_step::{propose, turns};
 use crate::consensus::context::Context;
 use crate::consensus::limits;
 use crate::consensus::replica::Replica;
 
-/// Runs the pruning steps that are due.
-pub(super) async fn run(context: &Arc<Context>, replica: &Replica, datasource: DatasourceId) {
+/// Runs the pruning steps that are due. `bins_after` is the cursor of [`empty_bins`].
+pub(super) async fn run(
+    context: &Arc<Context>,
+    replica: &Replica,
+    datasource: DatasourceId,
+    bins_after: &mut Bytes,
+) {
     let view = context.system_stale();
     let Ok(Some(record)) = view.datasource(datasource) else { return };
     let policy = match view.policy_of(&record) {
@@ -54,7 +59,7 @@ pub(super) async fn run(context: &Arc<Context>, replica: &Replica, datasource: D
     }
     let limit = limits::PRUNED_ROWS_MAX;
     if due.recycled.is_some_and(|since| bins_are_due(&record, since, clock)) {
-        empty_bins(context, replica, &record).await;
+        empty_bins(context, replica, &record, bins_after).await;
     }
     if due.locks {
         steps(context, replica, || tree_command::What::ExpireLocks(ExpireLocks { limit })).await;
@@ -172,26 +177,33 @@ async fn queue_all(context: &Arc<Context>, replica: &Replica, changed_at: u64) {
     }
 }
 
-/// Sweeps all recycle bins, oldest item first.
-async fn empty_bins(context: &Arc<Context>, replica: &Replica, record: &DatasourceRecord) {
-    let mut after = Bytes::new();
-    for _ in 0..limits::PRUNING_STEPS_MAX {
+/// Sweeps all recycle bins, oldest item first. It continues where the last sweep stopped, so that
+/// items which are kept cannot hide those behind them.
+async fn empty_bins(
+    context: &Arc<Context>,
+    replica: &Replica,
+    record: &DatasourceRecord,
+    after: &mut Bytes,
+) {
+    for () in turns(limits::PRUNING_STEPS_MAX) {
         let empty = EmptyBins {
             seconds: record.recycle_seconds,
             bytes: record.recycle_bytes,
             limit: limits::PRUNED_ROWS_MAX,
-            after,
+            after: after.clone(),
         };
-        match change(context, replica, tree_command::What::EmptyBins(empty)).await {
-            Some(done) if !done.cursor.is_empty() => after = done.cursor,
-            Some(_) | None => return,
+        let step = tree_command::What::EmptyBins(empty);
+        let Some(done) = change(context, replica, step).await else { return };
+        *after = done.cursor;
+        if after.is_empty() {
+            return;
         }
     }
 }
 
 /// Repeats a step until it is finished or the step limit is reached.
 async fn steps(context: &Arc<Context>, replica: &Replica, step: impl Fn() -> tree_command::What) {
-    for _ in 0..limits::PRUNING_STEPS_MAX {
+    for () in turns(limits::PRUNING_STEPS_MAX) {
         match change(context, replica, step()).await {
             Some(done) if !done.cursor.is_empty() => {}
             Some(_) | None => return,
@@ -207,7 +219,7 @@ async fn policy_steps(
     record: &DatasourceRecord,
     step: impl Fn() -> tree_command::What,
 ) {
-    for _ in 0..limits::PRUNING_STEPS_MAX {
+    for () in turns(limits::PRUNING_STEPS_MAX) {
         let Ok(Some(now)) = context.system_stale().datasource(DatasourceId(record.id)) else {
             return;
         };

@@ -47,6 +47,13 @@ pub(super) async fn propose(
     }
 }
 
+/// Yields once for each step that a sweep may take. Its time is limited too, because users can make
+/// every step expensive, and their commands wait while one runs.
+pub(super) fn turns(steps_max: usize) -> impl Iterator<Item = ()> {
+    let end = Instant::now() + limits::SWEEP_TIME_MAX;
+    std::iter::repeat_n((), steps_max).take_while(move |()| Instant::now() < end)
+}
+
 /// Returns true for the steps that put an administrator's settings into effect. They delete no
 /// data, so they run even while the pruning worker is paused.
 fn applies_settings(what: &command::What) -> bool {

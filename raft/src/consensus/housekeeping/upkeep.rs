@@ -11,7 +11,7 @@ use skep_metadata::wire::meta::v1::{
 };
 use tokio::time::Instant;
 
-use super::sweep_step::propose;
+use super::sweep_step::{propose, turns};
 use super::{collecting, due_rows, pruning};
 use crate::consensus::context::Context;
 use crate::consensus::integrity::damage::Severity;
@@ -105,9 +105,9 @@ async fn prune_meta(context: &Arc<Context>, replica: &Replica) {
         audit_kept_from: archive.flatten().map(|archive| archive.until),
         ..PruneMeta::default()
     };
-    for _step in 0..limits::META_PRUNE_STEPS_MAX {
+    for () in turns(limits::META_PRUNE_STEPS_MAX) {
         let done = propose(context, replica, command::What::PruneMeta(prune)).await;
-        if done.is_none_or(|done| done.count < u64::from(prune.limit)) {
+        if done.is_none_or(|done| done.count < u64::from(prune.limit) && done.cursor.is_empty()) {
             break;
         }
     }
@@ -119,6 +119,8 @@ struct Sweeps {
     uploads: Instant,
     pruning: Instant,
     collecting: Instant,
+    /// The point at which the sweep of the recycle bins continues.
+    bins_after: bytes::Bytes,
     /// The number of rows that were still due after the last pruning sweep, for the worker's
     /// report.
     queue: QueuePart,
@@ -131,6 +133,7 @@ impl Sweeps {
             sessions: now + context.options.session_sweep_interval,
             uploads: now + context.options.upload_sweep_interval,
             pruning: now + context.options.prune_sweep_interval,
+            bins_after: bytes::Bytes::new(),
             queue: context.workers.get(WorkerName::Pruning).queue_part(0),
             collecting: now + collecting::interval(context.options.collect_after),
         }
@@ -162,7 +165,7 @@ impl Sweeps {
             && let GroupKind::Datasource(datasource) = replica.kind
         {
             self.pruning = now + context.options.prune_sweep_interval;
-            pruning::run(context, replica, datasource).await;
+            pruning::run(context, replica, datasource, &mut self.bins_after).await;
             self.queue.set(due_rows::count(context, replica).await);
         }
         if now >= self.collecting && matches!(replica.kind, GroupKind::Datasource(_)) {

@@ -136,7 +136,7 @@ impl DiffWalk<'_> {
         let mut around = BTreeSet::new();
         for entry in self.below_root(&located.chain_with_self()) {
             let record = read::get(self.sight.state, &ByIdKey { entry })?.unwrap_or_default();
-            for folder in &record.recycled_from {
+            for folder in record.recycled_from.iter().filter(|id| !id.is_empty()) {
                 around.insert(read::stored_id::<EntryId>(folder, "an entry id")?);
             }
             around.insert(entry);

@@ -3,6 +3,10 @@
 //!
 //! Invariant: these restrictions apply however the entry got into the bin: by being deleted, moved
 //! or renamed, or by being recreated there in a restore.
+//!
+//! An entry that has been in several places has a *chain* of folders for each. They are stored in
+//! one list, separated by empty ids. Every chain restricts the entry by itself, so a grant in one
+//! cannot give back what another withholds.
 
 use std::collections::BTreeSet;
 
@@ -47,7 +51,9 @@ impl BinOrigin {
         while let Some(here) = next.filter(|here| !bin.is_within(*here)) {
             let record = transaction.get(&ByIdKey { entry: here })?.unwrap_or_default();
             origin.folders.extend((here != entry).then(|| tree::bytes_of(here)));
-            origin.folders.extend(record.recycled_from.into_iter().rev());
+            if !record.recycled_from.is_empty() {
+                origin.folders.extend(record.recycled_from.into_iter().rev().chain([Bytes::new()]));
+            }
             origin.recycled_at = origin.recycled_at.max(record.recycled_at);
             if origin.deleted_at == 0 {
                 origin.deleted_at = record.deleted_at;
@@ -55,6 +61,7 @@ impl BinOrigin {
             next = EntryId::try_from(record.parent.as_ref()).ok();
         }
         origin.folders.reverse();
+        origin.folders = joined([], &origin.folders);
         if u32::try_from(origin.folders.len())
             .is_ok_and(|count| count <= 2 * limits::FOLDER_DEPTH_MAX)
         {
@@ -85,13 +92,10 @@ impl BinOrigin {
         transaction: &Transaction<'_>,
         member: &Located,
     ) -> Result<Self, StateError> {
-        let mut known: BTreeSet<Bytes> = self.folders.iter().cloned().collect();
         let former = former_origins(transaction, member)?;
         let times = former.iter().map(|then| then.deleted_at).chain([self.deleted_at]);
         self.deleted_at = times.filter(|time| *time != 0).min().unwrap_or(0);
-        let added = former.into_iter().flat_map(|then| then.recycled_from);
-        // They come first, so that a grant on one cannot override a later restriction.
-        self.folders.splice(0..0, added.filter(|it| known.insert(it.clone())));
+        self.folders = joined(former.iter().map(|then| &then.recycled_from[..]), &self.folders);
         Ok(self)
     }
 
@@ -125,6 +129,17 @@ impl BinOrigin {
         transaction.put(&key, &record);
         Ok(())
     }
+}
+
+/// Returns the chains of `earlier` origins followed by those of `latest`, each of them once.
+fn joined<'a>(earlier: impl IntoIterator<Item = &'a [Bytes]>, latest: &'a [Bytes]) -> Vec<Bytes> {
+    let origins = earlier.into_iter().chain([latest]);
+    let mut chains: Vec<&[Bytes]> = origins.flat_map(|it| it.split(Bytes::is_empty)).collect();
+    let mut known = BTreeSet::new();
+    chains.reverse();
+    chains.retain(|chain| !chain.is_empty() && known.insert(*chain));
+    chains.reverse();
+    chains.join(&Bytes::new())
 }
 
 /// Returns the history rows in which an entry of the member's lineage had its name, in its bin or
@@ -214,10 +229,12 @@ pub(crate) fn add(
     file: &Located,
 ) -> Result<(), StateError> {
     let (key, mut record) = tree::by_id(transaction, deleted.entry)?;
-    let added = file.chain_with_self().into_iter().filter(|entry| !deleted.is_within(*entry));
-    record.recycled_from = added.map(tree::bytes_of).chain(record.recycled_from).collect();
-    transaction.put(&key, &record);
     let in_bin = path::locate(transaction.state(), deleted.entry)?;
+    let place = in_bin.as_ref().unwrap_or(deleted);
+    let added = file.chain_with_self().into_iter().filter(|entry| !place.is_within(*entry));
+    let added: Vec<Bytes> = added.map(tree::bytes_of).collect();
+    record.recycled_from = joined([&added[..]], &record.recycled_from);
+    transaction.put(&key, &record);
     in_bin.map_or(Ok(()), |in_bin| mark(transaction, &in_bin.chain))
 }
 
@@ -248,16 +265,13 @@ pub(crate) fn inherit(
     }
     relatives.sort_unstable();
     let Some((_, newest)) = relatives.pop() else { return Ok(()) };
-    let mut origin = BinOrigin::of_predecessor(transaction, newest, folder)?;
-    let mut known: BTreeSet<Bytes> = origin.folders.iter().cloned().collect();
+    let origin = BinOrigin::of_predecessor(transaction, newest, folder)?;
     let mut others = Vec::new();
     for (_, older) in relatives {
-        let folders = BinOrigin::of_predecessor(transaction, older, folder)?.folders;
-        others.extend(folders.into_iter().filter(|it| known.insert(it.clone())));
+        others.push(BinOrigin::of_predecessor(transaction, older, folder)?.folders);
     }
-    // The other folders come first, so that a grant on one cannot override a later restriction.
-    others.append(&mut origin.folders);
-    Ok(store_recreated(transaction, BinOrigin { folders: others, ..origin }, member)?)
+    let folders = joined(others.iter().map(Vec::as_slice), &origin.folders);
+    Ok(store_recreated(transaction, BinOrigin { folders, ..origin }, member)?)
 }
 
 /// Replaces the result of [`inherit`] if `source`, from which an entry has just been recreated, is

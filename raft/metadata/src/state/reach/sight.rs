@@ -7,11 +7,11 @@
 
 use skep_placement::ids::EntryId;
 
-use super::{BIN, CLOSED, PRESENT_ONLY, charged_rights_at, former_places, judge};
+use super::{BIN, CLOSED, PRESENT_ONLY, Trail, charged_rights_at, former_places, judge};
 use crate::keys::{ByIdKey, CurrentKey, Descending, HistoryKey, TerminatedName, VersionKey};
 use crate::state::path::{self, Located, Lookup};
 use crate::state::rights::bits;
-use crate::state::{limits, lineage, read, tree};
+use crate::state::{lineage, read, tree};
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::{
     ByIdRecord, CurrentRecord, Entry, EntryKind, Reach, ReadPurpose, VersionRecord,
@@ -25,59 +25,6 @@ pub(crate) struct Sight<'a> {
     pub(crate) reach: Option<&'a Reach>,
     /// True if all entries that the reach hides are known to be outside this datasource.
     pub(crate) are_rows_elsewhere: bool,
-}
-
-/// The path from the root of the tree to an entry, and the caller's rights on that entry.
-#[derive(Clone, Debug)]
-pub(crate) struct Trail {
-    pub(crate) rights: u32,
-    /// The ids, including the entry's own. Empty if no reach applies.
-    chain: Vec<EntryId>,
-    /// For a recycled entry, `chain` plus the folders that the entry was deleted from.
-    with_origin: Option<Vec<EntryId>>,
-    /// For a recycled entry, the path that it had when it was deleted.
-    pub(super) deleted_path: Option<String>,
-    /// The instant at which the entry is viewed, or 0 for the present.
-    pub(super) at: u64,
-    is_bin: bool,
-    /// True if the entry was deleted before the earliest time that the caller may see.
-    is_too_old: bool,
-}
-
-impl Trail {
-    const UNRESTRICTED: Self = Self {
-        rights: bits::ALL,
-        chain: Vec::new(),
-        with_origin: None,
-        deleted_path: None,
-        at: 0,
-        is_bin: false,
-        is_too_old: false,
-    };
-
-    /// Returns true if the caller has all of these rights.
-    pub(crate) fn allows(&self, needs: u32) -> bool {
-        self.rights & needs == needs
-    }
-
-    /// Returns true if the entry is `folder` or lies below it, or did so before it was recycled. An
-    /// empty id stands for the root of the tree.
-    pub(super) fn is_within(&self, folder: &[u8]) -> bool {
-        let mut chain = self.judged_chain().iter();
-        chain.any(|entry| folder.is_empty() || lineage::are_related(&entry.0, folder))
-    }
-
-    pub(super) fn judged_chain(&self) -> &[EntryId] {
-        self.with_origin.as_ref().unwrap_or(&self.chain)
-    }
-
-    pub(super) fn is_bin(&self) -> bool {
-        self.is_bin
-    }
-
-    pub(crate) fn is_recycled(&self) -> bool {
-        self.with_origin.is_some()
-    }
 }
 
 impl<'a> Sight<'a> {
@@ -121,9 +68,8 @@ impl<'a> Sight<'a> {
     /// apply only to this request.
     pub(super) fn lifts_download_ban(&self, from: &Trail, to: &Trail) -> bool {
         self.reach.into_iter().flat_map(|reach| &reach.layers).any(|layer| {
-            let allows = |trail: &Trail| {
-                judge(layer, &trail.chain).0 & judge(layer, trail.judged_chain()).0 & bits::DOWNLOAD
-            };
+            let allows =
+                |trail: &Trail| trail.in_all_places(|chain| judge(layer, chain).0) & bits::DOWNLOAD;
             allows(from) < allows(to)
         })
     }
@@ -329,16 +275,7 @@ impl<'a> Sight<'a> {
             if !record.recycled_as.is_empty() {
                 trail.deleted_path = Some(record.recycled_as);
             }
-            let with_origin = trail.with_origin.get_or_insert_with(|| trail.chain.clone());
-            for folder in &record.recycled_from {
-                // Nested bins can make this list arbitrarily long. If it is too long to check in
-                // full, the entry is hidden.
-                if with_origin.len() >= limits::JUDGED_FOLDERS_MAX {
-                    trail.is_too_old = true;
-                    break;
-                }
-                with_origin.push(read::stored_id(folder, "an entry id")?);
-            }
+            trail.add_origin(&record.recycled_from)?;
         }
         trail.chain.push(entry);
         if let Some(with_origin) = &mut trail.with_origin {
@@ -375,8 +312,7 @@ impl<'a> Sight<'a> {
     }
 
     fn judged(&self, trail: Trail) -> Trail {
-        let at = |chain: &[EntryId]| charged_rights_at(self.state, self.reach, chain);
-        let rights = at(&trail.chain) & trail.with_origin.as_deref().map_or(bits::ALL, at);
+        let rights = trail.in_all_places(|chain| charged_rights_at(self.state, self.reach, chain));
         Trail { rights: if trail.is_too_old { 0 } else { rights }, ..trail }
     }
 

@@ -59,16 +59,15 @@ pub fn who_may(
     now_micros: u64,
     question: &Question<'_>,
 ) -> Result<Holders, StateError> {
-    let mut ways: BTreeMap<RecordId, WorkspaceRecord> = BTreeMap::new();
+    let mut ways = BTreeSet::new();
     for entry in &question.target.chain {
-        for workspace in view.workspaces_at(question.target.datasource, *entry)? {
-            ways.insert(read::stored_id(&workspace.id, "a workspace id")?, workspace);
-        }
+        ways.extend(view.workspaces_at(question.target.datasource, *entry)?);
     }
     let rules = question.rules(view)?;
     let mut room = limits::HOLDERS_EXAMINED_MAX;
     let mut lines = BTreeMap::new();
-    for (id, workspace) in &ways {
+    for id in &ways {
+        let workspace = &view.workspace(*id)?.unwrap_or_default();
         for holder in candidates(view, workspace, question, &mut room)? {
             let principal = &match holder {
                 Holder::Link(link) => Principal::Visitor(link),
