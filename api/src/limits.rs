@@ -434,7 +434,7 @@ pub const DRY_RUN_ENTRIES: usize = 2_000;
 pub const SHARE_LABEL_BYTES: usize = 255;
 /// The maximum length of a share's description.
 pub const SHARE_TEXT_BYTES: usize = 4 * 1024;
-/// The estimated memory for one member or item on the card of a share.
+/// The estimated memory for one member or item on the card of a share, or for a found note.
 pub const CARD_ROW_BYTES: usize = 2 * 1024;
 
 /// The number of external users that one user may try to create in [`USER_CREATIONS_PERIOD`].

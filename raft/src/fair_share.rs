@@ -7,6 +7,9 @@
 //!
 //! Invariants:
 //! - A pause never fails a request. It ends early enough for the request to meet its deadline.
+//! - A poll cannot be interrupted, so one that reads too much of the system group fails instead.
+//!   Users decide how many cells, members and links there are, and thus how long any loop over them
+//!   runs.
 //! - A request never pauses while it holds a sequence number of a Raft client session. All accounts
 //!   share the session, so their commands would have to wait too.
 //!
@@ -28,6 +31,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use skep_metadata::store::StateError;
 use skep_placement::ids::RecordId;
 use tokio::task::{JoinError, spawn_blocking};
 use tokio::time::{Instant, sleep};
@@ -44,6 +48,8 @@ tokio::task_local! {
 thread_local! {
     /// The total time for which this thread has polled under a [`Meter`].
     static METERED_NANOS: Cell<u64> = const { Cell::new(0) };
+    /// The number of reads of the system group since this thread began its last metered poll.
+    static POLL_READS: Cell<usize> = const { Cell::new(0) };
 }
 
 /// The meter of one request, socket or job. Clones share it.
@@ -59,6 +65,7 @@ struct MeterState {
     /// The work that was done before the account was known.
     uncharged_nanos: AtomicU64,
     is_in_flight: AtomicBool,
+    may_read_freely: AtomicBool,
 }
 
 /// The account already has [`limits::ACCOUNT_REQUESTS_MAX`] requests in flight on this node.
@@ -87,6 +94,7 @@ impl Meter {
             network,
             uncharged_nanos: AtomicU64::new(0),
             is_in_flight: AtomicBool::new(false),
+            may_read_freely: AtomicBool::new(false),
         }))
     }
 
@@ -115,6 +123,9 @@ impl Meter {
     pub fn measure<T>(&self, poll: impl FnOnce() -> T) -> T {
         let MeterState { shares, share, uncharged_nanos, .. } = &*self.0;
         let (started, metered) = (shares.now(), METERED_NANOS.get());
+        if METER.try_with(|_outer| ()).is_err() {
+            POLL_READS.set(0);
+        }
         let polled = METER.sync_scope(self.clone(), poll);
         let length = shares.now().saturating_sub(started);
         METERED_NANOS.set(metered + length);
@@ -195,6 +206,28 @@ pub fn leave_flight() {
     });
 }
 
+/// Counts reads of the system group, and fails if the current poll has made too many.
+pub(crate) fn count_reads(reads: usize) -> Result<(), StateError> {
+    POLL_READS.set(POLL_READS.get().saturating_add(reads));
+    if has_read(limits::POLL_READS_MAX) { Err(StateError::TooManyReads) } else { Ok(()) }
+}
+
+/// Returns true if the current poll has read so much that it should leave out optional work.
+#[must_use]
+pub fn is_short_of_reads() -> bool {
+    has_read(limits::POLL_READS_MAX / 2)
+}
+
+fn has_read(reads: usize) -> bool {
+    let is_limited = |Meter(meter): &Meter| !meter.may_read_freely.load(Relaxed);
+    POLL_READS.get() > reads && METER.try_with(is_limited).unwrap_or(false)
+}
+
+/// Lifts the limit on reads for the current request. Administrators list everything that exists.
+pub fn allow_all_reads() {
+    let _unmetered = METER.try_with(|Meter(meter)| meter.may_read_freely.store(true, Relaxed));
+}
+
 /// Returns the account that the current task works for, or `None` for the cluster's own work.
 #[must_use]
 pub fn current_account() -> Option<RecordId> {
@@ -227,6 +260,9 @@ pub async fn pause_as_stranger() {
 
 /// Like [`pause`], but leaves time for the rest of a request.
 pub(crate) async fn pause_within(deadline: Option<Instant>) {
+    if has_read(limits::POLL_READS_BEFORE_YIELD) {
+        tokio::task::yield_now().await;
+    }
     let in_debt = METER.try_with(|meter| meter.is_in_debt().then(|| meter.clone()));
     let Ok(Some(Meter(meter))) = in_debt else { return };
     let Some(share) = meter.share.get() else { return };

@@ -38,8 +38,9 @@ pub struct Caller {
     who: Arc<SignedIn>,
     view: SystemView,
     context: RequestContext,
-    /// The memory for the largest list of workspaces that the request has read.
-    workspaces_size: Arc<Mutex<Option<CollectedSize>>>,
+    /// The memory for the largest list of workspaces that the request has read. It is `None` for a
+    /// socket, which would hold it for ever.
+    workspaces_size: Option<Arc<Mutex<Option<CollectedSize>>>>,
 }
 
 impl Caller {
@@ -49,14 +50,19 @@ impl Caller {
         view: SystemView,
         context: RequestContext,
     ) -> Self {
-        Self { app, who, view, context, workspaces_size: Arc::default() }
+        Self { app, who, view, context, workspaces_size: Some(Arc::default()) }
+    }
+
+    /// Returns the caller for a socket. It keeps only a few workspaces, and is not charged for them.
+    pub(crate) fn for_socket(self) -> Self {
+        Self { workspaces_size: None, ..self }
     }
 
     /// Revalidates the caller against a fresh view that includes every acknowledged change.
     pub(crate) async fn refreshed(&self, context: &RequestContext) -> Result<Self, Failure> {
         let view = self.service().metadata().system(context.deadline()).await?;
         let who = self.who.still_valid(&view, self.app.authenticator().now_micros(&view)?)?;
-        Ok(Self::new(self.app.clone(), Arc::new(who), view, context.clone()))
+        Ok(Self { who: Arc::new(who), view, context: context.clone(), ..self.clone() })
     }
 
     /// Waits for the account's turn at an expensive read, and then revalidates the caller.
@@ -128,13 +134,16 @@ impl Caller {
     }
 
     /// Charges the account for holding these workspaces and their proofs until the request ends.
-    fn charge_for<'a>(
+    pub(crate) fn charge_for<'a>(
         &self,
         workspaces: impl Iterator<Item = &'a WorkspaceRecord>,
     ) -> Result<(), Failure> {
         let bytes = workspaces.map(|it| it.memory_bytes() + it.roots.len() * PROOF_BYTES);
-        let mut size = self.workspaces_size.lock().unwrap_or_else(PoisonError::into_inner);
-        size.get_or_insert_with(|| self.service().collected_size()).grow_to(bytes.sum())
+        let Some(size) = &self.workspaces_size else { return Ok(()) };
+        // Others can add the user to any number of cells, and that must not lock the user out.
+        let bytes = bytes.sum::<usize>().min(crate::limits::COLLECTED_BYTES / 4);
+        let mut size = size.lock().unwrap_or_else(PoisonError::into_inner);
+        size.get_or_insert_with(|| self.service().collected_size()).grow_to(bytes)
     }
 
     /// Returns the workspaces to list for the caller. A token that is restricted to certain folders

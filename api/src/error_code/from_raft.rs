@@ -33,6 +33,11 @@ impl From<QueryError> for Failure {
 
 impl From<StateError> for Failure {
     fn from(error: StateError) -> Self {
+        if error == StateError::TooManyReads {
+            let why =
+                "this request involves too many shares, members or teams; ask for less at once";
+            return Self::new(ErrorCode::TooLarge, why);
+        }
         tracing::error!(%error, "the metadata of this node cannot be read");
         Self::new(
             ErrorCode::Internal,

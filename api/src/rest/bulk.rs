@@ -92,6 +92,7 @@ pub(crate) async fn bulk(State(_app): State<App>, request: RestRequest) -> RestR
         .collect::<Result<Vec<NodeSelector>, Failure>>()?;
     let mut results = BulkResults::of(&caller);
     for one in &selectors {
+        skep_raft::fair_share::pause().await;
         match one {
             NodeSelector::Node(path) if message.versions => {
                 results.versions(&caller, path, &page).await?;

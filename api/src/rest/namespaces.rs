@@ -96,7 +96,7 @@ pub(crate) async fn tags(
     Path(name): Path<String>,
 ) -> RestResult {
     let caller = app.caller(&headers, &context).await?;
-    let tags = caller.service().tags(caller.namespace::<ReadNamespace>(&name)?)?;
+    let tags = caller.service().tags(caller.namespace::<ReadNamespace>(&name)?, caller.view())?;
     Ok(answer(TagsResponse { tags }))
 }
 

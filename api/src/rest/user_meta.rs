@@ -4,6 +4,9 @@
 //! Invariant: the values of one request are written atomically. Content locks need separate
 //! commands, and are acquired or released before the values are written.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
 use axum::extract::{Path, State};
 use skep_metadata::query::path_bytes;
 use skep_metadata::state::namespace::BOOKMARK;
@@ -238,9 +241,13 @@ async fn change_node(caller: &Caller, path: &str, values: Vec<(String, String)>)
 /// Authorizes all changes, and then applies them.
 async fn apply(caller: &Caller, changes: Vec<NoteUpdate>) -> Result<(), Failure> {
     let mut steps = Vec::with_capacity(changes.len());
-    let mut locks = Vec::new();
-    for NoteUpdate { place, namespace, json } in changes {
-        let namespace = Box::new(caller.namespace::<WriteNamespace>(&namespace)?);
+    let (mut locks, mut namespaces) = (Vec::new(), BTreeMap::new());
+    for NoteUpdate { place, namespace: name, json } in changes {
+        let namespace = match namespaces.get(&name) {
+            Some(known) => Arc::clone(known),
+            None => Arc::new(caller.namespace::<WriteNamespace>(&name)?),
+        };
+        namespaces.insert(name, Arc::clone(&namespace));
         if namespace.subject().is_lock() {
             locks.push((caller.authorize::<WriteTree, _>(place)?, json.is_empty()));
         } else if namespace.subject().is_private() {

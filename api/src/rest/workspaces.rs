@@ -135,6 +135,7 @@ pub(crate) async fn list(State(_app): State<App>, request: RestRequest) -> RestR
     }
     if !caller.is_admin() || search.has_filters() {
         let own = service.workspaces_of(caller.own()?, view)?;
+        caller.charge_for(own.iter().map(|seen| &seen.record))?;
         records.extend(own.into_iter().map(|seen| seen.record));
     }
     records.sort_by(|a, b| a.slug.cmp(&b.slug));

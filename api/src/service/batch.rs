@@ -28,6 +28,9 @@ use crate::service::metadata::Namespace;
 use crate::service::place::Place;
 use crate::service::tree::DeleteRequest;
 
+/// The maximum number of differently authorized kinds of steps. Each has its rights in the command.
+const GROUPS_MAX: usize = 256;
+
 /// The maximum size of a file written by a batch. Its content must fit inline in the metadata.
 const INLINE_LENGTH_BYTES_MAX: usize = skep_placement::limits::INLINE_LENGTH_BYTES_MAX;
 
@@ -90,7 +93,7 @@ pub enum Step {
         /// The entry to annotate.
         at: Authorized<WriteTree, Place>,
         /// The note's namespace.
-        namespace: Box<Authorized<WriteNamespace, Namespace>>,
+        namespace: std::sync::Arc<Authorized<WriteNamespace, Namespace>>,
         /// The value, as JSON.
         json: String,
     },
@@ -99,7 +102,7 @@ pub enum Step {
         /// The entry to annotate.
         at: Authorized<ReadTree, Place>,
         /// The note's namespace, which must be private.
-        namespace: Box<Authorized<WriteNamespace, Namespace>>,
+        namespace: std::sync::Arc<Authorized<WriteNamespace, Namespace>>,
         /// The value, as JSON.
         json: String,
     },
@@ -263,6 +266,10 @@ impl Service {
                 .or_insert_with(|| (index, Vec::new()))
                 .1
                 .push(number);
+        }
+        if groups.len() > GROUPS_MAX {
+            let why = "this batch involves too many workspaces or shared items; split it";
+            return Err(Failure::new(ErrorCode::TooLarge, why));
         }
         for (first, _) in groups.values() {
             steps[*first].ensure_homes(self, context).await?;

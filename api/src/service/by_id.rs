@@ -30,6 +30,7 @@ struct VisibleRoot {
 /// [`ErrorCode::NotFound`] if none of the caller's workspaces contains it;
 /// [`ErrorCode::Unavailable`] if a datasource that might contain it does not respond.
 pub(crate) async fn place_of_uuid(caller: &Caller, uuid: EntryId) -> Result<Place, Failure> {
+    skep_raft::fair_share::pause().await;
     let roots = roots(caller)?;
     if let Some(root) = roots.iter().find(|root| root.place.id().0 == uuid.0) {
         return caller.place(root.place.path().prefix(1));

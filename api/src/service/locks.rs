@@ -220,6 +220,10 @@ impl Service {
         if seen.is_empty() {
             return Ok(LockList { locks: Vec::new(), is_truncated });
         }
+        let mut size = self.collected_size();
+        for (names, lock, _) in &seen {
+            size.add(skep_metadata::query::path_bytes(names) + lock.owner_xml.len())?;
+        }
         // Lock paths start at the datasource root, so strip the components down to the workspace
         // root. Unless the root's path is absolute, its depth has to be queried.
         let is_named_from_the_top = root.base.iter().all(|byte| *byte == 0);

@@ -58,7 +58,9 @@ impl Namespace {
                 format!("Namespace: a name has 1 to {} bytes", limits::NAME_BYTES),
             ));
         }
-        Ok(Self { name: name.to_owned(), defined: view.namespace(name)? })
+        // Users can make the list of tags large, so it is read only when it is asked for.
+        let defined = view.namespace(name)?.map(|it| NamespaceRecord { tags: Vec::new(), ..it });
+        Ok(Self { name: name.to_owned(), defined })
     }
 
     pub(crate) fn name(&self) -> &str {
@@ -302,9 +304,10 @@ impl Service {
     pub fn tags(
         &self,
         proof: Authorized<ReadNamespace, Namespace>,
+        view: &SystemView,
     ) -> Result<Vec<String>, Failure> {
         proof.subject().require_tags()?;
-        Ok(proof.subject().defined.as_ref().map(|record| record.tags.clone()).unwrap_or_default())
+        Ok(view.namespace(proof.subject().name())?.map(|record| record.tags).unwrap_or_default())
     }
 
     /// Adds a tag to a namespace's list.
@@ -402,6 +405,7 @@ impl Service {
             for found in page.found {
                 let Some(note) = noted(proof.subject(), found)? else { continue };
                 size.add_entry(&note.entry, note.place.path().names())?;
+                size.add(limits::CARD_ROW_BYTES)?;
                 all.push(note);
             }
             if all.len() > limits::NOTES_FOUND {

@@ -133,7 +133,8 @@ impl Service {
             let after = all.last().map(|last| last.names.clone()).unwrap_or_default();
             let (path, at) = (from.subject().entry(), from.subject().instant());
             let page = self.walk_page(from, path, at, after, &context.continued()).await?;
-            size.add(page.entries.iter().map(|walked| path_bytes(&walked.names)).sum())?;
+            let bytes = |walked: &WalkEntry| size_of_val(walked) + path_bytes(&walked.names);
+            size.add(page.entries.iter().map(bytes).sum())?;
             all.extend(page.entries);
             if all.len() >= limits::BATCH_STEPS {
                 let why = format!(

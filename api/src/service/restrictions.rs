@@ -63,14 +63,18 @@ impl Service {
             return Ok(Vec::new());
         }
         let mut folders = BTreeSet::new();
-        for found in self.located_at(place, &parents, context).await? {
-            folders.extend(found.ancestors.into_iter().chain(found.entry.map(|it| it.entry)));
+        let mut size = self.collected_size();
+        for some in parents.chunks(PAGE_MAX / 4) {
+            for found in self.located_at(place, some, context).await? {
+                folders.extend(found.ancestors.into_iter().chain(found.entry.map(|it| it.entry)));
+            }
+            size.grow_to(folders.len() * 2 * size_of::<Bytes>())?;
         }
         let view = self.metadata().system(context.deadline()).await?;
         let mut unshared = Vec::new();
         for folder in folders {
             if let Ok(id) = EntryId::try_from(folder.as_ref())
-                && view.workspaces_at(place.datasource(), id)?.is_empty()
+                && !view.is_root(place.datasource(), id)?
             {
                 unshared.push(folder);
             }
@@ -90,7 +94,7 @@ impl Service {
         let view = self.metadata().system(context.deadline()).await?;
         let mut restrictions = rights::restrictions(&view)?;
         for file in ends.iter().flatten().filter(|entry| !is_folder(entry)) {
-            if !view.workspaces_at(place.datasource(), entry_id(file))?.is_empty() {
+            if view.is_root(place.datasource(), entry_id(file))? {
                 restrictions.shared.push(file.entry.clone());
             }
         }
@@ -134,29 +138,34 @@ impl Service {
         paths: &[EntryPath],
         context: &RequestContext,
     ) -> Result<Vec<Option<Entry>>, Failure> {
-        let located = self.located_at(place, paths, context).await?;
-        Ok(located.into_iter().map(|found| found.entry).collect())
+        let (mut entries, mut size) = (Vec::with_capacity(paths.len()), self.collected_size());
+        for some in paths.chunks(PAGE_MAX / 4) {
+            size.add(some.len() * size_of::<Entry>())?;
+            let located = self.located_at(place, some, context).await?;
+            entries.extend(located.into_iter().map(|found| found.entry));
+        }
+        Ok(entries)
     }
 
+    /// Returns the entries at some paths with their ancestors, of which there can be hundreds each.
     async fn located_at(
         &self,
         place: &Place,
         paths: &[EntryPath],
         context: &RequestContext,
     ) -> Result<Vec<LocateAnswer>, Failure> {
-        let mut entries = Vec::with_capacity(paths.len());
-        for some in paths.chunks(PAGE_MAX) {
-            let wanted = LocateManyQuery { paths: some.to_vec(), ..LocateManyQuery::default() };
-            let what = Some(query::What::LocateMany(wanted));
-            let question = Query { what, reach: None };
-            let answer = self.metadata().query(place.group(), question, context.deadline()).await?;
-            let found = match answer.what {
-                Some(answer::What::LocateMany(located)) => Some(located.found),
-                _ => None,
-            };
-            entries.extend(required(found, "entries")?);
-        }
-        Ok(entries)
+        let wanted = LocateManyQuery {
+            paths: paths.to_vec(),
+            without_names: true,
+            ..LocateManyQuery::default()
+        };
+        let question = Query { what: Some(query::What::LocateMany(wanted)), reach: None };
+        let answer = self.metadata().query(place.group(), question, context.deadline()).await?;
+        let found = match answer.what {
+            Some(answer::What::LocateMany(located)) => Some(located.found),
+            _ => None,
+        };
+        required(found, "entries")
     }
 }
 

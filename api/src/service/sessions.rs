@@ -246,6 +246,7 @@ impl Service {
         }
         let who = Identity::of_user(user)?;
         for scope in scopes {
+            skep_raft::fair_share::pause().await;
             if !self.reaches(view, &who, EntryId(node_of(scope)?.0), context).await? {
                 let why = format!("Scopes: {scope} names nothing that the user may open");
                 return Err(Failure::new(ErrorCode::BadRequest, why));

@@ -30,7 +30,7 @@ impl Service {
     ) -> Result<answer::What, Failure> {
         let place = proof.subject();
         let stat = match &what {
-            query::What::Stat(stat) => stat.clone(),
+            query::What::Stat(stat) => StatQuery { with_meta: false, ..stat.clone() },
             query::What::List(list) => StatQuery {
                 path: None,
                 with_meta: list.with_meta,

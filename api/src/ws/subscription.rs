@@ -49,7 +49,7 @@ impl Subscription {
         let (to_events, events) = mpsc::channel(limits::SOCKET_EVENTS);
         let (tasks, followed) = (JoinSet::new(), BTreeMap::new());
         let mut subscription = Self {
-            caller,
+            caller: caller.for_socket(),
             tasks,
             followed,
             inboxes: BTreeSet::new(),

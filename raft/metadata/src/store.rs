@@ -4,8 +4,8 @@
 //! The state machine depends only on [`ReadState`] and [`StateStore`]. Invariants: a [`ReadState`]
 //! never changes while it is held, and commits are atomic.
 
-pub mod abandonable;
 pub mod cached;
+pub mod checked;
 pub mod memory;
 
 use std::collections::BTreeMap;
@@ -255,10 +255,10 @@ pub enum StateError {
     #[error("the requested data is not in memory")]
     NotInMemory,
     /// Nobody waits for the result any more. This is harmless, and only happens on an
-    /// [`abandonable::AbandonableState`].
+    /// [`checked::abandonable`] snapshot.
     #[error("the read was abandoned")]
     Abandoned,
-    /// A command has made too many reads. This is harmless: the command is rejected.
+    /// A command or a request has made too many reads. This is harmless: it is rejected.
     #[error("this change reads too much metadata; split it into smaller ones")]
     TooManyReads,
 }

@@ -157,3 +157,23 @@ async fn abandoned_work_keeps_only_its_own_accounts_threads() {
     drop(ends);
     Meter::of_account(&shares, EVE).run(run_blocking(|| ())).await.expect("no panic");
 }
+
+#[tokio::test]
+async fn a_request_that_reads_much_must_let_others_run() {
+    let (shares, half) = (contended(), limits::POLL_READS_MAX / 2 + 1);
+    let meter = || Meter::of_account(&shares, EVE);
+    let read_twice = || count_reads(half).and_then(|()| count_reads(half));
+    assert_eq!(meter().run(async { read_twice() }).await, Err(StateError::TooManyReads));
+    assert_eq!(read_twice(), Ok(()), "the cluster's own work has no limit");
+    let with_pause = async {
+        count_reads(half)?;
+        pause().await;
+        count_reads(half)
+    };
+    assert_eq!(meter().run(with_pause).await, Ok(()));
+    let of_admin = async {
+        allow_all_reads();
+        read_twice()
+    };
+    assert_eq!(meter().run(of_admin).await, Ok(()));
+}

@@ -8,6 +8,7 @@ use skep_metadata::keys::OwnedKind;
 use skep_metadata::state::resource_policy::Subjects;
 use skep_metadata::wire::meta::v1::WorkspaceScope;
 use skep_placement::ids::{EntryId, RecordId};
+use skep_raft::fair_share::pause;
 
 use super::messages::{
     ListSharesRequest, SharePoliciesRequest, SharePoliciesResponse, SharedResource, SharesResponse,
@@ -55,7 +56,7 @@ pub(crate) async fn list_shares(request: RestRequest) -> RestResult {
         {
             found.push((Reverse(share.record.created_at), id));
         }
-        tokio::task::consume_budget().await;
+        pause().await;
     }
     found.sort_unstable();
     let mut resources = Vec::new();
@@ -63,7 +64,9 @@ pub(crate) async fn list_shares(request: RestRequest) -> RestResult {
     for (_, id) in found.iter().skip(offset).take(limit) {
         let share = Share::read(caller.view(), *id)?.ok_or_else(no_share)?;
         memory.add((share.members.len() + share.record.roots.len()) * limits::CARD_ROW_BYTES)?;
-        resources.push(resource_of(&caller, &share).await?);
+        let resource = resource_of(&caller, &share).await?;
+        memory.add(serde_json::to_vec(&resource).map_or(0, |json| json.len()))?;
+        resources.push(resource);
     }
     Ok(answer(SharesResponse { resources, offset, limit, total: found.len() }))
 }
@@ -94,16 +97,18 @@ async fn candidates(
         return Ok(view.workspaces_at(datasource, entry)?.into_iter().collect());
     }
     let Some(subject) = subject else {
-        return Ok(view.workspaces()?.iter().map(|share| record_id(&share.id)).collect());
+        return Ok(view.workspace_ids()?.into_iter().collect());
     };
     let mut ids = BTreeSet::new();
     ids.extend(view.owned(subject.user, OwnedKind::Cell)?);
     ids.extend(view.owned(subject.user, OwnedKind::Link)?);
+    let mut granted = BTreeSet::new();
     for role in &subject.roles {
-        for grant in view.grants_of(*role)? {
-            let cell = Share::read(view, record_id(&grant.workspace))?;
-            ids.extend(cell.filter(|cell| cell.has_member(subject)).map(|cell| cell.id()));
-        }
+        granted.extend(view.grants_of(*role)?.iter().map(|grant| record_id(&grant.workspace)));
+    }
+    for id in granted {
+        pause().await;
+        ids.extend(Share::read(view, id)?.filter(|cell| cell.has_member(subject)).map(|_| id));
     }
     Ok(ids)
 }

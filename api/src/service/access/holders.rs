@@ -33,6 +33,9 @@ pub(crate) struct SeenHolders {
     pub(crate) groups_only: bool,
 }
 
+/// The maximum number of workspaces, cells and links that are named for one holder.
+const WAYS_NAMED_MAX: usize = 16;
+
 impl Inquiry {
     /// Lists the holders of the rights in question.
     pub(crate) async fn holders(&self, caller: &Caller) -> Result<SeenHolders, Failure> {
@@ -43,8 +46,12 @@ impl Inquiry {
         let open = caller.workspaces()?;
         let mut seen = SeenHolders { groups_only: holders.groups_only, ..SeenHolders::default() };
         for line in holders.lines {
+            skep_raft::fair_share::pause().await;
             let mut through = Vec::new();
             for id in line.through {
+                if through.len() == WAYS_NAMED_MAX {
+                    break;
+                }
                 let way = view.workspace(id)?.filter(|way| {
                     caller.is_admin()
                         || way.owner == viewer.user.id

@@ -91,6 +91,7 @@ impl SearchedFolder {
         let paths = hits.iter().map(|hit| id_bytes(hit.key.entry.0));
         let paths = paths.map(|base| EntryPath { base, names: Vec::new() }).collect();
         let question = query::What::LocateMany(LocateManyQuery {
+            without_names: false,
             paths,
             // The visitors of a link must not learn logins.
             with_author: !caller.identity().link,

@@ -163,6 +163,10 @@ impl LineJudge<'_> {
             }
             _ => LocateAnswer::default(),
         };
+        // An entry can take hundreds of kilobytes with its path and its notes.
+        if self.entries.len() >= 128 {
+            self.entries.clear();
+        }
         self.entries.insert(key, found.clone());
         Ok(found)
     }

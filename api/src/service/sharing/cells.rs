@@ -115,6 +115,7 @@ async fn draft(
     } else if was.is_none() {
         cell.record.label = default_label(&viewer(caller)?, &cell)?;
     }
+    cell.record.label = cell.record.label.replace(char::is_control, " ");
     if was.is_none() {
         cell.record.slug = free_slug(caller, &cell.record.label)?;
     }

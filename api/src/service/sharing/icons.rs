@@ -34,7 +34,9 @@ pub(crate) fn mark(
     for id in
         view.workspaces_at(place.datasource(), entry_id(entry))?.into_iter().take(SHARES_EXAMINED)
     {
+        // Others decide how many members their shares have, and that must not fail a listing.
         if shown.len() < SHARES_SHOWN
+            && !skep_raft::fair_share::is_short_of_reads()
             && let Some(share) = Share::read(view, id)?
             && share.allows(&Viewer::asking(view, who)?.subjects, ObjectAction::Read)
         {

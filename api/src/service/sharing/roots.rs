@@ -165,7 +165,10 @@ async fn open(
         let places = Place::roots_of(caller.view(), caller.who(), share.record.clone())?;
         places.into_iter().find(|place| place.root_record().entry == root.entry)
     };
-    let place = place.ok_or_else(no_share)?;
+    // Moves can make a path far longer than any request may name.
+    let can_be_named =
+        |place: &Place| place.path().to_string().len() <= 2 * crate::limits::PATH_BYTES;
+    let place = place.filter(can_be_named).ok_or_else(no_share)?;
     let entry = stat(caller, &place).await?;
     if entry.entry == root.entry { Ok((place, entry)) } else { Err(no_share()) }
 }

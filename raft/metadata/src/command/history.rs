@@ -162,6 +162,9 @@ fn folder(
         transaction.put(&by_id, &record);
         transaction.put(&ReapKey { since: key.since, entry: member.entry }, &ReapRecord::default());
         *room = room.saturating_sub(1);
+        if transaction.reads() > limits::UPKEEP_READS {
+            return Ok(false);
+        }
     }
     if *room == 0 {
         return Ok(false);

@@ -4,7 +4,7 @@
 //! Invariants: a recycled entry keeps its id, versions and descendants, and a note records its
 //! original location. An entry that is already in the bin is not recycled again.
 
-use skep_placement::ids::EntryId;
+use skep_placement::ids::{EntryId, Stamp};
 
 use crate::keys::{ByIdKey, CurrentKey, RecycledKey, StateKey};
 use crate::state::path::{self, Located};
@@ -13,7 +13,7 @@ use crate::state::reach::origin::BinOrigin;
 use crate::state::rejection::{Stop, id, invalid, refuse};
 use crate::state::transaction::Transaction;
 use crate::state::{limits, lock, read, root, tree};
-use crate::store::{Direction, StateError};
+use crate::store::StateError;
 use crate::wire::meta::v1::{Change, Done, EmptyBins, EntryPath, RejectionCode};
 
 /// The namespace of the note that records the original location.
@@ -123,30 +123,28 @@ pub(super) fn holds(
 /// that are too large. The outcome's cursor resumes the scan, and is empty at the end.
 pub(super) fn empty(transaction: &mut Transaction<'_>, command: &EmptyBins) -> Result<Done, Stop> {
     let limit = usize::try_from(command.limit.clamp(1, limits::PRUNED_ROWS_MAX)).unwrap_or(1);
-    let rows = if command.after.is_empty() {
-        read::rows::<RecycledKey>(transaction.state(), &[], Direction::Forward)
-            .take(limit)
-            .collect::<Result<Vec<_>, _>>()?
+    let after = if command.after.is_empty() {
+        RecycledKey { since: Stamp(0), entry: EntryId::ROOT }
     } else {
-        let after = RecycledKey::from_bytes(&command.after)
-            .map_err(|_no_key| invalid("the cursor is not valid for this command"))?;
-        read::rows_after::<RecycledKey>(transaction.state(), &[], &after)
-            .take(limit)
-            .collect::<Result<Vec<_>, _>>()?
+        RecycledKey::from_bytes(&command.after)
+            .map_err(|_no_key| invalid("the cursor is not valid for this command"))?
     };
+    let rows = read::rows_after::<RecycledKey>(transaction.state(), &[], &after)
+        .take(limit)
+        .collect::<Result<Vec<_>, _>>()?;
     let mut cursor = rows
         .last()
         .filter(|_| rows.len() == limit)
         .map(|(key, ())| key.to_bytes())
         .unwrap_or_default();
     let mut count = 0;
-    let mut previous: Option<RecycledKey> = None;
+    let mut previous = after.to_bytes();
     for (key, ()) in rows {
-        if let Some(previous) = previous.filter(|_| transaction.reads() > limits::UPKEEP_READS) {
-            cursor = previous.to_bytes();
+        let before = std::mem::replace(&mut previous, key.to_bytes());
+        if transaction.reads() > limits::UPKEEP_READS {
+            cursor = before;
             break;
         }
-        previous = Some(RecycledKey { since: key.since, entry: key.entry });
         let located = path::locate(transaction.state(), key.entry)?;
         let record = transaction.get(&ByIdKey { entry: key.entry })?;
         let is_recycled = record
@@ -170,8 +168,11 @@ pub(super) fn empty(transaction: &mut Transaction<'_>, command: &EmptyBins) -> R
                 <= transaction.clock();
         let bin = located.chain.last().copied().unwrap_or(EntryId::ROOT);
         let held = transaction.sums(bin)?.unwrap_or_default().bytes;
-        let is_due = is_old || (command.bytes != 0 && held > command.bytes);
-        if is_due && lock::delete_some_below(transaction, &located)? {
+        if is_old || (command.bytes != 0 && held > command.bytes) {
+            if !lock::delete_some_below(transaction, &located)? {
+                cursor = before;
+                break;
+            }
             tree::discard(transaction, &located, Change::Deleted)?;
             transaction.delete(&key);
             count += 1;

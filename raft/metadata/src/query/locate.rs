@@ -32,6 +32,9 @@ pub(super) fn many(sight: &Sight<'_>, query: &LocateManyQuery) -> Result<Found, 
                 shown.meta.extend(entry::tags(sight.state, id)?);
             }
         }
+        if query.without_names {
+            (one.names, one.recycled_from) = Default::default();
+        }
         found.push(one);
     }
     Ok(Found::LocateMany(LocateManyAnswer { found }))

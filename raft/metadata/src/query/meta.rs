@@ -47,7 +47,8 @@ struct NoteSearch<'a> {
 }
 
 impl NoteSearch<'_> {
-    /// Finds the notes of the given entries, optionally restricted to one namespace.
+    /// Finds the notes of the given entries, optionally restricted to one namespace. Only the
+    /// first note of each entry has its path, which can be long.
     fn of_entries(&mut self, query: &MetaQuery) -> Result<(), StateError> {
         for wanted in query.entries.iter().take(page(query.limit)) {
             let Ok(entry) = EntryId::try_from(wanted.as_ref()) else { continue };
@@ -79,9 +80,11 @@ impl NoteSearch<'_> {
                 continue;
             }
             let Some(located) = self.locate_within(entry)? else { continue };
-            for (namespace, record, user) in notes {
-                if query.json.is_empty() || record.json == query.json {
-                    self.found(&located, namespace, record, user)?;
+            notes.retain(|(_, record, _)| query.json.is_empty() || record.json == query.json);
+            for (number, (namespace, record, user)) in notes.into_iter().enumerate() {
+                self.found(&located, namespace, record, user)?;
+                if let Some(later) = self.page.found.last_mut().filter(|_| number > 0) {
+                    later.names = Vec::new();
                 }
             }
         }

@@ -44,6 +44,10 @@ pub(crate) const TESTED_BYTES_PER_READ: usize = 16;
 /// The maximum number of present and former ancestors that are checked to find the rights on a
 /// recycled entry.
 pub(crate) const JUDGED_FOLDERS_MAX: usize = 2_048;
+/// The maximum length of the path that a recycled entry remembers.
+pub(crate) const ORIGIN_PATH_BYTES_MAX: usize = 16 << 10;
+/// The number of bytes of a recycled entry's origin that count as one read when it is copied.
+pub(crate) const ORIGIN_BYTES_PER_READ: usize = 64;
 /// The maximum number of former places that are checked for a recycled entry.
 pub(crate) const JUDGED_PLACES_MAX: usize = 64;
 /// The memory that the paths in one answer may take.

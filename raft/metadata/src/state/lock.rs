@@ -215,8 +215,10 @@ pub(crate) fn delete_some_below(
     }
     let rows =
         read::rows::<LockBelowKey>(transaction.state(), &[&located.entry], Direction::Forward);
-    for (below, ()) in rows.collect::<Result<Vec<_>, StateError>>()? {
-        if transaction.reads() > limits::UPKEEP_READS {
+    let rows = rows.collect::<Result<Vec<_>, StateError>>()?;
+    let reads_max = transaction.reads() + limits::UPKEEP_READS;
+    for (below, ()) in rows {
+        if transaction.reads() > reads_max {
             return Ok(false);
         }
         let key = LockKey { entry: below.entry, token: below.token };

@@ -11,7 +11,7 @@ use std::sync::{PoisonError, RwLock};
 use skep_placement::ids::{DatasourceId, EntryId, RecordId};
 
 use super::SystemView;
-use crate::keys::WorkspaceByRootKey;
+use crate::keys::{WorkspaceByRootKey, WorkspaceKey};
 use crate::state::{limits, read};
 use crate::store::{Direction, StateError};
 
@@ -36,6 +36,30 @@ impl SystemView {
         read::rows::<WorkspaceByRootKey>(self.state(), &[&entry, &datasource], Direction::Forward)
             .map(|row| Ok(row?.0.workspace))
             .collect()
+    }
+
+    /// Returns the ids of all workspaces, cells and links.
+    ///
+    /// # Errors
+    /// The store failed or is corrupt.
+    pub fn workspace_ids(&self) -> Result<Vec<RecordId>, StateError> {
+        let rows = read::rows::<WorkspaceKey>(self.state(), &[], Direction::Forward);
+        rows.map(|row| Ok(row?.0.workspace)).collect()
+    }
+
+    /// Returns true if an entry is the root of any workspace, cell or link.
+    ///
+    /// # Errors
+    /// The store failed or is corrupt.
+    pub fn is_root(&self, datasource: DatasourceId, entry: EntryId) -> Result<bool, StateError> {
+        let rows = || {
+            read::rows::<WorkspaceByRootKey>(
+                self.state(),
+                &[&entry, &datasource],
+                Direction::Forward,
+            )
+        };
+        Ok(self.may_be_root(entry)? && rows().next().transpose()?.is_some())
     }
 
     /// Returns false only if no workspace has this entry as a root.

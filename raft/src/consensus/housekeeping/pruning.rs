@@ -185,10 +185,13 @@ async fn empty_bins(
     record: &DatasourceRecord,
     after: &mut Bytes,
 ) {
+    // A bin may have grown since the last sweep, and its oldest items may be behind the cursor. So
+    // only a sweep that starts with the oldest may apply the size limit.
+    let bytes = if after.is_empty() { record.recycle_bytes } else { 0 };
     for () in turns(limits::PRUNING_STEPS_MAX) {
         let empty = EmptyBins {
             seconds: record.recycle_seconds,
-            bytes: record.recycle_bytes,
+            bytes,
             limit: limits::PRUNED_ROWS_MAX,
             after: after.clone(),
         };

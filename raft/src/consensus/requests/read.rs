@@ -10,8 +10,8 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use skep_metadata::query;
 use skep_metadata::state::GroupKind;
-use skep_metadata::store::abandonable::AbandonableState;
 use skep_metadata::store::cached::CachedState;
+use skep_metadata::store::checked::{CheckedState, abandonable};
 use skep_metadata::store::{ReadState, StateError};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::query::What;
@@ -73,7 +73,8 @@ impl Context {
         match &*shared {
             Some((of, view)) if *of == key => view.clone(),
             earlier => {
-                let state = CachedState::over(replica.watched_state());
+                let state = Arc::new(CachedState::over(replica.watched_state()));
+                let state = CheckedState::over(state, fair_share::count_reads);
                 let mut view = SystemView::new(Box::new(state));
                 if let Some((_, earlier)) = earlier.as_ref().filter(|(of, _)| of.0 == replica.id) {
                     view = view.succeeding(earlier);
@@ -167,7 +168,7 @@ impl Context {
         };
         let answered = match at_once {
             Err(StateError::NotInMemory) => {
-                let (state, _interest) = AbandonableState::over(state);
+                let (state, _interest) = abandonable(state);
                 let reading =
                     fair_share::run_blocking(move || query::answer(&state, kind, &query)).await;
                 reading.map_err(|panicked| QueryError::unavailable(panicked.to_string()))?

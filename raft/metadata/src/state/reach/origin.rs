@@ -47,6 +47,11 @@ impl BinOrigin {
         bin: &Located,
     ) -> Result<Self, Stop> {
         let mut origin = Self { path: original_path(transaction, entry)?, ..Self::default() };
+        if origin.path.len() > limits::ORIGIN_PATH_BYTES_MAX {
+            let detail =
+                "its path is too long for a recycle bin; move it up or delete it permanently";
+            return Err(refuse(RejectionCode::LimitReached, detail));
+        }
         let mut next = Some(entry);
         while let Some(here) = next.filter(|here| !bin.is_within(*here)) {
             let record = transaction.get(&ByIdKey { entry: here })?.unwrap_or_default();

@@ -213,6 +213,7 @@ impl<'a> Sight<'a> {
         if folder.chain.is_empty() {
             return Ok(Trail::UNRESTRICTED);
         }
+        self.state.charge(folder.origin_reads());
         let mut trail = Trail { at, ..folder.clone() };
         self.extend(&mut trail, read::stored_id(&current.entry, "an entry id")?, name, at)?;
         self.with_record(self.judged(trail), name, current)

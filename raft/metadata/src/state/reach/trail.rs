@@ -97,6 +97,12 @@ impl Trail {
         Ok(())
     }
 
+    /// Returns the number of reads that a copy of the trail's origin counts as.
+    pub(super) fn origin_reads(&self) -> usize {
+        let folders = self.with_origin.as_deref().map_or(0, size_of_val);
+        (folders + self.deleted_path.as_deref().map_or(0, str::len)) / limits::ORIGIN_BYTES_PER_READ
+    }
+
     pub(super) fn is_bin(&self) -> bool {
         self.is_bin
     }

@@ -280,7 +280,7 @@ pub fn opens_any(
     entries: &BTreeSet<Bytes>,
 ) -> Result<bool, StateError> {
     for entry in entries {
-        if !view.workspaces_at(datasource, read::stored_id(entry, "an entry id")?)?.is_empty() {
+        if view.is_root(datasource, read::stored_id(entry, "an entry id")?)? {
             return Ok(true);
         }
     }

@@ -20,7 +20,7 @@ impl Evaluation<'_> {
         for (place, rights) in self.scopes.iter().filter_map(|scope| parse(scope)) {
             if workspace.id == place.0.as_slice() || root.entry == place.0.as_slice() {
                 draft.add(None, rights, || Cause::Scope);
-            } else if self.view.workspace(place)?.is_none() {
+            } else if self.view.shared_workspace(place)?.is_none() {
                 inner.push((EntryId(place.0), rights));
             }
         }
