@@ -457,6 +457,8 @@ pub const CONTACTS_PAGE: usize = 100;
 pub const ACCOUNT_EVENTS_PAUSE: Duration = Duration::from_millis(250);
 /// The maximum number of rooms that one chat socket joins.
 pub const SOCKET_ROOMS: usize = 16;
+/// The memory for the records of the workspaces that one socket follows, or in which it chats.
+pub const SOCKET_WORKSPACES_BYTES: usize = 256 << 10;
 /// The timeout for asking other nodes who is in a chat.
 pub const PRESENCE_WAIT: Duration = Duration::from_secs(1);
 /// The minimum interval at which one socket makes its node ask the others who is in a chat.

@@ -48,6 +48,11 @@ pub(crate) struct NewMessage {
 }
 
 impl OpenRoom {
+    /// Estimates the memory that the room keeps in use.
+    pub(crate) fn memory_bytes(&self) -> usize {
+        self.place.workspace().memory_bytes()
+    }
+
     /// Opens a room. A hidden room, a missing one and a cell without a chat all produce the same
     /// error.
     pub(crate) async fn open(caller: &Caller, room: Room) -> Result<Self, Failure> {

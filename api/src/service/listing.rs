@@ -255,7 +255,7 @@ impl FolderReader {
 
     /// Adds the folder and the page that this reader holds to `size`.
     pub(crate) fn measure_buffered(&self, size: &mut CollectedSize) -> Result<(), Failure> {
-        size.add(size_of::<Self>())?;
+        size.add(size_of::<Self>() + self.place().workspace().memory_bytes())?;
         size.add_entry(&self.folder, self.place().path().names())?;
         self.measure(self.page.as_deref().unwrap_or_default(), size)
     }

@@ -58,9 +58,7 @@ impl Namespace {
                 format!("Namespace: a name has 1 to {} bytes", limits::NAME_BYTES),
             ));
         }
-        // Users can make the list of tags large, so it is read only when it is asked for.
-        let defined = view.namespace(name)?.map(|it| NamespaceRecord { tags: Vec::new(), ..it });
-        Ok(Self { name: name.to_owned(), defined })
+        Ok(Self { name: name.to_owned(), defined: view.namespace_definition(name)? })
     }
 
     pub(crate) fn name(&self) -> &str {

@@ -126,6 +126,7 @@ impl Service {
         for receiver in receivers {
             let entry = EntryId::try_from(receiver.as_ref()).unwrap_or_default();
             for share in view.workspaces_at(place.datasource(), entry)? {
+                skep_raft::fair_share::pause().await;
                 let roots = view.workspace(share)?.unwrap_or_default().roots;
                 let roots = roots.iter().filter(|root| root.entry == *receiver);
                 last = roots.map(|root| root.shared_at).fold(last, u64::max);

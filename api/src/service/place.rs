@@ -84,7 +84,7 @@ impl Subject for Place {
         // A job is authorized as of the time when it started, but it must still stop when the share
         // that it reads from expires.
         if self.is_share() {
-            let end = view.workspace(self.workspace_id)?.map_or(0, |share| share.access_end);
+            let end = view.shared_workspace(self.workspace_id)?.map_or(0, |share| share.access_end);
             if end != 0 && view.stamp()? >= end {
                 return Err(Failure::not_found(&self.shown()));
             }
@@ -223,11 +223,13 @@ impl Place {
     fn with_parent_quotas(mut self, view: &SystemView) -> Result<Self, Failure> {
         let root = self.root_record();
         let Ok(parent) = RecordId::try_from(root.from_workspace.as_ref()) else { return Ok(self) };
-        let Some(parent) = view.workspace(parent)? else { return Ok(self) };
+        let Some(parent) = view.shared_workspace(parent)? else { return Ok(self) };
         let mut limits = vec![(parent.quota_bytes, parent.quota_entries)];
         let is_in_home = !parent.roots.iter().any(|of_parent| of_parent.entry == root.from_root);
         if is_in_home && let Ok(owner) = RecordId::try_from(self.workspace.owner.as_ref()) {
-            limits.extend(view.user(owner)?.map(|owner| (owner.quota_bytes, owner.quota_entries)));
+            limits.extend(
+                view.shared_user(owner)?.map(|owner| (owner.quota_bytes, owner.quota_entries)),
+            );
         }
         let quota = |(bytes_max, entries_max)| QuotaLimit {
             root: Some(by_id(&root.from_root)),

@@ -230,6 +230,9 @@ impl Service {
         let RestoreSettings { at, shared_at, moves, in_steps, step_size, .. } = *settings;
         // Restoring a whole workspace leaves its recycle bin as it is.
         let without_bin = proof.subject().is_workspace_root();
+        // Every step repeats the folder's path, and all of them must fit into memory.
+        let path_bytes = skep_metadata::query::path_bytes(proof.subject().path().names());
+        let step_size = step_size.min(limits::COLLECTED_BYTES / 2 / path_bytes.max(1));
         let question = DiffQuery {
             path: Some(proof.subject().entry()),
             at,

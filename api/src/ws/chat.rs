@@ -117,6 +117,7 @@ impl ChatSession {
     /// tokens and link visitors are refused.
     pub(super) fn start(caller: Caller, previous: Option<Self>) -> Result<Self, Failure> {
         let _has_account = caller.own::<ReadAccount>()?;
+        let caller = caller.for_socket();
         let previous = previous.filter(|previous| previous.caller.user() == caller.user());
         Ok(match previous {
             Some(previous) => Self { caller, ..previous },
@@ -186,7 +187,8 @@ impl ChatSession {
         let before = before.map(|room| room.position);
         let position = request.position.map(ChatPosition::stamp).or(before).unwrap_or(end).min(end);
         self.rooms.retain(|room| room.uuid != uuid);
-        if self.rooms.len() >= limits::SOCKET_ROOMS {
+        let bytes: usize = self.rooms.iter().map(|room| room.open.memory_bytes()).sum();
+        if self.rooms.len() >= limits::SOCKET_ROOMS || bytes > limits::SOCKET_WORKSPACES_BYTES {
             return Err(Failure::new(ErrorCode::LimitReached, "leave another room first"));
         }
         let room = self.room_json(uuid, &open)?;

@@ -115,6 +115,16 @@ impl Subscription {
         let mut roots = interleave(roots, |root| root.subject().workspace().owner.clone());
         roots.sort_by_key(|root| root.subject().is_share());
         roots.truncate(limits::SOCKET_WORKSPACES);
+        let (mut kept, mut room) = (BTreeSet::new(), limits::SOCKET_WORKSPACES_BYTES);
+        roots.retain(|root| {
+            let place = root.subject();
+            let is_new = place.is_share() && !kept.contains(&place.id());
+            let bytes = if is_new { place.workspace().memory_bytes() } else { 0 };
+            let Some(left) = room.checked_sub(bytes) else { return false };
+            room = left;
+            kept.insert(place.id());
+            true
+        });
         let wanted: BTreeSet<_> = roots.iter().map(|root| key_of(root.subject())).collect();
         self.followed.retain(|key, (task, _)| wanted.contains(key) && !task.is_finished());
         for root in roots {

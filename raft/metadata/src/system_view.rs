@@ -362,6 +362,13 @@ impl SystemView {
         })
     }
 
+    /// Like [`SystemView::namespace`], without the list of tags, which users can make large.
+    pub fn namespace_definition(&self, name: &str) -> Result<Option<NamespaceRecord>, StateError> {
+        let found =
+            namespace::built_in_of(name).map_or_else(|| self.namespace(name), |it| Ok(Some(it)));
+        Ok(found?.map(|record| NamespaceRecord { tags: Vec::new(), ..record }))
+    }
+
     /// Returns all metadata namespaces, starting with the built-in ones.
     pub fn namespaces(&self) -> Result<Vec<NamespaceRecord>, StateError> {
         let mut all = Vec::new();

@@ -34,8 +34,12 @@ impl Service {
         });
         if !locks.is_empty() {
             let view = self.metadata().system(context.deadline()).await?;
-            let question = Question { target: &target, needs: bits::CHANGE, draft: None };
-            let editors = rights::who_may(&view, self.now_micros(), &question)?;
+            let now = self.now_micros();
+            let editors = crate::account::run_blocking(move || {
+                let question = Question { target: &target, needs: bits::CHANGE, draft: None };
+                rights::who_may(&view, now, &question).map_err(Failure::from)
+            })
+            .await?;
             locks.retain(|held| {
                 let owner = held.lock.as_ref().and_then(|lock| lock.owner.as_ref());
                 let owner =

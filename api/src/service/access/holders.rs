@@ -42,7 +42,13 @@ impl Inquiry {
         let (view, viewer) = (caller.view(), self.admit(caller, true).await?);
         let place = caller.place(self.path.clone())?;
         let target = caller.service().target_at(&place, caller.context()).await?;
-        let holders = rights::who_may(view, caller.facts().now_micros, &self.about(&target))?;
+        let (state, now, needs, draft) =
+            (view.clone(), caller.facts().now_micros, self.needs, self.draft.clone());
+        let holders = crate::account::run_blocking(move || {
+            let question = rights::Question { target: &target, needs, draft: draft.as_ref() };
+            rights::who_may(&state, now, &question).map_err(Failure::from)
+        })
+        .await?;
         let open = caller.workspaces()?;
         let mut seen = SeenHolders { groups_only: holders.groups_only, ..SeenHolders::default() };
         for line in holders.lines {

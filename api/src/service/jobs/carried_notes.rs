@@ -54,7 +54,8 @@ pub(super) async fn carry(
 }
 
 fn command_of(note: FoundMeta, path: EntryPath, view: &SystemView) -> Result<SetMeta, Failure> {
-    let searchable = view.namespace(&note.namespace)?.is_some_and(|namespace| namespace.indexable);
+    let searchable =
+        view.namespace_definition(&note.namespace)?.is_some_and(|namespace| namespace.indexable);
     let json = note.record.map(|record| record.json).unwrap_or_default();
     Ok(SetMeta { path: Some(path), namespace: note.namespace, json, user: note.user, searchable })
 }

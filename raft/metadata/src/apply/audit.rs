@@ -3,6 +3,8 @@
 //! Invariants: a change and its audit record are committed together. A rejected command leaves only
 //! its audit record. Idempotent replays and internal maintenance are not recorded.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use skep_placement::ids::EntryId;
 
@@ -76,14 +78,22 @@ fn record_success(
         }
     };
     if let Some(batch) = batch(command) {
+        let mut bases = BasePaths::default();
         for (step, done) in batch.steps.iter().zip(&done.steps) {
             if let Some(about) = about_step(step) {
-                write_record(transaction, command, about, result(done))?;
+                write_record(transaction, command, about, result(done), &mut bases)?;
             }
         }
     } else if let Some(about) = about(command) {
         let detail = shortened(before.until(&Statements::of(transaction.state(), command)?));
-        write_record(transaction, command, about, AuditRecord { detail, ..result(done) })?;
+        let mut bases = BasePaths::default();
+        write_record(
+            transaction,
+            command,
+            about,
+            AuditRecord { detail, ..result(done) },
+            &mut bases,
+        )?;
     }
     Ok(())
 }
@@ -116,7 +126,8 @@ fn record_rejection(
         detail: shortened(rejection.detail.clone()),
         ..AuditRecord::default()
     };
-    write_record(transaction, command, about, result)
+    let mut bases = BasePaths::default();
+    write_record(transaction, command, about, result, &mut bases)
 }
 
 fn batch(command: &Command) -> Option<&TreeBatch> {
@@ -143,25 +154,39 @@ fn entry_id_at(
     })
 }
 
-/// Makes `subject` readable. A path in a command starts at a base entry, which `subject` shows as
-/// an id. This replaces that id with the entry's path.
-fn readable(
-    transaction: &Transaction<'_>,
-    subject: String,
-    path: Option<&EntryPath>,
-) -> Result<String, StateError> {
-    let base = path
-        .and_then(|path| EntryId::try_from(path.base.as_ref()).ok())
-        .filter(|base| *base != EntryId::ROOT);
-    let Some(base) = base else { return Ok(subject) };
-    let names = path::names_of(transaction.state(), base)?;
-    // A subject has at most two paths, so replace only two matches. Any further match is a file
-    // name that looks like the id.
-    Ok(if names.is_empty() {
-        subject
-    } else {
-        subject.replacen(&hex(&base.0), &names.join("/"), 2)
-    })
+/// The paths of the entries at which the paths of one command start. The command has already taken
+/// effect and cannot be refused any more, so the reads for them have a limit of their own.
+#[derive(Default)]
+struct BasePaths {
+    known: BTreeMap<EntryId, String>,
+    reads: usize,
+}
+
+impl BasePaths {
+    /// Replaces the id of the base entry in `subject` with that entry's path.
+    fn readable(
+        &mut self,
+        transaction: &Transaction<'_>,
+        subject: String,
+        path: Option<&EntryPath>,
+    ) -> Result<String, StateError> {
+        let base = path
+            .and_then(|path| EntryId::try_from(path.base.as_ref()).ok())
+            .filter(|base| *base != EntryId::ROOT);
+        let Some(base) = base else { return Ok(subject) };
+        if !self.known.contains_key(&base) && self.reads <= limits::UPKEEP_READS {
+            let before = transaction.reads();
+            let names = path::names_of(transaction.state(), base)?;
+            self.reads += transaction.reads() - before;
+            self.known.insert(base, shortened(names.join("/")).as_str().to_owned());
+        }
+        // A subject has at most two paths, so replace only two matches. Any further match is a file
+        // name that looks like the id.
+        Ok(match self.known.get(&base).filter(|path| !path.is_empty()) {
+            Some(path) => subject.replacen(&hex(&base.0), path, 2),
+            None => subject,
+        })
+    }
 }
 
 /// Completes `result` with the caller and the request, and stores it.
@@ -170,12 +195,13 @@ fn write_record(
     command: &Command,
     about: AuditDescription<'_>,
     result: AuditRecord,
+    bases: &mut BasePaths,
 ) -> Result<(), StateError> {
     let mut origin = command.origin.clone();
     if let (Some(origin), Some(workspace)) = (&mut origin, workspace_of(command)) {
         origin.workspace.clone_from(workspace);
     }
-    let subject = readable(transaction, about.subject, about.path)?;
+    let subject = bases.readable(transaction, about.subject, about.path)?;
     let record = AuditRecord {
         stamp: transaction.stamp(),
         actor: Some(transaction.actor().clone()),

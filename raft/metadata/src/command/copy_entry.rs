@@ -111,6 +111,7 @@ fn copy_below(
             transaction.check_size()?;
             count += 1;
             if made.is_folder() {
+                let trail = trail.kept(transaction.state());
                 open.push((read::stored_id(&current.entry, "an entry id")?, trail, Rc::new(made)));
             }
         }

@@ -47,7 +47,9 @@ pub(super) fn changes(sight: &Sight<'_>, query: &ChangesQuery) -> Result<Found, 
         }
         let (key, change): (ChangeKey, ChangeRecord) = row?;
         (answer.last_index, answer.last_sub) = (key.index, key.sub);
-        if let Some(change) = visible_part(sight, change)?
+        // Rights take many reads to check, so first skip what happened elsewhere.
+        if concerns(&change, within)
+            && let Some(change) = visible_part(sight, change)?
             && let Some(shown) = show(&mut names, within, key, change)?
         {
             bytes += path_bytes(&shown.path) + path_bytes(&shown.path_was);
@@ -55,6 +57,12 @@ pub(super) fn changes(sight: &Sight<'_>, query: &ChangesQuery) -> Result<Found, 
         }
     }
     Ok(Found::Changes(answer))
+}
+
+/// Returns true if a change is about the folder `within`, or about something in it.
+fn concerns(change: &ChangeRecord, within: Option<EntryId>) -> bool {
+    let folders = change.to.iter().chain(&change.from).flat_map(|place| &place.chain);
+    within.is_none_or(|within| folders.chain([&change.entry]).any(|id| *id == within.0.as_slice()))
 }
 
 /// Removes the locations of a change that the caller may not read, so that a move into or out of

@@ -33,7 +33,7 @@ pub(super) fn locks(sight: &Sight<'_>, query: &LocksQuery) -> Result<Found, Stat
                 return Ok(Found::Locks(LocksPage { locks, truncated: true }));
             }
             bytes += lock.owner_xml.len();
-            let lock = shown(state, &key, lock)?;
+            let lock = shown(state, &key)?;
             bytes += path_bytes(&lock.names);
             locks.push(lock);
         }
@@ -41,7 +41,8 @@ pub(super) fn locks(sight: &Sight<'_>, query: &LocksQuery) -> Result<Found, Stat
     Ok(Found::Locks(LocksPage { locks, truncated: false }))
 }
 
-fn shown(state: &dyn ReadState, key: &LockKey, lock: LockRecord) -> Result<HeldLock, StateError> {
+fn shown(state: &dyn ReadState, key: &LockKey) -> Result<HeldLock, StateError> {
+    let lock = read::expect(state, key)?;
     let mut names = Vec::with_capacity(lock.chain.len());
     for entry in lock::chain(&lock)?.into_iter().skip(1).chain([key.entry]) {
         names.push(name(state, entry)?);

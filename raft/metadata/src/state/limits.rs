@@ -44,6 +44,10 @@ pub(crate) const TESTED_BYTES_PER_READ: usize = 16;
 /// The maximum number of present and former ancestors that are checked to find the rights on a
 /// recycled entry.
 pub(crate) const JUDGED_FOLDERS_MAX: usize = 2_048;
+/// The maximum number of folders that a recycled entry remembers.
+pub(crate) const ORIGIN_FOLDERS_MAX: usize = 2 * FOLDER_DEPTH_MAX as usize;
+/// The maximum number of earlier stays under the same name in a bin that an entry can return to.
+pub(crate) const ORIGINS_MERGED_MAX: usize = 256;
 /// The maximum length of the path that a recycled entry remembers.
 pub(crate) const ORIGIN_PATH_BYTES_MAX: usize = 16 << 10;
 /// The number of bytes of a recycled entry's origin that count as one read when it is copied.
@@ -207,6 +211,8 @@ pub(crate) const MAIL_RETRY_DOUBLINGS: u32 = 6;
 pub(crate) const CELLS_PER_USER_MAX: u64 = 1_000;
 /// The maximum encoded size of a share. Each root takes more the deeper it lies.
 pub(crate) const SHARE_BYTES_MAX: usize = 32 << 10;
+/// The maximum number of roots of other users' cells in a user's list of workspaces.
+pub(crate) const FOREIGN_ROOTS_MAX: usize = 2_048;
 /// The maximum encoded size of all cells of one user. Many requests read all of a member's cells.
 pub(crate) const CELLS_BYTES_PER_USER_MAX: usize = 1 << 20;
 /// The maximum number of public links that a user can create.

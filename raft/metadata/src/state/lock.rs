@@ -118,7 +118,8 @@ pub(crate) fn on(state: &dyn ReadState, entry: EntryId) -> Result<Vec<StoredLock
     read::rows::<LockKey>(state, &[&entry], Direction::Forward).collect()
 }
 
-/// Returns all locks on a folder's descendants, including expired ones.
+/// Returns all locks on a folder's descendants, including expired ones. They lack their `chain`,
+/// which can be long, so read a lock again to delete it.
 pub(crate) fn below(
     state: &dyn ReadState,
     located: &Located,
@@ -130,7 +131,7 @@ pub(crate) fn below(
     let held = keys.map(|row| {
         let (below, ()) = row?;
         let key = LockKey { entry: below.entry, token: below.token };
-        let record = read::expect(state, &key)?;
+        let record = LockRecord { chain: Vec::new(), ..read::expect(state, &key)? };
         Ok((key, record))
     });
     held.collect()

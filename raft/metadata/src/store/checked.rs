@@ -9,6 +9,9 @@ use bytes::Bytes;
 use super::{Direction, Family, LastRow, ReadState, Row, Rows, StateError};
 use crate::state::limits;
 
+/// The number of bytes of a record that count as one more read.
+const BYTES_PER_READ: usize = 1_024;
+
 /// A snapshot that passes the cost of each read to a function, and fails if that does. The cost is
 /// counted in reads, of which a large record counts as several.
 pub struct CheckedState<Check> {
@@ -50,7 +53,7 @@ impl<Check: Fn(usize) -> Result<(), StateError> + Send + Sync> CheckedState<Chec
 impl<Check: Fn(usize) -> Result<(), StateError> + Send + Sync> ReadState for CheckedState<Check> {
     fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, StateError> {
         let value = self.state.get(family, key)?;
-        (self.check)(1 + value.as_ref().map_or(0, Bytes::len) / limits::BYTES_PER_READ)?;
+        (self.check)(1 + value.as_ref().map_or(0, Bytes::len) / BYTES_PER_READ)?;
         Ok(value)
     }
 
@@ -100,7 +103,7 @@ impl<Check: Fn(usize) -> Result<(), StateError>> Iterator for CheckedRows<'_, Ch
     fn nth(&mut self, skipped: usize) -> Option<Self::Item> {
         let row = if skipped == 0 { self.rows.next() } else { self.rows.nth(skipped) }?;
         let bytes = row.as_ref().map_or(0, |(_, value)| value.len());
-        Some((self.check)(1 + bytes / limits::BYTES_PER_READ).and(row))
+        Some((self.check)(1 + bytes / BYTES_PER_READ).and(row))
     }
 }
 

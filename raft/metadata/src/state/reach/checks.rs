@@ -153,7 +153,10 @@ fn check_bins_below(
                 return Err(forbidden(format!("something in it may not be {verb}")));
             }
             if current.kind() == EntryKind::Folder {
-                open.push((read::stored_id(&current.entry, "an entry id")?, member));
+                open.push((
+                    read::stored_id(&current.entry, "an entry id")?,
+                    member.kept(sight.state),
+                ));
             }
         }
     }

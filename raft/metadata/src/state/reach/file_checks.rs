@@ -91,7 +91,10 @@ pub(super) fn is_denied_below(
                 return Ok(true);
             }
             if is_folder {
-                open.push((read::stored_id(&current.entry, "an entry id")?, member));
+                open.push((
+                    read::stored_id(&current.entry, "an entry id")?,
+                    member.kept(sight.state),
+                ));
             }
         }
     }

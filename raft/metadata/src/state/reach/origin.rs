@@ -66,13 +66,8 @@ impl BinOrigin {
             next = EntryId::try_from(record.parent.as_ref()).ok();
         }
         origin.folders.reverse();
-        origin.folders = joined([], &origin.folders);
-        if u32::try_from(origin.folders.len())
-            .is_ok_and(|count| count <= 2 * limits::FOLDER_DEPTH_MAX)
-        {
-            return Ok(origin);
-        }
-        Err(refuse(RejectionCode::LimitReached, "it was in too many bins; delete it permanently"))
+        origin.folders = joined([], &origin.folders)?;
+        Ok(origin)
     }
 
     /// Reads the origin that a successor of `entry` gets in `bin`. The successor never expires.
@@ -96,11 +91,11 @@ impl BinOrigin {
         mut self,
         transaction: &Transaction<'_>,
         member: &Located,
-    ) -> Result<Self, StateError> {
+    ) -> Result<Self, Stop> {
         let former = former_origins(transaction, member)?;
         let times = former.iter().map(|then| then.deleted_at).chain([self.deleted_at]);
         self.deleted_at = times.filter(|time| *time != 0).min().unwrap_or(0);
-        self.folders = joined(former.iter().map(|then| &then.recycled_from[..]), &self.folders);
+        self.folders = joined(former.iter().map(|then| &then.recycled_from[..]), &self.folders)?;
         Ok(self)
     }
 
@@ -137,14 +132,22 @@ impl BinOrigin {
 }
 
 /// Returns the chains of `earlier` origins followed by those of `latest`, each of them once.
-fn joined<'a>(earlier: impl IntoIterator<Item = &'a [Bytes]>, latest: &'a [Bytes]) -> Vec<Bytes> {
+fn joined<'a>(
+    earlier: impl IntoIterator<Item = &'a [Bytes]>,
+    latest: &'a [Bytes],
+) -> Result<Vec<Bytes>, Stop> {
     let origins = earlier.into_iter().chain([latest]);
     let mut chains: Vec<&[Bytes]> = origins.flat_map(|it| it.split(Bytes::is_empty)).collect();
     let mut known = BTreeSet::new();
     chains.reverse();
     chains.retain(|chain| !chain.is_empty() && known.insert(*chain));
     chains.reverse();
-    chains.join(&Bytes::new())
+    let folders = chains.join(&Bytes::new());
+    if folders.len() > limits::ORIGIN_FOLDERS_MAX { Err(too_many_bins()) } else { Ok(folders) }
+}
+
+fn too_many_bins() -> Stop {
+    refuse(RejectionCode::LimitReached, "it was in too many bins; delete it permanently")
 }
 
 /// Returns the history rows in which an entry of the member's lineage had its name, in its bin or
@@ -152,7 +155,7 @@ fn joined<'a>(earlier: impl IntoIterator<Item = &'a [Bytes]>, latest: &'a [Bytes
 fn former_origins(
     transaction: &Transaction<'_>,
     member: &Located,
-) -> Result<Vec<HistoryRecord>, StateError> {
+) -> Result<Vec<HistoryRecord>, Stop> {
     let Some((bin, name)) = &member.place else { return Ok(Vec::new()) };
     let (state, name) = (transaction.state(), TerminatedName(name.clone()));
     let mut found = Vec::new();
@@ -161,6 +164,9 @@ fn former_origins(
             let (_, then) = row?;
             let was = then.was.as_ref().map(|was| &was.entry);
             if was.is_some_and(|was| lineage::are_related(was, &member.entry.0)) {
+                if found.len() == limits::ORIGINS_MERGED_MAX {
+                    return Err(too_many_bins());
+                }
                 found.push(then);
             }
         }
@@ -174,7 +180,7 @@ fn store_recreated(
     transaction: &mut Transaction<'_>,
     origin: BinOrigin,
     member: &Located,
-) -> Result<(), StateError> {
+) -> Result<(), Stop> {
     let mut origin = origin.with_former(transaction, member)?;
     let mut paths = former_origins(transaction, member)?.into_iter().map(|then| then.recycled_as);
     if let Some(path) = paths.find(|path| !path.is_empty()) {
@@ -184,7 +190,7 @@ fn store_recreated(
     if origin.deleted_at == 0 || has_former_bin_moved(transaction, member, origin.deleted_at)? {
         origin.deleted_at = BEFORE_ALL_SHARES;
     }
-    origin.store(transaction, member)
+    Ok(origin.store(transaction, member)?)
 }
 
 /// Returns true if a bin that the member's bin has replaced was moved after the stamp `since`,
@@ -232,15 +238,15 @@ pub(crate) fn add(
     transaction: &mut Transaction<'_>,
     deleted: &Located,
     file: &Located,
-) -> Result<(), StateError> {
+) -> Result<(), Stop> {
     let (key, mut record) = tree::by_id(transaction, deleted.entry)?;
     let in_bin = path::locate(transaction.state(), deleted.entry)?;
     let place = in_bin.as_ref().unwrap_or(deleted);
     let added = file.chain_with_self().into_iter().filter(|entry| !place.is_within(*entry));
     let added: Vec<Bytes> = added.map(tree::bytes_of).collect();
-    record.recycled_from = joined([&added[..]], &record.recycled_from);
+    record.recycled_from = joined([&added[..]], &record.recycled_from)?;
     transaction.put(&key, &record);
-    in_bin.map_or(Ok(()), |in_bin| mark(transaction, &in_bin.chain))
+    Ok(in_bin.map_or(Ok(()), |in_bin| mark(transaction, &in_bin.chain))?)
 }
 
 /// Returns true if a folder is named like a recycle bin. A bin that was itself recycled may have a
@@ -271,12 +277,12 @@ pub(crate) fn inherit(
     relatives.sort_unstable();
     let Some((_, newest)) = relatives.pop() else { return Ok(()) };
     let origin = BinOrigin::of_predecessor(transaction, newest, folder)?;
-    let mut others = Vec::new();
-    for (_, older) in relatives {
-        others.push(BinOrigin::of_predecessor(transaction, older, folder)?.folders);
+    let mut folders = origin.folders;
+    for (_, older) in relatives.into_iter().rev() {
+        let older = BinOrigin::of_predecessor(transaction, older, folder)?;
+        folders = joined([&older.folders[..]], &folders)?;
     }
-    let folders = joined(others.iter().map(Vec::as_slice), &origin.folders);
-    Ok(store_recreated(transaction, BinOrigin { folders, ..origin }, member)?)
+    store_recreated(transaction, BinOrigin { folders, ..origin }, member)
 }
 
 /// Replaces the result of [`inherit`] if `source`, from which an entry has just been recreated, is

@@ -5,7 +5,7 @@ use skep_placement::ids::EntryId;
 
 use crate::state::rights::bits;
 use crate::state::{limits, lineage, read};
-use crate::store::StateError;
+use crate::store::{ReadState, StateError};
 
 /// The path from the root of the tree to an entry, and the caller's rights on that entry.
 #[derive(Clone, Debug)]
@@ -101,6 +101,13 @@ impl Trail {
     pub(super) fn origin_reads(&self) -> usize {
         let folders = self.with_origin.as_deref().map_or(0, size_of_val);
         (folders + self.deleted_path.as_deref().map_or(0, str::len)) / limits::ORIGIN_BYTES_PER_READ
+    }
+
+    /// Charges a command for keeping this trail while it visits a folder's other members.
+    pub(crate) fn kept(mut self, state: &dyn ReadState) -> Self {
+        self.chain.shrink_to_fit();
+        state.charge(size_of_val(self.chain.as_slice()) / limits::ORIGIN_BYTES_PER_READ * 2);
+        self
     }
 
     pub(super) fn is_bin(&self) -> bool {

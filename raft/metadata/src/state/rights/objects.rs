@@ -31,7 +31,7 @@ pub(super) fn of_namespace(
     if name.starts_with(namespace::PROPERTY_PREFIX) {
         return Ok(Err(Denial::Reserved));
     }
-    if let Some(record) = view.namespace(name)? {
+    if let Some(record) = view.namespace_definition(name)? {
         let subjects = Subjects { facts: Some(facts.clone()), ..Subjects::of(view, user)? };
         return Ok(if resource_policy::may(&record.policies, &subjects, may) {
             Ok(())
