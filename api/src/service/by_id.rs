@@ -23,6 +23,22 @@ struct VisibleRoot {
     base: EntryId,
 }
 
+/// Counts the cells of each owner through which one entry has been looked up. Each attempt is a
+/// query, and anybody can share the same folder with a user hundreds of times.
+#[derive(Default)]
+struct ShareAttempts(BTreeMap<bytes::Bytes, usize>);
+
+impl ShareAttempts {
+    const PER_OWNER_MAX: usize = 8;
+
+    /// Returns false if this place is not worth another attempt.
+    fn admit(&mut self, place: &Place) -> bool {
+        let count = self.0.entry(place.workspace().owner.clone()).or_default();
+        *count += usize::from(place.is_share());
+        !place.is_share() || *count <= Self::PER_OWNER_MAX
+    }
+}
+
 /// Finds an entry in a workspace that the caller may read, preferring a writable one. A workspace's
 /// own id resolves to its root, because listings show the root under that id.
 ///
@@ -99,13 +115,18 @@ async fn best(
     names: &[String],
     ancestors: &[EntryId],
 ) -> Result<Option<Place>, Failure> {
-    let mut found = None;
+    let (mut found, mut attempts) = (None, ShareAttempts::default());
     for root in roots {
         let Some(below) = below_root(&root.place, root.base, entry, names, ancestors) else {
             continue;
         };
         let path = root.place.path().descendant(below)?;
         let place = root.place.with_path(path);
+        let is_no_better =
+            found.is_some() && caller.authorize::<WriteTree, _>(place.clone()).is_err();
+        if is_no_better || !attempts.admit(&place) {
+            continue;
+        }
         let mut proof = caller.authorize::<ReadTree, _>(place.clone())?;
         let is_writable = if proof.reach().is_some() {
             let rights = caller.service().rights_on(&mut proof, caller.context()).await;

@@ -49,6 +49,11 @@ impl CollectedSize {
         self.permits.iter().for_each(BudgetPermit::renew);
     }
 
+    /// Returns the number of bytes that have been counted.
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     /// Returns true if the results have outgrown the free allowance.
     pub(crate) fn is_charged(&self) -> bool {
         !self.permits.is_empty()

@@ -66,19 +66,42 @@ impl Share {
         Ok(Some(Self { record, members }))
     }
 
-    /// Reads a share whose card the caller may see. Anyone but the owner and administrators must
-    /// also be able to open the target of a link.
-    pub(crate) async fn visible(caller: &Caller, id: RecordId) -> Result<Option<Self>, Failure> {
-        let viewer = viewer(caller)?;
-        let Some(share) = Self::read(caller.view(), id)? else { return Ok(None) };
-        if !share.allows(&viewer.subjects, ObjectAction::Read) {
-            return Ok(None);
-        }
-        let needs_target = share.is_link() && !share.is_managed_by(&viewer.subjects);
-        if needs_target && roots::seen_by(caller, &share).await?.iter().all(Option::is_none) {
-            return Ok(None);
+    /// Like [`Share::read`], with only the members that decide about one person. A cell can have a
+    /// thousand. Never store the result.
+    pub(crate) fn read_for(
+        view: &SystemView,
+        id: RecordId,
+        subjects: &Subjects,
+    ) -> Result<Option<Self>, Failure> {
+        let found = view.workspace(id)?.filter(|record| record.scope() != WorkspaceScope::Admin);
+        let Some(record) = found else { return Ok(None) };
+        let mut share = Self { record, members: BTreeMap::new() };
+        let roles = subjects.roles.iter().chain(&subjects.owner).chain([&subjects.user]);
+        for role in roles.filter(|_| share.record.link.is_none()) {
+            let grant = view.grant(*role, id)?;
+            share.members.extend(grant.map(|grant| (*role, bits::of_grant(&grant).unwrap_or(0))));
         }
         Ok(Some(share))
+    }
+
+    /// Reads a share whose card the caller may see.
+    pub(crate) async fn visible(caller: &Caller, id: RecordId) -> Result<Option<Self>, Failure> {
+        let Some(share) = Self::read(caller.view(), id)? else { return Ok(None) };
+        Ok(share.is_visible(caller, &viewer(caller)?.subjects).await?.then_some(share))
+    }
+
+    /// Returns true if the caller may see the card. Anyone but the owner and administrators must
+    /// also be able to open the target of a link.
+    pub(crate) async fn is_visible(
+        &self,
+        caller: &Caller,
+        subjects: &Subjects,
+    ) -> Result<bool, Failure> {
+        if !self.allows(subjects, ObjectAction::Read) {
+            return Ok(false);
+        }
+        let needs_target = self.is_link() && !self.is_managed_by(subjects);
+        Ok(!needs_target || roots::seen_by(caller, self).await?.iter().any(Option::is_some))
     }
 
     /// Like [`Share::visible`], for an id that a client sent. `scope` restricts the kind of share.

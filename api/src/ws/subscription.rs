@@ -14,7 +14,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::account_events::{forward_account, forward_inbox};
 use crate::app::Caller;
-use crate::auth::rights::{ReadAccount, ReadTree};
+use crate::auth::rights::{Authorized, ReadAccount, ReadTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::rest::changes::{IdPlacement, message};
@@ -115,16 +115,7 @@ impl Subscription {
         let mut roots = interleave(roots, |root| root.subject().workspace().owner.clone());
         roots.sort_by_key(|root| root.subject().is_share());
         roots.truncate(limits::SOCKET_WORKSPACES);
-        let (mut kept, mut room) = (BTreeSet::new(), limits::SOCKET_WORKSPACES_BYTES);
-        roots.retain(|root| {
-            let place = root.subject();
-            let is_new = place.is_share() && !kept.contains(&place.id());
-            let bytes = if is_new { place.workspace().memory_bytes() } else { 0 };
-            let Some(left) = room.checked_sub(bytes) else { return false };
-            room = left;
-            kept.insert(place.id());
-            true
-        });
+        keep_within_memory(&mut roots);
         let wanted: BTreeSet<_> = roots.iter().map(|root| key_of(root.subject())).collect();
         self.followed.retain(|key, (task, _)| wanted.contains(key) && !task.is_finished());
         for root in roots {
@@ -200,6 +191,27 @@ async fn forward_changes(mut follower: Follower, to: mpsc::Sender<SubscriptionEv
             }
         }
     }
+}
+
+/// Leaves out the roots of shares whose records would take too much memory. One owner gets only a
+/// part of it.
+fn keep_within_memory(roots: &mut Vec<Authorized<ReadTree, Place>>) {
+    let (mut kept, mut of_owner, mut total) = (BTreeSet::new(), BTreeMap::<_, usize>::new(), 0);
+    roots.retain(|root| {
+        let place = root.subject();
+        if !place.is_share() || kept.contains(&place.id()) {
+            return true;
+        }
+        let bytes = place.workspace().memory_bytes();
+        let own = of_owner.entry(place.workspace().owner.clone()).or_default();
+        let most = limits::SOCKET_WORKSPACES_BYTES;
+        let fits = total + bytes <= most && (*own == 0 || *own + bytes <= most / 2);
+        if fits {
+            (total, *own) = (total + bytes, *own + bytes);
+            kept.insert(place.id());
+        }
+        fits
+    });
 }
 
 #[cfg(test)]

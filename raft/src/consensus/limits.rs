@@ -13,7 +13,7 @@ pub const ACCOUNT_REQUESTS_MAX: usize = 1_024;
 /// The number of reads of the system group after which a request lets other tasks run.
 pub const POLL_READS_BEFORE_YIELD: usize = 20_000;
 /// The number of such reads at which a request fails if it has not let others run in between.
-pub const POLL_READS_MAX: usize = 300_000;
+pub const POLL_READS_MAX: usize = 500_000;
 
 /// The number of blocking threads that one account may use at once. A node with more processors
 /// than this allows one thread per processor.

@@ -45,14 +45,16 @@ pub(crate) async fn list_shares(request: RestRequest) -> RestResult {
     else {
         return Err(bad("Offset and Limit cannot be negative").into());
     };
-    let limit = if limit == 0 { limits::SHARES_LISTED } else { limit.min(limits::SHARES_LISTED) };
+    let mut limit =
+        if limit == 0 { limits::SHARES_LISTED } else { limit.min(limits::SHARES_LISTED) };
     let subject = subject_of(&caller, &sent.subject)?;
     let owner = subject.as_ref().filter(|_| sent.owned_by_subject).map(|subject| subject.user);
-    let mut found = Vec::new();
+    let (mut found, own) = (Vec::new(), viewer(&caller)?.subjects);
     for id in candidates(&caller, subject.as_ref(), &sent.node_uuid).await? {
-        if let Some(share) = Share::visible(&caller, id).await?
+        if let Some(share) = Share::read_for(caller.view(), id, &own)?
             && scope.is_none_or(|scope| scope == share.record.scope())
             && owner.is_none_or(|owner| owner == share.owner())
+            && share.is_visible(&caller, &own).await?
         {
             found.push((Reverse(share.record.created_at), id));
         }
@@ -62,6 +64,11 @@ pub(crate) async fn list_shares(request: RestRequest) -> RestResult {
     let mut resources = Vec::new();
     let mut memory = caller.service().collected_size();
     for (_, id) in found.iter().skip(offset).take(limit) {
+        // Others decide how large their cells are, and that must not fail the list.
+        if memory.bytes() > limits::COLLECTED_BYTES / 2 {
+            limit = resources.len();
+            break;
+        }
         let share = Share::read(caller.view(), *id)?.ok_or_else(no_share)?;
         memory.add((share.members.len() + share.record.roots.len()) * limits::CARD_ROW_BYTES)?;
         let resource = resource_of(&caller, &share).await?;
@@ -108,7 +115,9 @@ async fn candidates(
     }
     for id in granted {
         pause().await;
-        ids.extend(Share::read(view, id)?.filter(|cell| cell.has_member(subject)).map(|_| id));
+        ids.extend(
+            Share::read_for(view, id, subject)?.filter(|cell| cell.has_member(subject)).map(|_| id),
+        );
     }
     Ok(ids)
 }

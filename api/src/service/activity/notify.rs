@@ -45,7 +45,9 @@ impl Service {
         let Some(root) = share.roots.first() else { return Ok(()) };
         let context = cluster_context("notify");
         let view = self.metadata().system(context.deadline()).await?;
-        let mut users = recipients(&view, share, roles)?;
+        let (state, record, roles) = (view.clone(), share.clone(), roles.to_vec());
+        let mut users =
+            crate::account::run_blocking(move || recipients(&state, &record, &roles)).await?;
         users.retain(|user| user.id.as_ref() != actor.0);
         let notice = NoticeRecord {
             kind: kind.into(),

@@ -34,11 +34,12 @@ pub(crate) fn mark(
     for id in
         view.workspaces_at(place.datasource(), entry_id(entry))?.into_iter().take(SHARES_EXAMINED)
     {
-        // Others decide how many members their shares have, and that must not fail a listing.
+        // Others decide how many shares there are, and that must not fail a listing.
         if shown.len() < SHARES_SHOWN
             && !skep_raft::fair_share::is_short_of_reads()
-            && let Some(share) = Share::read(view, id)?
-            && share.allows(&Viewer::asking(view, who)?.subjects, ObjectAction::Read)
+            && let subjects = Viewer::asking(view, who)?.subjects
+            && let Some(share) = Share::read_for(view, id, &subjects)?
+            && share.allows(&subjects, ObjectAction::Read)
         {
             let scope = if share.is_link() { "LINK" } else { "ROOM" };
             let uuid = share.id().to_string();

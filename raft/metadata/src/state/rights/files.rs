@@ -395,7 +395,7 @@ pub fn workspaces_of(
     }
     let evaluation = Evaluation::new(view, &principal, &who.scopes, facts)?;
     let mut open = Vec::new();
-    for id in within_limit(view, who.user, candidates)? {
+    for id in within_limit(view, who.user, facts.now_micros, candidates)? {
         if let Some(workspace) = view.workspace(id)?
             && evaluation.rights_in(&workspace)? != 0
         {
@@ -411,9 +411,10 @@ pub fn workspaces_of(
 fn within_limit(
     view: &SystemView,
     user: RecordId,
+    now_micros: u64,
     mut candidates: BTreeSet<RecordId>,
 ) -> Result<BTreeSet<RecordId>, StateError> {
-    if candidates.len() * limits::WORKSPACE_ROOTS_MAX <= limits::FOREIGN_ROOTS_MAX {
+    if candidates.len() * limits::WORKSPACE_ROOTS_MAX <= limits::FOREIGN_ROOTS_PER_OWNER_MAX {
         return Ok(candidates);
     }
     let (mut of_owner, mut foreign) = (BTreeMap::<Vec<u8>, usize>::new(), Vec::new());
@@ -421,6 +422,8 @@ fn within_limit(
         if let Some(cell) = view.workspace(*id)?
             && cell.scope() == WorkspaceScope::Room
             && cell.owner != user.0.as_slice()
+            && !(1..=now_micros).contains(&cell.access_end)
+            && view.grant(user, *id)?.is_none_or(|own| own.rights != Some(0))
         {
             let so_far = of_owner.entry(cell.owner.to_vec()).or_default();
             *so_far += cell.roots.len();
@@ -429,9 +432,9 @@ fn within_limit(
     }
     foreign.sort_unstable();
     let mut total = 0;
-    for (_, id, roots) in foreign {
+    for (of_owner, id, roots) in foreign {
         total += roots;
-        if total > limits::FOREIGN_ROOTS_MAX {
+        if of_owner > limits::FOREIGN_ROOTS_PER_OWNER_MAX || total > limits::FOREIGN_ROOTS_MAX {
             candidates.remove(&id);
         }
     }

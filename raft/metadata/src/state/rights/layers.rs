@@ -145,12 +145,12 @@ impl<'a> Evaluation<'a> {
         // A cell stays open if its owner is disabled, because its members depend on it. A public
         // link closes, because only its owner is responsible for it.
         let is_cell = share.scope() == WorkspaceScope::Room;
-        let owner = self.view.user(owner)?.filter(|owner| is_cell || !owner.disabled);
-        let parent = self.view.workspace(parent)?;
+        let owner = self.view.shared_user(owner)?.filter(|owner| is_cell || !owner.disabled);
+        let parent = self.view.shared_workspace(parent)?;
         let parent = parent.filter(|parent| parent.scope() == WorkspaceScope::Admin);
         let (Some(owner), Some(parent)) = (owner, parent) else { return Ok(false) };
         let Some(parent_root) = parent_root(&parent, root) else { return Ok(false) };
-        let owner = Principal::User(owner.into());
+        let owner = Principal::User(owner);
         let as_owner = Evaluation { principal: &owner, rules: Arc::clone(&self.rules), ..*self };
         as_owner.add_own_layer(layers, LayerKind::Owner, &parent, parent_root)?;
         as_owner.add_file_rules(layers)?;
