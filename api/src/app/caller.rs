@@ -39,7 +39,7 @@ pub struct Caller {
     view: SystemView,
     context: RequestContext,
     /// The memory for the largest list of workspaces that the request has read. It is `None` for a
-    /// socket, which would hold it for ever.
+    /// socket, which would hold it indefinitely.
     workspaces_size: Option<Arc<Mutex<Option<CollectedSize>>>>,
 }
 
@@ -53,7 +53,7 @@ impl Caller {
         Self { app, who, view, context, workspaces_size: Some(Arc::default()) }
     }
 
-    /// Returns the caller for a socket. It keeps only a few workspaces, and is not charged for them.
+    /// Returns the caller for a socket. It keeps few workspaces, and is not charged for them.
     pub(crate) fn for_socket(self) -> Self {
         Self { workspaces_size: None, ..self }
     }

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use skep_metadata::state::lineage;
 use skep_metadata::state::rights::{self, bits};
-use skep_metadata::wire::meta::v1::{DiffQuery, Entry, EntryPath, answer, query};
+use skep_metadata::wire::meta::v1::{DiffPage, DiffQuery, Entry, EntryPath, answer, query};
 use skep_placement::ids::EntryId;
 
 use super::Service;
@@ -34,6 +34,7 @@ impl Service {
         let found = self.query(from, query::What::Diff(question), &context.continued()).await?;
         // Without a comparison, the path leads through a file, and the copy itself will fail.
         let Some(answer::What::Diff(page)) = found.what else { return Ok(()) };
+        refuse_bin_namesake(&page)?;
         self.check_parents(to, &page.former_parents, context).await
     }
 
@@ -187,4 +188,13 @@ pub(super) fn is_own_past(source: &Place, target: &Place) -> bool {
     source.instant() != 0
         && source.datasource() == target.datasource()
         && source.entry() == target.entry()
+}
+
+/// Fails if the past would go into another entry of a recycle bin, which has other restrictions.
+pub(super) fn refuse_bin_namesake(page: &DiffPage) -> Result<(), Failure> {
+    if page.is_in_bin_namesake {
+        let why = "another entry in the recycle bin has this name now; rename or delete it first";
+        return Err(Failure::new(ErrorCode::Conflict, why));
+    }
+    Ok(())
 }

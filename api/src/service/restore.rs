@@ -244,6 +244,7 @@ impl Service {
         match self.query_creating_home(proof, query::What::Diff(question), context).await?.what {
             Some(answer::What::Diff(page)) => {
                 if page.total > 0 {
+                    super::new_readers::refuse_bin_namesake(&page)?;
                     self.refuse_exposure(proof.subject(), &page.replaced, context).await?;
                 }
                 Ok(page)

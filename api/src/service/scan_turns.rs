@@ -1,8 +1,11 @@
 //! Runs each account's expensive reads one at a time, so that many requests or sockets use no more
 //! memory for results than a single one does.
 
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+
 use skep_placement::ids::{DatasourceId, RecordId};
-use tokio::sync::Semaphore;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
 use crate::error_code::{ErrorCode, Failure};
@@ -24,23 +27,46 @@ pub(crate) enum ScanKind {
 /// The queues of one node. Each account has its own and there is no shared limit, because a read
 /// that waits for an unresponsive group would otherwise block other accounts.
 #[derive(Debug)]
-pub(crate) struct ScanTurns(Turns<(RecordId, ScanKind)>);
+pub(crate) struct ScanTurns {
+    of_accounts: Turns<(RecordId, ScanKind)>,
+    /// The queries that all sockets together run on each datasource's feed.
+    of_feeds: Mutex<BTreeMap<DatasourceId, Arc<Semaphore>>>,
+}
 
 impl Default for ScanTurns {
     fn default() -> Self {
-        Self(Turns::new(Semaphore::MAX_PERMITS))
+        Self { of_accounts: Turns::new(Semaphore::MAX_PERMITS), of_feeds: Mutex::default() }
     }
 }
 
 impl ScanTurns {
+    /// Waits until sockets run fewer queries on a datasource's feed than there are processors. One
+    /// change wakes the sockets of all accounts, and together they must not crowd out requests.
+    pub(crate) async fn wait_for_feed(
+        &self,
+        datasource: DatasourceId,
+    ) -> Option<OwnedSemaphorePermit> {
+        let queries = {
+            let processors =
+                || std::thread::available_parallelism().map_or(2, |it| it.get().max(2));
+            let mut all = self.of_feeds.lock().unwrap_or_else(PoisonError::into_inner);
+            Arc::clone(
+                all.entry(datasource).or_insert_with(|| Arc::new(Semaphore::new(processors()))),
+            )
+        };
+        queries.acquire_owned().await.ok()
+    }
+
     /// Waits until the account's earlier reads of this kind have ended.
     pub(crate) async fn wait(&self, kind: ScanKind) -> Result<Turn, Failure> {
-        timeout(limits::SCAN_WAIT, self.0.wait((account::id(), kind))).await.map_err(|_elapsed| {
-            Failure::new(
-                ErrorCode::TooBusy,
-                "too many requests of this kind are waiting; try again",
-            )
-        })
+        timeout(limits::SCAN_WAIT, self.of_accounts.wait((account::id(), kind))).await.map_err(
+            |_elapsed| {
+                Failure::new(
+                    ErrorCode::TooBusy,
+                    "too many requests of this kind are waiting; try again",
+                )
+            },
+        )
     }
 }
 

@@ -21,7 +21,7 @@ use bytes::Bytes;
 use skep_placement::ids::{EntryId, VersionId};
 
 use crate::state::lineage;
-use crate::state::reach::BIN;
+use crate::state::reach::origin::is_bin_name;
 use crate::wire::meta::v1::batch_step::What;
 use crate::wire::meta::v1::{
     CreateFolder, CurrentRecord, DeleteEntry, Difference, EntryKind, EntryPath, MoveEntry,
@@ -128,7 +128,7 @@ impl UndoPlanner<'_> {
                 // The temporary name is never visible, because all steps share one stamp.
                 let name = EntryId((self.draw)()).to_string();
                 let parent = difference.names.iter().rev().nth(1);
-                let bound_for_bin = parent.is_some_and(|parent| parent.starts_with(BIN));
+                let bound_for_bin = parent.is_some_and(|parent| is_bin_name(parent));
                 let aside = MoveEntry { bound_for_bin, ..moving(&was.entry, self.path(&[name])) };
                 steps.push((difference.above.len(), What::MoveEntry(aside)));
             }

@@ -153,8 +153,8 @@ impl RocksShared {
             options.set_memtable_whole_key_filtering(true);
             options.set_memtable_prefix_bloom_ratio(MEMTABLE_FILTER_RATIO);
         }
-        // Queues are deleted from the front, and every scan of one crosses those tombstones. Compact
-        // a table that has a long run of them, even if its level is not full.
+        // Queues are deleted from the front, and every scan of one crosses those tombstones.
+        // Compact a table that has a long run of them, even if its level is not full.
         options.add_compact_on_deletion_collector_factory(TOMBSTONE_RUN, TOMBSTONE_RUN / 2, 0.0);
         if family == Family::Tree {
             options.set_prefix_extractor(SliceTransform::create_fixed_prefix(PREFIX_BYTES));

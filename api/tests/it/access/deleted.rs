@@ -197,3 +197,33 @@ async fn a_cell_hides_history_from_when_its_folder_was_inaccessible() {
     }
     office.node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_restore_puts_nothing_into_a_namesake_in_a_bin() {
+    let office =
+        Office::with(&["common-files/c/hr/pay.txt", "common-files/c/hr/2026/pay.txt"]).await;
+    let _jobs = office.node.start_worker();
+    let Office { ana, bob, .. } = &office;
+    let cell = office.share(&["common-files/c"], "rw").await;
+    let bin = "common-files/c/recycle_bin";
+    let delete_in = async |folder: &str| {
+        for name in ["pay.txt", "2026"] {
+            office.expect(ana, &format!("DELETE {folder}/{name} 204")).await;
+        }
+    };
+    office.set(&bob.id, "deny", "common-files/c/hr").await;
+    delete_in(&format!("{cell}/hr")).await;
+    let then = now();
+    delete_in(bin).await;
+    office.create(&["common-files/c/pay.txt", "common-files/c/2026/own.txt"]).await;
+    delete_in(&cell).await;
+    for path in ["pay.txt", "2026", "2026/pay.txt"] {
+        office.restore(&format!("{bin}/{path}"), &then, "Error").await;
+    }
+    office.restore("common-files/c", &then, "Finished").await;
+    for path in ["pay.txt", "2026/pay.txt"] {
+        office.expect(ana, &format!("GET {bin}/{path} 200")).await;
+        office.expect(bob, &format!("GET {bin}/{path} 404")).await;
+    }
+    office.node.stop().await;
+}

@@ -233,3 +233,29 @@ async fn the_owner_is_told_of_shares_that_have_stopped_working() {
     worker.stop().await;
     office.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn one_owner_cannot_fill_the_workspaces_of_a_member() {
+    let office = Office::open().await;
+    let paths: Vec<String> = (0..64).map(|number| format!("{PLANS}/{number}")).collect();
+    for path in &paths {
+        office.write(path, "").await;
+    }
+    let (paths, bob) = (Vec::from_iter(paths.iter().map(String::as_str)), office.bob.id.as_str());
+    let mut cells = Vec::new();
+    for _ in 0..10 {
+        cells.push(office.node.create_cell(&office.ana.token, "Many", &paths, &[(bob, "r")]).await);
+    }
+    for (who, count) in [(&office.bob, 8), (&office.ana, 10)] {
+        let listed = office.node.call_as(who, "POST", "/a/workspace", json!({})).await;
+        assert_eq!(listed.to_string().matches(r#""Label":"Many""#).count(), count);
+    }
+    for cell in cells {
+        let path = format!("/dav/{}/0", cell.slug);
+        assert_eq!(office.send(&office.bob, "GET", &path).await.status, 200);
+    }
+    let long = cell_request(&"x".repeat(256), &[PLANS], &[]);
+    let refused = office.node.rest(&office.ana.token, "PUT", "/a/share/cell", &long).await;
+    assert_eq!(refused.status, 400);
+    office.close().await;
+}

@@ -123,12 +123,7 @@ pub(super) fn holds(
 /// that are too large. The outcome's cursor resumes the scan, and is empty at the end.
 pub(super) fn empty(transaction: &mut Transaction<'_>, command: &EmptyBins) -> Result<Done, Stop> {
     let limit = usize::try_from(command.limit.clamp(1, limits::PRUNED_ROWS_MAX)).unwrap_or(1);
-    let after = if command.after.is_empty() {
-        RecycledKey { since: Stamp(0), entry: EntryId::ROOT }
-    } else {
-        RecycledKey::from_bytes(&command.after)
-            .map_err(|_no_key| invalid("the cursor is not valid for this command"))?
-    };
+    let (after, began_at) = parse_cursor(&command.after, transaction.stamp())?;
     let rows = read::rows_after::<RecycledKey>(transaction.state(), &[], &after)
         .take(limit)
         .collect::<Result<Vec<_>, _>>()?;
@@ -167,8 +162,10 @@ pub(super) fn empty(transaction: &mut Transaction<'_>, command: &EmptyBins) -> R
             && key.since.0.saturating_add(command.seconds.saturating_mul(1_000_000))
                 <= transaction.clock();
         let bin = located.chain.last().copied().unwrap_or(EntryId::ROOT);
-        let held = transaction.sums(bin)?.unwrap_or_default().bytes;
-        if is_old || (command.bytes != 0 && held > command.bytes) {
+        let sums = transaction.sums(bin)?.unwrap_or_default();
+        // If the bin has grown since the scan began, the scan may have passed its older entries.
+        let is_settled = sums.changed_at <= began_at || sums.changed_at == transaction.stamp();
+        if is_old || (command.bytes != 0 && sums.bytes > command.bytes && is_settled) {
             if !lock::delete_some_below(transaction, &located)? {
                 cursor = before;
                 break;
@@ -178,7 +175,21 @@ pub(super) fn empty(transaction: &mut Transaction<'_>, command: &EmptyBins) -> R
             count += 1;
         }
     }
+    if !cursor.is_empty() {
+        cursor = [&began_at.to_be_bytes(), &cursor[..]].concat().into();
+    }
     Ok(Done { count, cursor, ..Done::default() })
+}
+
+/// Returns the last row that a scan of the bins has handled, and the stamp at which it began.
+fn parse_cursor(cursor: &[u8], stamp: u64) -> Result<(RecycledKey, u64), Stop> {
+    if cursor.is_empty() {
+        return Ok((RecycledKey { since: Stamp(0), entry: EntryId::ROOT }, stamp));
+    }
+    let parsed = cursor.split_first_chunk().and_then(|(began_at, key)| {
+        Some((RecycledKey::from_bytes(key).ok()?, u64::from_be_bytes(*began_at)))
+    });
+    parsed.ok_or_else(|| invalid("the cursor is not valid for this command"))
 }
 
 fn is_in_bin(transaction: &Transaction<'_>, located: &Located) -> Result<bool, StateError> {

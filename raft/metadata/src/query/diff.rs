@@ -17,13 +17,13 @@ use super::past::{self, NameState};
 use super::{Found, absent, not_a_folder};
 use crate::keys::{ByIdKey, CurrentKey, SumsKey};
 use crate::state::path::{self, Lookup};
-use crate::state::reach::{BIN, Sight, Trail};
+use crate::state::reach::{BIN, Sight, Trail, origin};
 use crate::state::rights::bits;
 use crate::state::tree::bytes_of;
 use crate::state::{entry, limits, lineage, read};
 use crate::store::StateError;
 use crate::undo::is_same_file;
-use crate::wire::meta::v1::{CurrentRecord, DiffPage, DiffQuery, EntryKind};
+use crate::wire::meta::v1::{ByIdRecord, CurrentRecord, DiffPage, DiffQuery, EntryKind};
 
 mod moves;
 mod receivers;
@@ -99,6 +99,7 @@ fn walk(
     walk.note_replaced_ancestors(&was.chain, names)?;
     walk.page.former_parents = was.chain.iter().skip(1).copied().map(bytes_of).collect();
     if let Some(is) = &is {
+        walk.page.is_in_bin_namesake |= walk.is_namesake_in_bin(&was.entry.0, &is.current)?;
         let place = is.place.as_ref().map(|(parent, name)| (*parent, name.as_str()));
         walk.page.folder = Some(if query.until == 0 {
             sight.present(entry::show(state, is, false)?, &sight.trail(is)?)
@@ -168,6 +169,7 @@ impl DiffWalk<'_> {
                 break;
             };
             self.note_if_replaced(&bytes_of(*was), &is);
+            self.page.is_in_bin_namesake |= self.is_namesake_in_bin(&was.0, &is)?;
             here = read::stored_id(&is.entry, "an entry id")?;
             self.stand_ins.push((*was, here));
         }
@@ -186,6 +188,21 @@ impl DiffWalk<'_> {
         } else {
             self.page.is_incomplete = true;
         }
+    }
+
+    /// Returns true if `is` is a member of a recycle bin, and has only the name of `was`. Each
+    /// member has the restrictions of its own origin, so it must never get the past of another.
+    fn is_namesake_in_bin(&self, was: &[u8], is: &CurrentRecord) -> Result<bool, StateError> {
+        if self.until != 0 || lineage::are_related(was, &is.entry) {
+            return Ok(false);
+        }
+        let record_of = |id: &[u8]| match EntryId::try_from(id) {
+            Ok(entry) => {
+                read::get(self.sight.state, &ByIdKey { entry }).map(Option::unwrap_or_default)
+            }
+            Err(_no_parent) => Ok(ByIdRecord::default()),
+        };
+        Ok(origin::is_bin_name(&record_of(&record_of(&is.entry)?.parent)?.name))
     }
 
     /// Compares the old members of folder `was` with the new members of `is`, which is the same
@@ -337,10 +354,13 @@ impl DiffWalk<'_> {
         was: &CurrentRecord,
         is: &CurrentRecord,
     ) -> Result<bool, StateError> {
-        if was.entry == is.entry || self.names.is_empty() || !self.moves {
+        if was.entry == is.entry || self.names.is_empty() {
             return Ok(true);
         }
-        Ok(self.is_new(is)? && self.moved_to(was)?.is_none())
+        if self.restricted.is_some() && self.is_namesake_in_bin(&was.entry, is)? {
+            return Ok(false);
+        }
+        Ok(!self.moves || (self.is_new(is)? && self.moved_to(was)?.is_none()))
     }
 
     /// Returns true if file `is` already equals `was` and needs no restoring. An equal file that

@@ -6,7 +6,7 @@ use skep_placement::ids::EntryId;
 
 use super::{Found, look_up_within, page, path_bytes};
 use crate::keys::{AppliedIndexKey, AuditKey, ByIdKey, ChangeKey, FeedBeginKey, FolderNameKey};
-use crate::state::reach::Sight;
+use crate::state::reach::{Sight, Trail};
 use crate::state::rights::bits;
 use crate::state::{limits, read};
 use crate::store::{ReadState, StateError};
@@ -39,7 +39,7 @@ pub(super) fn changes(sight: &Sight<'_>, query: &ChangesQuery) -> Result<Found, 
     let limit = page(query.limit);
     let after = ChangeKey { index: query.after_index, sub: query.after_sub };
     let mut names = FolderNames { state, known: BTreeMap::new() };
-    let mut bytes = 0;
+    let (mut bytes, mut last_folder) = (0, None);
     for (looked_at, row) in read::rows_after::<ChangeKey>(state, &[], &after).enumerate() {
         if looked_at == limit || bytes > limit * limits::CHANGE_PATHS_BYTES {
             answer.more = true;
@@ -49,7 +49,7 @@ pub(super) fn changes(sight: &Sight<'_>, query: &ChangesQuery) -> Result<Found, 
         (answer.last_index, answer.last_sub) = (key.index, key.sub);
         // Rights take many reads to check, so first skip what happened elsewhere.
         if concerns(&change, within)
-            && let Some(change) = visible_part(sight, change)?
+            && let Some(change) = visible_part(sight, change, &mut last_folder)?
             && let Some(shown) = show(&mut names, within, key, change)?
         {
             bytes += path_bytes(&shown.path) + path_bytes(&shown.path_was);
@@ -67,10 +67,11 @@ fn concerns(change: &ChangeRecord, within: Option<EntryId>) -> bool {
 
 /// Removes the locations of a change that the caller may not read, so that a move into or out of
 /// the readable part of the tree looks like a creation or deletion. Returns `None` if nothing
-/// remains.
+/// remains. `last_folder` remembers the rights on one folder, because changes tend to come in runs.
 fn visible_part(
     sight: &Sight<'_>,
     mut change: ChangeRecord,
+    last_folder: &mut Option<(Vec<EntryId>, Trail)>,
 ) -> Result<Option<ChangeRecord>, StateError> {
     if sight.reach.is_none() {
         return Ok(Some(change));
@@ -93,7 +94,9 @@ fn visible_part(
         let Some(place) = side.as_ref() else { continue };
         let chain = place.chain.iter().map(|folder| read::stored_id(folder, "an entry id"));
         let chain = chain.collect::<Result<Vec<EntryId>, StateError>>()?;
-        let mut trail = sight.former_member(&sight.along(&chain)?, &place.name, &record, at)?;
+        let known = last_folder.take().filter(|(known, _)| *known == chain);
+        let folder = known.map_or_else(|| sight.along(&chain), |(_, folder)| Ok(folder))?;
+        let mut trail = sight.former_member(&folder, &place.name, &record, at)?;
         if trail.is_recycled() {
             // If an entry entered and left a bin within one command, the history does not record
             // where it was deleted from. So also require the rights at its latest location.
@@ -103,6 +106,7 @@ fn visible_part(
         if chain.first() != Some(&EntryId::ROOT) || !trail.allows(bits::READ) {
             *side = None;
         }
+        *last_folder = Some((chain, folder));
     }
     Ok((change.to.is_some() || change.from.is_some()).then_some(change))
 }

@@ -1,12 +1,18 @@
-//! Tests that every former place of a recycled entry restricts it.
+//! Tests the origins of recycled entries, and the order in which bins lose them.
 
 use skep_metadata::query;
 use skep_metadata::state::rights::bits;
 use skep_metadata::wire::meta::v1::{
-    DeleteEntry, EntryRights, Layer, MoveEntry, Query, Reach, StatQuery, answer, tree_command,
+    DeleteEntry, Done, EmptyBins, EntryRights, Layer, MoveEntry, Query, Reach, Rejection,
+    RejectionCode, StatQuery, answer, tree_command,
 };
 
-use super::group::{Group, path};
+use super::group::{Group, code, path};
+
+fn rename(group: &mut Group, from: &str, to: &str) -> Result<Done, Rejection> {
+    let moved = MoveEntry { from: path(from), to: path(to), ..MoveEntry::default() };
+    group.tree(tree_command::What::MoveEntry(moved))
+}
 
 #[test]
 fn an_earlier_origin_does_not_lift_the_restriction_of_a_later_one() {
@@ -18,12 +24,8 @@ fn an_earlier_origin_does_not_lift_the_restriction_of_a_later_one() {
     let at = vec![row("/open", bits::ALL), row("/limited", bits::READ)];
     group.mkdir("/open/e").unwrap();
     group.mkdir("/recycle_bin (x)").unwrap();
-    let moves =
-        [("/open/e", "/recycle_bin (x)/e"), ("/recycle_bin (x)", "/limited/recycle_bin (x)")];
-    for (from, to) in moves {
-        let moved = MoveEntry { from: path(from), to: path(to), ..MoveEntry::default() };
-        group.tree(tree_command::What::MoveEntry(moved)).unwrap();
-    }
+    rename(&mut group, "/open/e", "/recycle_bin (x)/e").unwrap();
+    rename(&mut group, "/recycle_bin (x)", "/limited/recycle_bin (x)").unwrap();
     group.put("/limited/recycle_bin (x)/e/plan", b"secret").unwrap();
     let delete = DeleteEntry {
         path: path("/limited/recycle_bin (x)/e"),
@@ -41,4 +43,62 @@ fn an_earlier_origin_does_not_lift_the_restriction_of_a_later_one() {
     let found = query::answer(&*group.store.snapshot(), group.kind, &question).unwrap().what;
     let Some(answer::What::Entry(entry)) = found else { panic!("{found:?}") };
     assert_eq!(entry.rights, Some(bits::READ));
+}
+
+#[test]
+fn the_folders_of_an_origin_do_not_add_up_without_limit() {
+    let mut group = Group::datasource();
+    let deep = "/d".repeat(100);
+    for depth in 1..=100 {
+        group.mkdir(&deep[..2 * depth]).unwrap();
+    }
+    group.mkdir("/recycle_bin (x)").unwrap();
+    group.put("/recycle_bin (x)/f", b"").unwrap();
+    let refused = (0..20).map(|round| {
+        let folder = format!("{deep}/{round}");
+        group.mkdir(&folder).unwrap();
+        rename(&mut group, "/recycle_bin (x)/f", &format!("{folder}/f")).unwrap();
+        rename(&mut group, &format!("{folder}/f"), "/recycle_bin (x)/f")
+    });
+    assert_eq!(code(refused.collect::<Result<Vec<_>, _>>()), RejectionCode::LimitReached);
+    group.check();
+}
+
+#[test]
+fn the_path_of_an_origin_does_not_grow_without_limit() {
+    let mut group = Group::datasource();
+    let name = "n".repeat(255);
+    group.mkdir("/recycle_bin (0)").unwrap();
+    group.mkdir(&format!("/recycle_bin (0)/{name}")).unwrap();
+    let refused = (1..100).map(|round| {
+        let folder = format!("/recycle_bin ({})/{name}", round - 1);
+        let (entry, bin) = (format!("{folder}/{name}"), format!("{folder}/recycle_bin ({round})"));
+        group.mkdir(&entry).unwrap();
+        group.mkdir(&bin).unwrap();
+        rename(&mut group, &entry, &format!("{bin}/{name}"))?;
+        rename(&mut group, &bin, &format!("/recycle_bin ({round})"))
+    });
+    assert_eq!(code(refused.collect::<Result<Vec<_>, _>>()), RejectionCode::LimitReached);
+    group.check();
+}
+
+#[test]
+fn a_bin_that_grows_during_a_scan_loses_its_oldest_entry() {
+    let mut group = Group::datasource();
+    let add = |group: &mut Group, name: &str| {
+        group.put(name, b"12345").unwrap();
+        let (recycle_root, bin) = (path("/"), group.id());
+        let delete = DeleteEntry { path: path(name), recycle_root, bin, ..DeleteEntry::default() };
+        group.tree(tree_command::What::DeleteEntry(delete)).unwrap();
+    };
+    let step = |group: &mut Group, after| {
+        let empty = EmptyBins { seconds: 0, bytes: 8, limit: 1, after };
+        group.tree(tree_command::What::EmptyBins(empty)).unwrap()
+    };
+    add(&mut group, "/old");
+    let first = step(&mut group, bytes::Bytes::new());
+    add(&mut group, "/new");
+    assert_eq!(step(&mut group, first.cursor).count, 0);
+    assert_eq!(step(&mut group, bytes::Bytes::new()).count, 1);
+    rename(&mut group, "/recycle_bin/new", "/new").unwrap();
 }

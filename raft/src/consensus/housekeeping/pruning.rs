@@ -33,7 +33,9 @@ pub(super) async fn run(
     datasource: DatasourceId,
     bins_after: &mut Bytes,
 ) {
-    let view = context.system_stale();
+    // A stale view could have settings that keep less than those in force.
+    let deadline = tokio::time::Instant::now() + limits::DEFAULT_DEADLINE;
+    let Ok(view) = context.system(deadline).await else { return };
     let Ok(Some(record)) = view.datasource(datasource) else { return };
     let policy = match view.policy_of(&record) {
         Ok(policy) => policy,
@@ -185,13 +187,10 @@ async fn empty_bins(
     record: &DatasourceRecord,
     after: &mut Bytes,
 ) {
-    // A bin may have grown since the last sweep, and its oldest items may be behind the cursor. So
-    // only a sweep that starts with the oldest may apply the size limit.
-    let bytes = if after.is_empty() { record.recycle_bytes } else { 0 };
     for () in turns(limits::PRUNING_STEPS_MAX) {
         let empty = EmptyBins {
             seconds: record.recycle_seconds,
-            bytes,
+            bytes: record.recycle_bytes,
             limit: limits::PRUNED_ROWS_MAX,
             after: after.clone(),
         };

@@ -50,6 +50,7 @@ impl DiffWalk<'_> {
             (Some(was), Some(is)) if is_folder(was) && is_folder(is) => {
                 !self.is_restored_in_place(was, is)?
             }
+            (Some(was), Some(is)) => is_restore && self.is_namesake_in_bin(&was.entry, is)?,
             _ => false,
         };
         let namesakes = if is_restore && was.is_some() { self.namesakes() } else { Vec::new() };

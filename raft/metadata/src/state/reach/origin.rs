@@ -252,8 +252,12 @@ pub(crate) fn add(
 /// Returns true if a folder is named like a recycle bin. A bin that was itself recycled may have a
 /// number appended to its name.
 pub(crate) fn may_be_bin(folder: &Located) -> bool {
-    let name = folder.place.as_ref().and_then(|(_, name)| name.strip_prefix(BIN));
-    name.is_some_and(|rest| rest.is_empty() || rest.starts_with(" ("))
+    folder.place.as_ref().is_some_and(|(_, name)| is_bin_name(name))
+}
+
+/// Like [`may_be_bin`], for a folder's name.
+pub(crate) fn is_bin_name(name: &str) -> bool {
+    name.strip_prefix(BIN).is_some_and(|rest| rest.is_empty() || rest.starts_with(" ("))
 }
 
 /// Gives an entry that was recreated in a bin the origin of the newest other entry of its

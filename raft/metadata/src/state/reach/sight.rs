@@ -283,7 +283,7 @@ impl<'a> Sight<'a> {
             with_origin.push(entry);
         }
         // A bin that is itself recycled may get a number after its name.
-        trail.is_bin = name == BIN || (trail.is_bin && name.starts_with(BIN));
+        trail.is_bin = name == BIN || (trail.is_bin && super::origin::is_bin_name(name));
         trail.is_too_old |= trail.is_bin && self.since() == PRESENT_ONLY;
         Ok(())
     }
