@@ -13,7 +13,6 @@ use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::OptionFuture;
 use skep_metadata::wire::meta::v1::{
     ChangeKind, ChangesPage, ChangesQuery, EntryKind, EntryPlace, FeedChange, answer, query,
 };
@@ -292,12 +291,13 @@ impl Follower {
         let mut pages = 0;
         loop {
             let count = u32::try_from(changes.len()).unwrap_or(u32::MAX);
-            let turn = self
-                .takes_turns
-                .then(|| self.service.scan_turns().wait_for_feed(self.place().datasource()));
-            let turn = OptionFuture::from(turn).await;
-            let page = self.query_page(position, limit.saturating_sub(count).max(1)).await?;
-            drop(turn);
+            let shared =
+                self.takes_turns.then(|| (self.service.clone(), self.place().datasource()));
+            let query = Box::pin(self.query_page(position, limit.saturating_sub(count).max(1)));
+            let page = match shared {
+                Some((service, id)) => service.scan_turns().query_feed(id, query).await?,
+                None => query.await?,
+            };
             if page.generation == position.generation && position.index > page.end_index {
                 let why = format!(
                     "position: {position} is ahead of this datasource, whose last index is {}",

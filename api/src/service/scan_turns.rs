@@ -2,15 +2,20 @@
 //! memory for results than a single one does.
 
 use std::collections::BTreeMap;
+use std::pin::pin;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use skep_placement::ids::{DatasourceId, RecordId};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use crate::error_code::{ErrorCode, Failure};
 use crate::turns::{Turn, Turns};
 use crate::{account, limits};
+
+/// The longest time for which one query of a feed keeps those of other accounts waiting.
+const FEED_TURN_MAX: Duration = Duration::from_millis(500);
 
 /// A kind of expensive read. Reads of different kinds do not wait for each other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -40,12 +45,15 @@ impl Default for ScanTurns {
 }
 
 impl ScanTurns {
-    /// Waits until sockets run fewer queries on a datasource's feed than there are processors. One
-    /// change wakes the sockets of all accounts, and together they must not crowd out requests.
-    pub(crate) async fn wait_for_feed(
+    /// Runs a socket's query on a datasource's feed, once there are fewer of them than processors.
+    /// One change wakes the sockets of all accounts, and together they must not crowd out requests.
+    /// A slow query stops counting after a while, because it may only be waiting.
+    pub(crate) async fn query_feed<T>(
         &self,
         datasource: DatasourceId,
-    ) -> Option<OwnedSemaphorePermit> {
+        query: impl Future<Output = T>,
+    ) -> T {
+        skep_raft::fair_share::pause().await;
         let queries = {
             let processors =
                 || std::thread::available_parallelism().map_or(2, |it| it.get().max(2));
@@ -54,7 +62,12 @@ impl ScanTurns {
                 all.entry(datasource).or_insert_with(|| Arc::new(Semaphore::new(processors()))),
             )
         };
-        queries.acquire_owned().await.ok()
+        let (permit, mut query) = (queries.acquire().await, pin!(query));
+        if let Ok(answer) = timeout(FEED_TURN_MAX, &mut query).await {
+            return answer;
+        }
+        drop(permit);
+        query.await
     }
 
     /// Waits until the account's earlier reads of this kind have ended.

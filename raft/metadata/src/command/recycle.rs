@@ -4,6 +4,8 @@
 //! Invariants: a recycled entry keeps its id, versions and descendants, and a note records its
 //! original location. An entry that is already in the bin is not recycled again.
 
+use std::collections::BTreeSet;
+
 use skep_placement::ids::{EntryId, Stamp};
 
 use crate::keys::{ByIdKey, CurrentKey, RecycledKey, StateKey};
@@ -132,7 +134,7 @@ pub(super) fn empty(transaction: &mut Transaction<'_>, command: &EmptyBins) -> R
         .filter(|_| rows.len() == limit)
         .map(|(key, ())| key.to_bytes())
         .unwrap_or_default();
-    let mut count = 0;
+    let (mut count, mut settled) = (0, BTreeSet::new());
     let mut previous = after.to_bytes();
     for (key, ()) in rows {
         let before = std::mem::replace(&mut previous, key.to_bytes());
@@ -164,7 +166,8 @@ pub(super) fn empty(transaction: &mut Transaction<'_>, command: &EmptyBins) -> R
         let bin = located.chain.last().copied().unwrap_or(EntryId::ROOT);
         let sums = transaction.sums(bin)?.unwrap_or_default();
         // If the bin has grown since the scan began, the scan may have passed its older entries.
-        let is_settled = sums.changed_at <= began_at || sums.changed_at == transaction.stamp();
+        let is_settled = sums.changed_at <= began_at || settled.contains(&bin);
+        settled.extend(is_settled.then_some(bin));
         if is_old || (command.bytes != 0 && sums.bytes > command.bytes && is_settled) {
             if !lock::delete_some_below(transaction, &located)? {
                 cursor = before;

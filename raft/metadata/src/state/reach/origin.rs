@@ -105,9 +105,11 @@ impl BinOrigin {
         Self { recycled_at: if self.recycled_at == 0 { 0 } else { stamp }, ..self }
     }
 
-    /// Records that the entry is deleted at `stamp`.
+    /// Records that the entry is deleted at `stamp`. If it comes from another bin, it keeps the
+    /// time of its first deletion, so that younger shares still do not see it.
     pub(crate) fn deleted_at(self, stamp: u64) -> Self {
-        Self { deleted_at: stamp, recycled_at: stamp, ..self }
+        let deleted_at = if self.deleted_at == 0 { stamp } else { self.deleted_at };
+        Self { deleted_at, recycled_at: stamp, ..self }
     }
 
     /// Stores the origin with an entry that has just entered its bin.
