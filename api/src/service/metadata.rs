@@ -326,6 +326,21 @@ impl Service {
                 "Tag: it must not be empty or contain a comma, which separates tags",
             ));
         }
+        // A command rewrites the whole list, so send one only if it would change that.
+        let _turn = self.scan_turns().wait(super::scan_turns::ScanKind::Tags).await?;
+        let context = &context.continued();
+        let stored =
+            self.metadata().system(context.deadline()).await?.namespace(proof.subject().name())?;
+        let known = stored.map(|record| record.tags).unwrap_or_default();
+        if known.contains(&tag) {
+            return Ok(());
+        }
+        if known.len() >= skep_metadata::state::limits::TAGS_MAX {
+            let (name, most) = (proof.subject().name(), known.len());
+            let why =
+                format!("{name}: a namespace can have at most {most} tags; delete some first");
+            return Err(Failure::new(ErrorCode::LimitReached, why));
+        }
         let namespace = NamespaceRecord {
             name: proof.subject().name.clone(),
             tags: vec![tag],

@@ -204,6 +204,10 @@ impl Service {
         loop {
             if is_paced {
                 self.rights_pace.wait(account::id(), deadline).await?;
+                // Those who are just signing in have no account yet, and have limits of their own.
+                if let Some(account) = skep_raft::fair_share::current_account() {
+                    self.rights_pace.reserve(account, deadline).await?;
+                }
             }
             let view = self.authorize(proof, &mut command, deadline).await?;
             further(&view, &mut command)?;

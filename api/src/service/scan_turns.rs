@@ -25,6 +25,7 @@ pub(crate) enum ScanKind {
     RecentChanges,
     Usage,
     JobBacklog,
+    Tags,
     SocketAccount,
     SocketFeed(DatasourceId),
 }

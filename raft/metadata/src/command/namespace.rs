@@ -101,6 +101,8 @@ fn change_tags(
         (None, None) => return Err(not_found(&given.name)),
     };
     let before = record.tags.len();
+    // Short tags take far longer to decode and sort than their bytes suggest.
+    transaction.state().charge(before / 2);
     if remove {
         let gone: BTreeSet<&String> = given.tags.iter().collect();
         record.tags.retain(|tag| !gone.is_empty() && !gone.contains(tag));

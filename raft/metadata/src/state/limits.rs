@@ -174,7 +174,7 @@ pub(crate) const NAMESPACES_MAX: usize = 256;
 /// The maximum number of access policies per namespace.
 pub(crate) const NAMESPACE_POLICIES_MAX: usize = 64;
 /// The maximum number of known tags per namespace.
-pub(crate) const TAGS_MAX: usize = 10_000;
+pub const TAGS_MAX: usize = 10_000;
 /// The maximum length of a tag.
 pub(crate) const TAG_BYTES_MAX: usize = 128;
 /// The maximum number of tokens that one ticket is exchanged for.
