@@ -125,7 +125,7 @@ pub(super) fn holds(
 /// that are too large. The outcome's cursor resumes the scan, and is empty at the end.
 pub(super) fn empty(transaction: &mut Transaction<'_>, command: &EmptyBins) -> Result<Done, Stop> {
     let limit = usize::try_from(command.limit.clamp(1, limits::PRUNED_ROWS_MAX)).unwrap_or(1);
-    let (after, began_at) = parse_cursor(&command.after, transaction.stamp())?;
+    let (after, began_at) = parse_cursor(command, transaction.stamp())?;
     let rows = read::rows_after::<RecycledKey>(transaction.state(), &[], &after)
         .take(limit)
         .collect::<Result<Vec<_>, _>>()?;
@@ -179,16 +179,18 @@ pub(super) fn empty(transaction: &mut Transaction<'_>, command: &EmptyBins) -> R
         }
     }
     if !cursor.is_empty() {
-        cursor = [&began_at.to_be_bytes(), &cursor[..]].concat().into();
+        cursor =
+            [&command.bytes.to_be_bytes(), &began_at.to_be_bytes(), &cursor[..]].concat().into();
     }
     Ok(Done { count, cursor, ..Done::default() })
 }
 
-/// Returns the last row that a scan of the bins has handled, and the stamp at which it began.
-fn parse_cursor(cursor: &[u8], stamp: u64) -> Result<(RecycledKey, u64), Stop> {
-    if cursor.is_empty() {
+/// Returns the last row that a scan of the bins has handled, and the stamp at which it began. The
+/// scan starts again if it has passed its older entries under another size limit.
+fn parse_cursor(command: &EmptyBins, stamp: u64) -> Result<(RecycledKey, u64), Stop> {
+    let Some(cursor) = command.after.strip_prefix(&command.bytes.to_be_bytes()) else {
         return Ok((RecycledKey { since: Stamp(0), entry: EntryId::ROOT }, stamp));
-    }
+    };
     let parsed = cursor.split_first_chunk().and_then(|(began_at, key)| {
         Some((RecycledKey::from_bytes(key).ok()?, u64::from_be_bytes(*began_at)))
     });

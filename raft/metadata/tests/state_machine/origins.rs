@@ -99,6 +99,8 @@ fn a_bin_that_grows_during_a_scan_loses_its_oldest_entry() {
     let first = step(&mut group, bytes::Bytes::new());
     add(&mut group, "/new");
     assert_eq!(step(&mut group, first.cursor).count, 0);
-    assert_eq!(step(&mut group, bytes::Bytes::new()).count, 1);
+    let generous = EmptyBins { bytes: 100, limit: 1, ..EmptyBins::default() };
+    let passed = group.tree(tree_command::What::EmptyBins(generous)).unwrap();
+    assert_eq!(step(&mut group, passed.cursor).count, 1, "a lower limit starts the scan again");
     rename(&mut group, "/recycle_bin/new", "/new").unwrap();
 }
