@@ -1,5 +1,6 @@
 //! Users, their passwords, and their rights on workspaces.
 
+use skep_metadata::state::rights::{Facts, Identity, bits, rights_in};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     DeleteUser, GrantRecord, IdentityCommand, Permission, PutGrant, PutUser, SetPassword,
@@ -221,10 +222,11 @@ impl Service {
         Ok(view.grants_of(record_id(&user.id))?)
     }
 
-    /// Grants a user rights on a workspace, or revokes them.
+    /// Sets a user's permission in a whole workspace.
     ///
     /// # Errors
-    /// [`ErrorCode::NotFound`] for an unknown login or slug; [`ErrorCode::Unknown`].
+    /// [`ErrorCode::NotFound`] for an unknown login or slug; [`ErrorCode::Conflict`] if it was
+    /// stored, but a role or group still gives the user more; [`ErrorCode::Unknown`].
     pub async fn grant(
         &self,
         proof: Authorized<Administer, Cluster>,
@@ -235,12 +237,29 @@ impl Service {
         let WorkspaceGrant { login, slug, permission } = grant;
         let user = by_login(view, login)?;
         let workspace = workspace_named(view, slug)?;
+        let (who, permission) = (Identity::of_user(&user)?, permission.unwrap_or_default());
         let put = PutGrant {
             user: user.id,
-            workspace: workspace.id,
-            permission: permission.unwrap_or(Permission::Unspecified).into(),
+            workspace: workspace.id.clone(),
+            permission: permission.into(),
         };
-        self.propose_identity(&proof, identity_command::What::PutGrant(put), context).await
+        self.propose_identity(&proof, identity_command::What::PutGrant(put), context).await?;
+        // The change is made, so an unavailable group must not turn it into a failure.
+        let Ok(view) = self.metadata().system(context.continued().deadline()).await else {
+            return Ok(());
+        };
+        let facts = Facts { request: context.facts.clone(), now_micros: self.now_micros() };
+        let further =
+            rights_in(&view, &who, &facts, &workspace)? & !bits::of_permission(permission);
+        if further == 0 {
+            return Ok(());
+        }
+        let why = format!(
+            "the permission was saved, but a role or group still lets {login} {} in {slug} or a \
+             folder of it; change that role's access too",
+            bits::names(further).join(", ")
+        );
+        Err(Failure::new(ErrorCode::Conflict, why))
     }
 
     pub(crate) async fn propose_identity<A: Action, S: Subject>(

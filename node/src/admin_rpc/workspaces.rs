@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use skep_api::service::identity::WorkspaceGrant;
 use skep_api::service::workspaces::{WorkspaceChange, WorkspaceRequest};
+use skep_metadata::state::rights::bits;
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::RecordId;
 use tonic::Status;
@@ -138,10 +139,13 @@ fn grants(
         let Ok(user) = RecordId::try_from(grant.user.as_ref()) else { continue };
         let user = call.view.user(user).map_err(|error| status(error.into()))?;
         let login = user.map_or_else(|| shown(&grant.user), |user| user.login);
-        grants.push(wire::WorkspaceGrant {
-            login,
-            permission: permission_text(grant.permission()).to_owned(),
-        });
+        let permission = match bits::of_grant(&grant).filter(|_| grant.at.is_empty()) {
+            Some(0) => "none",
+            Some(bits::READING) => "r",
+            Some(bits::ALL) => "rw",
+            _ => "custom",
+        };
+        grants.push(wire::WorkspaceGrant { login, permission: permission.to_owned() });
     }
     Ok(grants)
 }

@@ -104,7 +104,7 @@ enum WorkspaceCommand {
         /// The user's login.
         #[arg(long, value_name = "LOGIN")]
         user: String,
-        /// The user's new permission.
+        /// The user's new permission. It overrides --everybody and the user's groups.
         #[arg(long, value_enum, value_name = "PERMISSION")]
         permission: Permission,
     },

@@ -112,6 +112,15 @@ impl Service {
             };
             let mut grant = view.grant(new.role, row.workspace)?.unwrap_or(empty);
             add_row(&mut grant, &row);
+            if row.inner.is_none() {
+                // A row on one root would hide this change, so it changes too.
+                for root in admin_workspace(view, row.workspace)?.roots {
+                    let node = (root.datasource, root.entry);
+                    if grant.at.iter().any(|at| at.datasource == node.0 && at.entry == node.1) {
+                        add_row(&mut grant, &AclRow { inner: Some(node), ..row.clone() });
+                    }
+                }
+            }
             Ok((vec![grant], 1))
         };
         self.change_grants(&proof, plan, context).await?;

@@ -171,3 +171,45 @@ async fn a_member_cannot_nest_a_workspace_and_a_cells_entries() {
     office.expect(&office.bob, &script).await;
     office.node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn no_access_to_a_workspace_overrides_a_right_at_one_root() {
+    let office = Office::with(&[]).await;
+    let Office { node, admin, ana, bob } = &office;
+    let roots = json!({"1": {"Path": "pydiods1/one"}, "2": {"Path": "pydiods1/two"}});
+    let made = put_workspace(&office, roots, "").await;
+    let (workspace, one) = (text_of(&made["UUID"]), text_of(&made["RootUUIDs"][0]));
+    for (role, user) in [(bob.id.as_str(), bob), ("ROOT_GROUP", ana)] {
+        node.call_as(admin, "PUT", "/a/acl", acl_row(role, "read", &workspace, &one)).await;
+        office.expect(user, "PROPFIND both/one 207").await;
+        let mut closed = acl_row(&user.id, "read", &workspace, "");
+        closed["Action"]["Value"] = json!("0");
+        node.call_as(admin, "PUT", "/a/acl", closed).await;
+        office.expect(user, "PROPFIND both/one 404").await;
+    }
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_users_permission_holds_in_the_whole_workspace_or_the_answer_says_so() {
+    let office = Office::with(&["common-files/hr/pay.txt", "common-files/team/plan.txt"]).await;
+    let Office { node, admin, bob, .. } = &office;
+    let grant = async |permission: &str| {
+        let body = json!({"Login": "bob", "Workspace": "common-files", "Permission": permission});
+        node.status_as(admin, "PUT", "/a/skep/grant", body).await
+    };
+    let mut hidden = acl_row(&bob.id, "read", super::COMMON, &office.id("common-files/hr").await);
+    hidden["Action"]["Value"] = json!("0");
+    node.call_as(admin, "PUT", "/a/acl", hidden).await;
+    assert_eq!(grant("r").await, 200);
+    office.play(bob, "GET ~/team/plan.txt 200\nPUT ~/new.txt x 403").await;
+    for action in ["read", "write"] {
+        office.set("ROOT_GROUP", action, "common-files/team").await;
+    }
+    assert_eq!(grant("r").await, 409);
+    assert_eq!(grant("").await, 200);
+    office.play(bob, "GET ~/team/plan.txt 404\nGET ~/hr/pay.txt 404").await;
+    assert_eq!(grant("rw").await, 200);
+    office.play(bob, "PUT ~/team/plan.txt x 204\nGET ~/hr/pay.txt 404").await;
+    office.node.stop().await;
+}

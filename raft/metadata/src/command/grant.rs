@@ -20,24 +20,24 @@ use crate::wire::meta::v1::{
     WorkspaceRecord, WorkspaceScope,
 };
 
-/// Sets a user's permission at the roots of a workspace, or removes the whole grant.
+/// Sets a user's permission in a whole workspace. It overrides the default permission and the
+/// user's groups, and limits the user's own rows on inner entries.
 pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutGrant) -> Result<Done, Stop> {
     let (user, _) = user::existing(transaction, &command.user)?;
     let workspace = admin_workspace(transaction, &command.workspace)?;
     let key = GrantKey { user: user.user, workspace: id(&workspace.id, "workspace id")? };
     rights_revision::raise(transaction);
-    if command.permission() == Permission::Unspecified {
-        remove(transaction, &key);
-        return Ok(Done::default());
-    }
     let was = transaction.get(&key)?;
-    let created = was.is_none();
-    let record = GrantRecord {
+    let (created, rights) = (was.is_none(), bits::of_permission(command.permission()));
+    let mut record = GrantRecord {
         user: command.user.clone(),
         permission: command.permission,
-        rights: None,
+        rights: Some(rights),
         ..was.unwrap_or_default()
     };
+    // Rows that restrict an entry stay, so that a later, wider permission does not uncover it.
+    record.at.retain(|row| row.rights != bits::ALL || rights == bits::ALL);
+    record.at.iter_mut().for_each(|row| row.rights &= rights);
     write(transaction, &workspace, &record)?;
     check_count(transaction, &workspace)?;
     Ok(Done { created, ..Done::default() })

@@ -70,6 +70,21 @@ impl LayerDraft {
         }
     }
 
+    /// Removes all but `most` from the rights that have been set on the covered entries.
+    pub(super) fn limit_rows(
+        &mut self,
+        is_covered: impl Fn(EntryId) -> bool,
+        most: u32,
+        cause: impl Fn() -> Cause,
+    ) {
+        let wider =
+            self.rows.iter().filter(|(entry, rights)| is_covered(**entry) && *rights & !most != 0);
+        let limited: Vec<_> = wider.map(|(entry, rights)| (*entry, rights & most)).collect();
+        for (entry, rights) in limited {
+            self.set(Some(entry), rights, &cause);
+        }
+    }
+
     /// Adds to the rights on an entry, or at the root for `None`.
     pub(super) fn add(&mut self, entry: Option<EntryId>, rights: u32, cause: impl Fn() -> Cause) {
         let before = entry.map_or(Some(&self.rights), |entry| self.rows.get(&entry)).copied();

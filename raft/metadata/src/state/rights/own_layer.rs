@@ -1,6 +1,8 @@
 //! The rights that one principal has in one workspace by grants and denials.
 //!
 //! - In an admin workspace, the last role whose grant covers a folder determines the rights on it.
+//!   A rule for the whole workspace also limits the rows of earlier roles on its roots. If it gives
+//!   no access, it cancels all their rows.
 //! - In a cell, the rights of all roles and teams add up, unless the user has a personal grant.
 //!   An external user without one gets at most what its owner's personal grant gives.
 //! - Through a link, only its visitors have rights, and they can never change or remove anything.
@@ -108,7 +110,13 @@ impl Evaluation<'_> {
             };
             if let Some(rights) = bits::of_grant(grant) {
                 let least = if grant.rights.is_none() { default } else { 0 };
-                draft.set(None, (rights | least) & limit, || cause_of(grant));
+                let limited = (rights | least) & limit;
+                draft.set(None, limited, || cause_of(grant));
+                if Some(place) == last {
+                    let is_covered =
+                        |entry: EntryId| rights == 0 || root.entry == entry.0.as_slice();
+                    draft.limit_rows(is_covered, limited, || cause_of(grant));
+                }
             }
             for (entry, rights) in rows(grant, root.datasource) {
                 draft.set(Some(entry), rights & limit, || cause_of(grant));

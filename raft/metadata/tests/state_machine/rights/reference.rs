@@ -157,14 +157,27 @@ impl Reference {
         let space = &self.spaces[&way.workspace];
         let Some(depth) = up.iter().position(|entry| *entry == way.root) else { return false };
         let roles = self.roles(user);
-        let word =
-            |entry| roles.iter().find_map(|role| self.said(user, *role, way.workspace, entry));
-        let words: Vec<Option<&[Right]>> = up.iter().map(|entry| word(Some(*entry))).collect();
+        let ranked = |entry| {
+            let said = |(rank, role): (usize, &u64)| {
+                Some((rank, self.said(user, *role, way.workspace, entry)?.to_vec()))
+            };
+            roles.iter().enumerate().find_map(said)
+        };
+        let word = |entry| {
+            let (rank, mut rights) = ranked(entry)?;
+            if let Some((_, whole)) = ranked(None).filter(|(of_whole, _)| *of_whole < rank)
+                && (whole.is_empty() || entry == Some(way.root))
+            {
+                rights.retain(|right| whole.contains(right));
+            }
+            Some(rights)
+        };
+        let words: Vec<_> = up.iter().map(|entry| word(Some(*entry))).collect();
         let is_hidden = words.iter().flatten().any(|rights| rights.is_empty());
         if is_hidden || self.is_denied(user, up) || !space.roots.contains(&way.root) {
             return false;
         }
-        match words[..=depth].iter().find_map(|rights| *rights).or_else(|| word(None)) {
+        match words[..=depth].iter().find_map(Clone::clone).or_else(|| word(None)) {
             Some(rights) => rights.contains(&right),
             None => !self.people[&user].external && space.default.contains(&right),
         }
