@@ -248,3 +248,18 @@ async fn the_past_of_a_file_that_was_given_away_lacks_its_later_notes() {
     }
     office.node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_restore_fills_no_shared_relative_that_has_taken_the_name() {
+    let office = Office::with(&["common-files/w/old.txt"]).await;
+    let (_jobs, ana, first) = (office.node.start_worker(), &office.ana, now());
+    office.play(ana, "MOVE ~/w ~/open 201").await;
+    assert_eq!(office.copy_back("w", &first).await["Status"], "Finished");
+    office.share(&["common-files/open"], "r").await;
+    office.play(ana, "PUT ~/w/pay.txt pay 201").await;
+    let then = now();
+    office.play(ana, "MOVE ~/w ~/private 201\nMOVE ~/open ~/w 201").await;
+    office.restore("common-files/w", &then, "Error").await;
+    office.play(ana, "GET ~/w/pay.txt 404").await;
+    office.node.stop().await;
+}

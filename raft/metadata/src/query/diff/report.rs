@@ -6,7 +6,7 @@ use bytes::Bytes;
 use skep_placement::ids::VersionId;
 
 use super::{DiffWalk, LISTED_MAX, is_folder};
-use crate::keys::VersionByIdKey;
+use crate::keys::{ByIdKey, VersionByIdKey};
 use crate::query::path_bytes;
 use crate::state::path::Located;
 use crate::state::tree::bytes_of;
@@ -53,7 +53,7 @@ impl DiffWalk<'_> {
             (Some(was), Some(is)) => is_restore && self.is_namesake_in_bin(&was.entry, is)?,
             _ => false,
         };
-        let namesakes = if is_restore && was.is_some() { self.namesakes() } else { Vec::new() };
+        let namesakes = if is_restore && was.is_some() { self.namesakes()? } else { Vec::new() };
         self.paths_bytes += size_of_val(namesakes.as_slice());
         let mut difference = Difference {
             names: self.names.clone(),
@@ -100,10 +100,18 @@ impl DiffWalk<'_> {
         self.page
     }
 
-    /// Returns the ancestors of the current position that have replaced an unrelated folder of the
-    /// same name (a *namesake*).
-    fn namesakes(&self) -> Vec<Bytes> {
-        let unrelated = self.stand_ins.iter().filter(|it| !lineage::are_related(&it.0.0, &it.1.0));
-        unrelated.map(|(_, is)| bytes_of(*is)).collect()
+    /// Returns the ancestors of the current position that have only the name of the folder that
+    /// they replaced (its *namesakes*). A relative counts too if both existed at the instant,
+    /// because each had its own readers then.
+    fn namesakes(&self) -> Result<Vec<Bytes>, StateError> {
+        let mut namesakes = Vec::new();
+        for &(was, entry) in self.stand_ins.iter().filter(|(was, is)| was != is) {
+            if !lineage::are_related(&was.0, &entry.0)
+                || read::expect(self.sight.state, &ByIdKey { entry })?.created_at <= self.at
+            {
+                namesakes.push(bytes_of(entry));
+            }
+        }
+        Ok(namesakes)
     }
 }
