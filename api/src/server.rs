@@ -262,9 +262,10 @@ async fn with_context(
     let remote = client_address(peer, request.headers(), &app.options().trusted_proxies);
     let (method, uri, target) =
         (request.method().clone(), request.uri().clone(), destination(&request).to_vec());
+    let depth = request.headers().get("depth").map_or(&[][..], |value| value.as_bytes());
     let repeatable = IdempotentRequest::of(
         request.headers(),
-        &[method.as_str().as_bytes(), uri.to_string().as_bytes(), &target],
+        &[method.as_str().as_bytes(), uri.to_string().as_bytes(), &target, depth],
     );
     let stated =
         check_single_host(&request).and_then(|()| RequestConditions::of_headers(request.headers()));

@@ -71,7 +71,8 @@ impl From<ProposeError> for Failure {
             ),
             ProposeError::NoSpace => {
                 let sentence = "nothing was changed: the disks of the nodes' data folders are \
-                                nearly full; an administrator must make room on them";
+                                nearly full, or your recent changes have taken more of them than \
+                                is left; an administrator must make room on them";
                 Self::new(ErrorCode::NoSpace, sentence)
             }
             ProposeError::NoSuchGroup(group) => Self::new(

@@ -14,10 +14,12 @@
 #![cfg_attr(not(test), deny(clippy::indexing_slicing))]
 
 mod audit;
+mod entry_shares;
 mod pace;
 mod rights_change;
 mod session;
 
+use self::entry_shares::EntryShares;
 use crate::keys::{AppliedIndexKey, FormatKey, StampKey};
 use crate::state::transaction::Transaction;
 use crate::state::{ApplyPosition, GroupKind, read};
@@ -56,14 +58,18 @@ pub fn apply_batch(
         }
     }
     let mut outcomes = Vec::with_capacity(batch.proposals.len());
+    let mut written_bytes = Vec::with_capacity(batch.proposals.len());
+    let mut shares = EntryShares::default();
     for proposal in &batch.proposals {
         transaction.advance(batch);
-        outcomes.push(session::apply(&mut transaction, proposal)?);
+        let before = transaction.entry_bytes();
+        outcomes.push(session::apply(&mut transaction, &mut shares, proposal)?);
+        written_bytes.push((transaction.entry_bytes() - before) as u64);
     }
     transaction.keep();
     transaction.put(&StampKey {}, &transaction.stamp());
     transaction.put(&AppliedIndexKey {}, &position.index);
-    Ok((transaction.into_changes(), Outcomes { outcomes }))
+    Ok((transaction.into_changes(), Outcomes { outcomes, written_bytes }))
 }
 
 /// Applies a command to a view of the system group and discards its changes. Returns its rejection,
@@ -80,7 +86,7 @@ pub fn rehearse(
     let mut transaction = Transaction::begin(view.state(), GroupKind::System, position)?;
     transaction.advance(&Batch { clock, ..Batch::default() });
     let proposal = Proposal { command: Some(command), ..Proposal::default() };
-    let outcome = session::apply(&mut transaction, &proposal)?.what;
+    let outcome = session::apply(&mut transaction, &mut EntryShares::default(), &proposal)?.what;
     let Some(outcome::What::Rejection(rejection)) = outcome else { return Ok(None) };
     Ok(Some(rejection))
 }

@@ -115,6 +115,9 @@ pub trait ReadState: Send + Sync {
     /// commands read counts it, towards their limit and their account's pause.
     fn charge(&self, _reads: usize) {}
 
+    /// Frees what this snapshot has cached, and caches little from now on.
+    fn shrink_cache(&self) {}
+
     /// Returns a view of this snapshot that fails with [`StateError::NotInMemory`] instead of
     /// reading from disk. Returns `None` if the whole state is in memory anyway.
     fn in_memory<'a>(&'a self) -> Option<Box<dyn ReadState + 'a>> {

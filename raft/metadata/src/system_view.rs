@@ -69,11 +69,18 @@ impl SystemView {
     }
 
     /// Takes over the cached rights of an earlier view of the same replica, if they are unchanged.
+    /// Frees that view's other caches, because slow requests can keep many earlier views alive.
     #[must_use]
     pub fn succeeding(self, earlier: &Self) -> Self {
+        earlier.state.shrink_cache();
+        earlier.decoded.shrink();
+        earlier.roots.clear();
         match (self.rights_revision(), earlier.rights_revision()) {
             (Ok(is), Ok(was)) if is == was => Self { rights: Arc::clone(&earlier.rights), ..self },
-            _ => self,
+            _ => {
+                earlier.rights.clear();
+                self
+            }
         }
     }
 

@@ -8,5 +8,6 @@ pub(crate) mod clocks;
 pub(crate) mod cluster_time;
 pub(crate) mod full_leader;
 pub(crate) mod hand_over;
+pub(crate) mod recent_writes;
 pub(crate) mod space;
 pub(crate) mod spread;

@@ -62,6 +62,28 @@ pub const WAITING_COMMANDS_MAX: usize = 4_096;
 /// The maximum total size of queued and unapplied commands at a leader, per group.
 pub const WAITING_BYTES_MAX: usize = 32 * 1024 * 1024;
 
+/// The part of that size that one account may take.
+pub const WAITING_BYTES_PER_ACCOUNT_MAX: usize = WAITING_BYTES_MAX / 4;
+
+/// The size that a smaller command counts as, so that one account cannot take all places either.
+pub const WAITING_COMMAND_BYTES_MIN: usize = 4 * 1024;
+
+/// The interval at which a hundredth of an account's written metadata stops counting as recent.
+/// Half of it is left after about a week, for which the history keeps most rows.
+pub const RECENT_WRITES_FADE_INTERVAL: Duration = Duration::from_secs(9_000);
+
+/// The recent metadata that an account may write however little room is left above the floor.
+pub const RECENT_WRITES_BYTES_FREE: u64 = 32 * 1024 * 1024;
+
+/// The longest time for which an account's command is proposed again while the group is busy.
+pub const BUSY_WAIT_MAX: Duration = Duration::from_secs(15);
+
+/// The time before its deadline after which such a command is not proposed again.
+pub const BUSY_DEADLINE_KEPT: Duration = Duration::from_secs(1);
+
+/// The total size of the outcomes in one reply to a gateway, unless there is only one large one.
+pub const REPLY_OUTCOMES_BYTES_MAX: usize = MESSAGE_BYTES_MAX / 2;
+
 /// The maximum number of entries that are proposed but not yet applied, per group.
 pub const ENTRIES_IN_FLIGHT_MAX: usize = 4;
 

@@ -9,6 +9,7 @@ pub(crate) mod forward;
 pub(crate) mod forwarder;
 pub(crate) mod gateway_calls;
 mod propose;
+pub(crate) mod queue_room;
 pub(crate) mod read;
 pub(crate) mod read_id;
 pub(crate) mod read_id_fetcher;

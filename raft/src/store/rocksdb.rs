@@ -247,8 +247,7 @@ impl RocksStore {
             .map_err(failed)
     }
 
-    /// Returns the number of failed flushes and compactions since the store was opened. The node
-    /// must stop if there are any.
+    /// Returns the number of failed flushes and compactions since the store was opened.
     ///
     /// # Errors
     /// [`StateError::Storage`]: RocksDB does not report the number.

@@ -6,6 +6,8 @@
 //! another gateway or abandoning its requests. If nobody else is waiting for the group, only very
 //! large commands add to the bucket.
 
+use skep_placement::ids::RecordId;
+
 use crate::keys::PauseKey;
 use crate::state::limits;
 use crate::state::rejection::{Stop, refuse_with};
@@ -17,6 +19,15 @@ use crate::wire::meta::v1::{Command, RejectionCode, TreeCommand, command, outcom
 const SECOND: u64 = 1_000_000;
 /// The time in which a full bucket drains.
 const BURST: u64 = (limits::READS_WITHOUT_PAUSE / limits::READS_PER_SECOND) as u64 * SECOND;
+
+impl Command {
+    /// Returns the account that pays for the command, or `None` for the cluster's own commands.
+    #[must_use]
+    pub fn charged_account(&self) -> Option<RecordId> {
+        let user = self.actor.as_ref().map_or(&[][..], |actor| &actor.user);
+        [&self.account[..], user].into_iter().find_map(|id| id.try_into().ok())
+    }
+}
 
 /// Runs a command unless its account must pause. A rejection's value is the seconds left.
 ///

@@ -8,6 +8,7 @@
 //! - While a session is open, every outcome that its sender still awaits is retained.
 //! - A proposal for an unknown session never opens that session implicitly.
 
+use super::entry_shares::EntryShares;
 use super::rights_change::Statements;
 use super::{audit, pace};
 use crate::command;
@@ -23,6 +24,7 @@ use crate::wire::meta::v1::{Command, Outcome, Proposal, SessionRecord};
 /// Applies a proposal at most once. A retry returns the stored outcome.
 pub(super) fn apply(
     transaction: &mut Transaction<'_>,
+    shares: &mut EntryShares,
     proposal: &Proposal,
 ) -> Result<Outcome, StateError> {
     let empty = Command::default();
@@ -48,7 +50,9 @@ pub(super) fn apply(
     if proposal.number - session.lowest_unanswered >= limits::SESSION_WINDOW {
         return Ok(outcome(transaction, What::Busy(true)));
     }
-    let answer = if transaction.is_full() {
+    let (account, reads_before) = (command.charged_account(), transaction.entry_reads());
+    let has_had_share = account.is_some_and(|account| shares.is_used_up(transaction, account));
+    let answer = if has_had_share || transaction.is_full() {
         outcome(transaction, What::Busy(true))
     } else {
         execute(transaction, command)?
@@ -56,6 +60,9 @@ pub(super) fn apply(
     // If the command has closed its own session, no retry can read the outcome, so do not store it.
     if transaction.get(&key)?.is_some() {
         transaction.put(&kept, &answer);
+    }
+    if let Some(account) = account {
+        shares.charge(account, transaction.entry_reads() - reads_before);
     }
     Ok(answer)
 }
@@ -121,6 +128,10 @@ fn execute_once(
     if let Some(asked) = &command.idempotency
         && let Some(done) = idempotent::replay(transaction, asked)?
     {
+        // Returning the result of a large batch is work too, which a small request can cause.
+        if done.steps.len() > limits::STEPS_REPLAYED_FREELY {
+            pace::run(transaction, command, |_transaction| Ok(()))?;
+        }
         return Ok(What::Done(done));
     }
     pace::run(transaction, command, |transaction| {

@@ -74,6 +74,8 @@ pub(super) fn create(transaction: &mut Transaction<'_>, command: &CreateJob) -> 
     };
     log(transaction, &mut job, JobEventKind::Queued);
     write(transaction, &key, None, &job);
+    // The result may be stored for a day, and the caller knows the parameters.
+    job.parameters_json.clear();
     Ok(Done { created: true, job: Some(job), ..Done::default() })
 }
 

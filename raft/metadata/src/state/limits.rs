@@ -20,6 +20,12 @@ pub(crate) const READS_MAX: usize = 3_000_000;
 pub(crate) const READS_WITHOUT_PAUSE: usize = 1_000_000;
 /// The number of reads up to which a command never counts towards a pause.
 pub(crate) const READS_FREE: usize = 256;
+/// The number of reads after which an account starts no further command in a contended log entry.
+pub(crate) const READS_PER_ENTRY_SHARE: usize = 50_000;
+/// The number of steps up to which a batch's stored result is returned even during a pause.
+pub(crate) const STEPS_REPLAYED_FREELY: usize = 256;
+/// The number of updates of cached folder sums that count as one read.
+pub(crate) const SUMS_PER_READ: usize = 8;
 /// The number of reads after which a step of upkeep leaves its remaining entries to the next.
 pub(crate) const UPKEEP_READS: usize = 100_000;
 /// The number of reads beyond that burst that adds one second to the account's pause.
@@ -29,14 +35,14 @@ pub(crate) const PAUSE_SECONDS_MAX: u64 = 45;
 /// The number of bytes of a record that count as one more read.
 pub(crate) const BYTES_PER_READ: usize = 256;
 /// The number of bytes of a written row that count as one more read.
-pub(crate) const BYTES_PER_WRITE: usize = 1_024;
+pub(crate) const BYTES_PER_WRITE: usize = 128;
 /// The number of reads that one row of a lock's index counts as. A deep lock has hundreds of them,
 /// scattered over the store.
 pub(crate) const READS_PER_LOCK_ROW: usize = 8;
 /// The number of reads that starting a scan counts as.
 pub(crate) const READS_PER_SCAN: usize = 4;
 /// The reads that a paused account's command may make for each one that checked a new chunk.
-pub(crate) const READS_PER_CHECKED_CHUNK: usize = 5;
+pub(crate) const READS_PER_CHECKED_CHUNK: usize = 8;
 /// The number of comparisons of a folder with a layer or a rule that count as one read.
 pub(crate) const COMPARISONS_PER_READ: usize = 32;
 /// The bytes of a note that count as one read when a rule tests each of its tags.

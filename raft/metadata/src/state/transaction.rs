@@ -125,9 +125,8 @@ impl<'a> Transaction<'a> {
     pub(crate) fn set_caller(&mut self, command: &Command) -> Result<(), StateError> {
         assert!(self.overlay.is_at_savepoint(), "a rejection would roll back earlier changes");
         assert!(!self.is_folder_cache_enabled(), "the folder cache outlived its batch");
-        let user = command.actor.as_ref().map_or(&[][..], |actor| &actor.user);
         self.context = CommandContext {
-            account: [&command.account[..], user].into_iter().find_map(|id| id.try_into().ok()),
+            account: command.charged_account(),
             actor: command.actor.clone().unwrap_or_default(),
             rights_index: command.rights_index,
             request_id: command.request_id.clone(),
@@ -168,6 +167,16 @@ impl<'a> Transaction<'a> {
     /// Returns the number of reads of the current command, even if it was rolled back.
     pub(crate) fn reads(&self) -> usize {
         self.overlay.reads()
+    }
+
+    /// Returns the number of reads of the whole log entry so far.
+    pub(crate) fn entry_reads(&self) -> usize {
+        self.overlay.earlier_reads + self.reads()
+    }
+
+    /// Returns the size of the rows that the whole log entry has written or rolled back so far.
+    pub(crate) fn entry_bytes(&self) -> usize {
+        self.overlay.earlier_bytes + self.overlay.written_bytes
     }
 
     /// Runs `work`, and rejects it as soon as it has made more than `reads_max` reads.

@@ -13,11 +13,14 @@ use super::{Direction, Family, LastRow, PerFamily, ReadState, Rows, StateError};
 /// The maximum number of cached rows per family. Once it is reached, further rows are not cached.
 const ROWS_MAX: usize = 4_096;
 
-/// The maximum size of a cached value.
+/// The maximum size of a cached key, and of a cached value.
 const ROW_BYTES_MAX: usize = 4_096;
 
 /// The maximum total size of the cached keys and values per family.
 const BYTES_MAX: usize = 2 << 20;
+
+/// The same after [`ReadState::shrink_cache`].
+const SHRUNK_BYTES_MAX: usize = 8 << 10;
 
 /// A snapshot with a bounded cache of point lookups.
 pub struct CachedState {
@@ -73,7 +76,7 @@ impl CachedState {
             rows.has_room()
         };
         let value = state.get(family, key)?;
-        if has_room && self.should_cache(family, value.as_ref()) {
+        if has_room && key.len() <= ROW_BYTES_MAX && self.should_cache(family, value.as_ref()) {
             let mut rows = rows.write().unwrap_or_else(PoisonError::into_inner);
             if rows.has_room() {
                 rows.bytes += key.len() + value.as_ref().map_or(0, Bytes::len);
@@ -121,6 +124,13 @@ impl ReadState for CachedState {
         end: Bound<&[u8]>,
     ) -> Result<u64, StateError> {
         self.state.count(family, start, end)
+    }
+
+    fn shrink_cache(&self) {
+        for family in Family::ALL {
+            *self.rows.of(family).write().unwrap_or_else(PoisonError::into_inner) =
+                FamilyCache { rows: HashMap::new(), bytes: BYTES_MAX - SHRUNK_BYTES_MAX };
+        }
     }
 
     fn in_memory<'a>(&'a self) -> Option<Box<dyn ReadState + 'a>> {
@@ -199,6 +209,21 @@ mod tests {
             assert_eq!(state.get(Family::Meta, &number.to_be_bytes()).expect("read"), None);
         }
         assert_eq!(state.rows.of(Family::Meta).read().expect("not poisoned").rows.len(), ROWS_MAX);
+    }
+
+    #[test]
+    fn long_keys_are_not_cached_and_a_shrunk_cache_stays_small() {
+        let state = CachedState::over(MemoryStore::new().snapshot());
+        let rows_after_reading = |key_bytes| {
+            for byte in 0..100 {
+                assert_eq!(state.get(Family::Meta, &vec![byte; key_bytes]).expect("read"), None);
+            }
+            state.rows.of(Family::Meta).read().expect("not poisoned").rows.len()
+        };
+        assert_eq!(rows_after_reading(ROW_BYTES_MAX + 1), 0);
+        assert_eq!(rows_after_reading(ROW_BYTES_MAX), 100);
+        state.shrink_cache();
+        assert_eq!(rows_after_reading(ROW_BYTES_MAX), 2);
     }
 
     #[test]

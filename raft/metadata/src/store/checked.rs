@@ -71,6 +71,10 @@ impl<Check: Fn(usize) -> Result<(), StateError> + Send + Sync> ReadState for Che
         Box::new(CheckedRows { check: &self.check, rows })
     }
 
+    fn shrink_cache(&self) {
+        self.state.shrink_cache();
+    }
+
     fn last_rows<'a>(&'a self, family: Family) -> LastRow<'a> {
         let mut last_row = self.state.last_rows(family);
         Box::new(move |start, end| (self.check)(1).and_then(|()| last_row(start, end)))

@@ -4,6 +4,7 @@
 //! Invariant: the cache is never stale, because it belongs to one snapshot.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock, PoisonError, RwLock, Weak};
 
 use prost::Message;
@@ -30,6 +31,17 @@ pub(super) struct DecodedRecords {
     tokens: RecordCache<[u8; 32], TokenRecord>,
     pub(super) index: OnceLock<u64>,
     pub(super) stamp: OnceLock<u64>,
+    is_shrunk: AtomicBool,
+}
+
+impl DecodedRecords {
+    /// Frees the records, and from now on shares them only while they are in use.
+    pub(super) fn shrink(&self) {
+        self.is_shrunk.store(true, Relaxed);
+        self.users.write().unwrap_or_else(PoisonError::into_inner).clear();
+        self.workspaces.write().unwrap_or_else(PoisonError::into_inner).clear();
+        self.tokens.write().unwrap_or_else(PoisonError::into_inner).clear();
+    }
 }
 
 type RecordCache<Id, Record> = RwLock<BTreeMap<Id, CachedRecord<Record>>>;
@@ -95,7 +107,8 @@ impl SystemView {
             return Ok(known);
         }
         let Some(record) = self.one(key)?.map(Arc::new) else { return Ok(None) };
-        let cached = if record.encoded_len() <= RECORD_BYTES_MAX {
+        let is_shrunk = self.decoded.is_shrunk.load(Relaxed);
+        let cached = if !is_shrunk && record.encoded_len() <= RECORD_BYTES_MAX {
             CachedRecord::Small(Arc::clone(&record))
         } else {
             CachedRecord::Large(Arc::downgrade(&record))

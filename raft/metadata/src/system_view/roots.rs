@@ -19,6 +19,12 @@ use crate::store::{Direction, StateError};
 #[derive(Default)]
 pub(super) struct RootBuckets(RwLock<HashMap<u8, Option<Vec<EntryId>>>>);
 
+impl RootBuckets {
+    pub(super) fn clear(&self) {
+        *self.0.write().unwrap_or_else(PoisonError::into_inner) = HashMap::new();
+    }
+}
+
 impl SystemView {
     /// Returns the ids of the workspaces, cells and links that have an entry as a root. One user
     /// can make thousands of them, so do not hold all their records at once.

@@ -2,10 +2,10 @@
 
 use skep_metadata::system_view::JobFilter;
 use skep_metadata::wire::meta::v1::{
-    Actor, Batch, BatchStep, CancelJob, ClaimJob, Command, CreateJob, JobCommand, JobRecord,
-    JobState, LockKind, LocksQuery, MoveEntry, OpenUpload, Proposal, PruneJobs, RejectionCode,
-    ReportJob, SetLock, SetMeta, TreeBatch, answer, batch_step, command, content_command,
-    job_command, new_content, outcome, query, tree_command,
+    Actor, Batch, BatchStep, CancelJob, ClaimJob, Command, CreateJob, Idempotency, JobCommand,
+    JobRecord, JobState, LockKind, LocksQuery, MoveEntry, OpenSession, OpenUpload, Proposal,
+    PruneJobs, RejectionCode, ReportJob, SetLock, SetMeta, TreeBatch, answer, batch_step, command,
+    content_command, job_command, new_content, outcome, query, tree_command,
 };
 
 use super::group::{Group, content, id, path, put_of, tree};
@@ -66,6 +66,38 @@ fn one_entry_cannot_hold_any_number_of_expensive_batches() {
     let (mut group, batch) = expensive_batch();
     let refused = refusals(&mut group, entry(vec![by(EVE, 0, batch); 30]));
     assert_eq!(refused.last(), Some(&RejectionCode::TooFrequent));
+}
+
+#[test]
+fn an_account_that_has_had_its_share_of_an_entry_leaves_the_rest_to_others() {
+    let (mut group, batch) = expensive_batch();
+    let opened = group.propose(command::What::OpenSession(OpenSession { node: 1, boot: 1 }));
+    let Some(outcome::What::SessionOpened(opened)) = opened.what else { panic!("no session") };
+    let mut are_busy = |sent: &[(u64, u64)]| -> Vec<bool> {
+        let proposals = sent.iter().map(|&(account, number)| Proposal {
+            session: opened.session,
+            number,
+            ..by(account, 0, batch.clone())
+        });
+        let outcomes = group.entry(Batch { contended: true, ..entry(proposals) });
+        outcomes.iter().map(|one| one.what == Some(outcome::What::Busy(true))).collect()
+    };
+    assert_eq!(are_busy(&[(EVE, 1), (EVE, 2), (BOB, 3)]), [false, true, false]);
+    assert_eq!(are_busy(&[(EVE, 2), (EVE, 4)]), [true, false], "a late duplicate has no effect");
+}
+
+#[test]
+fn a_paused_account_gets_no_large_stored_result() {
+    let (mut group, batch) = expensive_batch();
+    let mut keyed = by(EVE, 0, batch.clone());
+    let [key, request, step] = [1, 2, 3].map(|byte| vec![byte; 32].into());
+    keyed.command.as_mut().unwrap().idempotency = Some(Idempotency { key, request, step });
+    assert_eq!(refusals(&mut group, entry([keyed.clone()])), []);
+    assert!(!refusals(&mut group, entry(vec![by(EVE, 0, batch); 30])).is_empty());
+    assert_eq!(refusals(&mut group, entry([keyed.clone()])), [RejectionCode::TooFrequent]);
+    group.clock += 60_000_000;
+    let replay = group.batch(vec![keyed]).remove(0).what;
+    assert!(matches!(replay, Some(outcome::What::Done(done)) if done.replayed));
 }
 
 #[test]

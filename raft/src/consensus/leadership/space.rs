@@ -1,15 +1,21 @@
 //! Tracks whether the data folder's file system is nearly full, and decides which commands are
 //! still allowed then. Free space is measured periodically, not for each proposal.
+//!
+//! For an account that has recently written more metadata than there is room left, the disk counts
+//! as full already. One account thus takes about half of the room, and others can keep working.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use skep_metadata::wire::meta::v1::{
-    Command, ContentCommand, CreateJob, IdentityCommand, JobCommand, Permission, TreeCommand,
+    Command, ContentCommand, CreateJob, IdentityCommand, JobCommand, PutUser, TreeCommand,
     WorkspaceCommand, batch_step, command, content_command, identity_command, job_command,
     tree_command, workspace_command,
 };
+use tokio::time::Instant;
 
+use super::recent_writes::RecentWrites;
+use crate::consensus::limits;
 use crate::options::{FREE_SPACE_FLOOR_BYTES_MAX, FreeSpace};
 
 /// The name of the job that is recorded with a deletion.
@@ -20,22 +26,27 @@ pub(crate) struct SpaceGauge {
     source: Arc<dyn FreeSpace>,
     floor_percent: u64,
     low: AtomicBool,
+    /// The free space above the floor.
+    room_bytes: AtomicU64,
+    pub(crate) recent_writes: RecentWrites,
 }
 
 impl SpaceGauge {
     pub(crate) fn new(source: Arc<dyn FreeSpace>, floor_percent: u64) -> Self {
-        let gauge = Self { source, floor_percent, low: AtomicBool::new(false) };
+        let (low, room_bytes, recent_writes) = Default::default();
+        let gauge = Self { source, floor_percent, low, room_bytes, recent_writes };
         gauge.measure();
         gauge
     }
 
     /// Measures the free space. Blocks for one system call.
     pub(crate) fn measure(&self) {
-        let low = self
-            .source
-            .free_and_total()
-            .is_some_and(|(free, total)| free < floor_bytes(total, self.floor_percent));
-        self.low.store(low, Ordering::Relaxed);
+        let room = self.source.free_and_total().map_or(Some(u64::MAX), |(free, total)| {
+            free.checked_sub(floor_bytes(total, self.floor_percent))
+        });
+        self.low.store(room.is_none(), Ordering::Relaxed);
+        self.room_bytes.store(room.unwrap_or(0), Ordering::Relaxed);
+        self.recent_writes.fade(Instant::now());
     }
 
     /// Returns true if free space is below the floor.
@@ -45,7 +56,9 @@ impl SpaceGauge {
 
     /// Returns true if the current free space allows a command to be proposed.
     pub(crate) fn admits(&self, command: &Command) -> bool {
-        !self.is_low() || is_allowed_when_full(command)
+        let allowed = self.room_bytes.load(Ordering::Relaxed).max(limits::RECENT_WRITES_BYTES_FREE);
+        let written = command.charged_account().map_or(0, |it| self.recent_writes.bytes_of(it));
+        (!self.is_low() && written <= allowed) || is_allowed_when_full(command)
     }
 }
 
@@ -91,13 +104,7 @@ fn is_allowed_when_full(command: &Command) -> bool {
             what.as_ref().is_some_and(is_allowed_identity_command)
         }
         Some(command::What::Workspace(WorkspaceCommand { what })) => {
-            matches!(
-                what,
-                Some(
-                    workspace_command::What::DeleteWorkspace(_)
-                        | workspace_command::What::DeleteNamespace(_)
-                )
-            )
+            what.as_ref().is_some_and(is_allowed_workspace_command)
         }
         Some(command::What::Job(JobCommand { what })) => match what {
             // The reply to a deletion contains a job that describes the deletion. Rejecting the job
@@ -133,9 +140,26 @@ fn is_allowed_tree_command(what: &tree_command::What) -> bool {
     }
 }
 
+/// Any change of an existing workspace or share may be a revocation.
+fn is_allowed_workspace_command(what: &workspace_command::What) -> bool {
+    use workspace_command::What;
+    match what {
+        What::PutWorkspace(put) => put.changed_at_was != 0,
+        What::PutShare(put) => put.changed_at_was != 0,
+        What::PutNamespace(put) => put.changed_at_was != 0 && !put.add_tags,
+        What::DeleteWorkspace(_)
+        | What::DeleteNamespace(_)
+        | What::ChangeMembers(_)
+        | What::DeleteShare(_)
+        | What::HandOver(_)
+        | What::MarkShare(_) => true,
+    }
+}
+
 fn is_allowed_identity_command(what: &identity_command::What) -> bool {
     use identity_command::What;
     use skep_metadata::wire::meta::v1::sign_in_command::What as SignIn;
+    let exists = |put: &PutUser| put.changed_at_was != 0;
     match what {
         // Users must sign in before they can delete. Tokens expire and are swept.
         What::PutToken(_)
@@ -146,9 +170,17 @@ fn is_allowed_identity_command(what: &identity_command::What) -> bool {
         What::SignIn(command) => !matches!(command.what, Some(SignIn::QueueMails(_))),
         // Administrators must be able to take rights away. That can mean adding a denial, so these
         // commands are allowed although they may grow the state.
-        What::PutGrants(_) | What::SetRoles(_) | What::DeleteRole(_) => true,
+        What::PutGrant(_)
+        | What::PutGrants(_)
+        | What::SetPassword(_)
+        | What::PutPolicyGroup(_)
+        | What::DeletePolicyGroup(_)
+        | What::DeleteUserGroup(_)
+        | What::SetRoles(_)
+        | What::DeleteRole(_) => true,
         What::SetMembers(change) => change.add.is_empty(),
-        What::PutGrant(grant) => grant.permission() == Permission::Unspecified,
+        What::PutUser(put) => exists(put),
+        What::SaveUser(save) => save.user.as_ref().is_some_and(exists),
         _grows => false,
     }
 }
@@ -157,9 +189,9 @@ fn is_allowed_identity_command(what: &identity_command::What) -> bool {
 mod tests {
     use super::*;
     use skep_metadata::wire::meta::v1::{
-        BatchStep, ContinueScan, DeleteEntry, DeleteNamespace, DeletesDone, HoldsStill, JobRecord,
-        PutFile, PutGrant, PutToken, PutUser, ReportDamage, ReportJob, TakeContentsApart,
-        TreeBatch,
+        BatchStep, ChangeMembers, ContinueScan, DeleteEntry, DeleteNamespace, DeleteShare,
+        DeletesDone, HoldsStill, JobRecord, PutFile, PutGrant, PutShare, PutToken, ReportDamage,
+        ReportJob, SetPassword, TakeContentsApart, TreeBatch,
     };
 
     struct Fixed(u64, u64);
@@ -184,6 +216,10 @@ mod tests {
 
     fn identity(what: identity_command::What) -> Command {
         command(command::What::Identity(IdentityCommand { what: Some(what) }))
+    }
+
+    fn workspace(what: workspace_command::What) -> Command {
+        command(command::What::Workspace(WorkspaceCommand { what: Some(what) }))
     }
 
     fn job(what: job_command::What) -> Command {
@@ -261,8 +297,34 @@ mod tests {
     }
 
     #[test]
+    fn revocations_are_allowed_below_the_floor() {
+        let user = PutUser { changed_at_was: 1, ..PutUser::default() };
+        for revocation in [
+            workspace(workspace_command::What::DeleteShare(DeleteShare::default())),
+            workspace(workspace_command::What::ChangeMembers(ChangeMembers::default())),
+            identity(identity_command::What::SetPassword(SetPassword::default())),
+            identity(identity_command::What::PutUser(user)),
+        ] {
+            assert!(full().admits(&revocation), "{revocation:?}");
+        }
+    }
+
+    #[test]
+    fn an_account_that_has_written_more_than_is_left_can_only_delete() {
+        let gauge = SpaceGauge::new(Arc::new(Fixed(1_050 << 20, 2_000 << 20)), 5);
+        let admits = |account: u8, what| {
+            gauge.admits(&Command { account: vec![account; 16].into(), ..tree(what) })
+        };
+        let put = || tree_command::What::PutFile(PutFile::default());
+        gauge.recent_writes.add(skep_placement::ids::RecordId([1; 16]), 951 << 20);
+        assert!(!admits(1, put()) && admits(2, put()));
+        assert!(admits(1, tree_command::What::DeleteEntry(DeleteEntry::default())));
+        gauge.recent_writes.fade(Instant::now() + limits::RECENT_WRITES_FADE_INTERVAL);
+        assert!(admits(1, put()));
+    }
+
+    #[test]
     fn growth_is_rejected_below_the_floor() {
-        let granted = PutGrant { permission: Permission::Read.into(), ..PutGrant::default() };
         let refused = [
             (
                 "a batch that also writes",
@@ -273,7 +335,7 @@ mod tests {
             ),
             ("another job", create_job("copy")),
             ("a user", identity(identity_command::What::PutUser(PutUser::default()))),
-            ("a grant", identity(identity_command::What::PutGrant(granted))),
+            ("a share", workspace(workspace_command::What::PutShare(PutShare::default()))),
             ("nothing", Command::default()),
         ];
         for (name, command) in refused {

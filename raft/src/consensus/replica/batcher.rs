@@ -17,13 +17,15 @@ use openraft::raft::ClientWriteResponse;
 use prost::Message;
 use skep_metadata::wire::meta::v1::{Batch, Outcome, Outcomes, Proposal};
 use skep_placement::ids::{NodeId, RecordId};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
+use tokio::sync::{mpsc, oneshot, watch};
 
 use super::replica_state::ReplicaState;
 use super::state_machine::StateMachine;
 use crate::consensus::leadership::clocks::Clocks;
 use crate::consensus::leadership::cluster_time;
+use crate::consensus::leadership::recent_writes::RecentWrites;
 use crate::consensus::limits;
+use crate::consensus::requests::queue_room::{QueuePlace, QueueRoom};
 use crate::fair_share::FairShares;
 use crate::metrics as names;
 use crate::types::{Proposal as EntryData, Raft, TypeConfig};
@@ -49,14 +51,14 @@ struct QueuedCommand {
     bytes: usize,
     answer: oneshot::Sender<Result<Outcome, NoOutcome>>,
     /// The command's share of the queue's byte budget, released when it is answered.
-    room: OwnedSemaphorePermit,
+    room: QueuePlace,
 }
 
 /// The sending side of a replica's command queue.
 #[derive(Clone, Debug)]
 pub(crate) struct Batcher {
     queue: mpsc::Sender<QueuedCommand>,
-    room: Arc<Semaphore>,
+    room: QueueRoom,
 }
 
 /// The task that drains the queue and proposes entries.
@@ -65,6 +67,7 @@ pub(crate) struct Packer {
     raft: Raft<StateMachine>,
     stamps: Stamps,
     shares: FairShares,
+    writes: RecentWrites,
     label: Arc<str>,
 }
 
@@ -89,11 +92,15 @@ pub(crate) fn batcher(
     raft: Raft<StateMachine>,
     stamps: Stamps,
     shares: &FairShares,
+    writes: RecentWrites,
     label: Arc<str>,
 ) -> (Batcher, Packer) {
     let (sender, queue) = mpsc::channel(limits::WAITING_COMMANDS_MAX);
-    let room = Arc::new(Semaphore::new(limits::WAITING_BYTES_MAX));
-    (Batcher { queue: sender, room }, Packer { queue, raft, stamps, shares: shares.clone(), label })
+    let room = QueueRoom::default();
+    (
+        Batcher { queue: sender, room },
+        Packer { queue, raft, stamps, shares: shares.clone(), writes, label },
+    )
 }
 
 impl Batcher {
@@ -103,10 +110,7 @@ impl Batcher {
     /// The command may still be applied after the future is dropped.
     pub(crate) async fn propose(&self, proposal: Proposal) -> Result<Outcome, NoOutcome> {
         let bytes = proposal.encoded_len();
-        let permits = u32::try_from(bytes.max(1)).map_err(|_too_large| NoOutcome::Busy)?;
-        let room = Arc::clone(&self.room)
-            .try_acquire_many_owned(permits)
-            .map_err(|_full| NoOutcome::Busy)?;
+        let room = self.room.take(&proposal, bytes).ok_or(NoOutcome::Busy)?;
         let (answer, outcome) = oneshot::channel();
         self.queue.try_send(QueuedCommand { proposal, bytes, answer, room }).map_err(|error| {
             match error {
@@ -121,7 +125,7 @@ impl Batcher {
 }
 
 /// The callers waiting for one entry, in the order of its commands.
-type EntryCallers = Vec<(oneshot::Sender<Result<Outcome, NoOutcome>>, OwnedSemaphorePermit)>;
+type EntryCallers = Vec<(oneshot::Sender<Result<Outcome, NoOutcome>>, QueuePlace)>;
 
 impl Packer {
     /// Runs until the queue is closed or the node shuts down.
@@ -138,7 +142,12 @@ impl Packer {
                 // A slow entry shows that the group is overloaded, so it counts as contention even
                 // if only one account is active.
                 batch.contended = self.shares.is_contended() || !slow.is_empty();
-                in_flight.push(propose_entry(self.raft.clone(), batch, callers));
+                in_flight.push(propose_entry(
+                    self.raft.clone(),
+                    batch,
+                    callers,
+                    self.writes.clone(),
+                ));
                 continue;
             }
             tokio::select! {
@@ -209,6 +218,7 @@ async fn propose_entry(
     raft: Raft<StateMachine>,
     batch: Batch,
     callers: EntryCallers,
+    writes: RecentWrites,
 ) -> Option<BoxFuture<'static, ()>> {
     let data = EntryData { payload: Bytes::from(batch.encode_to_vec()) };
     let (responder, answer) = ProgressResponder::<TypeConfig, _>::complete_only();
@@ -218,19 +228,19 @@ async fn propose_entry(
     }
     let mut answer = Box::pin(answer);
     if let Ok(result) = tokio::time::timeout(limits::ENTRY_SLOW, &mut answer).await {
-        complete(result, callers);
+        complete(result, callers, &writes);
         return None;
     }
-    Some(answer.map(|result| complete(result, callers)).boxed())
+    Some(answer.map(move |result| complete(result, callers, &writes)).boxed())
 }
 
 /// The result of writing an entry. The outer error means that the replica has stopped.
 type EntryWriteResult<E> =
     Result<Result<ClientWriteResponse<TypeConfig>, ClientWriteError<TypeConfig>>, E>;
 
-fn complete<E>(result: EntryWriteResult<E>, callers: EntryCallers) {
+fn complete<E>(result: EntryWriteResult<E>, callers: EntryCallers, writes: &RecentWrites) {
     match result {
-        Ok(Ok(written)) => distribute(written.data.payload, callers),
+        Ok(Ok(written)) => distribute(written.data.payload, callers, writes),
         Ok(Err(ClientWriteError::ForwardToLeader(forward))) => {
             fail_all(
                 callers,
@@ -242,9 +252,9 @@ fn complete<E>(result: EntryWriteResult<E>, callers: EntryCallers) {
     }
 }
 
-fn distribute(payload: Bytes, callers: EntryCallers) {
-    let outcomes = match Outcomes::decode(payload) {
-        Ok(Outcomes { outcomes }) if outcomes.len() == callers.len() => outcomes,
+fn distribute(payload: Bytes, callers: EntryCallers, writes: &RecentWrites) {
+    let Outcomes { outcomes, written_bytes } = match Outcomes::decode(payload) {
+        Ok(all) if all.outcomes.len() == callers.len() => all,
         Ok(_) | Err(_) => {
             return fail_all(
                 callers,
@@ -252,6 +262,11 @@ fn distribute(payload: Bytes, callers: EntryCallers) {
             );
         }
     };
+    for ((_, room), bytes) in callers.iter().zip(written_bytes) {
+        if let Some(account) = room.account {
+            writes.add(account, bytes);
+        }
+    }
     for ((caller, _room), outcome) in callers.into_iter().zip(outcomes) {
         // The caller may have stopped waiting.
         let _gone = caller.send(Ok(outcome));
@@ -269,7 +284,7 @@ mod tests {
     use super::*;
 
     fn waiting(bytes: usize) -> QueuedCommand {
-        let room = Arc::new(Semaphore::new(1)).try_acquire_owned().expect("a permit is free");
+        let room = QueueRoom::default().take(&Proposal::default(), 1).expect("it is empty");
         QueuedCommand { proposal: Proposal::default(), bytes, answer: oneshot::channel().0, room }
     }
 

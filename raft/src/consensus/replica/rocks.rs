@@ -49,9 +49,13 @@ impl ReplicaStore for RocksReplica {
     fn background_failure(&self) -> Option<String> {
         match self.0.background_errors() {
             Ok(0) => None,
-            Ok(count) => {
-                Some(format!("{count} flushes or compactions have failed; see RocksDB's LOG file"))
-            }
+            // RocksDB postpones a compaction that finds no room, and keeps working. After any
+            // failure that it cannot recover from, it refuses all writes.
+            Ok(count) => self
+                .0
+                .commit(Changes::default())
+                .err()
+                .map(|error| format!("{count} flushes or compactions have failed: {error}")),
             Err(error) => Some(error.to_string()),
         }
     }

@@ -67,7 +67,9 @@ pub(crate) async fn start_replica(
         .await
         .map_err(|error| wrong(error.to_string()))?;
     let stamps = Stamps { clocks: Arc::clone(&context.clocks), state: Arc::clone(&state) };
-    let (batcher, packer) = batcher(raft.clone(), stamps, &context.shares, Arc::clone(&label));
+    let writes = context.space.recent_writes.clone();
+    let (batcher, packer) =
+        batcher(raft.clone(), stamps, &context.shares, writes, Arc::clone(&label));
     let (read_ids, fetcher) =
         read_ids(Arc::clone(context), group, raft.clone(), Arc::clone(&label));
     let replica = Arc::new(Replica {

@@ -14,9 +14,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use prost::Message;
 use skep_metadata::wire::meta::v1::Proposal;
 use skep_placement::ids::{GroupId, NodeId};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
+use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::Instant;
 
+use super::queue_room::{QueuePlace, QueueRoom};
 use crate::consensus::limits;
 use crate::wire::raft::v1::ProposalReply;
 
@@ -48,24 +49,20 @@ pub(crate) struct QueuedForward {
     /// Settles the race between sending and withdrawing the command: the first to set it wins.
     pub(super) claimed: Arc<AtomicBool>,
     /// The command's share of the queue's byte budget, released when it is answered.
-    pub(super) room: OwnedSemaphorePermit,
+    pub(super) room: QueuePlace,
 }
 
 /// The queue of commands to forward. Holds the receiver until the forwarder takes it.
 pub(crate) struct Forwards {
     queue: mpsc::Sender<QueuedForward>,
-    room: Arc<Semaphore>,
+    room: QueueRoom,
     taken: Mutex<Option<mpsc::Receiver<QueuedForward>>>,
 }
 
 impl Default for Forwards {
     fn default() -> Self {
         let (queue, waiting) = mpsc::channel(limits::WAITING_COMMANDS_MAX);
-        Self {
-            queue,
-            room: Arc::new(Semaphore::new(limits::WAITING_BYTES_MAX)),
-            taken: Mutex::new(Some(waiting)),
-        }
+        Self { queue, room: QueueRoom::default(), taken: Mutex::new(Some(waiting)) }
     }
 }
 
@@ -81,10 +78,7 @@ impl Forwards {
         deadline: Instant,
     ) -> Result<ProposalReply, ForwardError> {
         let bytes = proposal.encoded_len();
-        let permits = u32::try_from(bytes.max(1)).map_err(|_too_large| ForwardError::Busy)?;
-        let room = Arc::clone(&self.room)
-            .try_acquire_many_owned(permits)
-            .map_err(|_full| ForwardError::Busy)?;
+        let room = self.room.take(&proposal, bytes).ok_or(ForwardError::Busy)?;
         let (answer, reply) = oneshot::channel();
         let claimed = Arc::new(AtomicBool::new(false));
         let waiting = QueuedForward {
@@ -185,7 +179,7 @@ mod tests {
         bytes: usize,
     ) -> (QueuedForward, oneshot::Receiver<Result<ProposalReply, ForwardError>>) {
         let (answer, reply) = oneshot::channel();
-        let room = Arc::new(Semaphore::new(1)).try_acquire_owned().expect("a permit is free");
+        let room = QueueRoom::default().take(&Proposal::default(), 1).expect("it is empty");
         let destination = LEADER;
         let claimed = Arc::new(AtomicBool::new(false));
         (
@@ -279,8 +273,7 @@ mod tests {
     #[tokio::test]
     async fn queued_bytes_are_bounded() {
         let forwards = Forwards::default();
-        let _all = Arc::clone(&forwards.room)
-            .try_acquire_many_owned(u32::try_from(limits::WAITING_BYTES_MAX).expect("it fits"));
+        let _all = forwards.room.take(&Proposal::default(), limits::WAITING_BYTES_MAX);
         let sent = forwards.send(LEADER, Proposal::default(), Instant::now()).await;
         assert_eq!(sent, Err(ForwardError::Busy));
     }

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use prost::Message;
 use skep_metadata::wire::meta::v1::Proposal;
 use skep_placement::ids::{Generation, GroupId, NodeId, RaftId, RecordId};
 use tokio::time::Instant;
@@ -119,7 +120,23 @@ pub(crate) async fn propose(
         .proposals
         .into_iter()
         .map(|proposal| propose_one(context, caller.group, proposal, until));
-    Ok(ProposeReply { replies: join_all(proposed).await })
+    let mut replies = join_all(proposed).await;
+    withhold_largest(&mut replies);
+    Ok(ProposeReply { replies })
+}
+
+/// Leaves out the largest outcomes until the rest fits into one message. A larger message would
+/// break the stream that all groups share. The gateway asks again, and gets the stored outcomes.
+fn withhold_largest(replies: &mut [ProposalReply]) {
+    let mut by_size: Vec<_> = replies.iter_mut().map(|it| (it.encoded_len(), it)).collect();
+    by_size.sort_by_key(|(bytes, _)| *bytes);
+    let mut total = 0;
+    for (bytes, reply) in by_size {
+        total += bytes;
+        if total - bytes > limits::LINE_CALL_BYTES_MAX && total > limits::REPLY_OUTCOMES_BYTES_MAX {
+            *reply = status_reply(Status::Unknown);
+        }
+    }
 }
 
 /// Returns a read id, if this node leads the group. Readers on all nodes share the leader's quorum
@@ -343,5 +360,18 @@ impl MetadataCalls for MetadataService {
         // If the queue is full, it already holds an equivalent order.
         let _waiting = self.context.orders.try_send(RecoveryOrder::Adopt(adopted));
         Ok(Response::new(AdoptSystemReply {}))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{ProposalReply, Status, status_reply, withhold_largest};
+
+    #[test]
+    fn large_outcomes_wait_for_another_reply() {
+        let mut replies = [10 << 20, 100, 9 << 20, 100]
+            .map(|bytes| ProposalReply { detail: "x".repeat(bytes), ..status_reply(Status::Ok) });
+        withhold_largest(&mut replies);
+        assert_eq!(replies.map(|it| it.status() == Status::Ok), [false, true, true, true]);
     }
 }

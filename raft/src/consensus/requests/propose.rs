@@ -87,14 +87,34 @@ impl Context {
                 return Err(ProposeError::Unavailable { why, retry_after });
             }
         }
+        // An account's command is turned away without effect if the account has had its share of a
+        // queue or a log entry. It is then proposed again, under a new number.
+        let is_of_account = command.charged_account().is_some();
+        let mut proposal = Proposal { command: Some(command), ..Proposal::default() };
+        let last_attempt =
+            (deadline - limits::BUSY_DEADLINE_KEPT).min(Instant::now() + limits::BUSY_WAIT_MAX);
+        let mut pause = limits::RETRY_PAUSE;
+        loop {
+            let result = self.propose_with_new_number(group, &mut proposal, deadline).await;
+            let next = Instant::now() + pause;
+            let is_deferred = is_of_account && matches!(result, Err(ProposeError::TooBusy));
+            if !is_deferred || next >= last_attempt || !self.sleep_until(next).await {
+                return result;
+            }
+            pause += pause / 2;
+        }
+    }
+
+    async fn propose_with_new_number(
+        self: &Arc<Self>,
+        group: GroupId,
+        proposal: &mut Proposal,
+        deadline: Instant,
+    ) -> Result<Outcome, ProposeError> {
         let ticket = self.sessions.allocate(group, || self.open_session(group, deadline)).await?;
-        let proposal = Proposal {
-            session: ticket.id,
-            number: ticket.number,
-            lowest_unanswered: ticket.lowest_unanswered,
-            command: Some(command),
-        };
-        let outcome = self.propose_with_retries(group, &proposal, deadline).await?;
+        (proposal.session, proposal.number) = (ticket.id, ticket.number);
+        proposal.lowest_unanswered = ticket.lowest_unanswered;
+        let outcome = self.propose_with_retries(group, proposal, deadline).await?;
         match outcome.what {
             Some(outcome::What::SessionExpired(_)) => {
                 self.sessions.forget(group, ticket.id);

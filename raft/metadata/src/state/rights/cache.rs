@@ -29,6 +29,14 @@ pub(crate) struct RightsCache {
     restricted: OnceLock<Vec<Bytes>>,
 }
 
+impl RightsCache {
+    /// Frees the parts whose size depends on the requests.
+    pub(crate) fn clear(&self) {
+        self.standings.clear();
+        self.grants.clear();
+    }
+}
+
 /// The roles and denials of a user or visitor.
 pub(super) struct Standing {
     /// The roles whose grants count. Later ones override earlier ones.
@@ -156,6 +164,10 @@ impl<K, V> Default for BoundedMap<K, V> {
 impl<K: Eq + Hash, V> BoundedMap<K, V> {
     fn get(&self, key: &K) -> Option<Arc<V>> {
         self.0.read().unwrap_or_else(PoisonError::into_inner).0.get(key).cloned()
+    }
+
+    fn clear(&self) {
+        *self.0.write().unwrap_or_else(PoisonError::into_inner) = Default::default();
     }
 
     fn get_or_read(
