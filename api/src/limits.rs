@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
+mod accounts;
 mod scans;
 mod sign_in;
 
+pub use accounts::*;
 pub use scans::*;
 pub use sign_in::*;
 
@@ -348,11 +350,6 @@ pub(crate) const GROWTH_DAYS: u64 = 30;
 pub(crate) const REHEARSED_COMMAND_BYTES: usize = 8 << 10;
 /// The maximum length of each fact about a request (such as its path) that security policies see.
 pub const FACT_BYTES: usize = 256;
-/// The average interval between two changes of rights by one user on one node. Each change forces
-/// all commands in flight to be reauthorized.
-pub const RIGHTS_CHANGE_INTERVAL: Duration = Duration::from_millis(200);
-/// The number of changes of rights that a user can make without waiting.
-pub const RIGHTS_CHANGES_AT_ONCE: u32 = 20;
 /// The maximum number of rows in one answer about access rights.
 pub const ACL_ROWS: usize = 10_000;
 /// The maximum number of rows that one search for access rights examines.

@@ -64,7 +64,6 @@ pub mod recycle;
 pub mod restore;
 mod restrictions;
 pub(crate) mod resumable;
-mod rights_pace;
 mod roots;
 pub(crate) mod scan_turns;
 mod sealing;
@@ -73,6 +72,7 @@ pub(crate) mod security;
 pub mod sessions;
 pub(crate) mod sharing;
 pub(crate) mod sign_in;
+mod system_turns;
 mod top_level;
 pub mod transfer;
 pub mod tree;
@@ -119,7 +119,7 @@ pub struct Service {
     visitors: Arc<sharing::visitors::Visitors>,
     audit_queue: Arc<audit::queue::AuditQueue>,
     recent_reads: Arc<Mutex<audit::reads::RecentReads>>,
-    rights_pace: Arc<rights_pace::RightsPace>,
+    system_turns: Arc<system_turns::SystemTurns>,
     /// The memory for results that are not streamed, by account.
     collected: Budget<Bytes>,
 }
@@ -138,7 +138,7 @@ impl Service {
             signals: Arc::default(),
             waiting_reads: Arc::default(),
             visitors: Arc::default(),
-            rights_pace: Arc::default(),
+            system_turns: Arc::default(),
             collected: collected_size::budget_for_node(),
         }
     }

@@ -14,6 +14,7 @@ use crate::auth::rights::{
     Account, Action, Administer, Authorized, Cluster, Job, ReadTree, Subject, if_allowed,
 };
 use crate::error_code::{ErrorCode, Failure};
+use crate::limits::ROOTS_NAMED_MAX;
 use crate::request_conditions::RequestConditions;
 use crate::request_context::RequestContext;
 use crate::service::collected_size::CollectedSize;
@@ -26,8 +27,6 @@ use crate::service::workspaces::{SeenWorkspace, seen_by};
 use crate::service::{Service, instant};
 use crate::turns::Turn;
 
-/// The maximum number of workspace roots in which one request names paths.
-const ROOTS_NAMED_MAX: usize = 256;
 /// The estimated memory of a proof for one root.
 const PROOF_BYTES: usize = 1_024;
 

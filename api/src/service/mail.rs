@@ -52,7 +52,11 @@ impl Service {
         if !mails.is_empty() {
             let sender = sender.map(|user| id_bytes(user.0)).unwrap_or_default();
             let queue = QueueMails { mails, sender, ticket: None };
+            let deadline = context.continued().deadline();
+            let mut turn = self.system_turns.wait(crate::account::id(), deadline).await?;
+            turn.note_sent();
             self.propose_for_cluster(What::QueueMails(queue), context).await?;
+            turn.end_without_change_of_rights();
         }
         Ok(true)
     }

@@ -9,6 +9,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::OptionFuture;
 use skep_metadata::apply::rehearse;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
@@ -21,6 +22,7 @@ use tokio::time::Instant;
 
 use super::place::Place;
 use super::restrictions::confine_notes;
+use super::system_turns::SystemTurn;
 use super::{Service, command_of};
 use crate::auth::gate;
 use crate::auth::rights::{Action, Authorized, Subject, is_write};
@@ -202,13 +204,8 @@ impl Service {
         let (deadline, who) = (context.deadline(), proof.who().identity());
         let is_paced = group == GroupId::SYSTEM && !who.admin;
         loop {
-            if is_paced {
-                self.rights_pace.wait(account::id(), deadline).await?;
-                // Those who are just signing in have no account yet, and have limits of their own.
-                if let Some(account) = skep_raft::fair_share::current_account() {
-                    self.rights_pace.reserve(account, deadline).await?;
-                }
-            }
+            let turn = is_paced.then(|| self.system_turns.wait(account::id(), deadline));
+            let turn = OptionFuture::from(turn).await.transpose()?;
             let view = self.authorize(proof, &mut command, deadline).await?;
             further(&view, &mut command)?;
             if is_paced
@@ -218,17 +215,35 @@ impl Service {
             } else {
                 drop(view);
             }
-            match self.metadata().propose(group, command.clone(), deadline).await {
-                Ok(proposed) => {
-                    if is_paced && self.has_changed_rights(&proposed, deadline).await {
-                        self.rights_pace.count(account::id());
-                    }
-                    return Ok(proposed);
-                }
+            let result = match turn {
+                Some(turn) => Box::pin(self.propose_in_turn(turn, command.clone(), deadline)).await,
+                None => self.metadata().propose(group, command.clone(), deadline).await,
+            };
+            match result {
+                Ok(proposed) => return Ok(proposed),
                 Err(error) if self.prepare_retry(group, &error, context).await => {}
                 Err(error) => return Err(failure_for(proof, error)),
             }
         }
+    }
+
+    /// Proposes a command to the system group, and charges the account whose turn it is.
+    pub(super) async fn propose_in_turn(
+        &self,
+        mut turn: SystemTurn<'_>,
+        command: Command,
+        deadline: Instant,
+    ) -> Result<Proposed, ProposeError> {
+        turn.note_sent();
+        let result = self.metadata().propose(GroupId::SYSTEM, command, deadline).await;
+        let may_have_changed_rights = match &result {
+            Ok(proposed) => self.may_have_changed_rights(proposed, deadline).await,
+            Err(error) => matches!(error, ProposeError::Unknown { .. }),
+        };
+        if !may_have_changed_rights {
+            turn.end_without_change_of_rights();
+        }
+        result
     }
 
     /// Fails early if a large command is certain to be rejected by the system group, for example
@@ -249,10 +264,10 @@ impl Service {
         Err(failure_for(proof, ProposeError::Rejected(rejection)).audit(AuditRule::ByCode))
     }
 
-    /// Returns true if `proposed`, a command of the system group, is the latest change of rights.
-    async fn has_changed_rights(&self, proposed: &Proposed, deadline: Instant) -> bool {
+    /// Returns true if rights have changed with `proposed` or just after it.
+    async fn may_have_changed_rights(&self, proposed: &Proposed, deadline: Instant) -> bool {
         let Ok(view) = self.metadata().system(deadline).await else { return false };
-        view.rights_revision().is_ok_and(|revision| revision == proposed.index)
+        view.rights_revision().is_ok_and(|revision| revision >= proposed.index)
     }
 
     /// Removes the cause of a rejection if it can. Returns true if the command should be retried.

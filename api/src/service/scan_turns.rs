@@ -4,18 +4,14 @@
 use std::collections::BTreeMap;
 use std::pin::pin;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
 
 use skep_placement::ids::{DatasourceId, RecordId};
 use tokio::sync::Semaphore;
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep_until, timeout};
 
 use crate::error_code::{ErrorCode, Failure};
 use crate::turns::{Turn, Turns};
 use crate::{account, limits};
-
-/// The longest time for which one query of a feed keeps those of other accounts waiting.
-const FEED_TURN_MAX: Duration = Duration::from_millis(500);
 
 /// A kind of expensive read. Reads of different kinds do not wait for each other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -37,11 +33,20 @@ pub(crate) struct ScanTurns {
     of_accounts: Turns<(RecordId, ScanKind)>,
     /// The queries that all sockets together run on each datasource's feed.
     of_feeds: Mutex<BTreeMap<DatasourceId, Arc<Semaphore>>>,
+    /// The queue for [`ScanTurns::update_socket`].
+    of_updates: Turns<RecordId>,
+    /// The time until which the updates so far have used up their share.
+    updates_paid_at: Mutex<Instant>,
 }
 
 impl Default for ScanTurns {
     fn default() -> Self {
-        Self { of_accounts: Turns::new(Semaphore::MAX_PERMITS), of_feeds: Mutex::default() }
+        Self {
+            of_accounts: Turns::new(Semaphore::MAX_PERMITS),
+            of_feeds: Mutex::default(),
+            of_updates: Turns::new(1),
+            updates_paid_at: Mutex::new(Instant::now()),
+        }
     }
 }
 
@@ -63,12 +68,31 @@ impl ScanTurns {
                 all.entry(datasource).or_insert_with(|| Arc::new(Semaphore::new(processors()))),
             )
         };
-        let (permit, mut query) = (queries.acquire().await, pin!(query));
-        if let Ok(answer) = timeout(FEED_TURN_MAX, &mut query).await {
+        let (permit, mut query) =
+            (timeout(limits::SCAN_WAIT, queries.acquire()).await, pin!(query));
+        if let Ok(answer) = timeout(limits::FEED_TURN_MAX, &mut query).await {
             return answer;
         }
         drop(permit);
         query.await
+    }
+
+    /// Runs the work with which a socket follows a change of the system group. One user's change
+    /// can make it expensive for all sockets, and is not charged for that. So accounts take turns,
+    /// and together get a third of one thread.
+    pub(crate) async fn update_socket<T>(&self, work: impl FnOnce() -> T) -> T {
+        // No turn waits for anything but its pause, so this wait needs no timeout.
+        let _turn = self.of_updates.wait(account::id()).await;
+        let paid_at = || self.updates_paid_at.lock().unwrap_or_else(PoisonError::into_inner);
+        let due = *paid_at();
+        if due > Instant::now() + limits::SOCKET_UPDATES_BURST {
+            sleep_until(due).await;
+        }
+        let started = Instant::now();
+        let result = work();
+        // The process may have been suspended during the work.
+        *paid_at() = due.max(started) + 3 * started.elapsed().min(limits::FEED_TURN_MAX);
+        result
     }
 
     /// Waits until the account's earlier reads of this kind have ended.
@@ -90,6 +114,17 @@ mod tests {
     use skep_raft::fair_share::{FairShares, Meter};
 
     use super::{RecordId, ScanKind, ScanTurns};
+
+    #[tokio::test]
+    async fn an_expensive_update_delays_those_of_all_sockets() {
+        let (turns, shares) = (ScanTurns::default(), FairShares::default());
+        let update = |account: u8| {
+            let work = || std::thread::sleep(crate::limits::FEED_TURN_MAX / 2);
+            Meter::of_account(&shares, RecordId([account; 16])).run(turns.update_socket(work))
+        };
+        assert!(update(1).now_or_never().is_some());
+        assert!(update(2).now_or_never().is_none());
+    }
 
     #[tokio::test]
     async fn a_scan_waits_only_for_the_same_account_and_kind() {

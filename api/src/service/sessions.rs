@@ -166,7 +166,16 @@ impl Service {
     ) -> Result<(), Failure> {
         let Some(hash) = who.token_hash() else { return Ok(()) };
         let now = Stamp(view.stamp()?.max(self.now_micros()));
-        if !view.shared_token(hash)?.is_some_and(|record| wants_extension(&record, now)) {
+        let is_due = |view: &SystemView| {
+            view.shared_token(hash).map(|token| token.is_some_and(|it| wants_extension(&it, now)))
+        };
+        if !is_due(view)? {
+            return Ok(());
+        }
+        let deadline = context.deadline();
+        let turn = self.system_turns.wait(crate::account::id(), deadline).await?;
+        // A parallel request may have extended it meanwhile.
+        if !is_due(&self.metadata().system_stale())? {
             return Ok(());
         }
         let extend = ExtendToken { hash: bytes::Bytes::copy_from_slice(&hash) };
@@ -174,7 +183,7 @@ impl Service {
             what: Some(identity_command::What::ExtendToken(extend)),
         });
         let command = command_of(who.actor(), view.index()?, what, &context.once());
-        self.metadata().propose(GroupId::SYSTEM, command, context.deadline()).await?;
+        Box::pin(self.propose_in_turn(turn, command, deadline)).await?;
         Ok(())
     }
 
@@ -209,6 +218,7 @@ impl Service {
         let record = TokenRecord {
             issuer_hash: issuer.hash,
             impersonator: if is_impersonation { id_bytes(maker.0) } else { bytes::Bytes::new() },
+            impersonator_revision: view.user(maker)?.map_or(0, |maker| maker.revision),
             label: request.label,
             scopes: request.scopes,
             auto_refresh_seconds: request.sliding.map_or(0, |sliding| sliding.as_secs()),

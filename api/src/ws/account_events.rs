@@ -42,15 +42,8 @@ pub(super) async fn forward_account(mut caller: Caller, to: Sender<SubscriptionE
 
 async fn account_events(before: &mut Caller) -> Result<Vec<SubscriptionEvent>, Failure> {
     let (now, _turn) = before.in_turn(ScanKind::SocketAccount).await?;
-    let (mut was, mut changes) = (workspaces(before)?, Vec::new());
-    for (id, is) in workspaces(&now)? {
-        match was.remove(&id) {
-            None => changes.push(("CREATE", is)),
-            Some(was) if was != is => changes.push(("UPDATE", is)),
-            Some(_) => {}
-        }
-    }
-    changes.extend(was.into_values().map(|gone| ("DELETE", gone)));
+    let compare = || changed_workspaces(before, &now);
+    let changes = now.service().scan_turns().update_socket(compare).await?;
     let mut events = Vec::new();
     if !changes.is_empty() {
         events.push(SubscriptionEvent::WorkspacesChanged);
@@ -66,6 +59,23 @@ async fn account_events(before: &mut Caller) -> Result<Vec<SubscriptionEvent>, F
     }
     *before = now;
     Ok(events)
+}
+
+/// Returns each workspace that differs, with the kind of its change.
+fn changed_workspaces(
+    before: &Caller,
+    now: &Caller,
+) -> Result<Vec<(&'static str, Value)>, Failure> {
+    let (mut was, mut changes) = (workspaces(before)?, Vec::new());
+    for (id, is) in workspaces(now)? {
+        match was.remove(&id) {
+            None => changes.push(("CREATE", is)),
+            Some(was) if was != is => changes.push(("UPDATE", is)),
+            Some(_) => {}
+        }
+    }
+    changes.extend(was.into_values().map(|gone| ("DELETE", gone)));
+    Ok(changes)
 }
 
 fn workspaces(caller: &Caller) -> Result<BTreeMap<RecordId, Value>, Failure> {

@@ -57,7 +57,7 @@ impl Subscription {
             to_events,
             refreshed_at: Instant::now(),
         };
-        subscription.follow_all().await?;
+        subscription.follow_all(subscription.caller.roots()?).await?;
         let account = forward_account(subscription.caller.clone(), subscription.to_events.clone());
         subscription.tasks.spawn(inherit(account));
         Ok(subscription)
@@ -96,10 +96,13 @@ impl Subscription {
             Err(failure) => return Err(failure),
         }
         self.refreshed_at = Instant::now();
-        self.follow_all().await
+        let caller = &self.caller;
+        let roots = caller.service().scan_turns().update_socket(|| caller.roots()).await?;
+        self.caller = caller.continued();
+        self.follow_all(roots).await
     }
 
-    async fn follow_all(&mut self) -> Result<(), Failure> {
+    async fn follow_all(&mut self, roots: Vec<Authorized<ReadTree, Place>>) -> Result<(), Failure> {
         let _may_read_inbox = self.caller.own::<ReadAccount>()?;
         for datasource in self.caller.view().datasources()? {
             let id = DatasourceId(datasource.id);
@@ -111,7 +114,7 @@ impl Subscription {
         // A socket follows a limited number of workspaces. Anybody can add the user to cells, and
         // those must not crowd out the other workspaces. So the limit is shared equally between the
         // owners, and then between the cells of each owner.
-        let roots = interleave(self.caller.roots::<ReadTree>()?, |root| root.subject().id());
+        let roots = interleave(roots, |root| root.subject().id());
         let mut roots = interleave(roots, |root| root.subject().workspace().owner.clone());
         roots.sort_by_key(|root| root.subject().is_share());
         roots.truncate(limits::SOCKET_WORKSPACES);

@@ -70,6 +70,7 @@ pub(crate) fn check_issuers(
     if let Ok(impersonator) = RecordId::try_from(token.impersonator.as_ref()) {
         view.user(impersonator)?
             .filter(|user| user.admin && !user.disabled)
+            .filter(|user| [0, user.revision].contains(&token.impersonator_revision))
             .ok_or_else(bad_token)?;
     }
     let Ok(hash) = token.issuer_hash.as_ref().try_into() else { return Ok(1) };

@@ -257,7 +257,7 @@ fn cells_of(caller: &Caller) -> Result<Vec<WorkspaceRecord>, Failure> {
     cells.retain(|cell| {
         let is_own = cell.owner == caller.user().0.as_slice();
         foreign += usize::from(!is_own);
-        is_own || foreign <= 64
+        is_own || foreign <= limits::FOREIGN_CELLS_LISTED
     });
     Ok(cells)
 }

@@ -91,6 +91,8 @@ impl AttributeEdit<'_> {
         let mut user = self.was.clone();
         for (name, value) in sent {
             let value = if name == LOCKS && value == "[]" { "" } else { value };
+            // A lock that an administrator confirms must outlast that of the user's owner.
+            user.disabled_with_owner &= !(name == LOCKS && self.viewer.is_admin());
             if shown.get(name).map_or("", String::as_str) == value {
                 continue;
             }

@@ -4,10 +4,10 @@
 
 use std::time::Duration;
 
+use skep_metadata::state::rights::Identity;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::sign_in_command::What;
 use skep_metadata::wire::meta::v1::{Actor, EndSessions, TicketDetails, TokenKind};
-use skep_placement::ids::GroupId;
 
 use super::issue::sign_in_command;
 use super::{AccountProof, id_token};
@@ -93,7 +93,9 @@ impl Service {
         secret: &Secret,
         context: &RequestContext,
     ) -> Result<(), Failure> {
-        let view = self.metadata().system(context.deadline()).await?;
+        skep_raft::fair_share::pause_as_stranger().await;
+        let deadline = context.continued().deadline();
+        let view = self.metadata().system(deadline).await?;
         let member = match (view.token_by_hash(&token::hash(secret))?, Lineage::of(secret)) {
             (Some(token), _) => token.scopes.is_empty().then_some(token),
             (None, Some(lineage)) => {
@@ -104,11 +106,14 @@ impl Service {
         };
         let Some(member) = member.filter(|token| !token.family.is_empty()) else { return Ok(()) };
         let user = steps::account(&view, record_id(&member.user))?;
+        let account = view.account_of(&Identity::of_user(&user)?)?;
+        drop(view);
+        let turn = self.system_turns.wait(account, deadline).await?;
         let end = EndSessions { user: member.user, family: member.family, ..Default::default() };
         let actor = Actor { user: user.id, login: user.login };
         let command =
             command_of(actor, 0, sign_in_command(What::EndSessions(end)), &context.once());
-        let ended = self.metadata().propose(GroupId::SYSTEM, command, context.deadline()).await;
+        let ended = self.propose_in_turn(turn, command, deadline).await;
         match ended.map_err(Failure::from) {
             Err(failure) if failure.code != ErrorCode::NotFound => Err(failure),
             _ => Ok(()),

@@ -157,12 +157,17 @@ async fn impersonation_ends_with_the_right_of_its_administrator() {
     let node = Node::start().await;
     let (admin, profile) = (node.admin().await, |name| json!({"Attributes": {"profile": name}}));
     node.person("ana").await;
-    for (login, method) in [("demoted", "PUT"), ("deleted", "DELETE")] {
+    let changes = [
+        ("demoted", "PUT", profile("standard")),
+        ("deleted", "DELETE", json!({})),
+        ("reset", "PUT", json!({"Password": "another password"})),
+    ];
+    for (login, method, change) in changes {
         let maker = json!({"AccessToken": node.person_with(login, profile("admin")).await.token});
         let as_ana = made_with(&node, &maker, json!({"UserLogin": "ana"})).await;
         let derived = made_with(&node, &as_ana, json!({})).await;
         expect_status(&node, &[&as_ana, &derived], 200).await;
-        node.call_as(&admin, method, &format!("/a/user/{login}"), profile("standard")).await;
+        node.call_as(&admin, method, &format!("/a/user/{login}"), change).await;
         expect_status(&node, &[&as_ana, &derived], 401).await;
     }
     node.stop().await;

@@ -1,0 +1,129 @@
+//! Paces each account's commands for the system group, which every request has to read.
+//!
+//! Invariants:
+//! - A gateway has one command of an account in flight at a time. Others therefore wait for one of
+//!   them at most, whatever it costs.
+//! - An account gets only a part of the few changes of rights that the group accepts per second.
+//!   Otherwise it could keep others from revoking anything.
+//! - A command whose outcome nobody waits for counts as a change of rights, so hanging up gains
+//!   nothing.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use skep_placement::ids::RecordId;
+use tokio::sync::Semaphore;
+use tokio::time::{Instant, sleep, timeout_at};
+
+use crate::error_code::{ErrorCode, Failure};
+use crate::limits;
+use crate::turns::{Turn, Turns};
+
+/// The queues of all accounts on one node.
+#[derive(Debug)]
+pub(super) struct SystemTurns {
+    turns: Turns<RecordId>,
+    /// The time at which the leaky bucket of each recently active account will be empty.
+    empty_at: Mutex<BTreeMap<RecordId, Instant>>,
+}
+
+/// An account's turn to send one command. Dropping it charges the account.
+#[derive(Debug)]
+pub(super) struct SystemTurn<'a> {
+    all: &'a SystemTurns,
+    account: RecordId,
+    cost: Duration,
+    _turn: Turn,
+}
+
+impl Default for SystemTurns {
+    fn default() -> Self {
+        Self { turns: Turns::new(Semaphore::MAX_PERMITS), empty_at: Mutex::default() }
+    }
+}
+
+impl SystemTurns {
+    /// Waits until the account's earlier commands have ended and its bucket has room. Fails if that
+    /// would leave too little time for the command.
+    pub(super) async fn wait(
+        &self,
+        account: RecordId,
+        deadline: Instant,
+    ) -> Result<SystemTurn<'_>, Failure> {
+        let waiting = async {
+            let turn = self.turns.wait(account).await;
+            let pause = self.pause_of(account);
+            if !pause.is_zero() {
+                sleep(pause).await;
+            }
+            SystemTurn { all: self, account, cost: Duration::ZERO, _turn: turn }
+        };
+        timeout_at(deadline - limits::SYSTEM_COMMAND_TIME, waiting).await.map_err(|_elapsed| {
+            let why = "nothing was changed: you have sent too many changes at once; try again";
+            Failure::new(ErrorCode::TooBusy, why).retry_after(limits::SYSTEM_COMMAND_TIME)
+        })
+    }
+
+    fn pause_of(&self, account: RecordId) -> Duration {
+        let burst = limits::RIGHTS_CHANGE_INTERVAL * limits::RIGHTS_CHANGES_AT_ONCE;
+        let all = self.empty_at.lock().unwrap_or_else(PoisonError::into_inner);
+        all.get(&account)
+            .map_or(Duration::ZERO, |at| at.saturating_duration_since(Instant::now() + burst))
+    }
+}
+
+impl SystemTurn<'_> {
+    /// Records that the command is about to be proposed.
+    pub(super) fn note_sent(&mut self) {
+        self.cost = limits::RIGHTS_CHANGE_INTERVAL;
+    }
+
+    /// Ends the turn of a command that is known not to have changed any rights.
+    pub(super) fn end_without_change_of_rights(mut self) {
+        self.cost = limits::SYSTEM_COMMAND_INTERVAL;
+    }
+}
+
+impl Drop for SystemTurn<'_> {
+    fn drop(&mut self) {
+        let now = Instant::now();
+        let mut all = self.all.empty_at.lock().unwrap_or_else(PoisonError::into_inner);
+        all.retain(|_, at| *at > now);
+        *all.entry(self.account).or_insert(now) += self.cost;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt;
+    use tokio::task::unconstrained;
+
+    use super::{Instant, RecordId, SystemTurn, SystemTurns, limits};
+
+    fn take(turns: &SystemTurns, account: u8) -> Option<SystemTurn<'_>> {
+        let deadline = Instant::now() + limits::METADATA_WAIT;
+        unconstrained(turns.wait(RecordId([account; 16]), deadline)).now_or_never()?.ok()
+    }
+
+    #[tokio::test]
+    async fn an_account_sends_one_command_at_a_time() {
+        let turns = SystemTurns::default();
+        for _ in 0..100 {
+            let mut turn = take(&turns, 1).expect("the last turn has ended");
+            turn.note_sent();
+            assert!(take(&turns, 1).is_none());
+            assert!(take(&turns, 2).is_some());
+            turn.end_without_change_of_rights();
+        }
+    }
+
+    #[tokio::test]
+    async fn abandoned_commands_count_as_changes_of_rights() {
+        let turns = SystemTurns::default();
+        let abandon = |_| take(&turns, 1).map(|mut turn| turn.note_sent()).is_some();
+        assert!((0..limits::RIGHTS_CHANGES_AT_ONCE).all(abandon));
+        assert!(!(0..limits::RIGHTS_CHANGES_AT_ONCE).all(abandon));
+        assert!(take(&turns, 2).is_some());
+    }
+}
