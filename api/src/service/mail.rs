@@ -16,6 +16,7 @@ use skep_metadata::wire::meta::v1::{
 };
 use skep_placement::ids::RecordId;
 
+use super::system_turns::CommandLane;
 use super::{Service, id_bytes};
 use crate::auth::rights::{Administer, Authorized, Cluster};
 use crate::auth::secret::Secret;
@@ -53,10 +54,14 @@ impl Service {
             let sender = sender.map(|user| id_bytes(user.0)).unwrap_or_default();
             let queue = QueueMails { mails, sender, ticket: None };
             let deadline = context.continued().deadline();
-            let mut turn = self.system_turns.wait(crate::account::id(), deadline).await?;
+            let mut turn = self
+                .system_turns
+                .wait(crate::account::id(), CommandLane::General, deadline)
+                .await?;
             turn.note_sent();
-            self.propose_for_cluster(What::QueueMails(queue), context).await?;
+            let queued = self.propose_for_cluster(What::QueueMails(queue), context).await;
             turn.end_without_change_of_rights();
+            queued?;
         }
         Ok(true)
     }

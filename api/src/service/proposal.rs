@@ -22,7 +22,7 @@ use tokio::time::Instant;
 
 use super::place::Place;
 use super::restrictions::confine_notes;
-use super::system_turns::SystemTurn;
+use super::system_turns::{CommandLane, SystemTurn};
 use super::{Service, command_of};
 use crate::auth::gate;
 use crate::auth::rights::{Action, Authorized, Subject, is_write};
@@ -204,7 +204,8 @@ impl Service {
         let (deadline, who) = (context.deadline(), proof.who().identity());
         let is_paced = group == GroupId::SYSTEM && !who.admin;
         loop {
-            let turn = is_paced.then(|| self.system_turns.wait(account::id(), deadline));
+            let lane = CommandLane::of(account::id(), &command);
+            let turn = is_paced.then(|| self.system_turns.wait(account::id(), lane, deadline));
             let turn = OptionFuture::from(turn).await.transpose()?;
             let view = self.authorize(proof, &mut command, deadline).await?;
             further(&view, &mut command)?;

@@ -13,6 +13,7 @@ use skep_metadata::wire::meta::v1::{
 use skep_placement::ids::{DatasourceId, EntryId, GroupId, RecordId, Stamp};
 
 use super::identity::record_id;
+use super::system_turns::CommandLane;
 use super::{Service, command_of, id_bytes};
 use crate::auth::authenticator::{SignedIn, check_issuers, wants_extension};
 use crate::auth::rights::{
@@ -173,7 +174,8 @@ impl Service {
             return Ok(());
         }
         let deadline = context.deadline();
-        let turn = self.system_turns.wait(crate::account::id(), deadline).await?;
+        let turn =
+            self.system_turns.wait(crate::account::id(), CommandLane::General, deadline).await?;
         // A parallel request may have extended it meanwhile.
         if !is_due(&self.metadata().system_stale())? {
             return Ok(());

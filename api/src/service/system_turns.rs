@@ -1,8 +1,8 @@
 //! Paces each account's commands for the system group, which every request has to read.
 //!
 //! Invariants:
-//! - A gateway has one command of an account in flight at a time. Others therefore wait for one of
-//!   them at most, whatever it costs.
+//! - A gateway has one command in flight for each of an account's few lanes. Others therefore wait
+//!   for those at most, whatever they cost.
 //! - An account gets only a part of the few changes of rights that the group accepts per second.
 //!   Otherwise it could keep others from revoking anything.
 //! - A command whose outcome nobody waits for counts as a change of rights, so hanging up gains
@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use skep_metadata::wire::meta::v1::{Command, command, identity_command, sign_in_command};
 use skep_placement::ids::RecordId;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout_at};
@@ -20,19 +21,53 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::turns::{Turn, Turns};
 
+/// One of an account's queues. They are separate so that neither an external user nor the thief of
+/// a token can hold up the command that shuts them out.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum CommandLane {
+    General,
+    NewPassword,
+    SignOut,
+    ExternalUsers,
+}
+
+impl CommandLane {
+    pub(super) fn of(account: RecordId, command: &Command) -> Self {
+        use identity_command::What;
+        use sign_in_command::What::{EndSessions, SpendTicket};
+        if command.actor.as_ref().is_some_and(|actor| actor.user != account.0.as_slice()) {
+            return Self::ExternalUsers;
+        }
+        let Some(command::What::Identity(identity)) = &command.what else { return Self::General };
+        match &identity.what {
+            Some(What::SetPassword(_)) => Self::NewPassword,
+            Some(What::SaveUser(save)) if save.password.is_some() => Self::NewPassword,
+            Some(What::DeleteToken(_)) => Self::SignOut,
+            Some(What::SignIn(step)) => match &step.what {
+                Some(SpendTicket(spend)) if !spend.password_phc.is_empty() => Self::NewPassword,
+                Some(EndSessions(_)) => Self::SignOut,
+                _ => Self::General,
+            },
+            _ => Self::General,
+        }
+    }
+}
+
+type AccountLane = (RecordId, CommandLane);
+
 /// The queues of all accounts on one node.
 #[derive(Debug)]
 pub(super) struct SystemTurns {
-    turns: Turns<RecordId>,
-    /// The time at which the leaky bucket of each recently active account will be empty.
-    empty_at: Mutex<BTreeMap<RecordId, Instant>>,
+    turns: Turns<AccountLane>,
+    /// The time at which the leaky bucket of each recently active lane will be empty.
+    empty_at: Mutex<BTreeMap<AccountLane, Instant>>,
 }
 
 /// An account's turn to send one command. Dropping it charges the account.
 #[derive(Debug)]
 pub(super) struct SystemTurn<'a> {
     all: &'a SystemTurns,
-    account: RecordId,
+    lane: AccountLane,
     cost: Duration,
     _turn: Turn,
 }
@@ -44,20 +79,22 @@ impl Default for SystemTurns {
 }
 
 impl SystemTurns {
-    /// Waits until the account's earlier commands have ended and its bucket has room. Fails if that
+    /// Waits until the lane's earlier commands have ended and its bucket has room. Fails if that
     /// would leave too little time for the command.
     pub(super) async fn wait(
         &self,
         account: RecordId,
+        lane: CommandLane,
         deadline: Instant,
     ) -> Result<SystemTurn<'_>, Failure> {
+        let lane = (account, lane);
         let waiting = async {
-            let turn = self.turns.wait(account).await;
-            let pause = self.pause_of(account);
+            let turn = self.turns.wait(lane).await;
+            let pause = self.pause_of(lane);
             if !pause.is_zero() {
                 sleep(pause).await;
             }
-            SystemTurn { all: self, account, cost: Duration::ZERO, _turn: turn }
+            SystemTurn { all: self, lane, cost: Duration::ZERO, _turn: turn }
         };
         timeout_at(deadline - limits::SYSTEM_COMMAND_TIME, waiting).await.map_err(|_elapsed| {
             let why = "nothing was changed: you have sent too many changes at once; try again";
@@ -65,10 +102,10 @@ impl SystemTurns {
         })
     }
 
-    fn pause_of(&self, account: RecordId) -> Duration {
+    fn pause_of(&self, lane: AccountLane) -> Duration {
         let burst = limits::RIGHTS_CHANGE_INTERVAL * limits::RIGHTS_CHANGES_AT_ONCE;
         let all = self.empty_at.lock().unwrap_or_else(PoisonError::into_inner);
-        all.get(&account)
+        all.get(&lane)
             .map_or(Duration::ZERO, |at| at.saturating_duration_since(Instant::now() + burst))
     }
 }
@@ -76,7 +113,10 @@ impl SystemTurns {
 impl SystemTurn<'_> {
     /// Records that the command is about to be proposed.
     pub(super) fn note_sent(&mut self) {
-        self.cost = limits::RIGHTS_CHANGE_INTERVAL;
+        self.cost = match self.lane.1 {
+            CommandLane::General => limits::RIGHTS_CHANGE_INTERVAL,
+            _ => limits::SIDE_LANE_INTERVAL,
+        };
     }
 
     /// Ends the turn of a command that is known not to have changed any rights.
@@ -90,20 +130,41 @@ impl Drop for SystemTurn<'_> {
         let now = Instant::now();
         let mut all = self.all.empty_at.lock().unwrap_or_else(PoisonError::into_inner);
         all.retain(|_, at| *at > now);
-        *all.entry(self.account).or_insert(now) += self.cost;
+        *all.entry(self.lane).or_insert(now) += self.cost;
     }
 }
 
 #[cfg(test)]
 mod tests {
     use futures_util::FutureExt;
+    use skep_metadata::wire::meta::v1::{Actor, IdentityCommand, SetPassword};
     use tokio::task::unconstrained;
 
-    use super::{Instant, RecordId, SystemTurn, SystemTurns, limits};
+    use super::*;
 
     fn take(turns: &SystemTurns, account: u8) -> Option<SystemTurn<'_>> {
         let deadline = Instant::now() + limits::METADATA_WAIT;
-        unconstrained(turns.wait(RecordId([account; 16]), deadline)).now_or_never()?.ok()
+        unconstrained(turns.wait(RecordId([account; 16]), CommandLane::General, deadline))
+            .now_or_never()?
+            .ok()
+    }
+
+    #[tokio::test]
+    async fn a_new_password_waits_neither_for_other_changes_nor_for_external_users() {
+        let (turns, account) = (SystemTurns::default(), RecordId([1; 16]));
+        let set_password = |user: u8| {
+            let what = Some(identity_command::What::SetPassword(SetPassword::default()));
+            let command = Command {
+                actor: Some(Actor { user: vec![user; 16].into(), ..Actor::default() }),
+                what: Some(command::What::Identity(IdentityCommand { what })),
+                ..Command::default()
+            };
+            let deadline = Instant::now() + limits::METADATA_WAIT;
+            turns.wait(account, CommandLane::of(account, &command), deadline).now_or_never()
+        };
+        let _in_flight = (take(&turns, 1), set_password(2));
+        assert!(set_password(3).is_none());
+        assert!(set_password(1).is_some());
     }
 
     #[tokio::test]

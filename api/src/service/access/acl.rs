@@ -111,15 +111,9 @@ impl Service {
                 ..GrantRecord::default()
             };
             let mut grant = view.grant(new.role, row.workspace)?.unwrap_or(empty);
-            add_row(&mut grant, &row);
-            if row.inner.is_none() {
-                // A row on one root would hide this change, so it changes too.
-                for root in admin_workspace(view, row.workspace)?.roots {
-                    let node = (root.datasource, root.entry);
-                    if grant.at.iter().any(|at| at.datasource == node.0 && at.entry == node.1) {
-                        add_row(&mut grant, &AclRow { inner: Some(node), ..row.clone() });
-                    }
-                }
+            match row.inner {
+                Some(_) => add_row(&mut grant, &row),
+                None => add_at_all_roots(&mut grant, &row, &admin_workspace(view, row.workspace)?),
             }
             Ok((vec![grant], 1))
         };
@@ -304,6 +298,25 @@ fn quota_of(row: &AclRow) -> Result<u64, Failure> {
         ));
     }
     row.value.parse().map_err(|_no_number| bad("Action.Value: expected a number of bytes"))
+}
+
+/// Adds a row for a whole workspace, and changes the grant's other rows that would undo it.
+fn add_at_all_roots(grant: &mut GrantRecord, row: &AclRow, workspace: &WorkspaceRecord) {
+    let had_rights = bits::of_grant(grant) > Some(0);
+    add_row(grant, row);
+    for root in &workspace.roots {
+        if grant.at.iter().any(|at| at.datasource == root.datasource && at.entry == root.entry) {
+            add_row(
+                grant,
+                &AclRow { inner: Some((root.datasource, root.entry.clone())), ..row.clone() },
+            );
+        }
+    }
+    // A client may send `write` = 0 first on its way to read-only access, which closes nothing.
+    if grant.rights == Some(0) && (had_rights || row.action == AclAction::Read) {
+        grant.at.retain(|at| at.rights != bits::ALL);
+        grant.at.iter_mut().for_each(|at| at.rights = 0);
+    }
 }
 
 fn add_row(grant: &mut GrantRecord, row: &AclRow) {

@@ -15,7 +15,7 @@ use skep_placement::ids::RecordId;
 
 use super::{Viewer, change, check_label, forbidden, malformed, require};
 use crate::app::Caller;
-use crate::error_code::Failure;
+use crate::error_code::{ErrorCode, Failure};
 use crate::service::id_bytes;
 use crate::service::identity::record_id;
 
@@ -115,6 +115,17 @@ pub(crate) async fn change_members(caller: &Caller, sent: &TeamChange) -> Result
         };
         let add = sent.add.iter().map(find).collect::<Result<BTreeSet<_>, _>>()?;
         let remove = sent.remove.iter().map(any).collect::<Result<BTreeSet<_>, _>>()?;
+        for user in remove.iter().filter(|_| !team.auto_applies.is_empty()) {
+            if let Some(user) = viewer.view.user(record_id(user))?
+                && team.auto_applies.contains(&user.profile)
+            {
+                let why = format!(
+                    "{} has this role through their profile; change one of the two",
+                    user.login
+                );
+                return Err(Failure::new(ErrorCode::Conflict, why));
+            }
+        }
         let (add, remove) = (add.into_iter().collect(), remove.into_iter().collect());
         Ok(Some(What::SetMembers(SetMembers { team: team.id, add, remove })))
     };

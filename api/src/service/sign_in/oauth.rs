@@ -20,6 +20,7 @@ use crate::limits;
 use crate::request_context::RequestContext;
 use crate::service::identity::record_id;
 use crate::service::sessions::NewToken;
+use crate::service::system_turns::CommandLane;
 use crate::service::{Service, command_of};
 
 /// The tokens that an OAuth client gets.
@@ -108,11 +109,12 @@ impl Service {
         let user = steps::account(&view, record_id(&member.user))?;
         let account = view.account_of(&Identity::of_user(&user)?)?;
         drop(view);
-        let turn = self.system_turns.wait(account, deadline).await?;
         let end = EndSessions { user: member.user, family: member.family, ..Default::default() };
         let actor = Actor { user: user.id, login: user.login };
         let command =
             command_of(actor, 0, sign_in_command(What::EndSessions(end)), &context.once());
+        let lane = CommandLane::of(account, &command);
+        let turn = self.system_turns.wait(account, lane, deadline).await?;
         let ended = self.propose_in_turn(turn, command, deadline).await;
         match ended.map_err(Failure::from) {
             Err(failure) if failure.code != ErrorCode::NotFound => Err(failure),

@@ -211,5 +211,12 @@ async fn a_users_permission_holds_in_the_whole_workspace_or_the_answer_says_so()
     office.play(bob, "GET ~/team/plan.txt 404\nGET ~/hr/pay.txt 404").await;
     assert_eq!(grant("rw").await, 200);
     office.play(bob, "PUT ~/team/plan.txt x 204\nGET ~/hr/pay.txt 404").await;
+    office.set(&bob.id, "read", "common-files/team").await;
+    for action in ["write", "read"] {
+        let mut closed = acl_row(&bob.id, action, super::COMMON, "");
+        closed["Action"]["Value"] = json!("0");
+        node.call_as(admin, "PUT", "/a/acl", closed).await;
+    }
+    office.play(bob, "GET ~/team/plan.txt 404").await;
     office.node.stop().await;
 }

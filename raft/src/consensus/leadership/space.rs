@@ -179,6 +179,8 @@ fn is_allowed_identity_command(what: &identity_command::What) -> bool {
         | What::SetRoles(_)
         | What::DeleteRole(_) => true,
         What::SetMembers(change) => change.add.is_empty(),
+        What::PutRole(put) => put.changed_at_was != 0,
+        What::PutUserGroup(put) => put.changed_at_was != 0,
         What::PutUser(put) => exists(put),
         What::SaveUser(save) => save.user.as_ref().is_some_and(exists),
         _grows => false,

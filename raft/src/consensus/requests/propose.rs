@@ -94,8 +94,12 @@ impl Context {
         let last_attempt =
             (deadline - limits::BUSY_DEADLINE_KEPT).min(Instant::now() + limits::BUSY_WAIT_MAX);
         let mut pause = limits::RETRY_PAUSE;
+        let mut result = Err(ProposeError::TooBusy);
         loop {
-            let result = self.propose_with_new_number(group, &mut proposal, deadline).await;
+            // Repeated attempts must not use up the session's numbers, which all accounts share.
+            if pause == limits::RETRY_PAUSE || self.sessions.has_spare_numbers(group) {
+                result = self.propose_with_new_number(group, &mut proposal, deadline).await;
+            }
             let next = Instant::now() + pause;
             let is_deferred = is_of_account && matches!(result, Err(ProposeError::TooBusy));
             if !is_deferred || next >= last_attempt || !self.sleep_until(next).await {

@@ -102,6 +102,15 @@ impl Sessions {
         Ok(SessionTicket { session, id, number, lowest_unanswered })
     }
 
+    /// Returns true if less than half of a session's window is in use.
+    pub(crate) fn has_spare_numbers(&self, group: GroupId) -> bool {
+        let groups = self.groups.lock().unwrap_or_else(PoisonError::into_inner);
+        let Some(session) = groups.get(&group) else { return true };
+        let numbers = session.numbers.lock().unwrap_or_else(PoisonError::into_inner);
+        let used = numbers.outstanding.first().map_or(0, |lowest| numbers.next - lowest);
+        used < limits::UNANSWERED_MAX as u64 / 2
+    }
+
     /// Forgets a session that the group has closed, so that the next command opens a new one.
     pub(crate) fn forget(&self, group: GroupId, id: u64) {
         let mut groups = self.groups.lock().unwrap_or_else(PoisonError::into_inner);

@@ -49,17 +49,18 @@
     return ACCESS[(read === '1' ? 'r' : '') + (write === '1' ? 'w' : '')] ?? t`Can only upload`;
   }
 
-  function remove({ RoleID, WorkspaceID, NodeID }: Row) {
-    const call: Call = [
+  function remove(rows: Row[]) {
+    const ofEachRoot = new Map(rows.map((row) => [row.NodeID, row]));
+    const calls = [...ofEachRoot.values()].map(({ RoleID, WorkspaceID, NodeID }): Call => [
       'POST',
       '/a/acl/bulk/delete',
       { RoleID, WorkspaceID, NodeID, Action: WorkspaceID ? undefined : { Name: 'deny' } },
-    ];
+    ]);
     openDialog(ChangeDialog, {
       title: t`Remove this entry?`,
       text: t`The access of their other groups and roles applies again.`,
       action: t`Remove entry`,
-      calls: [call],
+      calls,
     });
   }
 </script>
@@ -89,7 +90,7 @@
               icon="close"
               small
               label={t`Remove this entry`}
-              onclick={() => remove(row)}
+              onclick={() => remove(rows)}
             />
           </li>
         {/each}

@@ -38,9 +38,10 @@
   const order = $derived(roleIds.flatMap((id) => roleNames[id] ?? []));
 
   const calls = $derived.by(() => {
+    const locks = JSON.stringify(form.locks);
     const Attributes = {
       ...attributes,
-      locks: JSON.stringify(form.locks),
+      locks: user && locks === JSON.stringify(locksOf(user)) ? undefined : locks,
       'skep:quota_bytes': String(form.quota),
       'skep:revision': stored['skep:revision'],
     };
