@@ -300,11 +300,11 @@ fn quota_of(row: &AclRow) -> Result<u64, Failure> {
     row.value.parse().map_err(|_no_number| bad("Action.Value: expected a number of bytes"))
 }
 
-/// Adds a row for a whole workspace, and changes the grant's other rows that would undo it.
+/// Adds a row for a whole workspace, and narrows the grant's other rows that would undo it.
 fn add_at_all_roots(grant: &mut GrantRecord, row: &AclRow, workspace: &WorkspaceRecord) {
     let had_rights = bits::of_grant(grant) > Some(0);
     add_row(grant, row);
-    for root in &workspace.roots {
+    for root in workspace.roots.iter().filter(|_| row.value == "0") {
         if grant.at.iter().any(|at| at.datasource == root.datasource && at.entry == root.entry) {
             add_row(
                 grant,

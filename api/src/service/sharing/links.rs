@@ -48,6 +48,28 @@ pub(crate) enum LinkPassword {
     New(Secret),
 }
 
+/// Refuses a change that names another target, which would otherwise seem to have taken effect.
+async fn check_same_target(
+    caller: &Caller,
+    link: &Share,
+    sent: &[Selected],
+) -> Result<(), Failure> {
+    for sent in sent {
+        let is_same = if !sent.uuid.is_empty() {
+            link.record.roots.iter().any(|root| sent.is(root))
+        } else if sent.path.slug().is_some() {
+            let found = roots::stat(caller, &caller.place(sent.path.clone())?).await?;
+            link.record.roots.iter().any(|root| root.entry == found.entry)
+        } else {
+            true
+        };
+        if !is_same {
+            return Err(bad("RootNodes: a link keeps its target; create a new link instead"));
+        }
+    }
+    Ok(())
+}
+
 /// Creates a link, or changes `was`. Returns the link's id.
 pub(crate) async fn put(
     caller: &Caller,
@@ -58,9 +80,8 @@ pub(crate) async fn put(
         Some(was) => was.clone(),
         None => new_link(caller, &request.roots).await?,
     };
-    let is_root = |sent: &Selected| share.record.roots.iter().any(|root| sent.is(root));
-    if !request.roots.iter().all(|sent| sent.uuid.is_empty() || is_root(sent)) {
-        return Err(bad("RootNodes: a link keeps its target; create a new link instead"));
+    if let Some(was) = was {
+        check_same_target(caller, was, &request.roots).await?;
     }
     let mut link = share.record.link.clone().unwrap_or_default();
     let changes_addresses = request.hash.is_some()

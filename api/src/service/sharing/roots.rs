@@ -190,7 +190,7 @@ async fn in_parent(caller: &Caller, root: &WorkspaceRoot) -> Result<Option<Place
     Ok(Some(top.with_path(top.path().descendant(below)?)))
 }
 
-async fn stat(caller: &Caller, place: &Place) -> Result<Entry, Failure> {
+pub(super) async fn stat(caller: &Caller, place: &Place) -> Result<Entry, Failure> {
     let proof = caller.authorize(place.clone())?;
     caller.service().stat(proof, StatRequest::default(), caller.context()).await
 }

@@ -187,6 +187,8 @@ async fn no_access_to_a_workspace_overrides_a_right_at_one_root() {
         node.call_as(admin, "PUT", "/a/acl", closed).await;
         office.expect(user, "PROPFIND both/one 404").await;
     }
+    node.call_as(admin, "PUT", "/a/acl", acl_row(&bob.id, "read", &workspace, "")).await;
+    assert_eq!(office.names(bob, "both").await, ["two"], "a hidden root stays hidden");
     office.node.stop().await;
 }
 
@@ -219,4 +221,19 @@ async fn a_users_permission_holds_in_the_whole_workspace_or_the_answer_says_so()
     }
     office.play(bob, "GET ~/team/plan.txt 404").await;
     office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_link_is_not_narrowed_by_naming_another_path() {
+    let Office { node, ana, .. } = Office::with(&["common-files/all/part"]).await;
+    let link = |id: &Value, path: &str| {
+        let roots = json!([{"Path": format!("common-files/{path}")}]);
+        json!({"ShareLink": {"Uuid": id, "RootNodes": roots, "Permissions": ["Download"]}})
+    };
+    let made = node.call_as(&ana, "PUT", "/a/share/link", link(&json!(""), "all")).await;
+    for (path, status) in [("all", 200), ("all/part", 400)] {
+        let change = link(&made["Uuid"], path);
+        assert_eq!(node.status_as(&ana, "PUT", "/a/share/link", change).await, status);
+    }
+    node.stop().await;
 }

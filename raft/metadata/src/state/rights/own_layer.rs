@@ -112,7 +112,7 @@ impl Evaluation<'_> {
                 let least = if grant.rights.is_none() { default } else { 0 };
                 let limited = (rights | least) & limit;
                 draft.set(None, limited, || cause_of(grant));
-                if Some(place) == last {
+                if Some(place) == last || rights == 0 {
                     let is_covered =
                         |entry: EntryId| rights == 0 || root.entry == entry.0.as_slice();
                     draft.limit_rows(is_covered, limited, || cause_of(grant));

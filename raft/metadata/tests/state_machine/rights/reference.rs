@@ -166,11 +166,12 @@ impl Reference {
         let word = |entry| {
             let (rank, mut rights) = ranked(entry)?;
             if let Some((_, whole)) = ranked(None).filter(|(of_whole, _)| *of_whole < rank)
-                && (whole.is_empty() || entry == Some(way.root))
+                && entry == Some(way.root)
             {
                 rights.retain(|right| whole.contains(right));
             }
-            Some(rights)
+            let is_shut_out = |role: &u64| self.said(user, *role, way.workspace, None) == Some(&[]);
+            Some(if roles[..rank].iter().any(is_shut_out) { Vec::new() } else { rights })
         };
         let words: Vec<_> = up.iter().map(|entry| word(Some(*entry))).collect();
         let is_hidden = words.iter().flatten().any(|rights| rights.is_empty());
