@@ -24,8 +24,8 @@ pub(crate) const READS_FREE: usize = 256;
 pub(crate) const READS_PER_ENTRY_SHARE: usize = 50_000;
 /// The number of steps up to which a batch's stored result is returned even during a pause.
 pub(crate) const STEPS_REPLAYED_FREELY: usize = 256;
-/// The number of updates of cached folder sums that count as one read.
-pub(crate) const SUMS_PER_READ: usize = 8;
+/// The number of ancestors that count as one read when their ids or cached sums are handled.
+pub(crate) const ANCESTORS_PER_READ: usize = 8;
 /// The number of reads after which a step of upkeep leaves its remaining entries to the next.
 pub(crate) const UPKEEP_READS: usize = 100_000;
 /// The number of reads beyond that burst that adds one second to the account's pause.

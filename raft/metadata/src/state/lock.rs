@@ -115,7 +115,13 @@ pub(crate) fn in_scope(
 
 /// Returns all locks on an entry, including expired ones.
 pub(crate) fn on(state: &dyn ReadState, entry: EntryId) -> Result<Vec<StoredLock>, StateError> {
-    read::rows::<LockKey>(state, &[&entry], Direction::Forward).collect()
+    let rows = read::rows::<LockKey>(state, &[&entry], Direction::Forward);
+    rows.map(|row| row.inspect(|(_, lock)| charge_decoding(state, lock))).collect()
+}
+
+/// Charges for a record whose many small fields take far longer to decode than its size suggests.
+fn charge_decoding(state: &dyn ReadState, lock: &LockRecord) {
+    state.charge(limits::READS_PER_LOCK_ROW + lock.chain.len() / limits::ANCESTORS_PER_READ);
 }
 
 /// Returns all locks on a folder's descendants, including expired ones. They lack their `chain`,
@@ -131,8 +137,9 @@ pub(crate) fn below(
     let held = keys.map(|row| {
         let (below, ()) = row?;
         let key = LockKey { entry: below.entry, token: below.token };
-        let record = LockRecord { chain: Vec::new(), ..read::expect(state, &key)? };
-        Ok((key, record))
+        let record = read::expect(state, &key)?;
+        charge_decoding(state, &record);
+        Ok((key, LockRecord { chain: Vec::new(), ..record }))
     });
     held.collect()
 }

@@ -181,7 +181,7 @@ fn change_sums(
     chain: &[EntryId],
     mut change: impl FnMut(&mut FolderSums, bool) -> Result<(), Stop>,
 ) -> Result<(), Stop> {
-    transaction.state().charge(chain.len() / limits::SUMS_PER_READ);
+    transaction.state().charge(chain.len() / limits::ANCESTORS_PER_READ);
     for folder in chain {
         let mut sums = transaction.sums(*folder)?.unwrap_or_else(|| empty_sums(0));
         change(&mut sums, chain.last() == Some(folder))?;

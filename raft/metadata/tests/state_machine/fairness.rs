@@ -150,6 +150,31 @@ fn deleting_deep_locks_is_charged_even_if_it_is_rolled_back() {
 }
 
 #[test]
+fn checking_the_same_locks_again_and_again_is_charged() {
+    let mut group = Group::datasource();
+    for folder in ["/d", "/d/e"] {
+        group.mkdir(folder).unwrap();
+    }
+    for number in 1..=60 {
+        let set = SetLock {
+            path: path("/d"),
+            token: id(number),
+            lifetime_seconds: 600,
+            kind: LockKind::Webdav.into(),
+            shared: true,
+            ..SetLock::default()
+        };
+        let lock = by(EVE, 0, tree(tree_command::What::SetLock(set)));
+        assert_eq!(refusals(&mut group, entry([lock])), []);
+    }
+    let (namespace, json) = ("note".to_owned(), "1".to_owned());
+    let note = SetMeta { path: path("/d/e"), namespace, json, ..SetMeta::default() };
+    let steps = vec![BatchStep { what: Some(batch_step::What::SetMeta(note)) }; 10_000];
+    let batch = by(EVE, 0, tree(tree_command::What::Batch(TreeBatch { steps })));
+    assert_eq!(refusals(&mut group, entry([batch])), [RejectionCode::TooManyEntries]);
+}
+
+#[test]
 fn an_account_leaves_locks_for_others_and_a_cut_list_says_so() {
     let mut group = Group::datasource();
     let lock = |group: &mut Group, account: u64, number: u64| {
