@@ -350,7 +350,11 @@ impl App {
         }
         if !who.is_operator() {
             let account = view.account_of(who.identity())?;
-            account::admit(account)?;
+            if who.identity().link || who.identity().user == account {
+                account::admit(account)?;
+            } else {
+                account::admit_external(account)?;
+            }
             fair_share::pause().await;
             // Anybody can visit a link, so a visitor's connection keeps a stranger's limits. Only
             // its time is charged to the link.

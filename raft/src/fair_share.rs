@@ -182,12 +182,24 @@ impl Drop for MeterState {
 /// # Errors
 /// The client should repeat the request later.
 pub fn admit(account: RecordId) -> Result<(), TooManyRequests> {
+    admit_within(account, limits::ACCOUNT_REQUESTS_MAX)
+}
+
+/// Like [`admit`], for a request of one of the account's external users.
+///
+/// # Errors
+/// The client should repeat the request later.
+pub fn admit_external(account: RecordId) -> Result<(), TooManyRequests> {
+    admit_within(account, limits::EXTERNAL_REQUESTS_MAX)
+}
+
+fn admit_within(account: RecordId, requests_max: usize) -> Result<(), TooManyRequests> {
     let admitted = METER.try_with(|Meter(meter)| {
         if meter.share.get().is_some() {
             return Ok(());
         }
         let share = meter.shares.of(account);
-        let add = |others| (others < limits::ACCOUNT_REQUESTS_MAX).then_some(others + 1);
+        let add = |others| (others < requests_max).then_some(others + 1);
         share.requests.fetch_update(Relaxed, Relaxed, add).map_err(|_full| TooManyRequests)?;
         meter.share.get_or_init(|| share);
         meter.is_in_flight.store(true, Relaxed);

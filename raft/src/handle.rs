@@ -112,6 +112,12 @@ impl Metadata {
         &self.context.workers
     }
 
+    /// Returns the bytes that this node's data folder can still take before it counts as full.
+    #[must_use]
+    pub fn room_bytes(&self) -> u64 {
+        self.context.space.room_bytes()
+    }
+
     /// Returns the accounts' shares of this node's threads.
     #[must_use]
     pub fn shares(&self) -> &FairShares {

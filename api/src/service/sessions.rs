@@ -173,19 +173,18 @@ impl Service {
         if !is_due(view)? {
             return Ok(());
         }
-        let deadline = context.deadline();
-        let turn =
-            self.system_turns.wait(crate::account::id(), CommandLane::General, deadline).await?;
-        // A parallel request may have extended it meanwhile.
-        if !is_due(&self.metadata().system_stale())? {
-            return Ok(());
-        }
         let extend = ExtendToken { hash: bytes::Bytes::copy_from_slice(&hash) };
         let what = command::What::Identity(IdentityCommand {
             what: Some(identity_command::What::ExtendToken(extend)),
         });
         let command = command_of(who.actor(), view.index()?, what, &context.once());
-        Box::pin(self.propose_in_turn(turn, command, deadline)).await?;
+        let (account, deadline) = (crate::account::id(), context.deadline());
+        let turn =
+            self.system_turns.wait(account, CommandLane::of(account, &command), deadline).await?;
+        // A parallel request may have extended it meanwhile.
+        if is_due(&self.metadata().system_stale())? {
+            Box::pin(self.propose_in_turn(turn, command, deadline)).await?;
+        }
         Ok(())
     }
 

@@ -45,7 +45,7 @@ async fn a_user_shares_an_account_with_external_users_on_all_protocols() {
     let (eve, bob) = (node.person("eve").await, node.person("bob").await);
     let guest = node.external(&eve, "guest").await;
     let server = Server::start(&node).await;
-    let flood = exhaust(&node, id_of(&eve));
+    let mut flood = exhaust(&node, id_of(&eve));
     assert_eq!([status(&node, &eve).await, status(&node, &guest).await], [503, 503]);
     assert_eq!(status(&node, &bob).await, 200);
     assert_eq!(node.rest(&eve.token, "PROPFIND", "/dav/", &Value::Null).await.status, 503);
@@ -54,6 +54,8 @@ async fn a_user_shares_an_account_with_external_users_on_all_protocols() {
     socket.send(Message::text(subscribe.to_string())).await.expect("sent");
     let refusal = receive(&mut socket).await.expect("an error");
     assert!(refusal.to_string().contains("too many requests"), "{refusal}");
+    flood.truncate(ACCOUNT_REQUESTS_MAX * 3 / 4);
+    assert_eq!([status(&node, &eve).await, status(&node, &guest).await], [200, 503]);
     drop((flood, socket));
     assert_eq!(status(&node, &guest).await, 200);
     server.stop().await;

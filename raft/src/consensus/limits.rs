@@ -10,6 +10,10 @@ pub const INLINE_READS_MAX: usize = 128;
 
 /// The maximum number of requests that one account has in flight on a node.
 pub const ACCOUNT_REQUESTS_MAX: usize = 1_024;
+
+/// The number of those requests at which the account's external users are refused. The rest is kept
+/// for their owner, who must be able to shut them out.
+pub const EXTERNAL_REQUESTS_MAX: usize = ACCOUNT_REQUESTS_MAX / 2;
 /// The number of reads of the system group after which a request lets other tasks run.
 pub const POLL_READS_BEFORE_YIELD: usize = 20_000;
 /// The number of such reads at which a request fails if it has not let others run in between.
@@ -74,6 +78,13 @@ pub const RECENT_WRITES_FADE_INTERVAL: Duration = Duration::from_secs(9_000);
 
 /// The recent metadata that an account may write however little room is left above the floor.
 pub const RECENT_WRITES_BYTES_FREE: u64 = 32 * 1024 * 1024;
+
+/// The divisor of the free space that an account's deletions and revocations may take while the
+/// disk counts as full for it.
+pub const RESERVE_SHARE_DIVISOR: u64 = 8;
+
+/// The bytes that they may take however little is free.
+pub const RESERVE_SHARE_BYTES_MIN: u64 = 1024 * 1024;
 
 /// The longest time for which an account's command is proposed again while the group is busy.
 pub const BUSY_WAIT_MAX: Duration = Duration::from_secs(15);

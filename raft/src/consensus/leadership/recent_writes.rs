@@ -18,19 +18,32 @@ pub(crate) struct RecentWrites(Arc<Mutex<WrittenBytes>>);
 
 #[derive(Debug, Default)]
 struct WrittenBytes {
-    of_accounts: BTreeMap<RecordId, u64>,
+    of_accounts: BTreeMap<RecordId, AccountWrites>,
     faded_at: Option<Instant>,
+}
+
+#[derive(Debug, Default)]
+struct AccountWrites {
+    bytes: u64,
+    /// The part that was written since the disk has counted as full for the account, if it does.
+    while_full: Option<u64>,
 }
 
 impl RecentWrites {
     pub(crate) fn add(&self, account: RecordId, bytes: u64) {
         let mut written = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        *written.of_accounts.entry(account).or_default() += bytes;
+        let own = written.of_accounts.entry(account).or_default();
+        own.bytes += bytes;
+        own.while_full = own.while_full.map(|before| before + bytes);
     }
 
-    pub(crate) fn bytes_of(&self, account: RecordId) -> u64 {
-        let written = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        written.of_accounts.get(&account).copied().unwrap_or(0)
+    /// Returns `None` if an account has written less than `allowed` bytes. Otherwise the disk
+    /// counts as full for it, and this returns the bytes that it has written since.
+    pub(crate) fn bytes_while_full(&self, account: RecordId, allowed: u64) -> Option<u64> {
+        let mut written = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let own = written.of_accounts.entry(account).or_default();
+        own.while_full = (own.bytes >= allowed).then(|| own.while_full.unwrap_or(0));
+        own.while_full
     }
 
     /// Forgets a hundredth of each count, if that is due.
@@ -38,8 +51,11 @@ impl RecentWrites {
         let mut written = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if now >= *written.faded_at.get_or_insert(now) + limits::RECENT_WRITES_FADE_INTERVAL {
             written.faded_at = Some(now);
-            written.of_accounts.values_mut().for_each(|bytes| *bytes -= bytes.div_ceil(100));
-            written.of_accounts.retain(|_, bytes| *bytes > 0);
+            let faded = |bytes: u64| bytes - bytes.div_ceil(100);
+            written.of_accounts.retain(|_, own| {
+                (own.bytes, own.while_full) = (faded(own.bytes), own.while_full.map(faded));
+                own.bytes > 0
+            });
         }
     }
 }

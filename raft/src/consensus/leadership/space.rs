@@ -28,22 +28,23 @@ pub(crate) struct SpaceGauge {
     low: AtomicBool,
     /// The free space above the floor.
     room_bytes: AtomicU64,
+    free_bytes: AtomicU64,
     pub(crate) recent_writes: RecentWrites,
 }
 
 impl SpaceGauge {
     pub(crate) fn new(source: Arc<dyn FreeSpace>, floor_percent: u64) -> Self {
-        let (low, room_bytes, recent_writes) = Default::default();
-        let gauge = Self { source, floor_percent, low, room_bytes, recent_writes };
+        let (low, room_bytes, free_bytes, recent_writes) = Default::default();
+        let gauge = Self { source, floor_percent, low, room_bytes, free_bytes, recent_writes };
         gauge.measure();
         gauge
     }
 
     /// Measures the free space. Blocks for one system call.
     pub(crate) fn measure(&self) {
-        let room = self.source.free_and_total().map_or(Some(u64::MAX), |(free, total)| {
-            free.checked_sub(floor_bytes(total, self.floor_percent))
-        });
+        let (free, total) = self.source.free_and_total().unwrap_or((u64::MAX, 0));
+        let room = free.checked_sub(floor_bytes(total, self.floor_percent));
+        self.free_bytes.store(free, Ordering::Relaxed);
         self.low.store(room.is_none(), Ordering::Relaxed);
         self.room_bytes.store(room.unwrap_or(0), Ordering::Relaxed);
         self.recent_writes.fade(Instant::now());
@@ -54,11 +55,27 @@ impl SpaceGauge {
         self.low.load(Ordering::Relaxed)
     }
 
+    /// Returns the free space above the floor.
+    pub(crate) fn room_bytes(&self) -> u64 {
+        self.room_bytes.load(Ordering::Relaxed)
+    }
+
     /// Returns true if the current free space allows a command to be proposed.
     pub(crate) fn admits(&self, command: &Command) -> bool {
-        let allowed = self.room_bytes.load(Ordering::Relaxed).max(limits::RECENT_WRITES_BYTES_FREE);
-        let written = command.charged_account().map_or(0, |it| self.recent_writes.bytes_of(it));
-        (!self.is_low() && written <= allowed) || is_allowed_when_full(command)
+        let Some(account) = command.charged_account() else {
+            return !self.is_low() || is_allowed_when_full(command);
+        };
+        let room = self.room_bytes().max(limits::RECENT_WRITES_BYTES_FREE);
+        let allowed = if self.is_low() { 0 } else { room };
+        let Some(used) = self.recent_writes.bytes_while_full(account, allowed) else { return true };
+        // Even a rejected deletion takes room, in the Raft log and in the audit log.
+        let reserve = self.free_bytes.load(Ordering::Relaxed) / limits::RESERVE_SHARE_DIVISOR;
+        let is_admitted =
+            is_allowed_when_full(command) && used <= reserve.max(limits::RESERVE_SHARE_BYTES_MIN);
+        if is_admitted {
+            self.recent_writes.add(account, prost::Message::encoded_len(command) as u64);
+        }
+        is_admitted
     }
 }
 
@@ -323,6 +340,18 @@ mod tests {
         assert!(admits(1, tree_command::What::DeleteEntry(DeleteEntry::default())));
         gauge.recent_writes.fade(Instant::now() + limits::RECENT_WRITES_FADE_INTERVAL);
         assert!(admits(1, put()));
+    }
+
+    #[test]
+    fn one_accounts_deletions_cannot_use_up_the_reserve() {
+        let gauge = SpaceGauge::new(Arc::new(Fixed(80 << 20, 2_000 << 20)), 5);
+        let may_delete = |account: u8| {
+            let delete = tree(tree_command::What::DeleteEntry(DeleteEntry::default()));
+            gauge.admits(&Command { account: vec![account; 16].into(), ..delete })
+        };
+        assert!(may_delete(1));
+        gauge.recent_writes.add(skep_placement::ids::RecordId([1; 16]), 10 << 20);
+        assert!(!may_delete(1) && may_delete(2));
     }
 
     #[test]

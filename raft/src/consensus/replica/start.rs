@@ -44,11 +44,8 @@ pub(crate) async fn start_replica(
     let label: Arc<str> = group.to_string().into();
     let (path, stores) = (folder.clone(), Arc::clone(&context.options.stores));
     let opened = tokio::task::spawn_blocking(move || ReplicaState::open(path, stores)).await;
-    let state = Arc::new(
-        opened
-            .map_err(|panicked| wrong(panicked.to_string()))?
-            .map_err(|error| wrong(error.to_string()))?,
-    );
+    let opened = opened.map_err(|panicked| wrong(panicked.to_string()))?;
+    let state = Arc::new(opened.map_err(|error| wrong(error.to_string()))?);
     let (latest, log) = (Arc::new(LatestSnapshot::default()), context.log.group(group, id)?);
     let applied = state.applied_position().last_log_id.map(Into::into);
     log_alignment::align(&log, applied).map_err(|error| wrong(error.to_string()))?;
