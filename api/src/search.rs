@@ -21,6 +21,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::service::Service;
 use crate::turns::Turns;
 
+mod disk_room;
 mod follower;
 mod index;
 pub(crate) mod limits;
@@ -29,6 +30,7 @@ mod text;
 mod text_turns;
 mod tree_reader;
 
+use disk_room::IndexRoom;
 use follower::FeedFollower;
 use index::SearchIndex;
 pub(crate) use index::{SearchHit, SubtreeKey};
@@ -103,9 +105,9 @@ impl Search {
 
     /// Follows all change feeds until the index turns out to be damaged.
     async fn follow(&self, service: &Service, folder: &Path) -> tantivy::Result<()> {
-        let folder = folder.to_owned();
-        let index = Arc::new(on_blocking_thread(move || SearchIndex::open(&folder)).await?);
-        let mut follower = FeedFollower::new(service.clone(), Arc::clone(&index))?;
+        let path = folder.to_owned();
+        let index = Arc::new(on_blocking_thread(move || SearchIndex::open(&path)).await?);
+        let mut follower = FeedFollower::new(service.clone(), Arc::clone(&index), folder)?;
         self.index.send_replace(Some(Arc::clone(&index)));
         let worker = service.metadata().worker(WorkerName::Search);
         let mut requested = self.requested.subscribe();
@@ -128,17 +130,22 @@ impl Search {
                     (false, limits::FOLLOW_INTERVAL)
                 }
             };
+            let mut has_postponed_texts = false;
             if has_all_names && reading.is_empty() {
                 let (all, now) = (Arc::clone(&index), service.now_micros());
                 let waiting = on_blocking_thread(move || all.waiting_accounts(now)).await?;
-                if let Some(account) = turns.next(&waiting) {
+                has_postponed_texts =
+                    !waiting.is_empty() && follower.room().await != IndexRoom::NamesAndTexts;
+                if has_postponed_texts {
+                    worker.failed("the data folder has no room to index more texts");
+                } else if let Some(account) = turns.next(&waiting) {
                     let index = Arc::clone(&index);
                     let unread = on_blocking_thread(move || index.unread(account, now)).await?;
                     let fetching = tree_reader::fetch_texts(service.clone(), unread);
                     reading.spawn(async move { (account, fetching.await) });
                 }
             }
-            let has_all_texts = reading.is_empty();
+            let has_all_texts = reading.is_empty() && !has_postponed_texts;
             self.progress.send_replace(IndexProgress {
                 round,
                 has_all_names,

@@ -8,6 +8,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::hash::BuildHasher;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use futures_util::future::{join_all, try_join_all};
@@ -20,6 +21,7 @@ use skep_placement::ids::{DatasourceId, EntryId};
 use skep_raft::workers::{WorkerHandle, WorkerName};
 use tantivy::TantivyError;
 
+use super::disk_room::IndexRoom;
 use super::index::{IndexUpdate, SearchIndex};
 use super::tree_reader::{FetchedText, TreeReader, by_id};
 use super::{IndexingError, limits, on_blocking_thread};
@@ -41,6 +43,7 @@ struct IndexedUntil {
 pub(super) struct FeedFollower {
     service: Service,
     index: Arc<SearchIndex>,
+    folder: PathBuf,
     positions: BTreeMap<u64, IndexedUntil>,
     pending: Vec<IndexUpdate>,
     pending_bytes: usize,
@@ -49,10 +52,26 @@ pub(super) struct FeedFollower {
 
 impl FeedFollower {
     /// Continues from the positions that the index has stored.
-    pub(super) fn new(service: Service, index: Arc<SearchIndex>) -> tantivy::Result<Self> {
+    pub(super) fn new(
+        service: Service,
+        index: Arc<SearchIndex>,
+        folder: &Path,
+    ) -> tantivy::Result<Self> {
         let positions = serde_json::from_str(index.positions()?.as_deref().unwrap_or("{}"))?;
         let worker = service.metadata().worker(WorkerName::Search);
-        Ok(Self { worker, service, index, positions, pending: Vec::new(), pending_bytes: 0 })
+        Ok(Self {
+            worker,
+            service,
+            index,
+            folder: folder.to_owned(),
+            positions,
+            pending: Vec::new(),
+            pending_bytes: 0,
+        })
+    }
+
+    pub(super) async fn room(&self) -> IndexRoom {
+        IndexRoom::measure(&self.folder, self.service.metadata().room_bytes()).await
     }
 
     /// Indexes all changes so far. An unavailable datasource does not stop the others.
@@ -208,6 +227,11 @@ impl FeedFollower {
     async fn commit(&mut self) -> Result<(), TantivyError> {
         if std::mem::take(&mut self.pending_bytes) == 0 {
             return Ok(());
+        }
+        // Searches do not wait for this, and report that their results are incomplete.
+        while self.room().await == IndexRoom::Nothing {
+            self.worker.failed("the data folder has no room for the search index");
+            tokio::time::sleep(limits::FOLLOW_INTERVAL).await;
         }
         let (index, updates) = (Arc::clone(&self.index), std::mem::take(&mut self.pending));
         let positions = serde_json::to_string(&self.positions)?;
