@@ -123,7 +123,10 @@ impl Clocks {
 
     /// Returns this node's wall clock minus its monotonic clock.
     pub(super) fn own_ahead(&self) -> i64 {
-        difference(self.own.now_micros(), self.monotonic()).unwrap_or(i64::MAX)
+        // If the thread is suspended between the two readings, the result is too low, and changes
+        // would get stamps from before they were requested.
+        let read = || difference(self.own.now_micros(), self.monotonic()).unwrap_or(i64::MAX);
+        read().max(read())
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<NodeId, ClockReading>> {
