@@ -2,6 +2,8 @@
 //!
 //! 64-bit numbers are sent as strings. Every error is a JSON `restError`, even if no route matched.
 
+use std::sync::LazyLock;
+
 use axum::extract::{FromRequest, Request};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
@@ -23,6 +25,7 @@ use crate::refusals::Refused;
 use crate::request_context::RequestContext;
 use crate::rest::body::{BodyBuffer, BodyProgress, Leftover, streamed};
 use crate::rest::messages::RestError;
+use crate::server::LogAllowance;
 use crate::service::collected_size::CollectedSize;
 
 /// The charges for the bytes of a large body, and for the paths that are parsed from it.
@@ -191,8 +194,13 @@ impl IntoResponse for RestFailure {
 
 /// Logs a failure. Call this once, where the failure is turned into a response.
 pub(crate) fn log(failure: &Failure) {
-    if failure.is_fault() {
-        tracing::warn!(code = failure.code.name(), detail = %failure.detail, "a request failed");
+    // Clients can cause faults at will while a disk is full, and the log may be on that disk.
+    static ALLOWANCE: LazyLock<LogAllowance> = LazyLock::new(LogAllowance::default);
+    if failure.is_fault() && ALLOWANCE.take(tokio::time::Instant::now()).is_some() {
+        // A long detail starts with a path, and ends with the cause.
+        let start = failure.detail.len().saturating_sub(limits::PATH_LOGGED_BYTES);
+        let detail = &failure.detail[failure.detail.floor_char_boundary(start)..];
+        tracing::warn!(code = failure.code.name(), %detail, "a request failed");
     } else {
         tracing::debug!(
             code = failure.code.name(),
