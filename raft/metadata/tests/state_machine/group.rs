@@ -147,6 +147,12 @@ pub(crate) fn id(number: u64) -> bytes::Bytes {
     bytes.into()
 }
 
+/// Converts a number to an id with a lineage of its own, as a random id has. Those of [`id`] start
+/// like the root's, so a restore cannot relate an entry that it recreates to them.
+pub(crate) fn entry_id(number: u64) -> bytes::Bytes {
+    [number.to_be_bytes(); 2].concat().into()
+}
+
 /// Parses a slash-separated path from the root.
 pub(crate) fn path(text: &str) -> Option<EntryPath> {
     let names = text.split('/').filter(|name| !name.is_empty()).map(str::to_owned).collect();

@@ -1,6 +1,6 @@
 //! The reference model of the state machine: a tree and its versions as a map of paths.
 
-use super::group::id;
+use super::group::{entry_id, id};
 use super::steps::{Place, Step};
 use bytes::Bytes;
 use std::collections::BTreeMap;
@@ -277,9 +277,9 @@ impl Model {
         let missing: Vec<usize> =
             (1..at.len()).filter(|length| !self.exists(&at[..*length])).collect();
         for (length, number) in missing.into_iter().zip(first + 1..) {
-            self.make_folder(&at[..length], id(number));
+            self.make_folder(&at[..length], entry_id(number));
         }
-        self.make_folder(at, id(first));
+        self.make_folder(at, entry_id(first));
         true
     }
 
@@ -289,7 +289,7 @@ impl Model {
         }
         let token = match self.nodes.get(at) {
             Some(node) => node.token,
-            None => self.new_token(Some(id(first))),
+            None => self.new_token(Some(entry_id(first))),
         };
         let versions = self.versions.entry(token).or_default();
         if let Some(last) = versions.last_mut() {
@@ -343,7 +343,7 @@ impl Model {
         }
         if !self.exists(&bin) {
             self.bins_made += 1;
-            self.make_folder(&bin, id(first));
+            self.make_folder(&bin, entry_id(first));
         }
         let name = at.last().unwrap();
         let names =

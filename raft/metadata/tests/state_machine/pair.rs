@@ -1,6 +1,6 @@
 //! Applies the same steps to a group and to the model, and compares the results.
 
-use super::group::{Group, id, path, put_of, tree};
+use super::group::{Group, entry_id, id, path, put_of, tree};
 use super::model::Model;
 use super::steps::{Place, Step};
 use bytes::Bytes;
@@ -231,10 +231,10 @@ fn alone(step: &Step, first: u64, model: &Model) -> tree_command::What {
 fn batch_step_of(step: &Step, first: u64, model: &Model) -> Option<batch_step::What> {
     Some(match step {
         Step::MakeFolder { at, recursive } => {
-            let parents = (first + 1..first + 5).map(id).collect();
+            let parents = (first + 1..first + 5).map(entry_id).collect();
             let folder = CreateFolder {
                 path: path(&text(at)),
-                entry: id(first),
+                entry: entry_id(first),
                 recursive: *recursive,
                 parents,
                 ..Default::default()
@@ -245,7 +245,7 @@ fn batch_step_of(step: &Step, first: u64, model: &Model) -> Option<batch_step::W
             let from = new_content::From::Inlined(bytes.clone().into());
             batch_step::What::PutFile(put_of(
                 &text(at),
-                id(first),
+                entry_id(first),
                 id(first + 1),
                 bytes.len() as u64,
                 from,
@@ -268,7 +268,7 @@ fn batch_step_of(step: &Step, first: u64, model: &Model) -> Option<batch_step::W
         Step::Recycle { at } => batch_step::What::DeleteEntry(DeleteEntry {
             path: path(&text(at)),
             recycle_root: path("/"),
-            bin: id(first),
+            bin: entry_id(first),
             recycle_note_json: "\"note\"".to_owned(),
             ..DeleteEntry::default()
         }),
@@ -282,7 +282,7 @@ fn batch_step_of(step: &Step, first: u64, model: &Model) -> Option<batch_step::W
             let (of_entry, of_version) = known.unwrap_or_else(|| (id(1), id(2)));
             let made = UseVersion {
                 path: path(&text(to)),
-                entry: id(first),
+                entry: entry_id(first),
                 version: id(first + 1),
                 of_entry,
                 of_version,

@@ -278,6 +278,20 @@ fn an_entry_is_deleted_before_its_folder_leaves_a_newer_one() {
     assert_eq!(first.path.as_ref().unwrap().base, file);
 }
 
+#[test]
+fn steps_recreate_a_folder_in_a_recycle_bin_only_once() {
+    let place = |text: &str| text.split('/').map(str::to_owned).collect();
+    let steps = [
+        Step::MakeFolder { at: place("b/a"), recursive: true },
+        Step::Recycle { at: place("b") },
+        Step::Delete { at: place("recycle_bin") },
+    ];
+    let (mut pair, written) = taken(&steps.map(|step| (step, 0))).unwrap();
+    let (at, then) = pair.past[pair.past.len() - 2].clone();
+    restore_in_steps(&mut pair.group, at, 1);
+    assert_eq!(plain_now(&pair.group), plain_then(&then, &written));
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 200, ..ProptestConfig::default() })]
 
