@@ -27,7 +27,7 @@ mod through_shares;
 mod uploads;
 
 /// The id of the workspace `common-files`.
-const COMMON: &str = "04040404-0404-0404-0404-040404040404";
+pub(crate) const COMMON: &str = "04040404-0404-0404-0404-040404040404";
 
 /// A node with an administrator and two standard users.
 struct Office {

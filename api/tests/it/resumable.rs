@@ -154,6 +154,22 @@ async fn sizes_and_the_number_of_open_uploads_are_limited() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_parts_of_another_account_do_not_block_a_folder() {
+    let node = Node::start().await;
+    let (admin, bob) = (node.admin().await, node.person("bob").await);
+    let workspace = crate::access::COMMON;
+    let action = json!({"Name": "quota", "Value": (4 * PART).to_string()});
+    let quota = json!({"RoleID": "ROOT_GROUP", "WorkspaceID": workspace, "Action": action});
+    node.call_as(&admin, "PUT", "/a/acl", quota).await;
+    let upload = TestUpload::open(&node, 3 * PART).await;
+    assert_eq!([upload.send(0).await.status, upload.send(1).await.status], [200; 2]);
+    assert_eq!(try_open(&node, 3 * PART, PART).await.status, 422);
+    let other = json!({"Path": "common-files/other", "Size": 3 * PART, "PartBytes": PART});
+    assert_eq!(node.status_as(&bob, "POST", "/a/skep/uploads", other).await, 200);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn open_uploads_do_not_exceed_the_quota_together() {
     let node = Node::start().await;
     let quota = json!({"Attributes": {"skep:quota_bytes": (4 * PART).to_string()}});

@@ -2,9 +2,12 @@
 //! upload's *claim* describes the space that its file will need, and the quotas that apply.
 //!
 //! Invariant: an upload stores a part only if the quota has room for its whole file, in addition to
-//! the folder's files and the parts that other uploads have already stored. An upload that has
-//! stored nothing therefore reserves no space. If there is room for only one of two uploads, one of
-//! them can still finish.
+//! the folder's files and the parts that its account's other uploads have already stored. An upload
+//! that has stored nothing therefore reserves no space. If there is room for only one of two
+//! uploads, one of them can still finish.
+//!
+//! Only its sender can abort an upload. So the parts of other accounts do not count, and those of
+//! external users do not count for their owner. Otherwise a removed member could block the folder.
 
 use skep_placement::ids::ContentId;
 
@@ -42,7 +45,7 @@ pub(super) fn check(
     let Some(claim) = &upload.claim else { return Ok(()) };
     for quota in &claim.quotas {
         let Some(folder) = &quota.folder else { continue };
-        let others = stored_by_others(transaction, content, folder)?;
+        let others = stored_by_others(transaction, content, upload, folder)?;
         let used = folder_usage(transaction, folder)?.map_or(0, |(_, sums)| sums.bytes);
         let own = used.saturating_sub(claim.replaced_bytes).saturating_add(claim.bytes);
         if others > 0 && own.saturating_add(others) > quota.bytes_max {
@@ -56,16 +59,24 @@ pub(super) fn check(
 fn stored_by_others(
     transaction: &Transaction<'_>,
     own: ContentId,
+    upload: &UploadRecord,
     folder: &EntryPath,
 ) -> Result<u64, StateError> {
     let mut bytes = 0_u64;
     for row in read::rows::<UploadExpiryKey>(transaction.state(), &[], Direction::Forward) {
         let content = row?.0.content;
         let record = read::expect(transaction.state(), &ContentKey { content })?;
-        let quotas = record.upload.and_then(|upload| upload.claim).unwrap_or_default().quotas;
+        let other = record.upload.filter(|other| {
+            other.account == upload.account && (is_external(upload) || !is_external(other))
+        });
+        let quotas = other.and_then(|other| other.claim).unwrap_or_default().quotas;
         if content != own && quotas.iter().any(|quota| quota.folder.as_ref() == Some(folder)) {
             bytes = bytes.saturating_add(record.size);
         }
     }
     Ok(bytes)
+}
+
+fn is_external(upload: &UploadRecord) -> bool {
+    upload.owner.as_ref().is_some_and(|sender| sender.user != upload.account)
 }
