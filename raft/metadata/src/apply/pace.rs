@@ -93,7 +93,7 @@ pub(super) fn count(
     }
     let reads = transaction.reads();
     let free =
-        if transaction.is_contended() { limits::READS_FREE } else { limits::READS_WITHOUT_PAUSE };
+        if transaction.is_contended() { limits::READS_FREE } else { limits::READS_FREE_ALONE };
     let Some(key) = key_of(transaction).filter(|_| reads > free) else { return Ok(()) };
     let cost = (reads as u64).saturating_mul(SECOND) / limits::READS_PER_SECOND as u64;
     let now = transaction.clock();

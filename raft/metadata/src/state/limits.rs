@@ -14,10 +14,12 @@ pub(crate) const ENTRIES_TOUCHED_MAX: u64 = 10_000;
 pub(crate) const WRITTEN_BYTES_MAX: usize = 64 << 20;
 /// The maximum number of store reads that a user's command may make. All other commands of the
 /// group wait while it runs.
-pub(crate) const READS_MAX: usize = 3_000_000;
+pub(crate) const READS_MAX: usize = 1_500_000;
 /// The number of store reads that an account's commands can make in a burst before the account must
 /// pause (see `apply::pace`).
-pub(crate) const READS_WITHOUT_PAUSE: usize = 1_000_000;
+pub(crate) const READS_WITHOUT_PAUSE: usize = 500_000;
+/// The number of reads of a log entry that count towards no pause while nobody else is waiting.
+pub(crate) const READS_FREE_ALONE: usize = 1_000_000;
 /// The number of reads up to which a command never counts towards a pause.
 pub(crate) const READS_FREE: usize = 256;
 /// The number of reads after which an account starts no further command in a contended log entry.

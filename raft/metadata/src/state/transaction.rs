@@ -328,7 +328,7 @@ impl<'a> Transaction<'a> {
     /// Returns true if others are waiting for the group, or if the earlier commands of this log
     /// entry have already made many reads.
     pub(crate) fn is_contended(&self) -> bool {
-        self.contended || self.overlay.earlier_reads > limits::READS_WITHOUT_PAUSE
+        self.contended || self.overlay.earlier_reads > limits::READS_FREE_ALONE
     }
 
     pub(crate) fn rights_index(&self) -> u64 {
