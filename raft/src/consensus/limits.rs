@@ -78,6 +78,11 @@ pub const RECENT_WRITES_FADE_INTERVAL: Duration = Duration::from_secs(9_000);
 
 /// The recent metadata that an account may write however little room is left above the floor.
 pub const RECENT_WRITES_BYTES_FREE: u64 = 32 * 1024 * 1024;
+/// The room that a copy or a batch takes while it is in flight. That is four times the rows that it
+/// may write: they raise the account's count, lower the room, and reach the disk late.
+pub const LARGE_WRITE_ROOM_BYTES: u64 = 256 << 20;
+/// The number of steps up to which a batch needs no such room.
+pub const SMALL_BATCH_STEPS: usize = 4;
 
 /// The divisor of the free space that an account's deletions and revocations may take while the
 /// disk counts as full for it.

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use skep_metadata::wire::meta::v1::{Command, command, identity_command};
 use skep_placement::ids::RecordId;
 use tokio::time::Instant;
 
@@ -16,9 +17,30 @@ use crate::consensus::limits;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RecentWrites(Arc<Mutex<WrittenBytes>>);
 
+/// The holder of one count. An account's external users have a count of their own. Otherwise they
+/// could use up the room that their owner needs to shut them out.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct MetadataWriter {
+    pub(crate) account: RecordId,
+    is_external: bool,
+}
+
+impl MetadataWriter {
+    /// Returns the writer of a command, or `None` for the cluster's own commands. Clients cause
+    /// the audit lines of reads and refusals, so all of those together count as one more account.
+    pub(crate) fn of(command: &Command) -> Option<Self> {
+        let is_audit = command.actor.is_none()
+            && matches!(&command.what, Some(command::What::Identity(identity))
+            if matches!(identity.what, Some(identity_command::What::NoteRefusal(_))));
+        let account = command.charged_account().or_else(|| is_audit.then(RecordId::default))?;
+        let is_external = command.actor.as_ref().is_some_and(|it| it.user != account.0.as_slice());
+        Some(Self { account, is_external })
+    }
+}
+
 #[derive(Debug, Default)]
 struct WrittenBytes {
-    of_accounts: BTreeMap<RecordId, AccountWrites>,
+    of_accounts: BTreeMap<MetadataWriter, AccountWrites>,
     faded_at: Option<Instant>,
 }
 
@@ -27,23 +49,41 @@ struct AccountWrites {
     bytes: u64,
     /// The part that was written since the disk has counted as full for the account, if it does.
     while_full: Option<u64>,
+    /// Each [`LargeWrite`] of the account holds a clone of this.
+    large_writes: Arc<()>,
+}
+
+/// The room that is set aside for a copy or a batch, until this is dropped.
+#[derive(Debug, Default)]
+pub(crate) struct LargeWrite {
+    _counted: Option<Arc<()>>,
 }
 
 impl RecentWrites {
-    pub(crate) fn add(&self, account: RecordId, bytes: u64) {
+    pub(crate) fn add(&self, writer: MetadataWriter, bytes: u64) {
         let mut written = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let own = written.of_accounts.entry(account).or_default();
+        let own = written.of_accounts.entry(writer).or_default();
         own.bytes += bytes;
         own.while_full = own.while_full.map(|before| before + bytes);
     }
 
     /// Returns `None` if an account has written less than `allowed` bytes. Otherwise the disk
     /// counts as full for it, and this returns the bytes that it has written since.
-    pub(crate) fn bytes_while_full(&self, account: RecordId, allowed: u64) -> Option<u64> {
+    pub(crate) fn bytes_while_full(&self, writer: MetadataWriter, allowed: u64) -> Option<u64> {
         let mut written = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let own = written.of_accounts.entry(account).or_default();
+        let own = written.of_accounts.entry(writer).or_default();
         own.while_full = (own.bytes >= allowed).then(|| own.while_full.unwrap_or(0));
         own.while_full
+    }
+
+    /// Sets room aside for a command whose rows can be counted only after it has been applied.
+    /// Returns `None` if the writer's earlier ones may yet use up the `allowed` bytes.
+    pub(crate) fn begin_large(&self, writer: MetadataWriter, allowed: u64) -> Option<LargeWrite> {
+        let mut written = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let own = written.of_accounts.entry(writer).or_default();
+        let earlier = Arc::strong_count(&own.large_writes) as u64 - 1;
+        (earlier == 0 || own.bytes + earlier * limits::LARGE_WRITE_ROOM_BYTES < allowed)
+            .then(|| LargeWrite { _counted: Some(Arc::clone(&own.large_writes)) })
     }
 
     /// Forgets a hundredth of each count, if that is due.
@@ -54,7 +94,7 @@ impl RecentWrites {
             let faded = |bytes: u64| bytes - bytes.div_ceil(100);
             written.of_accounts.retain(|_, own| {
                 (own.bytes, own.while_full) = (faded(own.bytes), own.while_full.map(faded));
-                own.bytes > 0
+                own.bytes > 0 || Arc::strong_count(&own.large_writes) > 1
             });
         }
     }

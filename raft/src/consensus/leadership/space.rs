@@ -14,7 +14,7 @@ use skep_metadata::wire::meta::v1::{
 };
 use tokio::time::Instant;
 
-use super::recent_writes::RecentWrites;
+use super::recent_writes::{LargeWrite, MetadataWriter, RecentWrites};
 use crate::consensus::limits;
 use crate::options::{FREE_SPACE_FLOOR_BYTES_MAX, FreeSpace};
 
@@ -60,20 +60,36 @@ impl SpaceGauge {
         self.room_bytes.load(Ordering::Relaxed)
     }
 
+    /// Sets room aside if a command can write far more than its size. Returns `None` if it must
+    /// wait for its account's earlier ones, which could otherwise pass the floor all at once.
+    pub(crate) fn set_room_aside(&self, command: &Command) -> Option<LargeWrite> {
+        let is_large = match &command.what {
+            Some(command::What::Tree(TreeCommand { what: Some(what) })) => match what {
+                tree_command::What::Batch(batch) => batch.steps.len() > limits::SMALL_BATCH_STEPS,
+                _ => matches!(what, tree_command::What::CopyEntry(_)),
+            },
+            _ => false,
+        };
+        match MetadataWriter::of(command).filter(|_| is_large) {
+            Some(writer) => self.recent_writes.begin_large(writer, self.room_bytes()),
+            None => Some(LargeWrite::default()),
+        }
+    }
+
     /// Returns true if the current free space allows a command to be proposed.
     pub(crate) fn admits(&self, command: &Command) -> bool {
-        let Some(account) = command.charged_account() else {
+        let Some(writer) = MetadataWriter::of(command) else {
             return !self.is_low() || is_allowed_when_full(command);
         };
         let room = self.room_bytes().max(limits::RECENT_WRITES_BYTES_FREE);
         let allowed = if self.is_low() { 0 } else { room };
-        let Some(used) = self.recent_writes.bytes_while_full(account, allowed) else { return true };
+        let Some(used) = self.recent_writes.bytes_while_full(writer, allowed) else { return true };
         // Even a rejected deletion takes room, in the Raft log and in the audit log.
         let reserve = self.free_bytes.load(Ordering::Relaxed) / limits::RESERVE_SHARE_DIVISOR;
         let is_admitted =
             is_allowed_when_full(command) && used <= reserve.max(limits::RESERVE_SHARE_BYTES_MIN);
         if is_admitted {
-            self.recent_writes.add(account, prost::Message::encoded_len(command) as u64);
+            self.recent_writes.add(writer, prost::Message::encoded_len(command) as u64);
         }
         is_admitted
     }
@@ -208,9 +224,9 @@ fn is_allowed_identity_command(what: &identity_command::What) -> bool {
 mod tests {
     use super::*;
     use skep_metadata::wire::meta::v1::{
-        BatchStep, ChangeMembers, ContinueScan, DeleteEntry, DeleteNamespace, DeleteShare,
-        DeletesDone, HoldsStill, JobRecord, PutFile, PutGrant, PutShare, PutToken, ReportDamage,
-        ReportJob, SetPassword, TakeContentsApart, TreeBatch,
+        Actor, BatchStep, ChangeMembers, ContinueScan, DeleteEntry, DeleteNamespace, DeleteShare,
+        DeletesDone, HoldsStill, JobRecord, NoteRefusal, PutFile, PutGrant, PutShare, PutToken,
+        ReportDamage, ReportJob, SetPassword, TakeContentsApart, TreeBatch,
     };
 
     struct Fixed(u64, u64);
@@ -253,6 +269,15 @@ mod tests {
     fn batch(steps: Vec<batch_step::What>) -> Command {
         let steps = steps.into_iter().map(|what| BatchStep { what: Some(what) }).collect();
         tree(tree_command::What::Batch(TreeBatch { steps }))
+    }
+
+    /// Returns a deletion by a user of account 1.
+    fn deletion_by(user: u8) -> Command {
+        Command {
+            account: vec![1; 16].into(),
+            actor: Some(Actor { user: vec![user; 16].into(), ..Actor::default() }),
+            ..tree(tree_command::What::DeleteEntry(DeleteEntry::default()))
+        }
     }
 
     fn full() -> SpaceGauge {
@@ -335,7 +360,9 @@ mod tests {
             gauge.admits(&Command { account: vec![account; 16].into(), ..tree(what) })
         };
         let put = || tree_command::What::PutFile(PutFile::default());
-        gauge.recent_writes.add(skep_placement::ids::RecordId([1; 16]), 951 << 20);
+        gauge
+            .recent_writes
+            .add(MetadataWriter::of(&deletion_by(1)).expect("it has an account"), 951 << 20);
         assert!(!admits(1, put()) && admits(2, put()));
         assert!(admits(1, tree_command::What::DeleteEntry(DeleteEntry::default())));
         gauge.recent_writes.fade(Instant::now() + limits::RECENT_WRITES_FADE_INTERVAL);
@@ -350,8 +377,42 @@ mod tests {
             gauge.admits(&Command { account: vec![account; 16].into(), ..delete })
         };
         assert!(may_delete(1));
-        gauge.recent_writes.add(skep_placement::ids::RecordId([1; 16]), 10 << 20);
+        gauge
+            .recent_writes
+            .add(MetadataWriter::of(&deletion_by(1)).expect("it has an account"), 10 << 20);
         assert!(!may_delete(1) && may_delete(2));
+    }
+
+    #[test]
+    fn external_users_cannot_use_up_their_owners_reserve() {
+        let (gauge, external) = (full(), deletion_by(2));
+        assert!((0..1_000_000).any(|_| !gauge.admits(&external)));
+        assert!(!gauge.admits(&deletion_by(3)) && gauge.admits(&deletion_by(1)));
+    }
+
+    #[test]
+    fn large_commands_run_side_by_side_only_if_all_of_them_fit() {
+        let large = batch(vec![batch_step::What::PutFile(PutFile::default()); 100]);
+        let of = |account: u8| Command { account: vec![account; 16].into(), ..large.clone() };
+        for (free_mib, at_once) in [(200, 1), (1_100, 4)] {
+            let gauge = SpaceGauge::new(Arc::new(Fixed(free_mib << 20, 2_000 << 20)), 5);
+            let mut held: Vec<_> = (0..20).filter_map(|_| gauge.set_room_aside(&of(1))).collect();
+            assert_eq!(held.len(), at_once);
+            assert!(gauge.set_room_aside(&of(2)).is_some());
+            assert!(gauge.set_room_aside(&deletion_by(1)).is_some());
+            held.pop();
+            assert!(gauge.set_room_aside(&of(1)).is_some());
+        }
+    }
+
+    #[test]
+    fn the_audit_lines_of_reads_and_refusals_leave_room_for_files() {
+        let gauge = SpaceGauge::new(Arc::new(Fixed(1_050 << 20, 2_000 << 20)), 5);
+        let lines = identity(identity_command::What::NoteRefusal(NoteRefusal::default()));
+        assert!(gauge.admits(&lines));
+        gauge.recent_writes.add(MetadataWriter::of(&lines).expect("they are counted"), 951 << 20);
+        assert!(!gauge.admits(&lines));
+        assert!(gauge.admits(&tree(tree_command::What::PutFile(PutFile::default()))));
     }
 
     #[test]

@@ -23,7 +23,7 @@ use super::replica_state::ReplicaState;
 use super::state_machine::StateMachine;
 use crate::consensus::leadership::clocks::Clocks;
 use crate::consensus::leadership::cluster_time;
-use crate::consensus::leadership::recent_writes::RecentWrites;
+use crate::consensus::leadership::recent_writes::{LargeWrite, RecentWrites};
 use crate::consensus::limits;
 use crate::consensus::requests::queue_room::{QueuePlace, QueueRoom};
 use crate::fair_share::FairShares;
@@ -108,9 +108,14 @@ impl Batcher {
     ///
     /// # Cancel safety
     /// The command may still be applied after the future is dropped.
-    pub(crate) async fn propose(&self, proposal: Proposal) -> Result<Outcome, NoOutcome> {
+    pub(crate) async fn propose(
+        &self,
+        proposal: Proposal,
+        disk_room: LargeWrite,
+    ) -> Result<Outcome, NoOutcome> {
         let bytes = proposal.encoded_len();
-        let room = self.room.take(&proposal, bytes).ok_or(NoOutcome::Busy)?;
+        let mut room = self.room.take(&proposal, bytes).ok_or(NoOutcome::Busy)?;
+        room.on_disk = disk_room;
         let (answer, outcome) = oneshot::channel();
         self.queue.try_send(QueuedCommand { proposal, bytes, answer, room }).map_err(|error| {
             match error {
@@ -263,8 +268,8 @@ fn distribute(payload: Bytes, callers: EntryCallers, writes: &RecentWrites) {
         }
     };
     for ((_, room), bytes) in callers.iter().zip(written_bytes) {
-        if let Some(account) = room.account {
-            writes.add(account, bytes);
+        if let Some(writer) = room.writer {
+            writes.add(writer, bytes);
         }
     }
     for ((caller, _room), outcome) in callers.into_iter().zip(outcomes) {

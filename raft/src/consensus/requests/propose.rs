@@ -288,10 +288,9 @@ impl Context {
         if self.log.pressure().borrow().full {
             return Err(NoOutcome::Busy);
         }
-        if !proposal.command.as_ref().is_some_and(|command| self.space.admits(command)) {
-            return Err(NoOutcome::NoSpace);
-        }
-        replica.batcher.propose(proposal).await
+        let command = proposal.command.as_ref().filter(|command| self.space.admits(command));
+        let disk_room = self.space.set_room_aside(command.ok_or(NoOutcome::NoSpace)?);
+        replica.batcher.propose(proposal, disk_room.ok_or(NoOutcome::Busy)?).await
     }
 
     /// Waits until this node learns of a new leader other than the destination. Without

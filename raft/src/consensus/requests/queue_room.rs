@@ -6,9 +6,10 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use skep_metadata::wire::meta::v1::{Command, Proposal};
+use skep_metadata::wire::meta::v1::Proposal;
 use skep_placement::ids::RecordId;
 
+use crate::consensus::leadership::recent_writes::{LargeWrite, MetadataWriter};
 use crate::consensus::limits;
 
 /// The room in one queue. Clones share it.
@@ -25,20 +26,21 @@ struct QueuedBytes {
 #[derive(Debug)]
 pub(crate) struct QueuePlace {
     room: QueueRoom,
-    pub(crate) account: Option<RecordId>,
+    pub(crate) writer: Option<MetadataWriter>,
     bytes: usize,
+    pub(crate) on_disk: LargeWrite,
 }
 
 impl QueueRoom {
     /// Takes room for a proposal of this size. Returns `None` if there is none for its account.
     pub(crate) fn take(&self, proposal: &Proposal, bytes: usize) -> Option<QueuePlace> {
-        let account = proposal.command.as_ref().and_then(Command::charged_account);
+        let writer = proposal.command.as_ref().and_then(MetadataWriter::of);
         let bytes = bytes.max(limits::WAITING_COMMAND_BYTES_MIN);
         let mut queued = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if queued.total + bytes > limits::WAITING_BYTES_MAX {
             return None;
         }
-        if let Some(account) = account {
+        if let Some(MetadataWriter { account, .. }) = writer {
             let held = queued.of_accounts.get(&account).unwrap_or(&0) + bytes;
             if held > limits::WAITING_BYTES_PER_ACCOUNT_MAX {
                 return None;
@@ -46,7 +48,7 @@ impl QueueRoom {
             queued.of_accounts.insert(account, held);
         }
         queued.total += bytes;
-        Some(QueuePlace { room: self.clone(), account, bytes })
+        Some(QueuePlace { room: self.clone(), writer, bytes, on_disk: LargeWrite::default() })
     }
 }
 
@@ -54,7 +56,7 @@ impl Drop for QueuePlace {
     fn drop(&mut self) {
         let mut queued = self.room.0.lock().unwrap_or_else(PoisonError::into_inner);
         queued.total -= self.bytes;
-        if let Some(account) = self.account
+        if let Some(MetadataWriter { account, .. }) = self.writer
             && let Some(held) = queued.of_accounts.get_mut(&account)
         {
             *held -= self.bytes;
@@ -67,7 +69,9 @@ impl Drop for QueuePlace {
 
 #[cfg(test)]
 mod tests {
-    use super::{Command, Proposal, QueueRoom, limits};
+    use skep_metadata::wire::meta::v1::Command;
+
+    use super::{Proposal, QueueRoom, limits};
 
     #[test]
     fn one_account_leaves_room_for_others() {
