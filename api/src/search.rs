@@ -9,6 +9,7 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use skep_placement::ids::RecordId;
 use skep_raft::workers::WorkerName;
@@ -26,6 +27,7 @@ mod follower;
 mod index;
 pub(crate) mod limits;
 mod request;
+mod rescan_queue;
 mod text;
 mod text_turns;
 mod tree_reader;
@@ -118,7 +120,8 @@ impl Search {
             let round = *requested.borrow_and_update();
             self.progress.send_modify(|progress| progress.busy_since = Some(Instant::now()));
             let added = follower.add_texts(std::mem::take(&mut texts)).await;
-            let (has_all_names, interval) = match (added, follower.catch_up().await) {
+            let (has_read_feeds, interval) = match (added, follower.catch_up().await) {
+                (Ok(()), Ok(_)) if follower.rescans() > 0 => (true, Duration::ZERO),
                 (Ok(()), Ok(true)) => (true, limits::BUSY_FOLLOW_INTERVAL),
                 (Ok(()), Ok(false)) => (true, limits::FOLLOW_INTERVAL),
                 (Err(IndexingError::Files(error)), _) | (_, Err(IndexingError::Files(error))) => {
@@ -127,11 +130,20 @@ impl Search {
                 (Err(error), _) | (_, Err(error)) => {
                     tracing::debug!(%error, "the search index is behind");
                     worker.failed(error);
-                    (false, limits::FOLLOW_INTERVAL)
+                    // The rescans of the other datasources must go on.
+                    let is_busy = follower.rescans() > 0;
+                    (
+                        false,
+                        if is_busy {
+                            limits::BUSY_FOLLOW_INTERVAL
+                        } else {
+                            limits::FOLLOW_INTERVAL
+                        },
+                    )
                 }
             };
             let mut has_postponed_texts = false;
-            if has_all_names && reading.is_empty() {
+            if has_read_feeds && reading.is_empty() {
                 let (all, now) = (Arc::clone(&index), service.now_micros());
                 let waiting = on_blocking_thread(move || all.waiting_accounts(now)).await?;
                 has_postponed_texts =
@@ -148,7 +160,7 @@ impl Search {
             let has_all_texts = reading.is_empty() && !has_postponed_texts;
             self.progress.send_replace(IndexProgress {
                 round,
-                has_all_names,
+                has_all_names: has_read_feeds && follower.rescans() == 0,
                 has_all_texts,
                 busy_since: None,
             });

@@ -3,11 +3,14 @@
 //! A change in the feed only says which entry to look at. The entry is then indexed as it is now,
 //! so handling a change twice does no harm.
 //!
-//! Invariant: a feed position is saved only together with, or after, the index updates for all
-//! changes up to it, so a crash never skips a change.
+//! The descendants of a moved folder are rescanned later, a slice in each round, so the size of a
+//! folder does not delay the changes that follow its move.
+//!
+//! Invariant: a feed position is saved only together with, or after, the index updates and the
+//! queued rescans for all changes up to it. A page leaves its queue only after its updates are
+//! pending. A crash therefore never skips a change.
 
-use std::collections::{BTreeMap, HashMap};
-use std::hash::BuildHasher;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -15,7 +18,7 @@ use futures_util::future::{join_all, try_join_all};
 use serde::{Deserialize, Serialize};
 use skep_metadata::state::namespace::TAGS;
 use skep_metadata::wire::meta::v1::{
-    ChangeKind, ChangeRecord, ChangesPage, ChangesQuery, EntryKind, ListQuery, answer, query,
+    ChangeKind, ChangeRecord, ChangesPage, ChangesQuery, EntryKind,
 };
 use skep_placement::ids::{DatasourceId, EntryId};
 use skep_raft::workers::{WorkerHandle, WorkerName};
@@ -23,20 +26,54 @@ use tantivy::TantivyError;
 
 use super::disk_room::IndexRoom;
 use super::index::{IndexUpdate, SearchIndex};
-use super::tree_reader::{FetchedText, TreeReader, by_id};
+use super::rescan_queue::RescanQueue;
+use super::tree_reader::{FetchedText, TreeReader, descendants_of};
 use super::{IndexingError, limits, on_blocking_thread};
 use crate::service::Service;
 use crate::service::tree::entry_id;
 
 /// The point up to which one datasource is indexed.
-#[derive(Clone, Copy, Debug, Default, Deserialize, Serialize)]
+#[derive(Debug, Default, Deserialize, Serialize)]
 struct IndexedUntil {
     generation: u64,
     index: u64,
     sub: u32,
-    /// The log index at which a folder was last listed. A listing can miss a member that is renamed
-    /// between its pages, so a folder that was renamed up to this index is listed again.
+    /// The log index at which a listing was last continued.
     listed_at: u64,
+    #[serde(default)]
+    small: RescanQueue,
+    #[serde(default)]
+    large: RescanQueue,
+}
+
+/// The choice between the two queues, which keep small folders from waiting for large ones. Every
+/// folder starts as a small one, and is measured when its turn comes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum RescanSize {
+    Small,
+    Large,
+}
+
+impl IndexedUntil {
+    fn queue(&mut self, size: RescanSize) -> &mut RescanQueue {
+        match size {
+            RescanSize::Small => &mut self.small,
+            RescanSize::Large => &mut self.large,
+        }
+    }
+
+    /// Returns true if the change at the log index `index` can leave descendants out of date.
+    fn needs_rescan(&self, index: u64, change: &ChangeRecord) -> bool {
+        if change.kind() != ChangeKind::Moved || change.entry_kind() != EntryKind::Folder {
+            return false;
+        }
+        let (Some(from), Some(to)) = (&change.from, &change.to) else { return true };
+        // A rename changes no ancestors, but a listing can miss a member that is renamed between
+        // its pages.
+        from.parent != to.parent
+            || index <= self.listed_at
+            || [&self.small, &self.large].iter().any(|queue| queue.is_between_pages(&to.parent))
+    }
 }
 
 /// The only writer of the index.
@@ -74,22 +111,32 @@ impl FeedFollower {
         IndexRoom::measure(&self.folder, self.service.metadata().room_bytes()).await
     }
 
-    /// Indexes all changes so far. An unavailable datasource does not stop the others.
-    /// Returns true if it had to change the index.
+    /// Returns the number of folders that are queued for a rescan.
+    pub(super) fn rescans(&self) -> usize {
+        self.positions.values().map(|until| until.small.len() + until.large.len()).sum()
+    }
+
+    /// Indexes all changes so far, and a slice of the rescans. An unavailable datasource does not
+    /// stop the others. Returns true if it had to change the index.
     pub(super) async fn catch_up(&mut self) -> Result<bool, IndexingError> {
-        let datasources = self.service.metadata().system_stale().datasources();
-        let datasources = datasources.map_err(|error| IndexingError::Cluster(error.into()))?;
-        let mut result = Ok(());
-        for datasource in datasources {
-            let tree = TreeReader {
-                service: self.service.clone(),
-                datasource: DatasourceId(datasource.id),
+        let (trees, mut result) = (self.trees()?, Ok(()));
+        // The rescans of a deleted datasource would never finish.
+        self.positions.retain(|id, until| {
+            until.small.len() + until.large.len() == 0
+                || trees.iter().any(|tree| tree.datasource.0 == *id)
+        });
+        for tree in trees {
+            let round = async {
+                self.follow(&tree).await?;
+                self.rescan_slice(&tree, RescanSize::Small).await?;
+                self.rescan_slice(&tree, RescanSize::Large).await
             };
-            match self.follow(&tree).await {
+            match round.await {
                 Err(IndexingError::Files(error)) => return Err(error.into()),
                 followed => result = result.and(followed),
             }
         }
+        self.worker.set_queue(self.rescans() as u64);
         let has_changes = !self.pending.is_empty();
         self.commit().await?;
         result.map(|()| has_changes)
@@ -107,40 +154,46 @@ impl FeedFollower {
         Ok(())
     }
 
+    fn trees(&self) -> Result<Vec<TreeReader>, IndexingError> {
+        let datasources = self.service.metadata().system_stale().datasources();
+        let datasources = datasources.map_err(|error| IndexingError::Cluster(error.into()))?;
+        let tree = |id| TreeReader { service: self.service.clone(), datasource: DatasourceId(id) };
+        Ok(datasources.into_iter().map(|datasource| tree(datasource.id)).collect())
+    }
+
+    fn position(&mut self, tree: &TreeReader) -> &mut IndexedUntil {
+        self.positions.get_mut(&tree.datasource.0).expect("a tree without a position is rebuilt")
+    }
+
     async fn follow(&mut self, tree: &TreeReader) -> Result<(), IndexingError> {
         let mut end_index = None;
-        let mut listed = ListedFolders::default();
         loop {
-            let known = self.positions.get(&tree.datasource.0).copied();
-            let IndexedUntil { index: after_index, sub: after_sub, .. } = known.unwrap_or_default();
+            let known = self.positions.get(&tree.datasource.0);
+            let (after_index, after_sub) = known.map_or((0, 0), |known| (known.index, known.sub));
             let page =
                 tree.changes(ChangesQuery { after_index, after_sub, ..Default::default() }).await?;
-            let usable = known.filter(|known| known.generation == page.generation && !page.too_old);
-            let Some(mut until) = usable else { return self.rebuild(tree, &page).await };
+            if page.too_old || known.is_none_or(|known| known.generation != page.generation) {
+                return self.rebuild(tree, &page).await;
+            }
             let changes = page.changes.into_iter().filter_map(|one| Some((one.index, one.change?)));
-            let changes = changes.filter(|(_, change)| affects_search(change));
+            let changes =
+                changes.filter(|(_, change)| affects_search(change) && !is_staged(change));
             let changes: Vec<(u64, ChangeRecord)> = changes.collect();
-            self.worker.set_queue(changes.len() as u64);
+            self.worker.set_queue((changes.len() + self.rescans()) as u64);
             for some in changes.chunks(limits::READS_AT_ONCE) {
                 let updates =
                     try_join_all(some.iter().map(|(_, change)| tree.update(change))).await?;
                 for ((index, change), update) in some.iter().zip(updates) {
                     if let IndexUpdate::Put(folder) = &update
-                        && change.kind() == ChangeKind::Moved
-                        && change.entry_kind() == EntryKind::Folder
-                        && (!is_rename(change) || *index <= until.listed_at)
+                        && self.position(tree).needs_rescan(*index, change)
                     {
-                        let covers = (*index, page.end_index);
-                        let chain = folder.hit.chain.clone();
-                        let at = self.add_descendants(tree, chain, &mut listed, covers).await?;
-                        until.listed_at = until.listed_at.max(at);
+                        self.position(tree).small.add(&folder.hit.chain);
                     }
                     self.push(update).await?;
                 }
             }
-            self.worker.set_queue(0);
+            let until = self.position(tree);
             (until.index, until.sub) = (page.last_index, page.last_sub);
-            self.positions.insert(tree.datasource.0, until);
             // Later changes wait for the next round, so that a busy datasource starves no other.
             if !page.more || until.index > *end_index.get_or_insert(page.end_index) {
                 return Ok(());
@@ -148,7 +201,7 @@ impl FeedFollower {
         }
     }
 
-    /// Indexes a whole tree, and continues its feed from the moment at which `page` was read.
+    /// Queues a whole tree, and continues its feed from the moment at which `page` was read.
     async fn rebuild(
         &mut self,
         tree: &TreeReader,
@@ -156,64 +209,87 @@ impl FeedFollower {
     ) -> Result<(), IndexingError> {
         self.positions.remove(&tree.datasource.0);
         self.push(IndexUpdate::Remove(tree.key(EntryId::ROOT))).await?;
-        let (root, listed) = (vec![EntryId::ROOT], &mut ListedFolders::default());
-        let until = IndexedUntil {
+        let mut until = IndexedUntil {
             generation: page.generation,
             index: page.end_index,
             sub: u32::MAX,
-            listed_at: self.add_descendants(tree, root, listed, (0, 0)).await?,
+            ..IndexedUntil::default()
         };
+        until.small.add(&[EntryId::ROOT]);
         self.positions.insert(tree.datasource.0, until);
         Ok(())
     }
 
-    /// Indexes everything below the last folder of `chain`. Returns the log index of the last read.
-    ///
-    /// Skips folders whose listing already includes the log index `needed`. New listings include
-    /// at least the index `known`.
-    async fn add_descendants(
+    async fn rescan_slice(
         &mut self,
         tree: &TreeReader,
-        mut chain: Vec<EntryId>,
-        listed: &mut ListedFolders,
-        (needed, known): (u64, u64),
-    ) -> Result<u64, IndexingError> {
-        let top = chain.pop().unwrap_or(EntryId::ROOT);
-        // Each item is a folder, its depth, and the name after which its listing continues.
-        let mut unlisted = vec![(top, chain.len(), String::new())];
-        let mut listed_at = 0;
-        while let Some((folder, depth, after)) = unlisted.pop() {
-            chain.truncate(depth);
-            chain.push(folder);
-            if after.is_empty() {
-                if listed.includes(&chain, needed) {
-                    continue;
-                }
-                listed.add(top, &chain, known);
-            }
-            let list = ListQuery {
-                path: by_id(folder),
-                after,
-                with_meta: true,
-                with_author: true,
-                ..ListQuery::default()
+        size: RescanSize,
+    ) -> Result<(), IndexingError> {
+        let mut cost = 0;
+        while cost < limits::RESCAN_SLICE_COST
+            && let Some((folder, after)) = self.position(tree).queue(size).next_page()
+        {
+            cost += limits::RESCAN_PAGE_COST;
+            // The folder is located for each page. An older chain could undo a move that the feed
+            // has reported meanwhile.
+            let Some((entry, ancestors)) = tree.locate(folder).await? else {
+                self.drop_deleted(tree, size, folder).await?;
+                continue;
             };
-            let answer = tree.ask(query::What::List(list)).await?;
-            listed_at = answer.index;
-            let Some(answer::What::List(page)) = answer.what else { continue };
-            if let Some(last) = page.entries.last().filter(|_| page.more) {
-                unlisted.push((folder, depth, last.name.clone()));
-            }
-            let folders = page.entries.iter().filter(|entry| entry.kind() == EntryKind::Folder);
-            unlisted.extend(folders.map(|entry| (entry_id(entry), depth + 1, String::new())));
-            for some in page.entries.chunks(limits::READS_AT_ONCE) {
-                let entries = join_all(some.iter().map(|entry| tree.describe(entry, &chain)));
-                for entry in entries.await {
-                    self.push(IndexUpdate::Put(entry)).await?;
-                }
+            let (until, chain) = (self.position(tree), [ancestors.as_slice(), &[folder]].concat());
+            if size == RescanSize::Small
+                && descendants_of(&entry) > limits::SMALL_FOLDER_ENTRIES_MAX
+            {
+                until.large.add(&chain);
+                until.small.finish_page(Vec::new());
+            } else if !until.queue(size).start_above(&ancestors) {
+                cost += self.rescan_page(tree, size, &chain, &after).await?;
             }
         }
-        Ok(listed_at)
+        Ok(())
+    }
+
+    /// Indexes one page of the last folder of `chain`. Returns the number of its entries.
+    async fn rescan_page(
+        &mut self,
+        tree: &TreeReader,
+        size: RescanSize,
+        chain: &[EntryId],
+        after: &str,
+    ) -> Result<usize, IndexingError> {
+        let folder = *chain.last().expect("a chain ends with its entry");
+        let Some((page, listed_at)) = tree.list(folder, after).await? else {
+            self.drop_deleted(tree, size, folder).await?;
+            return Ok(0);
+        };
+        for some in page.entries.chunks(limits::READS_AT_ONCE) {
+            for entry in join_all(some.iter().map(|entry| tree.describe(entry, chain))).await {
+                self.push(IndexUpdate::Put(entry)).await?;
+            }
+        }
+        let rest =
+            page.entries.last().filter(|_| page.more).map(|last| (folder, last.name.clone()));
+        let below = page.entries.iter().filter(|entry| descendants_of(entry) > 0);
+        let below = below.map(|entry| (entry_id(entry), String::new()));
+        let until = self.position(tree);
+        until.queue(size).finish_page(rest.into_iter().chain(below).collect());
+        if !after.is_empty() {
+            until.listed_at = listed_at;
+        }
+        Ok(page.entries.len())
+    }
+
+    /// Removes a queued folder that has left the tree. The removal of a deleted ancestor misses
+    /// the descendants that are still indexed at their former place.
+    async fn drop_deleted(
+        &mut self,
+        tree: &TreeReader,
+        size: RescanSize,
+        folder: EntryId,
+    ) -> Result<(), TantivyError> {
+        self.push(IndexUpdate::Remove(tree.key(folder))).await?;
+        self.position(tree).queue(size).finish_page(Vec::new());
+        Ok(())
     }
 
     async fn push(&mut self, update: IndexUpdate) -> Result<(), TantivyError> {
@@ -230,6 +306,10 @@ impl FeedFollower {
         }
         // Searches do not wait for this, and report that their results are incomplete.
         while self.room().await == IndexRoom::Nothing {
+            if matches!(self.rebuild_makes_room().await, Ok(true)) {
+                let why = "the index has no room, and most of its entries are deleted";
+                return Err(std::io::Error::new(std::io::ErrorKind::StorageFull, why).into());
+            }
             self.worker.failed("the data folder has no room for the search index");
             tokio::time::sleep(limits::FOLLOW_INTERVAL).await;
         }
@@ -237,42 +317,21 @@ impl FeedFollower {
         let positions = serde_json::to_string(&self.positions)?;
         on_blocking_thread(move || index.commit(&updates, &positions)).await
     }
-}
 
-/// The folders that one round has listed, so that many moves above the same files cost only one
-/// listing of them.
-#[derive(Default)]
-struct ListedFolders {
-    /// The folders that were moved themselves. There is at most one for each change.
-    moved: Listings,
-    /// The folders below those. They are forgotten when there are too many.
-    below: Listings,
-}
-
-/// For each folder, the hash of its chain and a log index that its listing includes.
-type Listings = HashMap<EntryId, (u64, u64)>;
-
-impl ListedFolders {
-    /// Returns true if the last folder of a chain was listed at this place, at or after `index`.
-    fn includes(&self, chain: &[EntryId], index: u64) -> bool {
-        let listings = [&self.moved, &self.below].map(|all| all.get(chain.last()?));
-        let mut listings = listings.into_iter().flatten();
-        listings.any(|(place, at)| *place == self.place_of(chain) && index <= *at)
-    }
-
-    /// Records the listing of a chain's last folder, which is or lies below the folder `moved`.
-    fn add(&mut self, moved: EntryId, chain: &[EntryId], index: u64) {
-        let Some(&folder) = chain.last() else { return };
-        if self.below.len() >= limits::LISTED_FOLDERS_MAX {
-            self.below.clear();
+    /// Returns true if a new index would have less than half as many documents, so that it and its
+    /// merges should fit where this one is. Only a merge frees the room of deleted documents, and
+    /// it needs room itself, whereas a rebuild deletes the old files first.
+    async fn rebuild_makes_room(&self) -> Result<bool, IndexingError> {
+        // A stale index is better than a new one that has no room for its commits.
+        if self.service.metadata().room_bytes() < limits::PENDING_BYTES_MAX as u64 {
+            return Ok(false);
         }
-        let listing = (self.place_of(chain), index);
-        let listings = if folder == moved { &mut self.moved } else { &mut self.below };
-        listings.insert(folder, listing);
-    }
-
-    fn place_of(&self, chain: &[EntryId]) -> u64 {
-        self.moved.hasher().hash_one(chain)
+        let mut entries = 0;
+        for tree in self.trees()? {
+            entries +=
+                tree.locate(EntryId::ROOT).await?.map_or(0, |(root, _)| descendants_of(&root));
+        }
+        Ok(2 * entries < self.index.stored_documents())
     }
 }
 
@@ -282,7 +341,9 @@ fn affects_search(change: &ChangeRecord) -> bool {
         || matches!(change.kind(), Created | NewVersion | Moved | Deleted | Times)
 }
 
-/// Returns true if a move left the entry in its folder, so that no descendant has new ancestors.
-fn is_rename(change: &ChangeRecord) -> bool {
-    matches!((&change.from, &change.to), (Some(from), Some(to)) if from.parent == to.parent)
+/// Returns true if a change only builds up a hidden copy. The move that publishes the copy causes
+/// a rescan of it.
+fn is_staged(change: &ChangeRecord) -> bool {
+    let root = change.to.as_ref().and_then(|to| to.chain.first());
+    change.from.is_none() && root.is_some_and(|root| *root != EntryId::ROOT.0.as_slice())
 }

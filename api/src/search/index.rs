@@ -183,6 +183,12 @@ impl SearchIndex {
         Ok(self.index.load_metas()?.payload)
     }
 
+    /// Returns the number of documents that take room, including deleted ones that await a merge.
+    pub(super) fn stored_documents(&self) -> u64 {
+        let searcher = self.reader.searcher();
+        searcher.segment_readers().iter().map(|segment| u64::from(segment.max_doc())).sum()
+    }
+
     /// Applies the updates and stores the feed positions, atomically.
     pub(super) fn commit(&self, updates: &[IndexUpdate], positions: &str) -> tantivy::Result<()> {
         let mut writer = self.writer.lock()?;

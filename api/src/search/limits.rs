@@ -101,5 +101,17 @@ pub(super) const PREFIX_LETTERS_MAX: usize = 12;
 /// The number of times that the bytes of an office document may be read while it is unpacked.
 pub(crate) const OFFICE_PASSES_MAX: usize = 5;
 
-/// The maximum number of folders whose listing one round of indexing remembers.
-pub(crate) const LISTED_FOLDERS_MAX: usize = 200_000;
+/// The maximum number of folders that wait in one queue for a rescan.
+pub(super) const WAITING_RESCANS_MAX: usize = 4_096;
+
+/// The number of members that a rescan lists at once.
+pub(super) const RESCAN_PAGE_ENTRIES: u32 = 256;
+
+/// The cost of the queries for one page of a rescan. Each of its entries costs one more.
+pub(super) const RESCAN_PAGE_COST: usize = 4;
+
+/// The cost after which a queue's rescans pause until the feeds have been read again.
+pub(super) const RESCAN_SLICE_COST: usize = 2_560;
+
+/// The maximum number of entries below a small folder. One slice is enough to rescan them.
+pub(super) const SMALL_FOLDER_ENTRIES_MAX: u64 = 500;

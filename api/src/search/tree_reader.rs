@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use skep_metadata::wire::meta::v1::{
-    Answer, ChangeRecord, ChangesPage, ChangesQuery, Entry, EntryKind, EntryPath, LocateQuery,
-    StatQuery, answer, query,
+    Answer, ChangeRecord, ChangesPage, ChangesQuery, Entry, EntryKind, EntryPage, EntryPath,
+    ListQuery, LocateQuery, StatQuery, answer, query,
 };
 use skep_placement::ids::{DatasourceId, EntryId};
 use tokio::time::Instant;
@@ -62,7 +62,7 @@ impl TreeReader {
         SubtreeKey { datasource: self.datasource, entry }
     }
 
-    pub(super) async fn ask(&self, what: query::What) -> Result<Answer, IndexingError> {
+    async fn ask(&self, what: query::What) -> Result<Answer, IndexingError> {
         self.service.query_as_cluster(self.datasource, what).await.map_err(IndexingError::Cluster)
     }
 
@@ -100,19 +100,47 @@ impl TreeReader {
         Ok(IndexUpdate::Put(indexed))
     }
 
+    /// Returns a page of members and its log index, or `None` if the folder no longer exists.
+    pub(super) async fn list(
+        &self,
+        folder: EntryId,
+        after: &str,
+    ) -> Result<Option<(EntryPage, u64)>, IndexingError> {
+        let list = ListQuery {
+            path: by_id(folder),
+            after: after.to_owned(),
+            limit: limits::RESCAN_PAGE_ENTRIES,
+            with_meta: true,
+            with_author: true,
+            ..ListQuery::default()
+        };
+        let answer = self.ask(query::What::List(list)).await?;
+        let Some(answer::What::List(page)) = answer.what else { return Ok(None) };
+        Ok(Some((page, answer.index)))
+    }
+
+    /// Returns an entry with its ancestors, or `None` if it is not in the tree.
+    pub(super) async fn locate(
+        &self,
+        id: EntryId,
+    ) -> Result<Option<(Entry, Vec<EntryId>)>, IndexingError> {
+        let answer = self.ask(query::What::Locate(LocateQuery { entry: id_bytes(id.0) })).await?;
+        let Some(answer::What::Locate(located)) = answer.what else { return Ok(None) };
+        Ok(located.entry.map(|entry| (entry, located.ancestors.iter().map(id_of).collect())))
+    }
+
     /// Returns an entry with its notes and its ancestors, or `None` if it is not in the tree.
     async fn current(&self, id: EntryId) -> Result<Option<(Entry, Vec<EntryId>)>, IndexingError> {
-        let locate = query::What::Locate(LocateQuery { entry: id_bytes(id.0) });
         let stat = StatQuery {
             path: by_id(id),
             with_meta: true,
             with_author: true,
             ..StatQuery::default()
         };
-        if let Some(answer::What::Locate(located)) = self.ask(locate).await?.what
+        if let Some((_, ancestors)) = self.locate(id).await?
             && let Some(answer::What::Entry(entry)) = self.ask(query::What::Stat(stat)).await?.what
         {
-            return Ok(Some((entry, located.ancestors.iter().map(id_of).collect())));
+            return Ok(Some((entry, ancestors)));
         }
         Ok(None)
     }
@@ -148,10 +176,15 @@ impl TreeReader {
     }
 }
 
+/// Returns the number of files and folders below an entry.
+pub(super) fn descendants_of(entry: &Entry) -> u64 {
+    entry.sums.as_ref().map_or(0, |sums| sums.files + sums.folders)
+}
+
 fn id_of(id: &Bytes) -> EntryId {
     EntryId::try_from(id.as_ref()).unwrap_or_default()
 }
 
-pub(super) fn by_id(entry: EntryId) -> Option<EntryPath> {
+fn by_id(entry: EntryId) -> Option<EntryPath> {
     Some(EntryPath { base: id_bytes(entry.0), names: Vec::new() })
 }

@@ -14,6 +14,7 @@ mod facets;
 mod greedy;
 mod past;
 mod pdf;
+mod rescans;
 
 /// Runs `test` while the node keeps its index in `folder`.
 pub(crate) async fn while_indexing(node: &Node, folder: &Path, test: impl Future<Output = ()>) {
