@@ -442,14 +442,15 @@ fn newest_first(view: &SystemView, filter: JobFilter) -> Result<Vec<JobRecord>, 
     Ok(jobs)
 }
 
-/// Returns true if an unfinished job restores or copies from the past. It may need the contents of
+/// Returns the unfinished jobs that restore or copy from the past. They may need the contents of
 /// deleted files.
 ///
-/// Public: it reveals nothing about any job.
+/// Public: it reveals only the ids of jobs.
 ///
 /// # Errors
 /// [`ErrorCode::Internal`] for a damaged record.
-pub fn is_past_in_use(view: &SystemView) -> Result<bool, Failure> {
+pub fn readers_of_the_past(view: &SystemView) -> Result<Vec<RecordId>, Failure> {
+    let mut readers = Vec::new();
     let states = vec![JobState::Queued, JobState::Running];
     for job in view.jobs(&JobFilter { user: None, states, limit: 0 })? {
         let reads_the_past = match JobKind::of(&job) {
@@ -464,10 +465,10 @@ pub fn is_past_in_use(view: &SystemView) -> Result<bool, Failure> {
             Some(JobKind::Move | JobKind::Delete | JobKind::Recycled) | None => false,
         };
         if reads_the_past {
-            return Ok(true);
+            readers.push(job_id(&job));
         }
     }
-    Ok(false)
+    Ok(readers)
 }
 
 pub(crate) fn has_ended(job: &JobRecord) -> bool {

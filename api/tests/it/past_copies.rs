@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 
 use axum::body::Body;
 use serde_json::json;
-use skep_api::service::jobs::is_past_in_use;
+use skep_api::service::jobs::readers_of_the_past;
 use skep_metadata::wire::meta::v1::{
     ContentCommand, DeletedStrategy, KeepPeriod, PruneVersions, PurgeDeleted, QueuePruning,
     VersioningPolicyRecord, command, content_command, tree_command,
@@ -272,11 +272,15 @@ async fn only_unfinished_jobs_that_read_the_past_hold_up_a_purge() {
         ("restore-instant", json!({"node": "common-files/d", "at": then}), true),
     ] {
         let id = begin(&node, &token, kind, &parameters).await;
-        assert_eq!(is_past_in_use(&node.metadata.system_stale()), Ok(holds_up), "{parameters}");
+        assert_eq!(
+            readers_of_the_past(&node.metadata.system_stale()).unwrap().len(),
+            usize::from(holds_up),
+            "{parameters}"
+        );
         let worker = node.start_worker();
         end_of(&node, &token, &id).await;
         worker.stop().await;
-        assert_eq!(is_past_in_use(&node.metadata.system_stale()), Ok(false));
+        assert_eq!(readers_of_the_past(&node.metadata.system_stale()), Ok(Vec::new()));
     }
     node.stop().await;
 }

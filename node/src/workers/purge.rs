@@ -7,11 +7,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
-use skep_api::service::jobs::is_past_in_use;
+use skep_api::service::jobs::readers_of_the_past;
+use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::choose::DeviceFailure;
 use skep_placement::cluster_view::DeviceState;
-use skep_placement::ids::DatasourceId;
+use skep_placement::ids::{DatasourceId, RecordId};
 use skep_placement::profile::FailureDomain;
 use skep_raft::errors::ProposeError;
 use skep_raft::handle::Metadata;
@@ -31,6 +32,9 @@ use crate::device_health::DeviceHealth;
 const FULL_FOR: Duration = Duration::from_secs(30);
 /// The pause between rounds, in which garbage collection frees the space of the purged files.
 const ROUND_PAUSE: Duration = Duration::from_secs(20);
+/// How long a round that is due also waits for jobs that are queued meanwhile. Without an end, a
+/// user could keep the disks full by queueing restores.
+const NEW_JOBS_AWAITED_FOR: Duration = Duration::from_secs(600);
 /// A round ends once it has purged this percentage of the datasource's chunk bytes.
 const ROUND_PERCENT: u64 = 5;
 
@@ -43,6 +47,15 @@ struct PurgeProgress {
     /// The datasource's `unlinked_bytes` when a round last found nothing to purge. No new round
     /// starts until that counter changes.
     exhausted_at_bytes: u64,
+    /// The wait of the next round for jobs, once it is due.
+    job_wait: Option<JobWait>,
+}
+
+#[derive(Debug)]
+struct JobWait {
+    since: Instant,
+    /// The unfinished jobs that were queued within [`NEW_JOBS_AWAITED_FOR`].
+    jobs: Vec<RecordId>,
 }
 
 /// Purges while datasources are full, until the future is dropped.
@@ -76,6 +89,9 @@ impl PurgeProgress {
     /// Looks at the devices, and returns true if they have been full for long enough.
     fn stays_full(&mut self, needs_room: impl Fn() -> bool, now: Instant) -> bool {
         self.full_since = needs_room().then(|| self.full_since.unwrap_or(now));
+        if self.full_since.is_none() {
+            self.job_wait = None;
+        }
         self.full_since.is_some_and(|since| now >= since + FULL_FOR)
     }
 
@@ -84,6 +100,16 @@ impl PurgeProgress {
         totals.unlinked_bytes != self.exhausted_at_bytes
             && totals.delete_list == 0
             && self.purged_at.is_none_or(|at| at.elapsed() >= ROUND_PAUSE)
+    }
+
+    /// Returns true if the round must wait for one of the jobs that are reading the past.
+    fn must_wait_for(&mut self, readers: &[RecordId], now: Instant) -> bool {
+        let wait = self.job_wait.get_or_insert(JobWait { since: now, jobs: Vec::new() });
+        if now < wait.since + NEW_JOBS_AWAITED_FOR {
+            wait.jobs = readers.to_vec();
+        }
+        wait.jobs.retain(|job| readers.contains(job));
+        !wait.jobs.is_empty()
     }
 
     async fn round(
@@ -98,8 +124,16 @@ impl PurgeProgress {
         while bytes > 0 && !worker.is_paused() {
             worker.admit(1).await;
             // Waiting for the rate limit may have taken long, so check the conditions only now.
-            if !is_allowed(metadata, datasource).await || !needs_room() {
+            // A purge cannot be undone, so ask the system group instead of the node's own copy.
+            let Ok(view) = metadata.system(Instant::now() + BACKGROUND_DEADLINE).await else {
                 break;
+            };
+            if !is_allowed(&view, datasource) || !needs_room() {
+                break;
+            }
+            let Ok(readers) = readers_of_the_past(&view) else { break };
+            if self.must_wait_for(&readers, Instant::now()) {
+                return Ok(());
             }
             let purge = meta::PurgeDeleted { after: self.after.clone(), bytes, limit: PAGE };
             let command = content_command(meta::content_command::What::PurgeDeleted(purge));
@@ -120,24 +154,18 @@ impl PurgeProgress {
             }
             (self.after, bytes) = (done.cursor, bytes.saturating_sub(done.number));
         }
+        self.job_wait = None;
         Ok(())
     }
 }
 
-/// Returns false if the datasource is frozen, a job is reading old versions, or a needed worker is
-/// paused. A purge cannot be undone, so this asks the system group instead of the node's own copy.
-async fn is_allowed(metadata: &Metadata, datasource: DatasourceId) -> bool {
+/// Returns false if the datasource is frozen, or a needed worker is paused.
+fn is_allowed(view: &SystemView, datasource: DatasourceId) -> bool {
     use WorkerName::{Collection, Compaction, Pruning, Purge};
-    let Ok(view) = metadata.system(Instant::now() + BACKGROUND_DEADLINE).await else {
-        return false;
-    };
     let Ok(Some(record)) = view.datasource(datasource) else { return false };
     // Do not purge a frozen datasource: it is read-only, so users have no chance to restore their
     // deleted files first.
     if record.frozen || record.pruning_paused {
-        return false;
-    }
-    if !matches!(is_past_in_use(&view), Ok(false)) {
         return false;
     }
     let Ok(Some(cluster)) = view.cluster() else { return false };
@@ -168,7 +196,18 @@ fn is_full(map: &ClusterMap, health: &DeviceHealth, datasource: DatasourceId) ->
 mod tests {
     use tokio::time::Instant;
 
-    use super::{FULL_FOR, PurgeProgress};
+    use super::{FULL_FOR, NEW_JOBS_AWAITED_FOR, PurgeProgress, RecordId};
+
+    #[test]
+    fn new_jobs_cannot_delay_a_round_for_ever() {
+        let (mut purge, start) = (PurgeProgress::default(), Instant::now());
+        let [first, second, late] = [1, 2, 3].map(|byte| RecordId([byte; 16]));
+        assert!(!purge.must_wait_for(&[], start));
+        assert!(purge.must_wait_for(&[first], start));
+        assert!(purge.must_wait_for(&[second], start + NEW_JOBS_AWAITED_FOR / 2));
+        assert!(purge.must_wait_for(&[second, late], start + 9 * NEW_JOBS_AWAITED_FOR));
+        assert!(!purge.must_wait_for(&[late], start + 9 * NEW_JOBS_AWAITED_FOR));
+    }
 
     #[test]
     fn only_devices_that_stay_full_cause_a_purge() {
