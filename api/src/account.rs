@@ -27,6 +27,11 @@ pub(crate) fn id() -> RecordId {
     fair_share::current_account().unwrap_or_default()
 }
 
+/// Returns the key for a queue in which an account's external users must not hold up their owner.
+pub(crate) fn queue_key() -> (RecordId, bool) {
+    (id(), fair_share::is_external())
+}
+
 /// Returns the account's id as bytes, which are empty for operators and the cluster's own work.
 pub(crate) fn bytes() -> Bytes {
     fair_share::current_account().map(|id| Bytes::copy_from_slice(&id.0)).unwrap_or_default()

@@ -65,6 +65,7 @@ struct MeterState {
     /// The work that was done before the account was known.
     uncharged_nanos: AtomicU64,
     is_in_flight: AtomicBool,
+    is_external: AtomicBool,
     may_read_freely: AtomicBool,
 }
 
@@ -94,6 +95,7 @@ impl Meter {
             network,
             uncharged_nanos: AtomicU64::new(0),
             is_in_flight: AtomicBool::new(false),
+            is_external: AtomicBool::new(false),
             may_read_freely: AtomicBool::new(false),
         }))
     }
@@ -190,7 +192,14 @@ pub fn admit(account: RecordId) -> Result<(), TooManyRequests> {
 /// # Errors
 /// The client should repeat the request later.
 pub fn admit_external(account: RecordId) -> Result<(), TooManyRequests> {
+    let _unmetered = METER.try_with(|Meter(meter)| meter.is_external.store(true, Relaxed));
     admit_within(account, limits::EXTERNAL_REQUESTS_MAX)
+}
+
+/// Returns true if the current request is one of an external user.
+#[must_use]
+pub fn is_external() -> bool {
+    METER.try_with(|Meter(meter)| meter.is_external.load(Relaxed)).unwrap_or(false)
 }
 
 fn admit_within(account: RecordId, requests_max: usize) -> Result<(), TooManyRequests> {

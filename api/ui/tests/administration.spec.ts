@@ -153,6 +153,9 @@ test('an account is disabled, and deleted after its cell went to an heir @long',
   await expect(page.locator('tbody tr')).toHaveCount(1);
   await chooseAction(page, ana.name, 'Edit');
   await page.getByLabel('Disabled').check();
+  await ana.call('PUT', `/a/user/${ana.login}`, {
+    Attributes: { 'parameter:core.conf:lang': 'de' },
+  });
   await submit(page, 'Save account');
   expect((await ana.send('GET', '/a/skep/start')).status).toBe(401);
   await chooseAction(page, ana.name, 'Delete account');

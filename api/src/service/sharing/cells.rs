@@ -315,8 +315,9 @@ pub(crate) async fn change_members(
     let proof = authorize(caller, operation(cell.id()))?;
     check_members(caller, cell, &added)?;
     let viewer = viewer(caller)?;
-    for role in remove {
-        if !cell.members.contains_key(role) && viewer.holder(*role)?.is_none() {
+    // Only a person can be excluded from a group that is a member.
+    for role in remove.iter().filter(|role| !cell.members.contains_key(role)) {
+        if !matches!(viewer.holder(*role)?, Some(RoleHolder::User(_))) {
             return Err(Failure::not_found("a member"));
         }
     }

@@ -43,6 +43,16 @@ async fn a_member_who_left_is_out_until_named_again() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn removing_a_team_that_is_no_member_does_not_seem_to_shut_its_people_out() {
+    let office = Office::open().await;
+    let team = office.node.team(&office.ana, "Site", &[&office.bob]).await;
+    let path = members_path(&office.cell(&[("ROOT_GROUP", "r")]).await);
+    let removal = json!({"Remove": [team]});
+    assert_eq!(office.node.status_as(&office.ana, "PATCH", &path, removal).await, 404);
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_outdated_member_list_is_refused() {
     let office = Office::open().await;
     let cell = office.cell(&[(&office.bob.id, "r")]).await;

@@ -37,8 +37,15 @@
   );
   const order = $derived(roleIds.flatMap((id) => roleNames[id] ?? []));
 
-  const calls = $derived.by(() => {
+  const allButLocks = () => JSON.stringify([attributes, { ...form, locks: [] }, roleIds]);
+  const unedited = allButLocks();
+
+  const calls = $derived.by((): Call[] => {
     const locks = JSON.stringify(form.locks);
+    // This is sent without a revision, or users could prevent it by editing their own accounts.
+    const disables = form.locks.includes(DISABLED) && !locksOf(user).includes(DISABLED);
+    if (user && disables && allButLocks() === unedited)
+      return [['PUT', userPath(user.Login), { Uuid: user.Uuid, Attributes: { locks } }]];
     const Attributes = {
       ...attributes,
       locks: user && locks === JSON.stringify(locksOf(user)) ? undefined : locks,
