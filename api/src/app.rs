@@ -345,6 +345,9 @@ impl App {
         context: &RequestContext,
     ) -> Result<Caller, Failure> {
         context.asked_by(who.actor());
+        if who.identity().link {
+            context.note_visitor();
+        }
         if who.is_operator() || who.identity().admin {
             fair_share::allow_all_reads();
         }

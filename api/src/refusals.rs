@@ -2,7 +2,7 @@
 //! that failed an early check. Groups record their own rejections.
 //!
 //! Refusals wait in the node's queue of audit lines, which this module writes periodically. Those
-//! of unauthenticated clients are aggregated ([`anonymous`]), so that they cannot flood the log.
+//! of strangers and link visitors are aggregated ([`anonymous`]), so they cannot flood the log.
 
 mod anonymous;
 
@@ -49,7 +49,7 @@ impl Refusals {
             ..Origin::default()
         };
         let record = AuditRecord { origin: Some(origin), ..record_of(failure, context, subject) };
-        if context.is_signed_in() {
+        if context.is_user() {
             self.add(record);
         } else if let Some(first) = self.anonymous().note(record) {
             self.add(first);
@@ -108,7 +108,7 @@ fn is_for_audit(failure: &Failure, context: &RequestContext) -> bool {
 
 fn record_of(failure: &Failure, context: &RequestContext, subject: String) -> AuditRecord {
     // The client controls most of these fields, so anonymous clients get a tighter limit.
-    let bytes_max = if context.is_signed_in() {
+    let bytes_max = if context.is_user() {
         limits::REFUSAL_TEXT_BYTES
     } else {
         limits::ANONYMOUS_REFUSAL_TEXT_BYTES

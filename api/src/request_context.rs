@@ -64,6 +64,8 @@ struct ClientIdentity {
     claimed_login: OnceLock<String>,
     /// The authenticated user.
     authenticated: OnceLock<Actor>,
+    /// This is set if the caller visits a public link.
+    visitor: OnceLock<()>,
     /// The profile of the admitted caller, and the setting for auditing reads when it was admitted.
     admitted: OnceLock<(&'static str, AuditReads)>,
 }
@@ -208,6 +210,16 @@ impl RequestContext {
     /// Returns true if the client has been authenticated.
     pub(crate) fn is_signed_in(&self) -> bool {
         self.asker.authenticated.get().is_some()
+    }
+
+    /// Records that the caller visits a public link, which anybody can do.
+    pub(crate) fn note_visitor(&self) {
+        self.asker.visitor.get_or_init(|| ());
+    }
+
+    /// Returns true if the caller has signed in, and not just to a public link.
+    pub(crate) fn is_user(&self) -> bool {
+        self.is_signed_in() && self.asker.visitor.get().is_none()
     }
 
     /// Sets the idempotency key.

@@ -115,7 +115,7 @@ impl Service {
     }
 
     /// Builds the audit line for an action that involved no Raft command, such as a read.
-    fn audit_line<A: Action, S: Subject>(
+    pub(super) fn audit_line<A: Action, S: Subject>(
         &self,
         proof: &Authorized<A, S>,
         action: &str,

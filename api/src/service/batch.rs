@@ -271,7 +271,9 @@ impl Service {
             let why = "this batch involves too many workspaces or shared items; split it";
             return Err(Failure::new(ErrorCode::TooLarge, why));
         }
-        for (first, _) in groups.values() {
+        // Deletions need no home folder, and must work on a full disk, which refuses to create one.
+        let only_deletes = steps.iter().all(|step| matches!(step, Step::Delete { .. }));
+        for (first, _) in groups.values().filter(|_| !only_deletes) {
             steps[*first].ensure_homes(self, context).await?;
         }
         let mut quotas: Vec<QuotaLimit> = Vec::new();

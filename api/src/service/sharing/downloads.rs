@@ -2,7 +2,8 @@
 //!
 //! Invariant: no byte of a file goes to a visitor before that group has counted the download. The
 //! command's idempotency key names the visitor and the content, so a retry or a resumed download
-//! is counted once, on whichever node it arrives.
+//! is counted once, on whichever node it arrives. The one exception is a link without a limit on a
+//! full disk, since a full cluster must still serve reads.
 
 use bytes::Bytes;
 use ring::digest::{SHA256, digest};
@@ -16,6 +17,7 @@ use tokio::time::Instant;
 use super::link_ended;
 use crate::auth::rights::{Action, Authorized};
 use crate::error_code::{ErrorCode, Failure};
+use crate::limits;
 use crate::request_context::RequestContext;
 use crate::service::place::Place;
 use crate::service::{Service, command_of, required};
@@ -38,9 +40,10 @@ impl Service {
         }
         visitors.downloads.check(context.remote)?;
         visitors.downloads.count(context.remote);
+        let max = share.link.as_ref().map_or(0, |link| link.downloads_max);
         let take = tree_command::What::TakeDownload(TakeDownload {
             link: share.id.clone(),
-            max: share.link.as_ref().map_or(0, |link| link.downloads_max),
+            max,
             path: Some(place.entry()),
             recipient: session.recipient.iter().flat_map(|recipient| recipient.0).collect(),
         });
@@ -51,6 +54,13 @@ impl Service {
         match self.propose_with(proof, place.group(), what, &context, adjust).await {
             Ok(_counted) => visitors.note_counted(key),
             Err(failure) if failure.code == ErrorCode::LimitReached => return Err(link_ended()),
+            Err(failure) if failure.code == ErrorCode::NoSpace && max == 0 => {
+                let mut line = self.audit_line(proof, "download", &context);
+                line.subject = place.path().to_string();
+                line.subject.truncate(line.subject.floor_char_boundary(limits::REFUSAL_TEXT_BYTES));
+                self.audit_queue().add(place.group(), line);
+                visitors.note_counted(key);
+            }
             Err(failure) => return Err(failure),
         }
         Ok(())
