@@ -76,8 +76,7 @@ mod tests {
 
     #[test]
     fn every_failpoint_is_listed_once() {
-        let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/src/consensus");
-        let sources = read_sources(Path::new(folder));
+        let sources = read_sources(Path::new("src/consensus"));
         let listed = [FAILPOINTS, REBUILD_FAILPOINTS, RECOVERY_FAILPOINTS].concat();
         assert_eq!(sources.matches("fail_point!(").count(), listed.len(), "none is missing");
         for name in listed {

@@ -88,7 +88,7 @@ fn sources(folder: &Path, found: &mut Vec<String>) {
 }
 
 fn served() -> BTreeSet<(&'static str, String)> {
-    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
+    let source = Path::new("src").to_owned();
     let mut texts = vec![std::fs::read_to_string(source.join("rest.rs")).expect("rest.rs exists")];
     sources(&source.join("rest"), &mut texts);
     texts.iter().flat_map(|text| routes_of(text)).collect()

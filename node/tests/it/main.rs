@@ -54,7 +54,7 @@ fn all_configuration_errors_are_printed_together() {
 fn the_example_is_the_one_that_is_packaged() {
     let output = skep(&["config", "example"]);
     assert!(output.status.success());
-    let packaged = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy/config/skep.example.toml");
+    let packaged = "../deploy/config/skep.example.toml";
     assert_eq!(said(&output.stdout), std::fs::read_to_string(packaged).unwrap());
 }
 

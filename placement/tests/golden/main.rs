@@ -31,7 +31,7 @@ fn profile() {
 }
 
 fn run(name: &str) {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("testscripts").join(name);
+    let path = Path::new("testscripts").join(name);
     let script = std::fs::read_to_string(&path).expect("the script can be read");
     let printed = execute(&script);
     if std::env::var_os("UPDATE_GOLDEN").is_some_and(|value| value == "1") {

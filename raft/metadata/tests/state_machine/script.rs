@@ -28,7 +28,7 @@ pub(crate) fn replay(
     group: impl Fn() -> Group,
     run: impl Fn(&mut Group, &str) -> String,
 ) {
-    let dir = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("testscripts").join(folder);
+    let dir = PathBuf::from("testscripts").join(folder);
     let mut files: Vec<PathBuf> =
         fs::read_dir(&dir).unwrap().map(|file| file.unwrap().path()).collect();
     files.sort();
