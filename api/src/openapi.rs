@@ -63,6 +63,7 @@ use crate::rest;
         rest::tokens::impersonate,
         rest::tokens::list,
         rest::tokens::delete,
+        rest::tokens::delete_all,
         rest::people::accounts::get_user,
         rest::people::accounts::put_user,
         rest::people::accounts::put_user_roles,

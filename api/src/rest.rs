@@ -89,7 +89,7 @@ pub(crate) fn routes() -> Router<App> {
         .route("/skep/jobs/{id}/again", post(jobs::details::run_again))
         .route("/auth/token/personal", post(tokens::create))
         .route("/auth/token/impersonate", post(tokens::impersonate))
-        .route("/auth/tokens", post(tokens::list))
+        .route("/auth/tokens", post(tokens::list).delete(tokens::delete_all))
         .route("/auth/tokens/{id}", axum::routing::delete(tokens::delete))
         .merge(people::routes())
         .merge(activity::routes())

@@ -112,6 +112,21 @@ pub(crate) async fn delete(
     Ok(answer(DoneResponse { success: true, message: "the token was revoked".to_owned() }))
 }
 
+/// Revokes all of the caller's personal tokens, including those that are being created with them.
+#[utoipa::path(
+    delete, path = "/a/auth/tokens", tag = "tokens", operation_id = "delete_own_tokens",
+    responses((status = 200, body = DoneResponse))
+)]
+pub(crate) async fn delete_all(
+    State(app): State<App>,
+    context: Context,
+    headers: HeaderMap,
+) -> RestResult {
+    let caller = app.caller(&headers, &context).await?;
+    caller.service().delete_own_tokens(caller.own()?, caller.context()).await?;
+    Ok(answer(DoneResponse { success: true, message: "all your tokens were revoked".to_owned() }))
+}
+
 fn token_message(record: &TokenRecord, login: &str) -> TokenMessage {
     TokenMessage {
         uuid: record_id(&record.id).to_string(),

@@ -140,6 +140,16 @@ impl Service {
         self.delete_record(&proof, id_bytes(token.0), proof.subject().0, context).await
     }
 
+    /// Revokes all of the caller's personal tokens at once, so that a thief cannot stay ahead by
+    /// replacing one with another.
+    pub(crate) async fn delete_own_tokens(
+        &self,
+        proof: Authorized<ChangeAccount, Account>,
+        context: &RequestContext,
+    ) -> Result<(), Failure> {
+        self.delete_record(&proof, bytes::Bytes::new(), proof.subject().0, context).await
+    }
+
     /// Revokes any user's token, for administrators.
     ///
     /// # Errors

@@ -28,6 +28,12 @@ test('a person manages their tokens, sessions and second factor', async ({ page,
   await submit(page, 'Revoke token');
   expect(await statusWith(token)).toBe(401);
 
+  const { AccessToken } = await ana.call('POST', '/a/auth/token/personal', { Label: 'Stolen' });
+  await page.reload();
+  await press(page, 'Revoke all');
+  await submit(page, 'Revoke tokens');
+  expect(await statusWith(AccessToken)).toBe(401);
+
   const { JWT } = await ana.call('POST', '/a/frontend/session', {
     AuthInfo: { type: 'credentials', login: ana.login, password: ana.password },
   });

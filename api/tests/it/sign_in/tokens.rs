@@ -202,3 +202,27 @@ async fn a_session_without_a_required_factor_creates_no_personal_token() {
     made_with(&node, &earlier, json!({})).await;
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn revoking_all_tokens_stops_a_thief_who_keeps_making_new_ones() {
+    let node = Node::start().await;
+    let (admin, bob) = (node.admin().await, node.session_of("bob").await);
+    let of_bob = made_with(&node, &json!({"AccessToken": bob}), json!({})).await;
+    let stolen = made_with(&node, &json!({"AccessToken": admin.token}), json!({})).await;
+    let rotate = async || {
+        let mut token = text_of(&stolen["AccessToken"]);
+        for _ in 0..200 {
+            let made = node.rest(&token, "POST", "/a/auth/token/personal", &json!({})).await;
+            if made.status != 200 {
+                break;
+            }
+            token = text_of(&made.json()["AccessToken"]);
+        }
+        json!({"AccessToken": token})
+    };
+    let revoke = node.call_as(&admin, "DELETE", "/a/auth/tokens", Value::Null);
+    let (first, _done, second) = tokio::join!(rotate(), revoke, rotate());
+    expect_status(&node, &[&stolen, &first, &second], 401).await;
+    expect_status(&node, &[&of_bob, &json!({"AccessToken": admin.token})], 200).await;
+    node.stop().await;
+}

@@ -32,6 +32,16 @@
       onsubmit: () => del(`/a/auth/tokens/${Uuid}`).then(tokens.refresh),
     });
   }
+
+  function revokeAll() {
+    openDialog(Confirm, {
+      title: t`Revoke all tokens?`,
+      text: t`Do this if a token was stolen. All your apps will need new tokens.`,
+      action: t`Revoke tokens`,
+      danger: true,
+      onsubmit: () => del('/a/auth/tokens').then(tokens.refresh),
+    });
+  }
 </script>
 
 <div class="line">
@@ -63,5 +73,8 @@
         </td>
       {/snippet}
     </Table>
+    {#if Tokens.length}
+      <div class="line"><button class="btn" onclick={revokeAll}>{t`Revoke all`}</button></div>
+    {/if}
   {/snippet}
 </Loaded>

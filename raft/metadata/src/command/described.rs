@@ -263,6 +263,9 @@ fn identity(what: &identity_command::What) -> Option<AuditDescription<'static>> 
         ),
         What::PutToken(command) => super::sign_in::about_token(command.token.as_ref()?)?,
         What::SignIn(command) => super::sign_in::about(command)?,
+        What::DeleteToken(command) if command.id.is_empty() => {
+            AuditDescription::other("delete-token", "*".to_owned())
+        }
         What::DeleteToken(command) => AuditDescription::other("delete-token", hex(&command.id)),
         What::PutPolicyGroup(command) => AuditDescription::other(
             "put-security-policy",

@@ -6,7 +6,7 @@
 use bytes::Bytes;
 use skep_placement::ids::{RecordId, Stamp};
 
-use super::user;
+use super::{rights_revision, user};
 use crate::keys::{TokenByIdKey, TokenByUserKey, TokenExpiryKey, TokenKey};
 use crate::state::rejection::{Stop, id, invalid, refuse, required, text};
 use crate::state::transaction::Transaction;
@@ -170,11 +170,14 @@ pub(super) fn extend(
     Ok(Done { number: expires_at, ..Done::default() })
 }
 
-/// Deletes a token by its id.
+/// Deletes a token by its id, or all personal tokens of a user.
 pub(super) fn delete(
     transaction: &mut Transaction<'_>,
     command: &DeleteToken,
 ) -> Result<Done, Stop> {
+    if command.id.is_empty() {
+        return delete_personal(transaction, id(&command.user, "user id")?);
+    }
     let not_found = || refuse(RejectionCode::NotFound, "there is no such token");
     let token: RecordId = id(&command.id, "token id")?;
     let hash = transaction.get(&TokenByIdKey { token })?.ok_or_else(not_found)?;
@@ -187,6 +190,15 @@ pub(super) fn delete(
     }
     remove(transaction, &record)?;
     Ok(Done::default())
+}
+
+fn delete_personal(transaction: &mut Transaction<'_>, user: RecordId) -> Result<Done, Stop> {
+    let mut tokens = all_of(transaction, user)?;
+    tokens.retain(|token| token.kind() == TokenKind::Personal);
+    tokens.iter().try_for_each(|token| remove(transaction, token))?;
+    // A request in flight must not create a successor for one of these tokens.
+    rights_revision::raise(transaction);
+    Ok(Done { count: tokens.len() as u64, ..Done::default() })
 }
 
 /// Deletes expired tokens, oldest first.
