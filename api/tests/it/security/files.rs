@@ -44,7 +44,7 @@ async fn a_read_only_folder_cannot_be_deleted_with_its_parent() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_grant_whose_policy_allows_nothing_does_not_fall_back_to_the_default() {
+async fn a_grant_whose_policy_allows_nothing_falls_back_neither_to_the_default_nor_to_a_group() {
     let office = with_files().await;
     let acl = json!({
         "RoleID": office.bob.id,
@@ -52,9 +52,18 @@ async fn a_grant_whose_policy_allows_nothing_does_not_fall_back_to_the_default()
         "NodeID": "04040404-0404-0404-0404-040404040404",
         "Action": {"Name": "policy", "Value": "no-external-access-acl-policy"},
     });
-    office.call("PUT /a/acl", &acl).await;
-    for (address, status) in [("127.0.0.1", 200), (OUTSIDE, 404), ("::1", 200)] {
-        assert_eq!(office.send(address, &office.bob, "GET ~/d/open.txt", "").await.status, status);
+    let of_group = json!({
+        "RoleID": "ROOT_GROUP",
+        "WorkspaceID": acl["WorkspaceID"],
+        "NodeID": office.uuid("d").await,
+        "Action": {"Name": "read", "Value": "1"},
+    });
+    for row in [acl, of_group] {
+        office.call("PUT /a/acl", &row).await;
+        for (address, status) in [("127.0.0.1", 200), (OUTSIDE, 404), ("::1", 200)] {
+            let read = office.send(address, &office.bob, "GET ~/d/open.txt", "").await;
+            assert_eq!(read.status, status, "from {address} after {row}");
+        }
     }
     office.node.stop().await;
 }

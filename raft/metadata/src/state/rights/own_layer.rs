@@ -2,7 +2,7 @@
 //!
 //! - In an admin workspace, the last role whose grant covers a folder determines the rights on it.
 //!   A rule for the whole workspace also limits the rows of earlier roles on its roots. If it gives
-//!   no access, it cancels all their rows.
+//!   no access, it cancels all their rows. The policy of the last such rule limits all of them.
 //! - In a cell, the rights of all roles and teams add up, unless the user has a personal grant.
 //!   An external user without one gets at most what its owner's personal grant gives.
 //! - Through a link, only its visitors have rights, and they can never change or remove anything.
@@ -112,6 +112,9 @@ impl Evaluation<'_> {
                 let least = if grant.rights.is_none() { default } else { 0 };
                 let limited = (rights | least) & limit;
                 draft.set(None, limited, || cause_of(grant));
+                if Some(place) == last {
+                    draft.limit_rows(|_entry| true, limit, || cause_of(grant));
+                }
                 if Some(place) == last || rights == 0 {
                     let is_covered =
                         |entry: EntryId| rights == 0 || root.entry == entry.0.as_slice();
