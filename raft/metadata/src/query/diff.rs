@@ -31,8 +31,8 @@ mod report;
 mod spare;
 mod steps;
 
-use steps::DiffPass;
 pub(super) use steps::diff;
+use steps::{DiffPass, PendingMoves};
 
 /// The maximum number of differences listed in one answer.
 const LISTED_MAX: usize = 10_000;
@@ -41,7 +41,7 @@ fn walk(
     sight: &Sight<'_>,
     query: &DiffQuery,
     pass: DiffPass,
-    in_the_way: &mut BTreeSet<EntryId>,
+    pending: &mut PendingMoves,
 ) -> Result<Found, StateError> {
     let state = sight.state;
     let (was, former_trail) = match past::look_up(sight, query.path.as_ref(), query.at)? {
@@ -81,7 +81,7 @@ fn walk(
         restricted: restore.map(|it| it.restricted.iter().map(|id| lineage::of(id)).collect()),
         shared_at: restore.map_or(0, |restore| restore.shared_at),
         pass,
-        in_the_way,
+        pending,
         limit: match usize::try_from(query.limit) {
             Ok(limit @ 1..=LISTED_MAX) => limit,
             Ok(_) | Err(_) => LISTED_MAX,
@@ -132,8 +132,7 @@ struct DiffWalk<'a> {
     /// For a restore, the stamp of the newest share that it may fill.
     shared_at: u64,
     pass: DiffPass,
-    /// The entries that are to be moved back, and the folders that hold them now.
-    in_the_way: &'a mut BTreeSet<EntryId>,
+    pending: &'a mut PendingMoves,
     limit: usize,
     page: DiffPage,
     /// The path from the root to the current position.
@@ -396,7 +395,10 @@ impl DiffWalk<'_> {
         };
         let is_moved = moved.is_some();
         if let Some(moved) = &moved {
-            self.note_in_the_way(moved);
+            if self.must_stay(moved) {
+                return Ok(());
+            }
+            self.note_move(moved)?;
         }
         if let (Some(was), Some(is), 0) = (&was, &is, self.until)
             && !is_moved

@@ -2,7 +2,6 @@
 //! that tree.
 
 use super::group::{Group, id, path};
-use super::model::BIN;
 use super::pair::{Pair, Tree, text, walk};
 use super::past_model::VersionBytes;
 use super::steps::{Place, Step, step};
@@ -81,13 +80,6 @@ fn restore_in_steps(group: &mut Group, at: u64, limit: u32) {
 fn kept_entries(group: &Group, then: &Tree) -> Vec<Place> {
     let now = walk(group, 0).unwrap().into_iter();
     now.filter(|(at, one)| then[at].entry == one.entry).map(|(at, _)| at).collect()
-}
-
-/// Returns the ids of the folders that are in a recycle bin.
-fn recycled_folders(group: &Group) -> Vec<bytes::Bytes> {
-    let folders = walk(group, 0).unwrap().into_iter().filter(|(_, one)| one.version.is_none());
-    let is_recycled = |at: &Place| at.iter().rev().skip(1).any(|name| name == BIN);
-    folders.filter(|(at, _)| is_recycled(at)).map(|(_, one)| one.entry).collect()
 }
 
 fn is_folder(record: &CurrentRecord) -> bool {
@@ -300,6 +292,21 @@ fn steps_recreate_a_folder_in_a_recycle_bin_only_once() {
     assert_eq!(plain_now(&pair.group), plain_then(&then, &written));
 }
 
+#[test]
+fn steps_move_a_recycled_folder_back_before_they_take_anything_out_of_it() {
+    let place = |text: &str| text.split('/').map(str::to_owned).collect();
+    let steps = [
+        Step::MakeFolder { at: place("a"), recursive: true },
+        Step::MakeFolder { at: place("b"), recursive: true },
+        Step::Move { from: place("a"), to: place("b/a"), overwrite: false },
+        Step::Recycle { at: place("b") },
+    ];
+    let (mut pair, _written) = taken(&steps.map(|step| (step, 0))).unwrap();
+    let (at, then) = pair.past[pair.past.len() - 3].clone();
+    restore_in_steps(&mut pair.group, at, 1);
+    assert!(kept_entries(&pair.group, &then).contains(&place("b")));
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 200, ..ProptestConfig::default() })]
 
@@ -377,18 +384,10 @@ proptest! {
         if marks_pruned(&pair, &diff(&pair.group, "/", at, false).unwrap())? {
             return Ok(());
         }
-        // A step can take something out of a recycled folder, which a later step then recreates
-        // instead of moving it back. `docs/faults.md` lists this gap.
-        let recycled = recycled_folders(&pair.group);
-        let kept = |group: &Group| {
-            let mut kept = kept_entries(group, &then);
-            kept.retain(|at| !recycled.contains(&then[at].entry));
-            kept
-        };
         restore_in_steps(&mut pair.group, at, limit);
         restore_in_steps(&mut whole.group, at, 10_000);
         prop_assert_eq!(plain_now(&pair.group), plain_then(&then, &written));
-        prop_assert_eq!(kept(&pair.group), kept(&whole.group));
+        prop_assert_eq!(kept_entries(&pair.group, &then), kept_entries(&whole.group, &then));
         pair.group.check();
     }
 }

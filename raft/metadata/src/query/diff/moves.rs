@@ -86,15 +86,7 @@ impl DiffWalk<'_> {
     ) -> Result<bool, StateError> {
         let state = self.sight.state;
         let record_of = |entry| read::get(state, &ByIdKey { entry }).map(Option::unwrap_or_default);
-        let mut deleted_at = None;
-        let chain = self.below_root(&located.chain_with_self());
-        for (folder, member) in chain.iter().zip(chain.iter().skip(1)) {
-            if record_of(*folder)?.name == BIN {
-                // This is 0 if the member was moved into the bin, and not deleted.
-                deleted_at = Some(record_of(*member)?.deleted_at);
-            }
-        }
-        let Some(deleted_at) = deleted_at else { return Ok(false) };
+        let Some(deleted_at) = self.deleted_at(located)? else { return Ok(false) };
         // A move may have brought the bin into a share that is older than the deletion.
         for folder in &located.chain {
             if record_of(*folder)?.former_places.iter().any(|place| place.left_at > deleted_at) {
@@ -110,6 +102,20 @@ impl DiffWalk<'_> {
             || deleted_at <= self.shared_at
             || past::as_now(state, located.entry, deleted_at)?.is_none()
             || !self.is_removable(located)?)
+    }
+
+    /// Returns the time at which an entry was deleted, or `None` if it is in no recycle bin. The
+    /// time is 0 if it was moved into the bin instead.
+    pub(super) fn deleted_at(&self, located: &Located) -> Result<Option<u64>, StateError> {
+        let state = self.sight.state;
+        let record_of = |entry| read::get(state, &ByIdKey { entry }).map(Option::unwrap_or_default);
+        let chain = self.below_root(&located.chain_with_self());
+        for (folder, member) in chain.iter().zip(chain.iter().skip(1)).rev() {
+            if record_of(*folder)?.name == BIN {
+                return Ok(Some(record_of(*member)?.deleted_at));
+            }
+        }
+        Ok(None)
     }
 
     /// Returns false if a row or a rule may keep the caller from removing all of a folder. The

@@ -3,10 +3,13 @@
 //! Each such command is a *step*. Invariant: a step makes only changes that a restore in a single
 //! command would also make.
 //!
-//! Differences can be undone in any order, with two exceptions. A folder must be restored before
-//! its members, so it is listed first. And an entry must not be deleted or overwritten while it, or
-//! something in it, still has to be moved back. Such an entry is *in the way*, and the difference
-//! at its current name is postponed to a later step.
+//! Differences can be undone in any order, with three exceptions:
+//!
+//! - A folder must be restored before its members, so it is listed first.
+//! - An entry must not be deleted or overwritten while it, or something in it, still has to be
+//!   moved back. Such an entry is *in the way*, and the difference at its name is postponed.
+//! - Nothing is taken out of a recycled folder that still has to be moved back, because a folder
+//!   that has changed in the recycle bin would have to be recreated.
 
 use std::collections::BTreeSet;
 
@@ -31,36 +34,57 @@ pub(super) enum DiffPass {
     Rest,
 }
 
+/// The entries that make other differences wait, as the survey has found them.
+#[derive(Debug, Default)]
+pub(super) struct PendingMoves {
+    /// The entries that are to be moved back, and the folders that hold them now.
+    in_the_way: BTreeSet<EntryId>,
+    /// The folders that are to be moved out of a recycle bin, and that the step has not listed yet.
+    recycled: BTreeSet<EntryId>,
+}
+
 /// Returns all differences if they fit into the page. Otherwise, if the query asks for steps,
 /// returns the differences for the next step. No step is returned if too many entries were moved,
 /// or if too many differences wait for each other.
 pub(in crate::query) fn diff(sight: &Sight<'_>, query: &DiffQuery) -> Result<Found, StateError> {
     let in_steps = query.restore.as_ref().is_some_and(|restore| restore.in_steps);
-    let mut in_the_way = BTreeSet::new();
-    let found = walk(sight, query, DiffPass::Survey, &mut in_the_way)?;
+    let mut pending = PendingMoves::default();
+    let found = walk(sight, query, DiffPass::Survey, &mut pending)?;
     let Found::Diff(survey) = found else { return Ok(found) };
     let is_whole = usize::try_from(survey.total) == Ok(survey.differences.len());
-    let has_gaps = survey.is_incomplete || in_the_way.len() > limits::RESTORE_MOVES_MAX;
+    let has_gaps = survey.is_incomplete || pending.in_the_way.len() > limits::RESTORE_MOVES_MAX;
     if !in_steps || is_whole || has_gaps {
         return Ok(Found::Diff(survey));
     }
-    if let Found::Diff(ready) = walk(sight, query, DiffPass::Ready, &mut in_the_way)?
+    if let Found::Diff(ready) = walk(sight, query, DiffPass::Ready, &mut pending)?
         && !ready.differences.is_empty()
     {
         let DiffPage { differences, mut receivers, .. } = ready;
         receivers.extend_from_slice(&survey.receivers);
         return Ok(Found::Diff(DiffPage { differences, receivers, is_step: true, ..survey }));
     }
-    walk(sight, query, DiffPass::Rest, &mut in_the_way)
+    walk(sight, query, DiffPass::Rest, &mut pending)
 }
 
 impl DiffWalk<'_> {
     /// Records that an entry is to be moved back from its present location.
-    pub(super) fn note_in_the_way(&mut self, moved: &Located) {
-        if self.pass == DiffPass::Survey && self.in_the_way.len() <= limits::RESTORE_MOVES_MAX {
+    pub(super) fn note_move(&mut self, moved: &Located) -> Result<(), StateError> {
+        if self.pass != DiffPass::Survey {
+            self.pending.recycled.remove(&moved.entry);
+        } else if self.pending.in_the_way.len() <= limits::RESTORE_MOVES_MAX {
             let chain = self.below_root(&moved.chain_with_self());
-            self.in_the_way.extend(chain);
+            self.pending.in_the_way.extend(chain);
+            if moved.is_folder() && self.deleted_at(moved)?.is_some() {
+                self.pending.recycled.insert(moved.entry);
+            }
         }
+        Ok(())
+    }
+
+    /// Returns true if an entry cannot leave its present location in this step.
+    pub(super) fn must_stay(&self, moved: &Located) -> bool {
+        self.pass == DiffPass::Ready
+            && moved.chain.iter().any(|folder| self.pending.recycled.contains(folder))
     }
 
     /// Returns true if the name that `is` has now cannot be restored in this step.
@@ -74,6 +98,7 @@ impl DiffWalk<'_> {
     }
 
     fn is_in_the_way(&self, record: &CurrentRecord) -> bool {
-        EntryId::try_from(record.entry.as_ref()).is_ok_and(|it| self.in_the_way.contains(&it))
+        EntryId::try_from(record.entry.as_ref())
+            .is_ok_and(|it| self.pending.in_the_way.contains(&it))
     }
 }
