@@ -400,6 +400,11 @@ pub const OPERATOR_ANSWER_BYTES: usize = 60 << 20;
 
 /// The period within which a node audits repeated reads of one version by one user only once.
 pub const AUDITED_READ_WINDOW: Duration = Duration::from_secs(600);
+/// The bytes of one account's audit lines of reads and refusals, per node and
+/// [`AUDIT_ALLOWANCE_WINDOW`], beyond which they count as bulk lines.
+pub const AUDIT_ALLOWANCE_BYTES: usize = 128 << 10;
+/// The period after which each account gets a new allowance of audit lines.
+pub const AUDIT_ALLOWANCE_WINDOW: Duration = Duration::from_secs(600);
 /// The maximum number of audited reads that a node remembers.
 pub const AUDITED_READS_REMEMBERED: usize = 100_000;
 /// The maximum length of a search of the audit log.

@@ -2,6 +2,7 @@
 //!
 //! Each Raft group stores its own audit records (*lines*), so every query goes to all groups.
 
+mod allowance;
 pub(crate) mod archive;
 pub(crate) mod export;
 pub(crate) mod queue;

@@ -195,3 +195,31 @@ async fn each_change_of_a_batch_is_audited() {
     );
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_flood_of_refusals_does_not_keep_another_users_out_of_the_log() {
+    let node = Node::start().await;
+    let (ana, bob) = (node.session_of("ana").await, node.session_of("bob").await);
+    for token in std::iter::repeat_n(&bob, skep_api::limits::REFUSALS_WAITING).chain([&ana]) {
+        assert_eq!(node.rest(token, "GET", "/a/skep/status", &Value::Null).await.status, 403);
+    }
+    node.audit(GroupId::SYSTEM).await;
+    let query = json!({"Query": "+UserName:ana"});
+    let found = node.rest(&node.token().await, "POST", "/a/log/audit", &query).await.text();
+    assert!(found.contains("GET /a/skep/status"), "{found}");
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_refusals_of_a_links_visitor_are_summed_up() {
+    let node = Node::start().await;
+    assert_eq!(node.dav("MKCOL", "/dav/common-files/d", &[], "").await.status, 201);
+    let link = node.create_link(&node.token().await, "common-files/d", &["Download"]).await;
+    for number in 0..20 {
+        let request = Request::builder().method("MKCOL").uri(format!("{}/dav/{number}", link.url));
+        assert_eq!(node.send(request.body(Body::empty()).unwrap()).await.status, 403);
+    }
+    let counts: Vec<u64> = refusals(&node).await.iter().map(|line| line.count.max(1)).collect();
+    assert_eq!((counts.len(), counts.iter().sum()), (2, 20_u64));
+    node.stop().await;
+}

@@ -80,8 +80,8 @@ impl meta::v1::ChunkRecord {
     }
 }
 
-/// Returns the size that a command takes in the log.
+/// Returns the size that a command, or a part of one, takes in the log.
 #[must_use]
-pub fn encoded_bytes(command: &meta::v1::Command) -> usize {
-    prost::Message::encoded_len(command)
+pub fn encoded_bytes(message: &impl prost::Message) -> usize {
+    message.encoded_len()
 }

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use futures_util::{Stream, StreamExt, stream};
 use rust_xlsxwriter::{Workbook, XlsxError};
 use skep_metadata::state::audit::event;
-use skep_metadata::wire::meta::v1::{AuditRecord, AuditSearch};
+use skep_metadata::wire::meta::v1::{AuditRecord, AuditSearch, NoteRefusal};
 use skep_placement::ids::{GroupId, RecordId};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
@@ -43,7 +43,8 @@ impl Service {
             return Err(Failure::new(ErrorCode::BadRequest, why));
         }
         let line = self.audit_line(&proof, "export-audit", context);
-        let what = queue::note(vec![AuditRecord { subject: query.to_owned(), ..line }]);
+        let refusals = vec![AuditRecord { subject: query.to_owned(), ..line }];
+        let what = queue::note(NoteRefusal { refusals, is_bulk: false });
         let noted = self.propose(&proof, GroupId::SYSTEM, what, &context.once()).await?;
         // Without an end, the export of a busy cluster might never finish.
         let until = search.until.min(noted.stamp.0 + limits::AUDIT_EXPORT_LEEWAY_MICROS);

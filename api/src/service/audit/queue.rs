@@ -16,14 +16,23 @@ use skep_raft::errors::ProposeError;
 use skep_raft::handle::Metadata;
 use tokio::time::Instant;
 
+use super::allowance::{LineAllowances, LineSource};
 use crate::{limits, metrics};
 
-/// The lines that wait on this node. Each group has its own bounded queue. Reads go to the group of
-/// their file and refusals go to the system group, so reads cannot crowd out refusals.
+/// One of the two queues of a group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct AuditLane {
+    group: GroupId,
+    is_bulk: bool,
+}
+
+/// The lines that wait on this node. Each group has its own bounded queues. Reads go to the group
+/// of their file and refusals go to the system group, so reads cannot crowd out refusals.
 #[derive(Debug)]
 pub(crate) struct AuditQueue {
     metadata: Metadata,
-    waiting: Mutex<BTreeMap<GroupId, VecDeque<AuditRecord>>>,
+    allowances: Mutex<LineAllowances>,
+    waiting: Mutex<BTreeMap<AuditLane, VecDeque<AuditRecord>>>,
     /// A lock that is held during each write. If a task has this lock and finds the queue empty, no
     /// write is in flight.
     writing: tokio::sync::Mutex<()>,
@@ -35,6 +44,7 @@ impl AuditQueue {
     pub(crate) fn new(metadata: Metadata) -> Self {
         Self {
             metadata,
+            allowances: Mutex::default(),
             waiting: Mutex::default(),
             writing: tokio::sync::Mutex::default(),
             filling: tokio::sync::Notify::new(),
@@ -43,8 +53,9 @@ impl AuditQueue {
 
     /// Queues a line. Returns false if there was no room for it.
     pub(crate) fn add(&self, group: GroupId, record: AuditRecord) -> bool {
+        let lane = AuditLane { group, is_bulk: !self.take_allowance(&record) };
         let mut waiting = self.waiting();
-        let lines = waiting.entry(group).or_default();
+        let lines = waiting.entry(lane).or_default();
         if lines.len() >= limits::REFUSALS_WAITING {
             metrics::queued_audit_lines(group, false, 1);
             return false;
@@ -56,16 +67,24 @@ impl AuditQueue {
         true
     }
 
+    fn take_allowance(&self, record: &AuditRecord) -> bool {
+        let source = LineSource::of(record, &self.metadata.system_stale());
+        let mut allowances = self.allowances.lock().unwrap_or_else(PoisonError::into_inner);
+        allowances.take(source, skep_metadata::wire::encoded_bytes(record), Instant::now())
+    }
+
     /// Waits until enough audit lines about reads are queued to fill one Raft command.
     pub(crate) async fn filling(&self) {
         self.filling.notified().await;
     }
 
-    /// Writes the queued reads, and at most one batch of refusals: a client that is refused over
-    /// and over must not keep the system group busy.
+    /// Writes the queued reads, and one batch of refusals from each lane: a client that is refused
+    /// over and over must not keep the system group busy.
     pub(crate) async fn write(&self, deadline: Instant) {
         let _writing = self.writing.lock().await;
-        self.write_some(GroupId::SYSTEM, deadline).await;
+        for is_bulk in [false, true] {
+            self.write_some(AuditLane { group: GroupId::SYSTEM, is_bulk }, deadline).await;
+        }
         self.drain(|group| *group != GroupId::SYSTEM, deadline).await;
     }
 
@@ -80,7 +99,9 @@ impl AuditQueue {
         let _writing = self.writing.lock().await;
         self.drain(|_group| true, deadline).await;
         let left = std::mem::take(&mut *self.waiting());
-        for (group, lines) in left.into_iter().filter(|(_, lines)| !lines.is_empty()) {
+        for (AuditLane { group, .. }, lines) in
+            left.into_iter().filter(|(_, lines)| !lines.is_empty())
+        {
             tracing::warn!(
                 count = lines.len(),
                 "audit lines were not written before the node stopped"
@@ -90,33 +111,36 @@ impl AuditQueue {
     }
 
     async fn drain(&self, is_wanted: fn(&GroupId) -> bool, deadline: Instant) {
-        let groups: Vec<GroupId> = self.waiting().keys().copied().filter(is_wanted).collect();
+        let lanes: Vec<_> =
+            self.waiting().keys().copied().filter(|lane| is_wanted(&lane.group)).collect();
         let mut drains = Vec::new();
-        for group in groups {
+        for lane in lanes {
             drains.push(async move {
-                while Instant::now() < deadline && self.write_some(group, deadline).await {}
+                while Instant::now() < deadline && self.write_some(lane, deadline).await {}
             });
         }
         join_all(drains).await;
     }
 
     /// Writes one batch. Returns true if it was full, so that another may follow immediately.
-    async fn write_some(&self, group: GroupId, deadline: Instant) -> bool {
+    async fn write_some(&self, lane: AuditLane, deadline: Instant) -> bool {
+        let AuditLane { group, is_bulk } = lane;
         let some: Vec<AuditRecord> = {
             let mut waiting = self.waiting();
-            let lines = waiting.entry(group).or_default();
+            let lines = waiting.entry(lane).or_default();
             lines.drain(..lines.len().min(limits::REFUSALS_PER_COMMAND)).collect()
         };
         if some.is_empty() {
             return false;
         }
-        let command = Command { what: Some(note(some.clone())), ..Command::default() };
+        let what = Some(note(NoteRefusal { refusals: some.clone(), is_bulk }));
+        let command = Command { what, ..Command::default() };
         match self.metadata.propose(group, command, deadline).await {
             Ok(_done) => metrics::queued_audit_lines(group, true, some.len()),
             Err(
                 ProposeError::Unavailable { .. } | ProposeError::TooBusy | ProposeError::NoSpace,
             ) => {
-                self.put_back(group, some);
+                self.put_back(lane, some);
                 return false;
             }
             Err(error) => {
@@ -128,24 +152,24 @@ impl AuditQueue {
         some.len() == limits::REFUSALS_PER_COMMAND
     }
 
-    fn put_back(&self, group: GroupId, some: Vec<AuditRecord>) {
+    fn put_back(&self, lane: AuditLane, some: Vec<AuditRecord>) {
         let mut waiting = self.waiting();
-        let lines = waiting.entry(group).or_default();
+        let lines = waiting.entry(lane).or_default();
         some.into_iter().rev().for_each(|record| lines.push_front(record));
         let beyond = lines.len().saturating_sub(limits::REFUSALS_WAITING);
         if beyond > 0 {
             lines.truncate(limits::REFUSALS_WAITING);
-            metrics::queued_audit_lines(group, false, beyond);
+            metrics::queued_audit_lines(lane.group, false, beyond);
         }
     }
 
-    fn waiting(&self) -> MutexGuard<'_, BTreeMap<GroupId, VecDeque<AuditRecord>>> {
+    fn waiting(&self) -> MutexGuard<'_, BTreeMap<AuditLane, VecDeque<AuditRecord>>> {
         self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// Returns the command that appends lines to a group's audit log.
-pub(super) fn note(lines: Vec<AuditRecord>) -> command::What {
-    let what = Some(identity_command::What::NoteRefusal(NoteRefusal { refusals: lines }));
+pub(super) fn note(lines: NoteRefusal) -> command::What {
+    let what = Some(identity_command::What::NoteRefusal(lines));
     command::What::Identity(IdentityCommand { what })
 }

@@ -286,7 +286,7 @@ fn a_gateway_refusal_is_logged_with_the_stamp_of_the_reporting_command() {
         ..AuditRecord::default()
     };
     let note = |refusals: Vec<AuditRecord>| {
-        let what = identity_command::What::NoteRefusal(NoteRefusal { refusals });
+        let what = identity_command::What::NoteRefusal(NoteRefusal { refusals, is_bulk: false });
         command::What::Identity(IdentityCommand { what: Some(what) })
     };
     group.clock = 5_000_000;

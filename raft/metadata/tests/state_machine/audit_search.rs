@@ -10,7 +10,7 @@ use crate::group::Group;
 /// Applies one log entry whose commands write `lines` lines each.
 fn write(group: &mut Group, commands: usize, lines: usize) {
     let refusals = vec![AuditRecord::default(); lines];
-    let what = Some(identity_command::What::NoteRefusal(NoteRefusal { refusals }));
+    let what = Some(identity_command::What::NoteRefusal(NoteRefusal { refusals, is_bulk: false }));
     let what = Some(command::What::Identity(IdentityCommand { what }));
     let command = Some(Command { what, ..Command::default() });
     group.batch(vec![Proposal { command, ..Proposal::default() }; commands]);

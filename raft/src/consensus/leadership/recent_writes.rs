@@ -22,19 +22,23 @@ pub(crate) struct RecentWrites(Arc<Mutex<WrittenBytes>>);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct MetadataWriter {
     pub(crate) account: RecordId,
-    is_external: bool,
+    /// True for external users, and for bulk audit lines.
+    is_secondary: bool,
 }
 
 impl MetadataWriter {
     /// Returns the writer of a command, or `None` for the cluster's own commands. Clients cause
     /// the audit lines of reads and refusals, so all of those together count as one more account.
     pub(crate) fn of(command: &Command) -> Option<Self> {
-        let is_audit = command.actor.is_none()
-            && matches!(&command.what, Some(command::What::Identity(identity))
-            if matches!(identity.what, Some(identity_command::What::NoteRefusal(_))));
-        let account = command.charged_account().or_else(|| is_audit.then(RecordId::default))?;
-        let is_external = command.actor.as_ref().is_some_and(|it| it.user != account.0.as_slice());
-        Some(Self { account, is_external })
+        if command.actor.is_none()
+            && let Some(command::What::Identity(identity)) = &command.what
+            && let Some(identity_command::What::NoteRefusal(lines)) = &identity.what
+        {
+            return Some(Self { account: RecordId::default(), is_secondary: lines.is_bulk });
+        }
+        let account = command.charged_account()?;
+        let is_secondary = command.actor.as_ref().is_some_and(|it| it.user != account.0.as_slice());
+        Some(Self { account, is_secondary })
     }
 }
 

@@ -408,10 +408,14 @@ mod tests {
     #[test]
     fn the_audit_lines_of_reads_and_refusals_leave_room_for_files() {
         let gauge = SpaceGauge::new(Arc::new(Fixed(1_050 << 20, 2_000 << 20)), 5);
-        let lines = identity(identity_command::What::NoteRefusal(NoteRefusal::default()));
-        assert!(gauge.admits(&lines));
-        gauge.recent_writes.add(MetadataWriter::of(&lines).expect("they are counted"), 951 << 20);
-        assert!(!gauge.admits(&lines));
+        for is_bulk in [true, false] {
+            let lines = NoteRefusal { is_bulk, ..NoteRefusal::default() };
+            let lines = identity(identity_command::What::NoteRefusal(lines));
+            assert!(gauge.admits(&lines));
+            let writer = MetadataWriter::of(&lines).expect("they are counted");
+            gauge.recent_writes.add(writer, 951 << 20);
+            assert!(!gauge.admits(&lines));
+        }
         assert!(gauge.admits(&tree(tree_command::What::PutFile(PutFile::default()))));
     }
 
