@@ -304,6 +304,7 @@ pub(crate) struct Node {
     pub(crate) metadata: Metadata,
     pub(crate) admin_session: tokio::sync::OnceCell<String>,
     pub(crate) clock: TestClock,
+    pub(crate) disk: Arc<crate::full_disk::FakeDisk>,
     router: Router,
     _folder: TempDir,
 }
@@ -339,12 +340,11 @@ impl Node {
     pub(crate) async fn start_with(options: AppOptions) -> Self {
         let folder = TempDir::new().expect("a folder");
         let clock = TestClock::default();
-        let metadata = Metadata::start(
-            metadata_options(PathBuf::from(folder.path()), &clock),
-            Arc::new(NoPeers),
-        )
-        .await
-        .expect("the metadata start");
+        let disk = Arc::new(crate::full_disk::FakeDisk::default());
+        let mut of_metadata = metadata_options(PathBuf::from(folder.path()), &clock);
+        of_metadata.free_space = Arc::clone(&disk) as _;
+        let metadata =
+            Metadata::start(of_metadata, Arc::new(NoPeers)).await.expect("the metadata start");
         metadata.init_cluster(init()).await.expect("a cluster");
         let chunks = Arc::new(FakeChunks::new(metadata.clone()));
         let parts = AppParts {
@@ -362,6 +362,7 @@ impl Node {
             metadata,
             admin_session: tokio::sync::OnceCell::new(),
             clock,
+            disk,
             _folder: folder,
         };
         node.wait_for_groups().await;

@@ -19,6 +19,7 @@ mod dav;
 mod fair_shares;
 mod folder_facts;
 mod freeze;
+mod full_disk;
 mod go_sdk;
 mod harness;
 mod jobs;
