@@ -78,6 +78,11 @@ pub const RECENT_WRITES_FADE_INTERVAL: Duration = Duration::from_secs(9_000);
 
 /// The recent metadata that an account may write however little room is left above the floor.
 pub const RECENT_WRITES_BYTES_FREE: u64 = 32 * 1024 * 1024;
+/// The part of the room that no account's writes can claim, because compactions and snapshots keep
+/// rows twice for a while. On a small disk it is half of the room.
+pub const COMPACTION_ROOM_BYTES: u64 = 2 << 30;
+/// The factor by which an account's external users, and bulk audit lines, get less room than it.
+pub const SECONDARY_WRITER_DIVISOR: u64 = 4;
 /// The room that a copy or a batch takes while it is in flight. That is four times the rows that it
 /// may write: they raise the account's count, lower the room, and reach the disk late.
 pub const LARGE_WRITE_ROOM_BYTES: u64 = 256 << 20;

@@ -24,7 +24,7 @@ mod timeline;
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -64,6 +64,8 @@ pub(crate) struct Replica {
     pub(crate) timeline: ReplicaTimeline,
     /// The hash of the state at the last comparison.
     pub(crate) hash: Mutex<Option<StateHash>>,
+    /// The free space above the floor that each voter of some quorum has.
+    pub(crate) quorum_room_bytes: AtomicU64,
     /// Set while a snapshot is being received.
     pub(crate) receiving: AtomicBool,
     /// Set while this replica is changing the membership.

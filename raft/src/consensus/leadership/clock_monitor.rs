@@ -136,6 +136,7 @@ async fn read_peer_clock(context: &Context, node: NodeId) -> Option<ClockReading
         ahead: if measured.abs_diff(own) <= round_trip / 2 { own } else { measured },
         time_ahead: if reply.time == 0 { None } else { difference(reply.time, here) },
         low_on_space: reply.low_on_space,
+        room_bytes: reply.room_bytes,
         at: Instant::now(),
     })
 }

@@ -33,6 +33,8 @@ pub(super) struct ClockReading {
     pub(super) time_ahead: Option<i64>,
     /// True if the peer reported that its data folder is nearly full.
     pub(super) low_on_space: bool,
+    /// The free space above the floor that the peer reported.
+    pub(super) room_bytes: Option<u64>,
     pub(super) at: Instant,
 }
 
@@ -107,6 +109,11 @@ impl Clocks {
                 .collect(),
             full,
         }
+    }
+
+    /// Returns the free space above the floor of each peer that has answered recently.
+    pub(super) fn peer_rooms(&self) -> BTreeMap<NodeId, u64> {
+        self.fresh().into_iter().filter_map(|(node, read)| Some((node, read.room_bytes?))).collect()
     }
 
     /// Discards stale readings and returns the rest.

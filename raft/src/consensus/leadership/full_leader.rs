@@ -7,6 +7,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use skep_placement::ids::GroupId;
 use tokio::time::Instant;
@@ -14,6 +15,7 @@ use tokio::time::Instant;
 use super::hand_over::{HandOver, Successor, hand_over};
 use crate::consensus::context::Context;
 use crate::consensus::limits;
+use crate::consensus::placement::membership;
 use crate::consensus::replica::Replica;
 use crate::wire::raft::v1::ElectionReason;
 
@@ -34,6 +36,7 @@ pub(crate) async fn run(context: Arc<Context>) {
             Ok(Err(error)) => tracing::debug!(%error, "cannot reserve space for the metadata"),
             Err(_panicked) => return,
         }
+        update_quorum_rooms(&context);
         if !context.space.is_low() {
             continue;
         }
@@ -46,6 +49,21 @@ pub(crate) async fn run(context: Arc<Context>) {
                 try_hand_over(&context, &replica).await;
             }
         }
+    }
+}
+
+/// Finds the room of each group's roomiest quorum, among the voters that answer.
+fn update_quorum_rooms(context: &Context) {
+    let mut of_nodes = context.clocks.peer_rooms();
+    of_nodes.insert(context.options.node, context.space.room_bytes());
+    for replica in context.replicas() {
+        let members = membership::leader_view(&replica.raft, replica.id.0).membership;
+        let room_of = |voter| of_nodes.get(&members.get_node(&voter)?.node()).copied();
+        let mut rooms: Vec<u64> = members.voter_ids().filter_map(room_of).collect();
+        rooms.sort_unstable();
+        let quorum = members.voter_ids().count() / 2 + 1;
+        let least = rooms.into_iter().rev().take(quorum).min();
+        replica.quorum_room_bytes.store(least.unwrap_or(u64::MAX), Ordering::Relaxed);
     }
 }
 

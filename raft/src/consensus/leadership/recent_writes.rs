@@ -1,13 +1,14 @@
-//! Counts the metadata that each account has recently written to the groups that this node leads.
+//! Counts the metadata that each account has recently written to this node's replicas.
 //!
 //! Quotas count only contents and current entries. This counts every row, such as those of notes,
 //! chat, the history and the change feed, so no kind of command can be forgotten. The counts are
-//! kept in memory, and start again with the node.
+//! kept in memory, and start again with the node. Followers count too, so that an account does not
+//! get more room from each new leader.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use skep_metadata::wire::meta::v1::{Command, command, identity_command};
+use skep_metadata::wire::meta::v1::{Batch, Command, Outcomes, command, identity_command};
 use skep_placement::ids::RecordId;
 use tokio::time::Instant;
 
@@ -40,6 +41,12 @@ impl MetadataWriter {
         let is_secondary = command.actor.as_ref().is_some_and(|it| it.user != account.0.as_slice());
         Some(Self { account, is_secondary })
     }
+
+    /// Returns the bytes that this writer may have written while `room_bytes` are left.
+    pub(crate) fn allowed_bytes(self, room_bytes: u64) -> u64 {
+        let room = room_bytes - (room_bytes / 2).min(limits::COMPACTION_ROOM_BYTES);
+        if self.is_secondary { room / limits::SECONDARY_WRITER_DIVISOR } else { room }
+    }
 }
 
 #[derive(Debug, Default)]
@@ -64,6 +71,17 @@ pub(crate) struct LargeWrite {
 }
 
 impl RecentWrites {
+    /// Counts an applied log entry. A command that wrote few rows still takes room in the log.
+    pub(crate) fn add_entry(&self, batch: &Batch, outcomes: &Outcomes) {
+        for (proposal, rows_bytes) in batch.proposals.iter().zip(&outcomes.written_bytes) {
+            if let Some(command) = &proposal.command
+                && let Some(writer) = MetadataWriter::of(command)
+            {
+                self.add(writer, (prost::Message::encoded_len(command) as u64).max(*rows_bytes));
+            }
+        }
+    }
+
     pub(crate) fn add(&self, writer: MetadataWriter, bytes: u64) {
         let mut written = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let own = written.of_accounts.entry(writer).or_default();

@@ -30,6 +30,7 @@ use skep_metadata::state::recovered::{self, LOST_ENTRIES_MAX, RecoveryPoint};
 use skep_placement::ids::{Generation, GroupId, RaftId};
 
 use crate::consensus::context::Context;
+use crate::consensus::leadership::recent_writes::RecentWrites;
 use crate::consensus::limits;
 use crate::consensus::replica::replica_state::ReplicaState;
 use crate::consensus::replica::state_machine::apply_entry;
@@ -170,7 +171,7 @@ impl SeedTask {
                 if entry.position.index != expected {
                     return Err(io::Error::other(format!("entry {expected} is missing")));
                 }
-                apply_entry(new, kind, crate::log::decode(entry)?, None)?;
+                apply_entry(new, kind, crate::log::decode(entry)?, None, &RecentWrites::default())?;
             }
         }
     }

@@ -23,7 +23,7 @@ use super::replica_state::ReplicaState;
 use super::state_machine::StateMachine;
 use crate::consensus::leadership::clocks::Clocks;
 use crate::consensus::leadership::cluster_time;
-use crate::consensus::leadership::recent_writes::{LargeWrite, RecentWrites};
+use crate::consensus::leadership::recent_writes::LargeWrite;
 use crate::consensus::limits;
 use crate::consensus::requests::queue_room::{QueuePlace, QueueRoom};
 use crate::fair_share::FairShares;
@@ -67,7 +67,6 @@ pub(crate) struct Packer {
     raft: Raft<StateMachine>,
     stamps: Stamps,
     shares: FairShares,
-    writes: RecentWrites,
     label: Arc<str>,
 }
 
@@ -92,15 +91,11 @@ pub(crate) fn batcher(
     raft: Raft<StateMachine>,
     stamps: Stamps,
     shares: &FairShares,
-    writes: RecentWrites,
     label: Arc<str>,
 ) -> (Batcher, Packer) {
     let (sender, queue) = mpsc::channel(limits::WAITING_COMMANDS_MAX);
     let room = QueueRoom::default();
-    (
-        Batcher { queue: sender, room },
-        Packer { queue, raft, stamps, shares: shares.clone(), writes, label },
-    )
+    (Batcher { queue: sender, room }, Packer { queue, raft, stamps, shares: shares.clone(), label })
 }
 
 impl Batcher {
@@ -147,12 +142,7 @@ impl Packer {
                 // A slow entry shows that the group is overloaded, so it counts as contention even
                 // if only one account is active.
                 batch.contended = self.shares.is_contended() || !slow.is_empty();
-                in_flight.push(propose_entry(
-                    self.raft.clone(),
-                    batch,
-                    callers,
-                    self.writes.clone(),
-                ));
+                in_flight.push(propose_entry(self.raft.clone(), batch, callers));
                 continue;
             }
             tokio::select! {
@@ -223,7 +213,6 @@ async fn propose_entry(
     raft: Raft<StateMachine>,
     batch: Batch,
     callers: EntryCallers,
-    writes: RecentWrites,
 ) -> Option<BoxFuture<'static, ()>> {
     let data = EntryData { payload: Bytes::from(batch.encode_to_vec()) };
     let (responder, answer) = ProgressResponder::<TypeConfig, _>::complete_only();
@@ -233,19 +222,19 @@ async fn propose_entry(
     }
     let mut answer = Box::pin(answer);
     if let Ok(result) = tokio::time::timeout(limits::ENTRY_SLOW, &mut answer).await {
-        complete(result, callers, &writes);
+        complete(result, callers);
         return None;
     }
-    Some(answer.map(move |result| complete(result, callers, &writes)).boxed())
+    Some(answer.map(move |result| complete(result, callers)).boxed())
 }
 
 /// The result of writing an entry. The outer error means that the replica has stopped.
 type EntryWriteResult<E> =
     Result<Result<ClientWriteResponse<TypeConfig>, ClientWriteError<TypeConfig>>, E>;
 
-fn complete<E>(result: EntryWriteResult<E>, callers: EntryCallers, writes: &RecentWrites) {
+fn complete<E>(result: EntryWriteResult<E>, callers: EntryCallers) {
     match result {
-        Ok(Ok(written)) => distribute(written.data.payload, callers, writes),
+        Ok(Ok(written)) => distribute(written.data.payload, callers),
         Ok(Err(ClientWriteError::ForwardToLeader(forward))) => {
             fail_all(
                 callers,
@@ -257,8 +246,8 @@ fn complete<E>(result: EntryWriteResult<E>, callers: EntryCallers, writes: &Rece
     }
 }
 
-fn distribute(payload: Bytes, callers: EntryCallers, writes: &RecentWrites) {
-    let Outcomes { outcomes, written_bytes } = match Outcomes::decode(payload) {
+fn distribute(payload: Bytes, callers: EntryCallers) {
+    let Outcomes { outcomes, .. } = match Outcomes::decode(payload) {
         Ok(all) if all.outcomes.len() == callers.len() => all,
         Ok(_) | Err(_) => {
             return fail_all(
@@ -267,11 +256,6 @@ fn distribute(payload: Bytes, callers: EntryCallers, writes: &RecentWrites) {
             );
         }
     };
-    for ((_, room), bytes) in callers.iter().zip(written_bytes) {
-        if let Some(writer) = room.writer {
-            writes.add(writer, bytes);
-        }
-    }
     for ((caller, _room), outcome) in callers.into_iter().zip(outcomes) {
         // The caller may have stopped waiting.
         let _gone = caller.send(Ok(outcome));

@@ -57,6 +57,7 @@ pub(crate) async fn start_replica(
         on_fatal: Arc::clone(&context.options.on_fatal),
         alarm: context.alarm(group, id),
         latest: Arc::clone(&latest),
+        writes: context.space.recent_writes.clone(),
     };
     let config = config(&context.options, group).map_err(|error| wrong(error.to_string()))?;
     let network = Network { context: Arc::clone(context), group, raft: id };
@@ -64,9 +65,7 @@ pub(crate) async fn start_replica(
         .await
         .map_err(|error| wrong(error.to_string()))?;
     let stamps = Stamps { clocks: Arc::clone(&context.clocks), state: Arc::clone(&state) };
-    let writes = context.space.recent_writes.clone();
-    let (batcher, packer) =
-        batcher(raft.clone(), stamps, &context.shares, writes, Arc::clone(&label));
+    let (batcher, packer) = batcher(raft.clone(), stamps, &context.shares, Arc::clone(&label));
     let (read_ids, fetcher) =
         read_ids(Arc::clone(context), group, raft.clone(), Arc::clone(&label));
     let replica = Arc::new(Replica {
@@ -82,6 +81,7 @@ pub(crate) async fn start_replica(
         alarm: context.alarm(group, id),
         timeline: ReplicaTimeline::default(),
         hash: Mutex::new(None),
+        quorum_room_bytes: u64::MAX.into(),
         receiving: AtomicBool::new(false),
         changing: AtomicBool::new(false),
         ready: AtomicBool::new(false),

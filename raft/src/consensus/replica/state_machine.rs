@@ -25,6 +25,7 @@ use tokio::time::Instant;
 use super::replica_state::ReplicaState;
 use super::snapshot::{BuiltSnapshot, SnapshotFolder};
 use crate::consensus::integrity::damage::{DamageAlarm, Severity};
+use crate::consensus::leadership::recent_writes::RecentWrites;
 use crate::consensus::limits;
 use crate::log::GroupLog;
 use crate::metrics as names;
@@ -45,6 +46,7 @@ pub(crate) struct StateMachine {
     pub(crate) on_fatal: OnFatal,
     pub(crate) alarm: DamageAlarm,
     pub(crate) latest: Arc<LatestSnapshot>,
+    pub(crate) writes: RecentWrites,
 }
 
 /// The most recent snapshot, cached so that several receivers and retries can share it.
@@ -163,12 +165,12 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
                 bytes += payload_bytes(&next.0);
                 taken.push(next);
             }
-            let kind = self.kind;
+            let (kind, writes) = (self.kind, self.writes.clone());
             let count = u64::try_from(taken.len()).expect("the count fits in u64");
             self.blocking("apply an entry to the state", move |state| {
-                taken
-                    .into_iter()
-                    .try_for_each(|(entry, responder)| apply_entry(state, kind, entry, responder))
+                taken.into_iter().try_for_each(|(entry, responder)| {
+                    apply_entry(state, kind, entry, responder, &writes)
+                })
             })
             .await?;
             metrics::counter!(names::APPLIED_ENTRIES_TOTAL, "group" => self.label.to_string())
@@ -242,6 +244,7 @@ pub(crate) fn apply_entry(
     kind: GroupKind,
     entry: Entry,
     responder: Option<ApplyResponder<TypeConfig>>,
+    writes: &RecentWrites,
 ) -> io::Result<()> {
     let mut position = state.applied_position();
     let index = entry.log_id.index;
@@ -283,6 +286,7 @@ pub(crate) fn apply_entry(
             // Look at every outcome's stamp, not only the last. A retried command returns its saved
             // outcome, which has an old stamp.
             outcomes.outcomes.iter().for_each(|outcome| state.record_stamp(outcome.stamp));
+            writes.add_entry(&batch, &outcomes);
             // Only the leader has a caller to answer.
             let answer = if responder.is_some() {
                 Bytes::from(outcomes.encode_to_vec())

@@ -279,7 +279,8 @@ impl MetadataCalls for MetadataService {
         let (micros, low_on_space) =
             (self.context.options.clock.now_micros(), self.context.space.is_low());
         let time = self.context.clocks.now().unwrap_or(0);
-        Ok(Response::new(ClockReply { micros, low_on_space, time }))
+        let room_bytes = Some(self.context.space.room_bytes());
+        Ok(Response::new(ClockReply { micros, low_on_space, time, room_bytes }))
     }
 
     async fn survey(

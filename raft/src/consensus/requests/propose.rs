@@ -288,8 +288,9 @@ impl Context {
         if self.log.pressure().borrow().full {
             return Err(NoOutcome::Busy);
         }
-        let command = proposal.command.as_ref().filter(|command| self.space.admits(command));
-        let disk_room = self.space.set_room_aside(command.ok_or(NoOutcome::NoSpace)?);
+        let room = replica.quorum_room_bytes.load(std::sync::atomic::Ordering::Relaxed);
+        let command = proposal.command.as_ref().filter(|command| self.space.admits(command, room));
+        let disk_room = self.space.set_room_aside(command.ok_or(NoOutcome::NoSpace)?, room);
         replica.batcher.propose(proposal, disk_room.ok_or(NoOutcome::Busy)?).await
     }
 

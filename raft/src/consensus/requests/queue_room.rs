@@ -26,7 +26,7 @@ struct QueuedBytes {
 #[derive(Debug)]
 pub(crate) struct QueuePlace {
     room: QueueRoom,
-    pub(crate) writer: Option<MetadataWriter>,
+    writer: Option<MetadataWriter>,
     bytes: usize,
     pub(crate) on_disk: LargeWrite,
 }
