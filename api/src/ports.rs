@@ -244,6 +244,10 @@ pub trait ChunkIo: Send + Sync {
         upload: u64,
     ) -> BoxFuture<'_, Result<(), WriteError>>;
 
+    /// Estimates the bytes that the devices of a datasource can still store, including parity.
+    /// Returns `None` if too few of them have reported.
+    fn room_bytes(&self, datasource: DatasourceId) -> Option<u64>;
+
     /// Streams a range. If data cannot be read correctly, the stream ends with an error. It never
     /// yields wrong bytes and is never silently truncated.
     fn read(&self, request: ReadRequest) -> ByteStream;

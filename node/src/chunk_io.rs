@@ -17,6 +17,7 @@ mod chunk_store;
 mod content_pin;
 mod content_reader;
 mod content_writer;
+mod device_room;
 mod durability_check;
 mod encoded;
 mod file_hashes;
@@ -267,6 +268,10 @@ impl ChunkIo for Chunks {
         body: ByteStream,
     ) -> BoxFuture<'a, Result<Written, WriteError>> {
         Box::pin(content_writer::write(Arc::clone(&self.shared), request, body))
+    }
+
+    fn room_bytes(&self, datasource: DatasourceId) -> Option<u64> {
+        device_room::of_datasource(&self.shared.maps.current(), &self.shared.health, datasource)
     }
 
     fn check_upload(

@@ -134,6 +134,7 @@ impl Service {
     ) -> Result<Proposed, Failure> {
         let what = TreeCommand { what: Some(tree_command::What::PutFile(put)) };
         let mut command = self.command_for(&proof, command::What::Tree(what), context);
+        self.add_device_room(&mut command, proof.subject());
         let deadline = context.deadline();
         self.authorize(&proof, &mut command, deadline).await?;
         let proof = Arc::new(proof);
@@ -154,6 +155,13 @@ impl Service {
             self.authorize(&proof, &mut Command::default(), deadline).await?;
         }
         Err(failure_for(&proof, error))
+    }
+
+    /// Tells the group how much room the old versions under a command's quotas may compete for.
+    pub(super) fn add_device_room(&self, command: &mut Command, place: &Place) {
+        if !command.quotas.is_empty() {
+            command.device_room_bytes = self.chunks().room_bytes(place.datasource());
+        }
     }
 
     /// Builds a caller's command, which has yet to be authorized.

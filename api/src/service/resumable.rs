@@ -232,7 +232,8 @@ impl Service {
             ..PutFile::default()
         });
         let what = command::What::Tree(TreeCommand { what: Some(put) });
-        let proposed = self.propose(proof, place.group(), what, context).await;
+        let add_room = |command: &mut _| self.add_device_room(command, place);
+        let proposed = self.propose_with(proof, place.group(), what, context, add_room).await;
         entry_of(proposed.map_err(|failure| failure.at(&place.path().to_string()))?, place)
     }
 

@@ -195,6 +195,10 @@ impl FakeChunks {
 }
 
 impl ChunkIo for FakeChunks {
+    fn room_bytes(&self, _datasource: DatasourceId) -> Option<u64> {
+        None
+    }
+
     fn write<'a>(
         &'a self,
         request: ContentWriteRequest,

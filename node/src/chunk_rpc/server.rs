@@ -253,6 +253,7 @@ pub fn usage(id: DeviceId, store: &DeviceStore) -> DeviceUsage {
         device: id.0,
         total_bytes: usage.total_bytes,
         free_bytes: usage.free_bytes,
+        room_bytes: (condition != DeviceCondition::Failed).then_some(usage.room_bytes),
         live_bytes: usage.live_bytes,
         allocated_bytes: usage.allocated_bytes,
         reclaimable_bytes: usage.reclaimable_bytes,

@@ -25,6 +25,8 @@ pub struct DeviceUsage {
     pub total_bytes: u64,
     /// Free bytes of its file system, the reserve included.
     pub free_bytes: u64,
+    /// The bytes that can be written before only the reserve is left.
+    pub room_bytes: u64,
     /// The disk usage as `du` reports it, measured every few seconds.
     pub allocated_bytes: u64,
     /// Payload bytes of the shards it holds.
@@ -68,6 +70,7 @@ pub(super) fn measure(shared: &DeviceContext) -> io::Result<DeviceUsage> {
         state,
         total_bytes: space.total_bytes,
         free_bytes: space.free_bytes,
+        room_bytes: shared.reserve.available(space),
         allocated_bytes,
         live_bytes: live.bytes,
         reclaimable_bytes,

@@ -13,6 +13,7 @@ mod answer;
 mod audit;
 mod by_id;
 mod change;
+mod charged;
 mod chat;
 mod chunk;
 mod cluster;
@@ -81,6 +82,7 @@ pub use answer::AnswerKey;
 pub use audit::AuditKey;
 pub use by_id::ByIdKey;
 pub use change::ChangeKey;
+pub use charged::ChargedBytesKey;
 pub use chat::{
     ActivityPositionKey, DeletedMessageKey, InboxKey, MailDueKey, MessageByIdKey, MessageKey,
     ParticipantKey, ReadMarkKey, Room, RoomKey, SignalKey, WatchByUserKey, WatchKey,
@@ -205,6 +207,7 @@ pub enum KeyKind {
     Damaged = 62,
     Surplus = 63,
     ClosedDevices = 140,
+    ChargedBytes = 141,
     Inline = 48,
     Room = 49,
     Message = 50,

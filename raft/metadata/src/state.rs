@@ -33,6 +33,7 @@ pub mod policy;
 pub mod policy_groups;
 pub(crate) mod precondition;
 pub(crate) mod quota;
+pub(crate) mod quota_charge;
 pub(crate) mod reach;
 pub mod read;
 pub mod recovered;

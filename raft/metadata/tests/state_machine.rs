@@ -58,6 +58,8 @@ mod people;
 mod policies;
 #[path = "state_machine/purge.rs"]
 mod purge;
+#[path = "state_machine/quota_charges.rs"]
+mod quota_charges;
 #[path = "state_machine/quota_model.rs"]
 mod quota_model;
 #[path = "state_machine/quotas.rs"]

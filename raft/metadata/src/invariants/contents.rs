@@ -7,10 +7,10 @@ use skep_placement::ids::{ContentId, InstanceId, Stamp};
 
 use super::{InvariantChecker, count};
 use crate::keys::{
-    ChunkKey, CondemnedKey, ContentKey, DeleteKey, ManifestKey, PinKey, RepairKey, StampKey,
-    UploadExpiryKey, VersionByIdKey, VersionKey,
+    ChargedBytesKey, ChunkKey, CondemnedKey, ContentKey, DeleteKey, ManifestKey, PinKey, RepairKey,
+    StampKey, StateKey, UploadExpiryKey, VersionByIdKey, VersionKey,
 };
-use crate::state::{chunk, content, read};
+use crate::state::{chunk, content, quota_charge, read};
 use crate::store::{Direction, Family, StateError};
 use crate::wire::meta::v1::{ContentRecord, ManifestPart};
 
@@ -61,7 +61,22 @@ impl InvariantChecker<'_> {
         self.ensure(listed == condemned, || {
             format!("{listed} contents are listed as condemned, {condemned} are")
         });
+        self.charges()?;
         self.pins()
+    }
+
+    /// Checks that each writer's count is the size of the contents that are charged to it.
+    fn charges(&mut self) -> Result<(), StateError> {
+        let mut found = BTreeMap::new();
+        for (_, record) in self.all::<ContentKey>()? {
+            if let Some(charge) = &record.charge {
+                *found.entry(quota_charge::key_of(charge)?.to_bytes()).or_default() += record.size;
+            }
+        }
+        let counted = self.all::<ChargedBytesKey>()?.into_iter();
+        let counted: BTreeMap<_, u64> = counted.map(|(key, sum)| (key.to_bytes(), sum)).collect();
+        self.ensure(counted == found, || format!("the charges are {counted:?}, found {found:?}"));
+        Ok(())
     }
 
     /// Checks that an unreferenced content is on the condemned list, so that it will be collected.

@@ -17,7 +17,7 @@ use crate::keys::{self, CondemnedKey, ContentKey, Counter, UploadExpiryKey};
 use crate::state::chunk::{self, validate};
 use crate::state::rejection::{Stop, invalid, refuse, required};
 use crate::state::transaction::{Transaction, take, take_saturating};
-use crate::state::{limits, manifest, read};
+use crate::state::{limits, manifest, quota_charge, read};
 use crate::store::{Family, StateError};
 use crate::wire::meta::v1::new_content::From;
 use crate::wire::meta::v1::{
@@ -103,6 +103,7 @@ fn chunks(
         ContentRecord { references: 1, blake3: put.blake3.clone(), ..ContentRecord::default() };
     append(transaction, content, &mut record, list)?;
     transaction.put(&ContentKey { content }, &record);
+    transaction.note_new_content(content);
     Ok(content)
 }
 
@@ -135,6 +136,7 @@ fn committed_upload(
     transaction.put(&ContentKey { content }, &record);
     transaction.count(|totals| take(&mut totals.uploads_open, 1, "open uploads"))?;
     if record.chunks > 0 {
+        transaction.note_new_content(content);
         return Ok(content);
     }
     // An empty upload becomes an empty inline content.
@@ -259,6 +261,7 @@ pub(crate) fn take_apart(
     mut record: ContentRecord,
     most: u64,
 ) -> Result<u64, StateError> {
+    quota_charge::remove(transaction, &mut record)?;
     let released = manifest::release_last(transaction, content, &mut record, most)?;
     if record.chunks > 0 {
         condemn(transaction, content, &mut record, 0)?;

@@ -328,3 +328,9 @@ pub const UNREADABLE_CHECKED_BYTES_MAX: u64 = 16 << 30;
 
 /// The total size of the paths after which a page of unreadable versions is cut short.
 pub const UNREADABLE_PATH_BYTES_MAX: usize = 256 << 10;
+
+/// The multiple of a folder's quota that one writer's files, old versions and deleted files may
+/// take however little room is left.
+pub const QUOTAS_KEPT_FREELY: u64 = 2;
+/// The divisor of the remaining room that they may take beyond that.
+pub const EXCESS_ROOM_DIVISOR: u64 = 2;

@@ -8,6 +8,7 @@ use skep_placement::ids::EntryId;
 
 use crate::keys::LimitsKey;
 use crate::state::path::{self, Lookup};
+use crate::state::quota_charge;
 use crate::state::rejection::{Stop, refuse};
 use crate::state::transaction::Transaction;
 use crate::store::StateError;
@@ -21,6 +22,7 @@ use crate::wire::meta::v1::{
 pub(crate) struct UsageBefore<'a> {
     folders: Vec<FolderUsage<'a>>,
     datasource: Option<(DatasourceLimits, GroupTotals)>,
+    device_room_bytes: Option<u64>,
 }
 
 /// A folder's quota and its previous usage. A folder that did not exist counts as empty.
@@ -42,15 +44,27 @@ pub(crate) fn before<'a>(
     }
     let limits = if is_maintenance(command) { None } else { transaction.get(&LimitsKey {})? };
     let datasource = limits.map(|limits| (limits, transaction.totals()));
-    Ok(UsageBefore { folders, datasource })
+    Ok(UsageBefore { folders, datasource, device_room_bytes: command.device_room_bytes })
 }
 
 /// Rejects a command that has increased usage beyond a quota.
-pub(crate) fn check(transaction: &Transaction<'_>, before: &UsageBefore<'_>) -> Result<(), Stop> {
+pub(crate) fn check(
+    transaction: &mut Transaction<'_>,
+    before: &UsageBefore<'_>,
+) -> Result<(), Stop> {
     // Recycling must work even at the quota, so newly created bins do not count.
     let bins = transaction.bins_made();
+    let mut tightest: Option<(EntryId, &QuotaLimit)> = None;
+    let mut room_bytes = before.device_room_bytes.unwrap_or(u64::MAX);
     for FolderUsage { quota, root, was } in &before.folders {
         let Some((folder, is)) = folder_usage(transaction, root)? else { continue };
+        // A share's own quota comes before those of its parent. Anybody can create more shares, so
+        // contents are charged to the last folder.
+        let is_looser =
+            tightest.is_some_and(|(of, it)| of == folder && it.bytes_max < quota.bytes_max);
+        if quota.bytes_max != 0 && !is_looser {
+            tightest = Some((folder, quota));
+        }
         let was = was
             .filter(|(before, _)| *before == folder)
             .map_or_else(FolderSums::default, |(_, sums)| sums);
@@ -65,6 +79,9 @@ pub(crate) fn check(transaction: &Transaction<'_>, before: &UsageBefore<'_>) -> 
     }
     if let Some((limits, was)) = &before.datasource {
         let is = transaction.totals();
+        if limits.stored_bytes_max != 0 {
+            room_bytes = room_bytes.min(limits.stored_bytes_max.saturating_sub(is.stored_bytes));
+        }
         check_limit(
             is.stored_bytes,
             was.stored_bytes,
@@ -80,7 +97,8 @@ pub(crate) fn check(transaction: &Transaction<'_>, before: &UsageBefore<'_>) -> 
             "entries",
         )?;
     }
-    Ok(())
+    let Some((folder, quota)) = tightest else { return Ok(()) };
+    quota_charge::add(transaction, folder, quota, room_bytes)
 }
 
 /// Returns true for internal maintenance of chunks that the cluster has already accepted.

@@ -7,7 +7,7 @@ use std::rc::Rc;
 
 use bytes::{Bytes, BytesMut};
 use prost::Message;
-use skep_placement::ids::{EntryId, RecordId};
+use skep_placement::ids::{ContentId, EntryId, RecordId};
 
 use crate::keys::{Counter, CounterKey, RightsIndexKey, StampKey, StateKey, SumsKey, TotalsKey};
 use crate::state::overlay::Overlay;
@@ -82,6 +82,8 @@ struct CommandContext {
     step_reaches: BTreeMap<u32, Reaches>,
     /// True if the command has changed access rights.
     changed_rights: bool,
+    /// The chunked contents that the command has committed.
+    new_contents: Vec<ContentId>,
 }
 
 impl<'a> Transaction<'a> {
@@ -138,6 +140,7 @@ impl<'a> Transaction<'a> {
             reaches: Reaches::default(),
             step_reaches: BTreeMap::new(),
             changed_rights: false,
+            new_contents: Vec::new(),
         };
         self.fence_met = false;
         self.bins_made = 0;
@@ -157,6 +160,14 @@ impl<'a> Transaction<'a> {
             self.context.step_reaches.extend(own.steps.iter().map(|step| (*step, reaches.clone())));
         }
         Ok(())
+    }
+
+    pub(crate) fn note_new_content(&mut self, content: ContentId) {
+        self.context.new_contents.push(content);
+    }
+
+    pub(crate) fn take_new_contents(&mut self) -> Vec<ContentId> {
+        std::mem::take(&mut self.context.new_contents)
     }
 
     /// Sets a savepoint: the changes so far can no longer be rolled back.

@@ -1,0 +1,17 @@
+//! `charged/folder/account/external`: the contents that a writer has stored under a folder's quota.
+
+use skep_placement::ids::{EntryId, RecordId};
+
+use super::state_key;
+
+state_key!(
+    /// The key of the plaintext bytes of those contents that have not been collected yet.
+    ChargedBytesKey {
+        /// The folder that had the quota.
+        folder: EntryId,
+        /// The id of the account.
+        account: RecordId,
+        /// 1 for the account's external users, and 0 for its owner.
+        external: u8,
+    } in Data, ChargedBytes holds u64
+);
