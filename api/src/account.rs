@@ -16,20 +16,9 @@ pub(crate) fn admit(account: RecordId) -> Result<(), Failure> {
         .map_err(|refusal| Failure::new(ErrorCode::TooBusy, refusal.to_string()))
 }
 
-/// Like [`admit`], for a request of one of the account's external users.
-pub(crate) fn admit_external(account: RecordId) -> Result<(), Failure> {
-    fair_share::admit_external(account)
-        .map_err(|refusal| Failure::new(ErrorCode::TooBusy, refusal.to_string()))
-}
-
 /// Returns the account's id. Operators and the cluster's own work share the default id.
 pub(crate) fn id() -> RecordId {
     fair_share::current_account().unwrap_or_default()
-}
-
-/// Returns the key for a queue in which an account's external users must not hold up their owner.
-pub(crate) fn queue_key() -> (RecordId, bool) {
-    (id(), fair_share::is_external())
 }
 
 /// Returns the account's id as bytes, which are empty for operators and the cluster's own work.

@@ -353,11 +353,7 @@ impl App {
         }
         if !who.is_operator() {
             let account = view.account_of(who.identity())?;
-            if who.identity().link || who.identity().user == account {
-                account::admit(account)?;
-            } else {
-                account::admit_external(account)?;
-            }
+            account::admit(account)?;
             fair_share::pause().await;
             // Anybody can visit a link, so a visitor's connection keeps a stranger's limits. Only
             // its time is charged to the link.

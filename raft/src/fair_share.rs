@@ -65,7 +65,6 @@ struct MeterState {
     /// The work that was done before the account was known.
     uncharged_nanos: AtomicU64,
     is_in_flight: AtomicBool,
-    is_external: AtomicBool,
     may_read_freely: AtomicBool,
 }
 
@@ -95,7 +94,6 @@ impl Meter {
             network,
             uncharged_nanos: AtomicU64::new(0),
             is_in_flight: AtomicBool::new(false),
-            is_external: AtomicBool::new(false),
             may_read_freely: AtomicBool::new(false),
         }))
     }
@@ -184,31 +182,12 @@ impl Drop for MeterState {
 /// # Errors
 /// The client should repeat the request later.
 pub fn admit(account: RecordId) -> Result<(), TooManyRequests> {
-    admit_within(account, limits::ACCOUNT_REQUESTS_MAX)
-}
-
-/// Like [`admit`], for a request of one of the account's external users.
-///
-/// # Errors
-/// The client should repeat the request later.
-pub fn admit_external(account: RecordId) -> Result<(), TooManyRequests> {
-    let _unmetered = METER.try_with(|Meter(meter)| meter.is_external.store(true, Relaxed));
-    admit_within(account, limits::EXTERNAL_REQUESTS_MAX)
-}
-
-/// Returns true if the current request is one of an external user.
-#[must_use]
-pub fn is_external() -> bool {
-    METER.try_with(|Meter(meter)| meter.is_external.load(Relaxed)).unwrap_or(false)
-}
-
-fn admit_within(account: RecordId, requests_max: usize) -> Result<(), TooManyRequests> {
     let admitted = METER.try_with(|Meter(meter)| {
         if meter.share.get().is_some() {
             return Ok(());
         }
         let share = meter.shares.of(account);
-        let add = |others| (others < requests_max).then_some(others + 1);
+        let add = |others| (others < limits::ACCOUNT_REQUESTS_MAX).then_some(others + 1);
         share.requests.fetch_update(Relaxed, Relaxed, add).map_err(|_full| TooManyRequests)?;
         meter.share.get_or_init(|| share);
         meter.is_in_flight.store(true, Relaxed);

@@ -32,7 +32,7 @@ pub struct Passwords {
     /// they could otherwise fill the queue of sign-ins.
     changes: PasswordQueue,
     /// Lets each account have only one new password in that queue.
-    changers: Arc<Turns<(RecordId, bool)>>,
+    changers: Arc<Turns<RecordId>>,
 }
 
 #[derive(Clone, Debug)]
@@ -91,13 +91,13 @@ impl Passwords {
     pub async fn hash(&self, password: Secret, random: &dyn Random) -> Result<String, Failure> {
         let mut salt = [0; 16];
         random.fill(&mut salt);
-        let _turn = self.changers.wait(account::queue_key()).await;
+        let _turn = self.changers.wait(account::id()).await;
         self.changes.blocking(move || hash_password(&password, salt)).await
     }
 
     /// Returns true if a new password is the same as the old one, which has the hash `phc`.
     pub(crate) async fn is_unchanged(&self, new: Secret, phc: String) -> Result<bool, Failure> {
-        let _turn = self.changers.wait(account::queue_key()).await;
+        let _turn = self.changers.wait(account::id()).await;
         self.changes.blocking(move || verify_password(&new, Some(phc.as_str()))).await
     }
 }
@@ -234,21 +234,6 @@ mod tests {
         assert!(unconstrained(&mut other).now_or_never().is_none(), "it was not queued");
         drop((flood, running));
         other.await.expect("it is checked");
-    }
-
-    #[tokio::test]
-    async fn an_owners_new_password_does_not_wait_for_external_users() {
-        let (passwords, shares) = (Passwords::default(), FairShares::default());
-        let owner = RecordId([1; 16]);
-        let external = async {
-            crate::account::admit_external(owner).expect("it is the only request");
-            passwords.changers.wait(crate::account::queue_key()).await
-        };
-        let _turn = Meter::of_account(&shares, owner).run(external).await;
-        let check = passwords.is_unchanged(secret("new"), DUMMY_HASH.to_owned());
-        let check = Meter::of_account(&shares, owner).run(check);
-        let checked = tokio::time::timeout(std::time::Duration::from_secs(60), check).await;
-        assert_eq!(checked, Ok(Ok(false)));
     }
 
     #[tokio::test]

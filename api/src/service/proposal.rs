@@ -212,7 +212,7 @@ impl Service {
         let (deadline, who) = (context.deadline(), proof.who().identity());
         let is_paced = group == GroupId::SYSTEM && !who.admin;
         loop {
-            let lane = CommandLane::of(account::id(), &command);
+            let lane = CommandLane::of(&command);
             let turn = is_paced.then(|| self.system_turns.wait(account::id(), lane, deadline));
             let turn = OptionFuture::from(turn).await.transpose()?;
             let view = self.authorize(proof, &mut command, deadline).await?;

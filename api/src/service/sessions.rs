@@ -189,8 +189,7 @@ impl Service {
         });
         let command = command_of(who.actor(), view.index()?, what, &context.once());
         let (account, deadline) = (crate::account::id(), context.deadline());
-        let turn =
-            self.system_turns.wait(account, CommandLane::of(account, &command), deadline).await?;
+        let turn = self.system_turns.wait(account, CommandLane::of(&command), deadline).await?;
         // A parallel request may have extended it meanwhile.
         if is_due(&self.metadata().system_stale())? {
             Box::pin(self.propose_in_turn(turn, command, deadline)).await?;

@@ -21,33 +21,26 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::turns::{Turn, Turns};
 
-/// One of an account's queues. They are separate so that neither an external user nor the thief of
-/// a token can hold up the command that shuts them out.
+/// One of an account's queues. They are separate so that the thief of a token cannot hold up the
+/// command that shuts them out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum CommandLane {
     General,
-    NewPassword,
+    NewCredentials,
     SignOut,
-    ExternalUsers,
 }
 
 impl CommandLane {
-    pub(super) fn of(account: RecordId, command: &Command) -> Self {
+    pub(super) fn of(command: &Command) -> Self {
         use identity_command::What;
-        use sign_in_command::What::{EndSessions, SpendTicket};
-        if command.actor.as_ref().is_some_and(|actor| actor.user != account.0.as_slice()) {
-            return Self::ExternalUsers;
+        use sign_in_command::What::EndSessions;
+        if command.replaces_credentials() {
+            return Self::NewCredentials;
         }
         let Some(command::What::Identity(identity)) = &command.what else { return Self::General };
         match &identity.what {
-            Some(What::SetPassword(_)) => Self::NewPassword,
-            Some(What::SaveUser(save)) if save.password.is_some() => Self::NewPassword,
             Some(What::DeleteToken(_)) => Self::SignOut,
-            Some(What::SignIn(step)) => match &step.what {
-                Some(SpendTicket(spend)) if !spend.password_phc.is_empty() => Self::NewPassword,
-                Some(EndSessions(_)) => Self::SignOut,
-                _ => Self::General,
-            },
+            Some(What::SignIn(step)) if matches!(step.what, Some(EndSessions(_))) => Self::SignOut,
             _ => Self::General,
         }
     }
@@ -137,7 +130,7 @@ impl Drop for SystemTurn<'_> {
 #[cfg(test)]
 mod tests {
     use futures_util::FutureExt;
-    use skep_metadata::wire::meta::v1::{Actor, IdentityCommand, SetPassword};
+    use skep_metadata::wire::meta::v1::{IdentityCommand, SetPassword};
     use tokio::task::unconstrained;
 
     use super::*;
@@ -150,21 +143,19 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_new_password_waits_neither_for_other_changes_nor_for_external_users() {
+    async fn a_new_password_does_not_wait_for_other_changes() {
         let (turns, account) = (SystemTurns::default(), RecordId([1; 16]));
-        let set_password = |user: u8| {
+        let set_password = || {
             let what = Some(identity_command::What::SetPassword(SetPassword::default()));
             let command = Command {
-                actor: Some(Actor { user: vec![user; 16].into(), ..Actor::default() }),
                 what: Some(command::What::Identity(IdentityCommand { what })),
                 ..Command::default()
             };
             let deadline = Instant::now() + limits::METADATA_WAIT;
-            turns.wait(account, CommandLane::of(account, &command), deadline).now_or_never()
+            turns.wait(account, CommandLane::of(&command), deadline).now_or_never()
         };
-        let _in_flight = (take(&turns, 1), set_password(2));
-        assert!(set_password(3).is_none());
-        assert!(set_password(1).is_some());
+        let _in_flight = take(&turns, 1);
+        assert!(set_password().is_some());
     }
 
     #[tokio::test]

@@ -40,13 +40,13 @@ async fn status(node: &Node, who: &Person) -> u16 {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_user_shares_an_account_with_external_users_on_all_protocols() {
+async fn a_user_has_one_account_on_all_protocols_and_external_users_share_another() {
     let node = Node::start().await;
     let (eve, bob) = (node.person("eve").await, node.person("bob").await);
     let guest = node.external(&eve, "guest").await;
     let server = Server::start(&node).await;
-    let mut flood = exhaust(&node, id_of(&eve));
-    assert_eq!([status(&node, &eve).await, status(&node, &guest).await], [503, 503]);
+    let flood = exhaust(&node, id_of(&eve));
+    assert_eq!([status(&node, &eve).await, status(&node, &guest).await], [503, 200]);
     assert_eq!(status(&node, &bob).await, 200);
     assert_eq!(node.rest(&eve.token, "PROPFIND", "/dav/", &Value::Null).await.status, 503);
     let mut socket = server.connect("/ws/event").await;
@@ -54,7 +54,8 @@ async fn a_user_shares_an_account_with_external_users_on_all_protocols() {
     socket.send(Message::text(subscribe.to_string())).await.expect("sent");
     let refusal = receive(&mut socket).await.expect("an error");
     assert!(refusal.to_string().contains("too many requests"), "{refusal}");
-    flood.truncate(ACCOUNT_REQUESTS_MAX * 3 / 4);
+    drop(flood);
+    let flood = exhaust(&node, RecordId(id_of(&eve).0.map(|byte| byte ^ 0x55)));
     assert_eq!([status(&node, &eve).await, status(&node, &guest).await], [200, 503]);
     drop((flood, socket));
     assert_eq!(status(&node, &guest).await, 200);

@@ -11,9 +11,6 @@ pub const INLINE_READS_MAX: usize = 128;
 /// The maximum number of requests that one account has in flight on a node.
 pub const ACCOUNT_REQUESTS_MAX: usize = 1_024;
 
-/// The number of those requests at which the account's external users are refused. The rest is kept
-/// for their owner, who must be able to shut them out.
-pub const EXTERNAL_REQUESTS_MAX: usize = ACCOUNT_REQUESTS_MAX / 2;
 /// The number of reads of the system group after which a request lets other tasks run.
 pub const POLL_READS_BEFORE_YIELD: usize = 20_000;
 /// The number of such reads at which a request fails if it has not let others run in between.
@@ -81,7 +78,7 @@ pub const RECENT_WRITES_BYTES_FREE: u64 = 32 * 1024 * 1024;
 /// The part of the room that no account's writes can claim, because compactions and snapshots keep
 /// rows twice for a while. On a small disk it is half of the room.
 pub const COMPACTION_ROOM_BYTES: u64 = 2 << 30;
-/// The factor by which an account's external users, and bulk audit lines, get less room than it.
+/// The factor by which external users, visitors and bulk audit lines get less room than a user.
 pub const SECONDARY_WRITER_DIVISOR: u64 = 4;
 /// The room that a copy or a batch takes while it is in flight. That is four times the rows that it
 /// may write: they raise the account's count, lower the room, and reach the disk late.

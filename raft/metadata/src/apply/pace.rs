@@ -14,7 +14,9 @@ use crate::state::rejection::{Stop, refuse_with};
 use crate::state::transaction::Transaction;
 use crate::store::StateError;
 use crate::wire::meta::v1::tree_command::What;
-use crate::wire::meta::v1::{Command, RejectionCode, TreeCommand, command, outcome};
+use crate::wire::meta::v1::{
+    Command, RejectionCode, TreeCommand, command, identity_command, outcome, sign_in_command,
+};
 
 const SECOND: u64 = 1_000_000;
 /// The time in which a full bucket drains.
@@ -26,6 +28,24 @@ impl Command {
     pub fn charged_account(&self) -> Option<RecordId> {
         let user = self.actor.as_ref().map_or(&[][..], |actor| &actor.user);
         [&self.account[..], user].into_iter().find_map(|id| id.try_into().ok())
+    }
+
+    /// Returns true for a new password and for the revocation of all personal tokens. These shut a
+    /// thief out, so nothing that the thief does in the account may delay them.
+    #[must_use]
+    pub fn replaces_credentials(&self) -> bool {
+        use identity_command::What::{DeleteToken, SaveUser, SetPassword, SignIn};
+        use sign_in_command::What::SpendTicket;
+        let Some(command::What::Identity(identity)) = &self.what else { return false };
+        match &identity.what {
+            Some(SetPassword(_)) => true,
+            Some(SaveUser(save)) => save.password.is_some(),
+            Some(DeleteToken(delete)) => delete.id.is_empty(),
+            Some(SignIn(step)) => {
+                matches!(&step.what, Some(SpendTicket(spend)) if !spend.password_phc.is_empty())
+            }
+            Some(_) | None => false,
+        }
     }
 }
 
@@ -41,7 +61,7 @@ pub(super) fn run<T>(
     let tree = if let Some(command::What::Tree(tree)) = &command.what { Some(tree) } else { None };
     let may_pause = tree.is_some_and(is_large) || transaction.is_contended();
     let seconds = if may_pause { seconds_left(transaction)? } else { 0 };
-    if seconds == 0 {
+    if seconds == 0 || command.replaces_credentials() {
         return work(transaction);
     }
     let refusal = || {

@@ -1,4 +1,4 @@
-//! `charged/folder/account/external`: the contents that a writer has stored under a folder's quota.
+//! `charged/folder/account`: the contents that a writer has stored under a folder's quota.
 
 use skep_placement::ids::{EntryId, RecordId};
 
@@ -11,7 +11,5 @@ state_key!(
         folder: EntryId,
         /// The id of the account.
         account: RecordId,
-        /// 1 for the account's external users, and 0 for its owner.
-        external: u8,
     } in Data, ChargedBytes holds u64
 );

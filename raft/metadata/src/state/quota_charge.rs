@@ -30,8 +30,7 @@ pub(super) fn add(
     if contents.is_empty() || account.is_empty() {
         return Ok(());
     }
-    let is_external = transaction.actor().user != account;
-    let charge = QuotaCharge { folder: bytes_of(folder), account, is_external };
+    let charge = QuotaCharge { folder: bytes_of(folder), account };
     let key = key_of(&charge)?;
     let mut charged = transaction.get(&key)?.unwrap_or(0);
     for content in contents {
@@ -78,6 +77,5 @@ pub(crate) fn key_of(charge: &QuotaCharge) -> Result<ChargedBytesKey, StateError
     Ok(ChargedBytesKey {
         folder: read::stored_id(&charge.folder, "an entry id")?,
         account: read::stored_id(&charge.account, "an account id")?,
-        external: charge.is_external.into(),
     })
 }

@@ -1,7 +1,8 @@
 //! Finds the account that a caller's work is charged to. All load limits are counted per account.
 //!
-//! A user and the external users that they created share one account. The visitors of all that
-//! user's links share a second one, so that strangers cannot use up the user's own limits.
+//! Each user has an account. All external users that they created share a second one, and the
+//! visitors of all their links a third. So creating more of either gains nothing, and neither can
+//! use up the limits that the owner needs to shut them out.
 
 use skep_placement::ids::RecordId;
 
@@ -9,26 +10,29 @@ use super::SystemView;
 use crate::state::rights::Identity;
 use crate::store::StateError;
 
+/// The bits that are flipped in each byte of an owner's id to derive the other accounts' ids. The
+/// results are not valid UUIDs, so they cannot collide with a user's id.
+const EXTERNAL_USERS_MASK: u8 = 0x55;
+const VISITORS_MASK: u8 = 0xff;
+
 impl SystemView {
     /// Returns the id of the account that a caller's work is charged to.
     ///
     /// # Errors
     /// The store failed or is corrupt.
     pub fn account_of(&self, identity: &Identity) -> Result<RecordId, StateError> {
+        let derived = |owner: RecordId, mask: u8| RecordId(owner.0.map(|byte| byte ^ mask));
         if !identity.link {
-            return self.creator_or_self(identity.user);
+            let creator = self.creator_of(identity.user)?;
+            return Ok(creator.map_or(identity.user, |it| derived(it, EXTERNAL_USERS_MASK)));
         }
         let link = self.workspace(identity.user)?;
         let owner = link.and_then(|link| RecordId::try_from(link.owner.as_ref()).ok());
-        let account = self.creator_or_self(owner.unwrap_or(identity.user))?;
-        // Derive the visitors' account id by inverting the bits of the owner's. The result is not a
-        // valid UUID, so it cannot collide with a user's id.
-        Ok(RecordId(account.0.map(|byte| !byte)))
+        let owner = owner.unwrap_or(identity.user);
+        Ok(derived(self.creator_of(owner)?.unwrap_or(owner), VISITORS_MASK))
     }
 
-    fn creator_or_self(&self, user: RecordId) -> Result<RecordId, StateError> {
-        let creator =
-            self.shared_user(user)?.and_then(|it| RecordId::try_from(it.owner.as_ref()).ok());
-        Ok(creator.unwrap_or(user))
+    fn creator_of(&self, user: RecordId) -> Result<Option<RecordId>, StateError> {
+        Ok(self.shared_user(user)?.and_then(|it| RecordId::try_from(it.owner.as_ref()).ok()))
     }
 }

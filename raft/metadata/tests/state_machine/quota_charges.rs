@@ -9,13 +9,11 @@ use skep_metadata::wire::meta::v1::{
 
 /// The size of each version and of the quota. Each version takes twice as much on the devices.
 const SIZE: u32 = 10_000;
-/// Pairs of an account and one of its users.
-const OWNER: (u64, u64) = (1, 1);
-const EXTERNAL: (u64, u64) = (1, 2);
-const MEMBER: (u64, u64) = (3, 3);
+const OWNER: u64 = 1;
+const MEMBER: u64 = 2;
 
 /// Overwrites one file until that is refused, at most 20 times. Returns the new versions.
-fn overwrite(group: &mut Group, (account, user): (u64, u64), room: Option<u64>) -> Vec<Bytes> {
+fn overwrite(group: &mut Group, user: u64, room: Option<u64>) -> Vec<Bytes> {
     let mut versions = Vec::new();
     while versions.len() < 20 {
         let (stamp, version) = (group.next_stamp(), group.id());
@@ -23,7 +21,6 @@ fn overwrite(group: &mut Group, (account, user): (u64, u64), room: Option<u64>) 
         let from = new_content::From::Chunks(ChunkList { chunks });
         let put = put_of("/f", group.id(), version.clone(), SIZE.into(), from);
         let command = Some(Command {
-            account: id(account),
             actor: Some(Actor { user: id(user), ..Actor::default() }),
             quotas: vec![QuotaLimit {
                 root: path("/"),
@@ -48,7 +45,7 @@ fn overwrite(group: &mut Group, (account, user): (u64, u64), room: Option<u64>) 
 #[test]
 fn each_writer_keeps_two_quotas_and_half_of_the_room() {
     let mut group = Group::datasource();
-    for writer in [EXTERNAL, MEMBER, OWNER] {
+    for writer in [MEMBER, OWNER] {
         assert_eq!(overwrite(&mut group, writer, Some(120_000)).len(), 2 + 3);
     }
     assert_eq!(overwrite(&mut group, OWNER, Some(1 << 30)).len(), 20, "the disks have grown");

@@ -18,12 +18,11 @@ use crate::consensus::limits;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RecentWrites(Arc<Mutex<WrittenBytes>>);
 
-/// The holder of one count. An account's external users have a count of their own. Otherwise they
-/// could use up the room that their owner needs to shut them out.
+/// The holder of one count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct MetadataWriter {
     pub(crate) account: RecordId,
-    /// True for external users, and for bulk audit lines.
+    /// True for external users, visitors and bulk audit lines.
     is_secondary: bool,
 }
 

@@ -6,8 +6,8 @@
 //! that has stored nothing therefore reserves no space. If there is room for only one of two
 //! uploads, one of them can still finish.
 //!
-//! Only its sender can abort an upload. So the parts of other accounts do not count, and those of
-//! external users do not count for their owner. Otherwise a removed member could block the folder.
+//! Only its sender can abort an upload. So the parts of other accounts do not count. Otherwise a
+//! removed member could block the folder.
 
 use skep_placement::ids::ContentId;
 
@@ -66,17 +66,11 @@ fn stored_by_others(
     for row in read::rows::<UploadExpiryKey>(transaction.state(), &[], Direction::Forward) {
         let content = row?.0.content;
         let record = read::expect(transaction.state(), &ContentKey { content })?;
-        let other = record.upload.filter(|other| {
-            other.account == upload.account && (is_external(upload) || !is_external(other))
-        });
+        let other = record.upload.filter(|other| other.account == upload.account);
         let quotas = other.and_then(|other| other.claim).unwrap_or_default().quotas;
         if content != own && quotas.iter().any(|quota| quota.folder.as_ref() == Some(folder)) {
             bytes = bytes.saturating_add(record.size);
         }
     }
     Ok(bytes)
-}
-
-fn is_external(upload: &UploadRecord) -> bool {
-    upload.owner.as_ref().is_some_and(|sender| sender.user != upload.account)
 }
