@@ -113,7 +113,7 @@ impl Service {
         let actor = Actor { user: user.id, login: user.login };
         let command =
             command_of(actor, 0, sign_in_command(What::EndSessions(end)), &context.once());
-        let lane = CommandLane::of(account, &command);
+        let lane = CommandLane::of(&command);
         let turn = self.system_turns.wait(account, lane, deadline).await?;
         let ended = self.propose_in_turn(turn, command, deadline).await;
         match ended.map_err(Failure::from) {

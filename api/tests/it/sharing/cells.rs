@@ -259,3 +259,20 @@ async fn one_owner_cannot_fill_the_workspaces_of_a_member() {
     assert_eq!(refused.status, 400);
     office.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_reopened_cell_does_not_show_the_time_in_which_it_had_ended() {
+    let office = Office::open().await;
+    let cell = office.cell(&[(&office.bob.id, "r")]).await;
+    let end_at = async |end: String| {
+        let room = changed(&cell.card, &json!({"AccessEnd": end}));
+        office.call("PUT", "/a/share/cell", json!({"Room": room})).await
+    };
+    end_at(1_000.to_string()).await;
+    let meanwhile = format!("/dav/{}@{}/plan.txt", cell.slug, crate::shortcuts::now());
+    assert_eq!(office.send(&office.ana, "PUT", &format!("/dav/{PLAN}")).await.status, 204);
+    end_at(in_days(2).to_string()).await;
+    assert_eq!(office.on_plan(&office.bob, "GET", &cell).await, 200);
+    assert!(office.send(&office.bob, "GET", &meanwhile).await.status.is_client_error());
+    office.close().await;
+}

@@ -46,8 +46,10 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutShare) -> Resu
         }
         Some(_) => rights_revision::raise(transaction),
     }
-    // A share that has ended begins again, so that it does not show what happened meanwhile.
-    let running = was.as_ref().filter(|was| !(1..=transaction.stamp()).contains(&was.access_end));
+    // A cell that has ended begins again, so that it does not show what happened meanwhile.
+    let running = was
+        .as_ref()
+        .filter(|was| was.link.is_some() || !(1..=transaction.stamp()).contains(&was.access_end));
     for root in &mut share.roots {
         let mut known = running.iter().flat_map(|was| &was.roots);
         match known.find(|known| known.datasource == root.datasource && known.entry == root.entry) {
