@@ -119,12 +119,16 @@ impl Partitions {
 /// The nodes whose data folders are nearly full.
 #[derive(Default)]
 pub(crate) struct Spaces {
-    full: Mutex<BTreeSet<NodeId>>,
+    free_bytes: Mutex<BTreeMap<NodeId, u64>>,
 }
 
 impl Spaces {
     pub(crate) fn fill(&self, node: NodeId) {
-        self.full.lock().unwrap_or_else(PoisonError::into_inner).insert(node);
+        self.set_free(node, 1);
+    }
+
+    pub(crate) fn set_free(&self, node: NodeId, bytes: u64) {
+        self.free_bytes.lock().unwrap_or_else(PoisonError::into_inner).insert(node, bytes);
     }
 }
 
@@ -133,8 +137,9 @@ struct Space(NodeId, Arc<Spaces>);
 
 impl FreeSpace for Space {
     fn free_and_total(&self) -> Option<(u64, u64)> {
-        let full = self.1.full.lock().unwrap_or_else(PoisonError::into_inner).contains(&self.0);
-        Some((if full { 1 } else { 50 }, 100))
+        let of_nodes = self.1.free_bytes.lock().unwrap_or_else(PoisonError::into_inner);
+        let free = of_nodes.get(&self.0).copied().unwrap_or(50);
+        Some((free, free.max(100)))
     }
 }
 

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use skep_metadata::wire::meta::v1::{
-    Command, DeleteEntry, EntryPath, TreeCommand, command, tree_command,
+    Command, DeleteEntry, EntryPath, SetMeta, TreeCommand, command, tree_command,
 };
 use skep_placement::ids::GroupId;
 use skep_raft::errors::ProposeError;
@@ -51,5 +51,29 @@ async fn only_deletions_succeed_when_all_nodes_are_full() {
         .await
         .expect("deleting succeeds");
     assert!(!has_folder(cluster.node(3), "old", later()).await.unwrap(), "the folder is deleted");
+    cluster.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_account_gets_no_more_room_than_a_quorum_has_even_from_a_new_leader() {
+    let cluster = Cluster::grown(3, Settings::default()).await;
+    let roomy = cluster.leader(DATA).await;
+    let metadata = &cluster.node(roomy.0).metadata;
+    cluster.world.spaces.set_free(roomy, 1 << 40);
+    until("the room is measured", || async { metadata.room_bytes() > 1 << 30 }).await;
+    // The group rejects this command, so it takes room only in the log.
+    let is_admitted = |account: u8| async move {
+        let path = Some(EntryPath { base: Bytes::new(), names: Vec::new() });
+        let note = SetMeta { path, json: "1".repeat(1 << 20), ..SetMeta::default() };
+        let tree = TreeCommand { what: Some(tree_command::What::SetMeta(note)) };
+        let (account, what) = (vec![account; 16].into(), Some(command::What::Tree(tree)));
+        let command = Command { account, what, ..Command::default() };
+        metadata.propose(DATA, command, later()).await.err() != Some(ProposeError::NoSpace)
+    };
+    until("the account has had its share", || async { !is_admitted(1).await }).await;
+    cluster.world.spaces.fill(roomy);
+    until("another node leads", || async { cluster.leader(DATA).await != roomy }).await;
+    until("it admits another account", || is_admitted(2)).await;
+    assert!(!is_admitted(1).await);
     cluster.close().await;
 }
