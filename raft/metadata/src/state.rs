@@ -8,6 +8,7 @@
 
 pub mod audit;
 pub(crate) mod bin_role;
+mod cache_misses;
 pub(crate) mod chunk;
 pub(crate) mod closed_devices;
 pub(crate) mod cluster;

@@ -114,7 +114,13 @@ fn execute(transaction: &mut Transaction<'_>, command: &Command) -> Result<Outco
 /// refused, so it limits the size of its steps itself.
 fn reads_max(transaction: &Transaction<'_>, command: &Command) -> usize {
     let is_large = matches!(&command.what, Some(CommandKind::Tree(tree)) if pace::is_large(tree));
-    if is_large || transaction.account().is_some() { limits::READS_MAX } else { usize::MAX }
+    match transaction.account() {
+        Some(account) if transaction.actor().user != account.0.as_slice() => {
+            limits::EXTERNAL_READS_MAX
+        }
+        None if !is_large => usize::MAX,
+        Some(_) | None => limits::READS_MAX,
+    }
 }
 
 /// Runs a command subject to its conditions, fence and quotas. Returns the stored result instead if

@@ -166,6 +166,7 @@ pub(super) fn copy(
         if is_found || note_index::is_indexed_on_write(transaction, &key.namespace.0)? {
             transaction.put(&by_value(copy, &key.namespace.0, &note.json), &());
         }
+        transaction.state().charge(limits::READS_PER_COPIED_NOTE);
         note.changed_at = transaction.stamp();
         transaction.put(&own, &note);
         mark_has_notes(transaction, copy)?;

@@ -15,6 +15,8 @@ pub(crate) const WRITTEN_BYTES_MAX: usize = 64 << 20;
 /// The maximum number of store reads that a user's command may make. All other commands of the
 /// group wait while it runs.
 pub(crate) const READS_MAX: usize = 1_500_000;
+/// The same for external users, whose owner could otherwise hold up the group for twice as long.
+pub(crate) const EXTERNAL_READS_MAX: usize = READS_MAX / 2;
 /// The number of store reads that an account's commands can make in a burst before the account must
 /// pause (see `apply::pace`).
 pub(crate) const READS_WITHOUT_PAUSE: usize = 500_000;
@@ -41,6 +43,12 @@ pub(crate) const BYTES_PER_WRITE: usize = 128;
 /// The number of reads that one row of a lock's index counts as. A deep lock has hundreds of them,
 /// scattered over the store.
 pub(crate) const READS_PER_LOCK_ROW: usize = 8;
+/// The number of reads that take as long as one that misses the store's cache.
+pub(crate) const READS_PER_CACHE_MISS: usize = 25;
+/// The number of rows that are assumed to stay cached during a command. Each can take a block.
+pub(crate) const CACHED_KEYS_ASSUMED: usize = 2_048;
+/// The number of reads that copying a note counts as. Its index rows are scattered over the store.
+pub(crate) const READS_PER_COPIED_NOTE: usize = 6;
 /// The number of reads that starting a scan counts as.
 pub(crate) const READS_PER_SCAN: usize = 4;
 /// The reads that a paused account's command may make for each one that checked a new chunk.

@@ -18,6 +18,7 @@ use prost::Message;
 use skep_placement::ids::EntryId;
 
 use crate::keys::{Counter, CounterKey, StateKey, SumsKey, TotalsKey};
+use crate::state::cache_misses::CacheMisses;
 use crate::state::decoded::Decoded;
 use crate::state::limits;
 use crate::store::{
@@ -38,6 +39,7 @@ pub(crate) struct Overlay<'a> {
     /// The size of the rows written before that, including those that were rolled back.
     pub(crate) earlier_bytes: usize,
     reads: AtomicUsize,
+    misses: CacheMisses,
     /// The number of reads beyond which every read fails.
     pub(crate) reads_max: usize,
     /// The number of reads before the last savepoint.
@@ -56,6 +58,7 @@ impl<'a> Overlay<'a> {
             written_bytes: 0,
             earlier_bytes: 0,
             reads: AtomicUsize::new(0),
+            misses: CacheMisses::default(),
             reads_max: usize::MAX,
             earlier_reads: 0,
             sums: Decoded::default(),
@@ -82,7 +85,8 @@ impl<'a> Overlay<'a> {
     /// Sets a savepoint: the changes so far can no longer be rolled back.
     pub(crate) fn mark(&mut self) {
         self.undo.clear();
-        self.earlier_reads += self.reads.swap(0, Relaxed);
+        self.earlier_reads += self.reads();
+        (self.reads, self.misses) = Default::default();
         self.earlier_bytes += std::mem::take(&mut self.written_bytes);
         self.sums.mark();
         self.counters.mark();
@@ -110,14 +114,23 @@ impl<'a> Overlay<'a> {
     }
 
     /// Returns the number of reads since the last savepoint. It is the same on all replicas.
+    /// If their cache misses may have taken longer, it is the equivalent of those.
     pub(crate) fn reads(&self) -> usize {
-        self.reads.load(Relaxed)
+        self.reads.load(Relaxed).max(self.misses.as_reads())
+    }
+
+    /// Notes a read that needs a block of the store. Small commands skip this bookkeeping, and
+    /// so do sessions and the rows of the system group, which are few and often read.
+    fn note_block_read(&self, family: Family, key: &[u8]) {
+        if family != Family::Meta && self.reads.load(Relaxed) > limits::READS_FREE {
+            self.misses.note_read(key);
+        }
     }
 
     fn count_read(&self, value: Option<&Bytes>) -> Result<(), StateError> {
         let cost = 1 + value.map_or(0, Bytes::len) / limits::BYTES_PER_READ;
-        let reads = self.reads.fetch_add(cost, Relaxed) + cost;
-        if reads > self.reads_max { Err(StateError::TooManyReads) } else { Ok(()) }
+        self.charge(cost);
+        if self.reads() > self.reads_max { Err(StateError::TooManyReads) } else { Ok(()) }
     }
 
     pub(crate) fn into_changes(mut self) -> Changes {
@@ -209,7 +222,8 @@ impl ReadState for Overlay<'_> {
         }
         let value = match self.changes.of(family).get(key) {
             Some(value) => value.clone(),
-            None => self.base.get(family, key)?,
+            // A filter answers for most absent keys.
+            None => self.base.get(family, key)?.inspect(|_found| self.note_block_read(family, key)),
         };
         self.count_read(value.as_ref())?;
         Ok(value)
@@ -231,8 +245,13 @@ impl ReadState for Overlay<'_> {
             self.charge(usize::from(value.is_none()));
             (key.clone(), value.clone())
         });
-        if self.reads.fetch_add(limits::READS_PER_SCAN, Relaxed) > self.reads_max {
+        if self.reads() > self.reads_max {
             return Box::new(std::iter::once(Err(StateError::TooManyReads)));
+        }
+        self.charge(limits::READS_PER_SCAN);
+        let sought = if direction == Direction::Forward { start } else { end };
+        if let Bound::Included(key) | Bound::Excluded(key) = sought {
+            self.note_block_read(family, key);
         }
         let rows: Rows<'a> = Box::new(merged(base, changed, direction).map(move |row| {
             let (key, value) = row?;

@@ -2,10 +2,12 @@
 
 use skep_metadata::system_view::JobFilter;
 use skep_metadata::wire::meta::v1::{
-    Actor, Batch, BatchStep, CancelJob, ClaimJob, Command, CreateJob, Idempotency, JobCommand,
-    JobRecord, JobState, LockKind, LocksQuery, MoveEntry, OpenSession, OpenUpload, Proposal,
-    PruneJobs, RejectionCode, ReportJob, SetLock, SetMeta, TreeBatch, answer, batch_step, command,
-    content_command, job_command, new_content, outcome, query, tree_command,
+    Actor, Batch, BatchStep, CancelJob, ClaimJob, Command, CreateJob, DeleteEntry, DeleteToken,
+    EndSessions, Idempotency, IdentityCommand, JobCommand, JobRecord, JobState, LockKind,
+    LocksQuery, MoveEntry, OpenSession, OpenUpload, Proposal, PruneJobs, PutToken, RejectionCode,
+    ReportJob, SetLock, SetMeta, SetPassword, SignInCommand, TokenKind, TokenRecord, TreeBatch,
+    answer, batch_step, command, content_command, identity_command, job_command, new_content,
+    outcome, query, sign_in_command, tree_command,
 };
 
 use super::group::{Group, content, id, path, put_of, tree};
@@ -13,9 +15,9 @@ use super::group::{Group, content, id, path, put_of, tree};
 const EVE: u64 = 1;
 const BOB: u64 = 2;
 
-/// Returns a proposal by one of the many users of an account.
+/// Returns a proposal by one of the many users of an account. User 0 is its owner.
 fn by(account: u64, user: u64, what: command::What) -> Proposal {
-    let actor = Some(Actor { user: id(1_000 + user), ..Actor::default() });
+    let actor = Some(Actor { user: id(1_000 * user + account), ..Actor::default() });
     let command = Command { actor, account: id(account), what: Some(what), ..Command::default() };
     Proposal { command: Some(command), ..Proposal::default() }
 }
@@ -137,7 +139,7 @@ fn deleting_deep_locks_is_charged_even_if_it_is_rolled_back() {
             version: group.id(),
             ..SetLock::default()
         };
-        let lock = by(BOB, 0, tree(tree_command::What::SetLock(set)));
+        let lock = by(EVE, 0, tree(tree_command::What::SetLock(set)));
         assert_eq!(refusals(&mut group, entry([lock])), []);
     }
     let rename = MoveEntry { from: path("/e"), to: path("/f"), ..MoveEntry::default() };
@@ -262,4 +264,88 @@ fn a_long_log_of_a_job_keeps_its_ends() {
     let log = run(job_command::What::Cancel(CancelJob { job: id(1) })).job.unwrap().log;
     let nodes: Vec<u64> = log.iter().map(|event| event.node).collect();
     assert_eq!(nodes, [0, 1, 1, 2, 2, 3, 3, 4, 17, 18, 18, 19, 19, 20, 20, 0]);
+}
+
+fn batch_of(steps: impl Iterator<Item = batch_step::What>) -> Batch {
+    let steps = steps.map(|what| BatchStep { what: Some(what) }).collect();
+    entry([by(EVE, 0, tree(tree_command::What::Batch(TreeBatch { steps })))])
+}
+
+fn move_step(from: &str, to: &str) -> batch_step::What {
+    batch_step::What::MoveEntry(MoveEntry {
+        from: path(from),
+        to: path(to),
+        ..MoveEntry::default()
+    })
+}
+
+#[test]
+fn reading_scattered_rows_costs_more_than_reading_the_same_ones() {
+    let (mut group, chain) = (Group::datasource(), "/a".repeat(20));
+    for top in 0..200 {
+        for depth in 0..=20 {
+            group.mkdir(&format!("/{top}{}", &chain[..2 * depth])).unwrap();
+        }
+    }
+    for (tops, refused) in [(1, vec![]), (200, vec![RejectionCode::TooManyEntries])] {
+        let paths = (0..8_000).map(|step| format!("/{}{chain}", step % tops));
+        assert_eq!(refusals(&mut group, batch_of(paths.map(|at| move_step(&at, &at)))), refused);
+        group.clock += 60_000_000;
+    }
+}
+
+#[test]
+fn full_batches_of_ordinary_changes_stay_within_the_limits() {
+    let mut group = Group::datasource();
+    for folder in ["/d", "/e"] {
+        group.mkdir(folder).unwrap();
+    }
+    for kind in ["create", "overwrite", "move", "delete"] {
+        let batch = batch_of((0..10_000).map(|number| {
+            let (first, second) = (format!("/d/{number}"), format!("/e/{number}"));
+            let bytes = new_content::From::Inlined(kind[..1].into());
+            match kind {
+                "move" => move_step(&first, &second),
+                "delete" => batch_step::What::DeleteEntry(DeleteEntry {
+                    path: path(&second),
+                    permanently: true,
+                    ..DeleteEntry::default()
+                }),
+                _ => batch_step::What::PutFile(put_of(&first, group.id(), group.id(), 1, bytes)),
+            }
+        }));
+        assert_eq!(refusals(&mut group, batch), [], "{kind}");
+        group.clock += 60_000_000;
+    }
+}
+
+#[test]
+fn a_paused_account_can_still_replace_its_credentials() {
+    use identity_command::What;
+    let (mut group, user) = (super::system::made(), bytes::Bytes::from(vec![1; 16]));
+    let admin = group.view().user(user.as_ref().try_into().unwrap()).unwrap().unwrap();
+    let mut send = |what| {
+        let what = command::What::Identity(IdentityCommand { what: Some(what) });
+        refusals(&mut group, Batch { contended: true, ..entry([by(EVE, 0, what)]) })
+    };
+    for number in 0..100 {
+        let token = Some(TokenRecord {
+            id: id(number.into()),
+            user: user.clone(),
+            user_revision: admin.revision,
+            hash: vec![number; 32].into(),
+            kind: TokenKind::Personal.into(),
+            label: "x".repeat(4_000),
+            ..TokenRecord::default()
+        });
+        assert_eq!(send(What::PutToken(PutToken { token, lifetime_seconds: 0 })), []);
+    }
+    let end = EndSessions { user: user.clone(), ..EndSessions::default() };
+    let costly =
+        What::SignIn(SignInCommand { what: Some(sign_in_command::What::EndSessions(end)) });
+    assert!((0..10_000).any(|_| send(costly.clone()) == [RejectionCode::TooFrequent]));
+    let password =
+        SetPassword { user: user.clone(), password_phc: "new".to_owned(), ..Default::default() };
+    assert_eq!(send(What::SetPassword(password)), []);
+    assert_eq!(send(What::DeleteToken(DeleteToken { user, ..DeleteToken::default() })), []);
 }
