@@ -407,6 +407,9 @@ pub const AUDIT_ALLOWANCE_BYTES: usize = 128 << 10;
 pub const AUDIT_ALLOWANCE_WINDOW: Duration = Duration::from_secs(600);
 /// The maximum number of audited reads that a node remembers.
 pub const AUDITED_READS_REMEMBERED: usize = 100_000;
+
+/// The bytes that an account's unfinished uploads may take on a node, however small their quota is.
+pub const ARRIVING_BYTES_FREE: u64 = 16 << 20;
 /// The maximum length of a search of the audit log.
 pub const AUDIT_QUERY_BYTES: usize = 4_096;
 /// The maximum number of terms in a search of the audit log.

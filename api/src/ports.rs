@@ -68,6 +68,9 @@ pub enum BodyError {
     /// The body is larger than a quota that applies to it.
     #[error("the file is larger than the quota")]
     OverQuota,
+    /// The account's other bodies in flight already exceed that quota.
+    #[error("other unfinished uploads take the room; finish or abort them")]
+    QuotaInFlight,
     /// A chunk cannot be read because too few of its shards are reachable and intact.
     #[error("a part of the file cannot be read now: {0}")]
     Unreadable(String),

@@ -25,6 +25,7 @@ use crate::service::collected_size::CollectedSize;
 
 pub(crate) mod access;
 pub(crate) mod activity;
+mod arriving_bytes;
 pub(crate) mod audit;
 pub mod batch;
 pub(crate) mod by_id;
@@ -119,6 +120,7 @@ pub struct Service {
     visitors: Arc<sharing::visitors::Visitors>,
     audit_queue: Arc<audit::queue::AuditQueue>,
     recent_reads: Arc<Mutex<audit::reads::RecentReads>>,
+    arriving: arriving_bytes::ArrivingBytes,
     system_turns: Arc<system_turns::SystemTurns>,
     /// The memory for results that are not streamed, by account.
     collected: Budget<Bytes>,
@@ -138,6 +140,7 @@ impl Service {
             signals: Arc::default(),
             waiting_reads: Arc::default(),
             visitors: Arc::default(),
+            arriving: arriving_bytes::ArrivingBytes::default(),
             system_turns: Arc::default(),
             collected: collected_size::budget_for_node(),
         }

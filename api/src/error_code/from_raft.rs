@@ -171,7 +171,7 @@ impl From<BodyError> for Failure {
             BodyError::Broken(_) => ErrorCode::BodyIncomplete,
             BodyError::TooSlow(_) => ErrorCode::BodyTooSlow,
             BodyError::TooLong { .. } => ErrorCode::TooLarge,
-            BodyError::OverQuota => ErrorCode::QuotaExceeded,
+            BodyError::OverQuota | BodyError::QuotaInFlight => ErrorCode::QuotaExceeded,
             BodyError::Unreadable(_) => ErrorCode::Unavailable,
         };
         Self::new(code, format!("nothing was stored: {error}"))
