@@ -163,7 +163,7 @@ impl Service {
                 body = self.within_quota(&proof, growth, body)?;
             }
         }
-        let (begun, body) = (Instant::now(), self.arriving.limit(&proof.quotas(), body));
+        let (begun, body) = (Instant::now(), self.arriving.limit(proof.quotas(), body));
         let written = self.write_body(&proof, &request, body, context).await?;
         let context = context.after_transfer(begun.elapsed());
         if let Some(fault) = self.checksum_fault(&request, &written) {

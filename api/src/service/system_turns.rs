@@ -26,19 +26,19 @@ use crate::turns::{Turn, Turns};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum CommandLane {
     General,
-    NewCredentials,
+    NewPassword,
     SignOut,
+    AllTokens,
 }
 
 impl CommandLane {
     pub(super) fn of(command: &Command) -> Self {
         use identity_command::What;
         use sign_in_command::What::EndSessions;
-        if command.replaces_credentials() {
-            return Self::NewCredentials;
-        }
         let Some(command::What::Identity(identity)) = &command.what else { return Self::General };
         match &identity.what {
+            Some(What::DeleteToken(delete)) if delete.id.is_empty() => Self::AllTokens,
+            _ if command.replaces_credentials() => Self::NewPassword,
             Some(What::DeleteToken(_)) => Self::SignOut,
             Some(What::SignIn(step)) if matches!(step.what, Some(EndSessions(_))) => Self::SignOut,
             _ => Self::General,
@@ -130,7 +130,7 @@ impl Drop for SystemTurn<'_> {
 #[cfg(test)]
 mod tests {
     use futures_util::FutureExt;
-    use skep_metadata::wire::meta::v1::{IdentityCommand, SetPassword};
+    use skep_metadata::wire::meta::v1::{DeleteToken, IdentityCommand, SetPassword};
     use tokio::task::unconstrained;
 
     use super::*;
@@ -145,8 +145,8 @@ mod tests {
     #[tokio::test]
     async fn a_new_password_does_not_wait_for_other_changes() {
         let (turns, account) = (SystemTurns::default(), RecordId([1; 16]));
-        let set_password = || {
-            let what = Some(identity_command::What::SetPassword(SetPassword::default()));
+        let begin = |what| {
+            let what = Some(what);
             let command = Command {
                 what: Some(command::What::Identity(IdentityCommand { what })),
                 ..Command::default()
@@ -154,8 +154,9 @@ mod tests {
             let deadline = Instant::now() + limits::METADATA_WAIT;
             turns.wait(account, CommandLane::of(&command), deadline).now_or_never()
         };
-        let _in_flight = take(&turns, 1);
-        assert!(set_password().is_some());
+        let revoke_all = identity_command::What::DeleteToken(DeleteToken::default());
+        let _in_flight = (take(&turns, 1), begin(revoke_all));
+        assert!(begin(identity_command::What::SetPassword(SetPassword::default())).is_some());
     }
 
     #[tokio::test]

@@ -39,7 +39,10 @@ impl Command {
         let Some(command::What::Identity(identity)) = &self.what else { return false };
         match &identity.what {
             Some(SetPassword(_)) => true,
-            Some(SaveUser(save)) => save.password.is_some(),
+            Some(SaveUser(save)) => {
+                let both = save.password.as_ref().zip(self.actor.as_ref());
+                both.is_some_and(|(new, actor)| new.user == actor.user)
+            }
             Some(DeleteToken(delete)) => delete.id.is_empty(),
             Some(SignIn(step)) => {
                 matches!(&step.what, Some(SpendTicket(spend)) if !spend.password_phc.is_empty())

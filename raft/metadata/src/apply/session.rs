@@ -114,8 +114,9 @@ fn execute(transaction: &mut Transaction<'_>, command: &Command) -> Result<Outco
 /// refused, so it limits the size of its steps itself.
 fn reads_max(transaction: &Transaction<'_>, command: &Command) -> usize {
     let is_large = matches!(&command.what, Some(CommandKind::Tree(tree)) if pace::is_large(tree));
+    let user = &transaction.actor().user;
     match transaction.account() {
-        Some(account) if transaction.actor().user != account.0.as_slice() => {
+        Some(account) if !user.is_empty() && *user != account.0.as_slice() => {
             limits::EXTERNAL_READS_MAX
         }
         None if !is_large => usize::MAX,

@@ -2,8 +2,8 @@
 //!
 //! Invariants:
 //! - A share and its grants are written together, and its owner exists.
-//! - `shared_at` of a root is the stamp at which the root was added to the share, whatever the
-//!   command says.
+//! - `shared_at` of a root is the stamp at which the root was added to the share, or at which
+//!   its ended cell was reopened, whatever the command says.
 //! - If a command that removes a user from a cell succeeds, the user has no access left, not even
 //!   through a user group, a role or a team. The user keeps an *exclusion*, which is a grant
 //!   without rights, so this also holds for those that are added later.

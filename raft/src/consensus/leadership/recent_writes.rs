@@ -37,7 +37,10 @@ impl MetadataWriter {
             return Some(Self { account: RecordId::default(), is_secondary: lines.is_bulk });
         }
         let account = command.charged_account()?;
-        let is_secondary = command.actor.as_ref().is_some_and(|it| it.user != account.0.as_slice());
+        let is_secondary = command
+            .actor
+            .as_ref()
+            .is_some_and(|it| !it.user.is_empty() && it.user != account.0.as_slice());
         Some(Self { account, is_secondary })
     }
 
