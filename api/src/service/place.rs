@@ -72,7 +72,10 @@ impl Subject for Place {
             return None;
         }
         let (within, rights) = (root.0.to_vec().into(), rights::bits::READING);
-        Some(Reach { layers: vec![Layer { within, rights, at: Vec::new() }], ..Reach::default() })
+        Some(Reach {
+            layers: vec![Layer { within, rights, ..Layer::default() }],
+            ..Reach::default()
+        })
     }
 
     fn check(

@@ -143,6 +143,9 @@ impl Narrator<'_> {
     fn sentence(&self, finding: &Finding) -> Result<Option<String>, Failure> {
         let is_admin = self.viewer.subjects.is_admin();
         let is_of_owner = finding.layer == LayerKind::Owner;
+        if finding.layer == LayerKind::Limit && !is_admin {
+            return Ok(None);
+        }
         let (rights, at) = (in_words(finding.rights), self.location(finding));
         if is_of_owner && !is_admin && self.place.workspace().owner != self.viewer.user.id {
             return Ok(finding

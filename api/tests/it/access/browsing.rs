@@ -40,3 +40,17 @@ async fn the_way_to_an_inner_folder_shows_nothing_else() {
     office.expect(&guest, "PROPFIND common-files/a 404").await;
     office.node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_external_user_browses_through_folders_that_its_owner_may_not_read() {
+    let office = Office::with(&["common-files/a/open/x.txt", "common-files/a/secret.txt"]).await;
+    let Office { node, bob, .. } = &office;
+    let guest = node.external(bob, "guest").await;
+    let role = node.role(json!({"Label": "Project", "AutoApplies": ["standard", "shared"]})).await;
+    office.set(&role, "read", "common-files/a/open").await;
+    office.set(&bob.id, "write", "common-files/a").await;
+    for who in [bob, &guest] {
+        assert_eq!(office.names(who, "common-files/a").await, ["open"], "{}", who.login);
+    }
+    office.node.stop().await;
+}

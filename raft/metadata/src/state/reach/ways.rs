@@ -27,7 +27,7 @@ impl Sight<'_> {
             let Some(granted) = path::locate(self.state, entry)? else { continue };
             let mut chain = if self.shows(&granted)? { granted.chain } else { Vec::new() };
             while chain.iter().any(|folder| own.within == folder.0.as_slice())
-                && others.iter().all(|layer| judge(layer, &chain).0 & bits::READ != 0)
+                && others.iter().all(|it| it.is_limit || judge(it, &chain).0 & bits::READ != 0)
             {
                 ways.extend(chain.pop());
             }

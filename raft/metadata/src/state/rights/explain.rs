@@ -61,6 +61,8 @@ pub struct Finding {
 pub enum LayerKind {
     /// The caller's own rights in the workspace.
     Own,
+    /// The grants of others that limit an external user.
+    Limit,
     /// The rights of a share's owner in the parent workspace.
     Owner,
     /// A security policy on files, or the freeze of a datasource.
@@ -171,6 +173,7 @@ fn explained(layers: Layers, question: &Question<'_>) -> Explanation {
             let cause = if kind == LayerKind::Scope { Cause::Scope } else { Cause::NoGrant };
             findings.push(withheld(kind, cause));
         }
+        findings.retain(|finding| kind != LayerKind::Limit || finding.decisive);
         // A file rule can apply both to the caller and to the share's owner.
         findings.retain(|finding| !all.contains(finding));
         all.extend(findings);

@@ -1,6 +1,7 @@
 //! Builds the layers of a decision about one root of a workspace. A *layer* is a set of rights, and
 //! the caller gets only the rights that all layers allow. There are layers for the caller's own
-//! rights, those of a share's owner, the file rules, and the token's scopes.
+//! rights, the limits of external users, the rights of a share's owner, the file rules, and the
+//! token's scopes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -46,7 +47,8 @@ impl Layers {
     pub(super) fn push(&mut self, draft: LayerDraft) {
         let row = |(entry, rights)| EntryRights { datasource: 0, entry: bytes_of(entry), rights };
         let at = draft.rows.into_iter().map(row).collect();
-        self.reach.layers.push(Layer { within: draft.within, rights: draft.rights, at });
+        let is_limit = draft.kind == LayerKind::Limit;
+        self.reach.layers.push(Layer { within: draft.within, rights: draft.rights, at, is_limit });
         self.findings.extend(draft.findings.map(|findings| (draft.kind, findings)));
     }
 }

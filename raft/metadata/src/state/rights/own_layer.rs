@@ -8,14 +8,18 @@
 //! - Through a link, only its visitors have rights, and they can never change or remove anything.
 //! - A denial overrides all of these. An external user without a personal grant is also bound by
 //!   its owner's denials.
+//! - In an admin workspace, the grants of that owner and the root group's rows limit an external
+//!   user, but give it nothing.
+
+use std::sync::Arc;
 
 use skep_placement::ids::{EntryId, RecordId};
 
 use super::cache::{self, Standing};
 use super::gate::Asking;
 use super::layers::{Evaluation, LayerDraft, Layers};
-use super::{Cause, LayerKind, Principal, bits};
-use crate::state::people;
+use super::{Cause, LayerKind, Principal, ROOT_GROUP, bits};
+use crate::state::{people, read};
 use crate::store::StateError;
 use crate::wire::meta::v1::{
     GrantRecord, UserRecord, WorkspaceRecord, WorkspaceRoot, WorkspaceScope,
@@ -44,6 +48,10 @@ impl Evaluation<'_> {
                 draft.set(None, bits::ALL, || Cause::Ownership);
             }
             (Principal::User(user), WorkspaceScope::Admin) => {
+                let default = default_rights(user, workspace);
+                if default != 0 {
+                    draft.set(None, default, || Cause::DefaultPermission);
+                }
                 self.add_ordered_grants(layers, &mut draft, user, workspace, root)?;
             }
             (Principal::User(user), WorkspaceScope::Room) => {
@@ -60,13 +68,77 @@ impl Evaluation<'_> {
         }
         let standing = Standing::of(self.view, self.principal)?;
         let owner = self.binding_owner(workspace)?;
-        let of_owner = owner.map(|owner| Standing::of_user(self.view, &owner)).transpose()?;
+        let of_owner = owner.as_ref().map(|it| Standing::of_user(self.view, it)).transpose()?;
         for denial in standing.denials.iter().chain(of_owner.iter().flat_map(|of| &of.denials)) {
             let (role, by) = (id_of(&denial.user).unwrap_or_default(), id_of(&denial.granted_by));
             for (entry, _) in rows(denial, root.datasource) {
                 draft.set(Some(entry), 0, || Cause::Denial { role, by, at: denial.granted_at });
             }
         }
+        layers.push(draft);
+        if let Principal::User(user) = self.principal
+            && workspace.scope() == WorkspaceScope::Admin
+            && !people::is_internal(user)
+        {
+            self.add_root_group_limits(layers, user, workspace, root)?;
+            if let Some(owner) = owner {
+                self.add_owner_limits(layers, owner, workspace, root)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Starts a layer that allows everything below a root.
+    fn draft_limits(&self, root: &WorkspaceRoot) -> LayerDraft {
+        let mut draft = self.draft(LayerKind::Limit);
+        (draft.within, draft.rights) = (root.entry.clone(), bits::ALL);
+        draft
+    }
+
+    /// Keeps an external user out of the folders that are hidden or read-only for everybody. As for
+    /// any user, a row of one of its own roles overrides the root group's.
+    fn add_root_group_limits(
+        &self,
+        layers: &mut Layers,
+        user: &UserRecord,
+        workspace: &WorkspaceRecord,
+        root: &WorkspaceRoot,
+    ) -> Result<(), StateError> {
+        let id = read::stored_id(&workspace.id, "a workspace id")?;
+        let common = self.view.grant(ROOT_GROUP, id)?;
+        let Some(common) = common.filter(|it| it.at.iter().any(|row| row.rights != bits::ALL))
+        else {
+            return Ok(());
+        };
+        let mut draft = self.draft_limits(root);
+        for (entry, rights) in rows(&common, root.datasource) {
+            draft.set(Some(entry), rights, || cause_of(&common));
+        }
+        for grant in cache::grants(self.view, user, workspace)?.iter() {
+            for (entry, rights) in rows(grant, root.datasource) {
+                draft.set(Some(entry), rights, || cause_of(grant));
+            }
+        }
+        layers.push(draft);
+        Ok(())
+    }
+
+    /// Withholds from an external user whatever a grant withholds from its owner. Otherwise a user
+    /// who has been shut out could create an account, and get in by a role of all external users.
+    fn add_owner_limits(
+        &self,
+        layers: &mut Layers,
+        owner: UserRecord,
+        workspace: &WorkspaceRecord,
+        root: &WorkspaceRoot,
+    ) -> Result<(), StateError> {
+        if cache::grants(self.view, &owner, workspace)?.is_empty() {
+            return Ok(());
+        }
+        let (owner, mut draft) = (Arc::new(owner), self.draft_limits(root));
+        let principal = &Principal::User(Arc::clone(&owner));
+        let as_owner = Evaluation { principal, rules: Arc::clone(&self.rules), ..*self };
+        as_owner.add_ordered_grants(layers, &mut draft, &owner, workspace, root)?;
         layers.push(draft);
         Ok(())
     }
@@ -93,11 +165,7 @@ impl Evaluation<'_> {
         workspace: &WorkspaceRecord,
         root: &WorkspaceRoot,
     ) -> Result<(), StateError> {
-        let default = bits::of_permission(workspace.default_permission());
-        let default = if people::is_internal(user) { default } else { 0 };
-        if default != 0 {
-            draft.set(None, default, || Cause::DefaultPermission);
-        }
+        let default = default_rights(user, workspace);
         let grants = cache::grants(self.view, user, workspace)?;
         let last = grants.iter().rposition(|grant| bits::of_grant(grant).is_some());
         for (place, grant) in grants.iter().enumerate() {
@@ -142,6 +210,10 @@ impl Evaluation<'_> {
         layers.conditions.extend(limit.conditions);
         Ok(limit.rights)
     }
+}
+
+fn default_rights(user: &UserRecord, workspace: &WorkspaceRecord) -> u32 {
+    if people::is_internal(user) { bits::of_permission(workspace.default_permission()) } else { 0 }
 }
 
 /// Returns the grants that add up in a cell: the user's own if there is one, and otherwise all.

@@ -131,6 +131,44 @@ fn an_external_user_gets_the_denials_of_the_root_group_but_not_its_grants() {
 }
 
 #[test]
+fn the_rows_of_the_root_group_limit_an_external_user() {
+    let (mut world, guest) = (World::office(), 103);
+    world.external_user(guest);
+    world.grant(EVERYBODY, OFFICE, None, &[("w/hr", 0), ("w/plans", READING)]);
+    let at = |world: &World| {
+        ["w/a", "w/hr/pay", "w/plans/plan", "w/plans/old"]
+            .map(|at| rights(world, guest, OFFICE, at))
+    };
+    assert_eq!(at(&world), [0; 4], "they give nothing");
+    world.grant(guest, OFFICE, Some(ALL), &[]);
+    assert_eq!(at(&world), [ALL, 0, READING, READING]);
+    world.grant(guest, OFFICE, Some(ALL), &[("w/hr", READING), ("w/plans/old", ALL)]);
+    assert_eq!(at(&world), [ALL, READING, READING, ALL]);
+}
+
+#[test]
+fn an_external_user_gets_nothing_that_a_grant_withholds_from_its_owner() {
+    let (mut world, guest, guests) = (World::office(), 103, 301);
+    world.user(guest, |user| {
+        user.set_profile(meta::UserProfile::Shared);
+        user.owner = id(BOB);
+    });
+    world.role(guests, |_role| ());
+    world.set_roles(guest, &[guests]);
+    world.grant(guests, OFFICE, Some(ALL), &[]);
+    let at = |world: &World| ["w/a", "w/hr/pay"].map(|at| rights(world, guest, OFFICE, at));
+    assert_eq!(at(&world), [ALL, ALL]);
+    world.grant(BOB, OFFICE, None, &[("w/hr", 0)]);
+    assert_eq!(at(&world), [ALL, 0]);
+    world.grant(BOB, OFFICE, Some(READING), &[]);
+    assert_eq!(at(&world), [READING, READING]);
+    world.grant(BOB, OFFICE, Some(0), &[]);
+    assert_eq!((at(&world), slugs(&world, guest)), ([0, 0], Vec::new()));
+    world.grant(guest, OFFICE, Some(READING), &[]);
+    assert_eq!(at(&world), [READING, READING], "a personal grant is the administrator's choice");
+}
+
+#[test]
 fn a_row_counts_only_inside_its_workspace() {
     let mut world = World::office();
     world.grant(ANA, OFFICE, Some(0), &[("w/plans", ALL)]);

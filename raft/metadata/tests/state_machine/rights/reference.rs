@@ -178,10 +178,34 @@ impl Reference {
         if is_hidden || self.is_denied(user, up) || !space.roots.contains(&way.root) {
             return false;
         }
+        if self.people[&user].external && !self.root_group_lets(user, way, up, right) {
+            return false;
+        }
         match words[..=depth].iter().find_map(Clone::clone).or_else(|| word(None)) {
             Some(rights) => rights.contains(&right),
             None => !self.people[&user].external && space.default.contains(&right),
         }
+    }
+
+    /// Returns false if a row of the root group withholds a right, and no other row overrides it.
+    fn root_group_lets(&self, user: u64, way: Way, up: &[u64], right: Right) -> bool {
+        let roles = self.roles(user);
+        let mut is_decided = false;
+        for entry in up {
+            let is_here =
+                |said: &&Statement| said.workspace == way.workspace && said.entry == Some(*entry);
+            let here: Vec<_> = self.statements.iter().filter(is_here).collect();
+            if here.iter().any(|said| said.role != 0 && roles.contains(&said.role)) {
+                is_decided = true;
+            } else if let Some(said) = here.iter().find(|said| said.role == 0) {
+                if said.rights.is_empty() || !(is_decided || said.rights.contains(&right)) {
+                    return false;
+                }
+                is_decided = true;
+            }
+            is_decided |= *entry == way.root;
+        }
+        true
     }
 
     fn in_cell(&self, user: u64, cell: u64, right: Right) -> bool {
