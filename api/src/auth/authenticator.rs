@@ -116,9 +116,14 @@ impl SignedIn {
     pub fn of_job(view: &SystemView, job: &JobRecord) -> Result<Self, Failure> {
         let id = RecordId::try_from(job.user.as_ref()).map_err(|_bad_id| gone())?;
         let user = view.user(id)?.ok_or_else(gone)?;
+        let identity = identity_of(&user, IdentityBinding::ToUser, job.scopes.clone())?;
+        if job.user_revision != 0 && job.user_revision != user.revision {
+            let why = "the account or its password has changed since the job was started";
+            return Err(Failure::new(ErrorCode::Unauthorized, why));
+        }
         let request = Arc::new(job.facts.clone().unwrap_or_default());
         let who = Self {
-            identity: identity_of(&user, IdentityBinding::ToUser, job.scopes.clone())?,
+            identity: Identity { revision: job.user_revision, ..identity },
             method: SignInMethod::Job { token: job.token.as_ref().try_into().ok() },
             facts: Arc::new(Facts { request, now_micros: job.created_at }),
             quota: quota_of(&user),

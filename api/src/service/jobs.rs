@@ -357,6 +357,7 @@ impl Service {
             scopes: identity.scopes.clone(),
             facts: Some(facts),
             token,
+            user_revision: identity.revision,
             ..JobRecord::default()
         };
         let what = command::What::Job(JobCommand {
@@ -388,7 +389,7 @@ pub(crate) fn failure_of(job: &JobRecord) -> Failure {
 }
 
 /// Returns the hash of the token whose expiry or revocation stops a new job, if any. A job outlives
-/// the session that started it, so that people need not stay signed in.
+/// the session that started it, so that people need not stay signed in. A new password stops it.
 fn binding_token(view: &SystemView, who: &SignedIn) -> Result<Bytes, Failure> {
     let Some(hash) = who.token_hash() else { return Ok(Bytes::new()) };
     let token = view.token_by_hash(&hash)?;

@@ -43,8 +43,9 @@ impl Service {
         }
         // Replace the authentication error. It is about the job's user, but would tell the
         // administrator to sign in again.
-        let owner = SignedIn::of_job(view, &old)
-            .map_err(|_ended| conflict("the account or token that started the job has ended"))?;
+        let owner = SignedIn::of_job(view, &old).map_err(|_ended| {
+            conflict("the job's account, password or token is no longer valid")
+        })?;
         let mut job =
             JobRecord { id: id_bytes(self.draw_id()), repeats: old.id.clone(), ..old.clone() };
         if let Some(kind @ (JobKind::Copy | JobKind::Move)) = JobKind::of(&old) {

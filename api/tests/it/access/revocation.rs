@@ -95,6 +95,20 @@ async fn a_job_keeps_the_scopes_of_its_token() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_new_password_stops_the_jobs_of_earlier_sessions() {
+    let office = Office::with(&["common-files/a.txt"]).await;
+    let Office { node, admin, bob, .. } = &office;
+    let wanted = json!({"nodes": ["common-files/a.txt"], "target": "common-files/b.txt"});
+    let job = begin(node, &bob.token, "copy", &wanted).await;
+    node.call_as(admin, "PUT", "/a/user/bob", json!({"Password": "another password"})).await;
+    let _jobs = node.start_worker();
+    let task = end_of(node, &admin.token, &job).await;
+    assert_eq!(task["Status"], "Error", "{task}");
+    assert_eq!(node.read("common-files/b.txt").await, Err(404));
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_job_keeps_the_facts_of_its_request() {
     let office = Office::with(&["common-files/f/a.txt"]).await;
     let Office { node, admin, bob, .. } = &office;

@@ -68,7 +68,7 @@ async fn a_job_is_not_repeated_while_it_waits_or_without_its_owner() {
     stop_job(&node, &admin.token, &job).await;
     let disable = json!({"Attributes": {"locks": "[\"logout\"]"}});
     node.call_as(&admin, "PUT", "/a/user/alice", disable).await;
-    assert_refused(&node, &job, "the account or token").await;
+    assert_refused(&node, &job, "account, password or token").await;
     node.stop().await;
 }
 
