@@ -170,6 +170,8 @@ impl Service {
             from: context.remote.to_string(),
             rights_index: proof.index(),
         };
+        // The upload's claim counts only recorded parts, and any number of requests may send one.
+        let body = self.arriving.limit(proof.quotas(), body);
         let hashes = Arc::new(Mutex::new(progress.begin_part()));
         let running = Arc::clone(&hashes);
         let hashed: ByteStream = Box::pin(body.inspect_ok(move |piece| {

@@ -22,7 +22,7 @@ use tokio_tungstenite::tungstenite::Message;
 use tokio_util::sync::CancellationToken;
 
 use crate::harness::Node;
-use crate::people_fixtures::Person;
+use crate::people_fixtures::{Person, text_of};
 use crate::socket::{Server, receive};
 
 fn id_of(person: &Person) -> RecordId {
@@ -152,6 +152,35 @@ async fn stalled_uploads_of_any_kind_are_charged_to_their_account() {
     assert_eq!(node.rest(&bob.token, "PUT", "/dav/personal-files/a", &text).await.status, 201);
     drop(open);
     assert_eq!(node.rest(&eve.token, "PUT", "/dav/personal-files/a", &text).await.status, 201);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn unfinished_copies_of_a_part_count_towards_the_quota() {
+    let (node, part_bytes) = (Node::start().await, 16 << 20);
+    let quota = json!({"Attributes": {"skep:quota_bytes": part_bytes.to_string()}});
+    let eve = node.person_with("eve", quota).await;
+    let open = json!({"Path": "personal-files/a", "Size": part_bytes, "PartBytes": part_bytes});
+    let id = text_of(&node.call_as(&eve, "POST", "/a/skep/uploads", open).await["Id"]);
+    let head = || {
+        Request::put(format!("/a/skep/uploads/{id}/personal-files/a"))
+            .header("authorization", format!("Bearer {}", eve.token))
+            .header("x-skep-part", "0")
+            .header("x-skep-digest", "A".repeat(43) + "=")
+    };
+    let mut open = Vec::new();
+    for _ in 0..2 {
+        let (request, stalled) = stalling(head(), &"x".repeat(part_bytes - 1));
+        let mut upload = Box::pin(node.send(request));
+        tokio::select! {
+            answer = &mut upload => panic!("it ended: {}", answer.text()),
+            _stalled = stalled => open.push(upload),
+        }
+    }
+    let third = head().header("host", "here").body(Body::from("x")).expect("a request");
+    let refused = node.send(third).await;
+    assert_eq!(refused.status, 422, "{}", refused.text());
+    drop(open);
     node.stop().await;
 }
 
