@@ -12,6 +12,8 @@ pub use sign_in::*;
 
 /// The deadline for all metadata operations of one request. It restarts after a body is read.
 pub const METADATA_WAIT: Duration = Duration::from_millis(4_000);
+/// The time that each step of a batch adds to that deadline.
+pub const BATCH_STEP_WAIT: Duration = Duration::from_millis(2);
 /// The time for which a transfer that is under way waits for unavailable metadata. Giving up would
 /// waste all that it has transferred.
 pub const TRANSFER_METADATA_WAIT: Duration = Duration::from_secs(30);

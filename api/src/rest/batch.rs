@@ -1,5 +1,7 @@
 //! `/a/tree/batch`: applies many changes to one datasource atomically.
 
+use std::time::Duration;
+
 use axum::extract::State;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -13,6 +15,7 @@ use super::wire::{RestRequest, RestResult, answer, number};
 use crate::app::{App, Proofs};
 use crate::auth::rights::{WriteContent, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
+use crate::limits;
 use crate::service::batch::{Step, check_step_count};
 use crate::service::tree::same_entry;
 use crate::service::user_path::UserPath;
@@ -94,9 +97,16 @@ pub(crate) async fn batch(State(_app): State<App>, request: RestRequest) -> Rest
         places.push(step.final_place().clone());
         steps.push(step);
     }
-    let entries = caller.service().batch(steps, &caller.context().continued()).await?;
+    let context = caller.context().clone().waiting(wait_for(steps.len()));
+    let entries = caller.service().batch(steps, &context).await?;
     let nodes = entry_nodes(entries.iter().zip(&places), true);
     Ok(answer(BatchResponse { nodes }))
+}
+
+/// Returns the time that a batch of this length may take, including its account's pause.
+fn wait_for(steps: usize) -> Duration {
+    let steps = u32::try_from(steps).expect("the number of steps has been checked");
+    limits::METADATA_WAIT + limits::BATCH_STEP_WAIT * steps
 }
 
 fn step_of(

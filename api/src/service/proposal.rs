@@ -209,7 +209,7 @@ impl Service {
         context: &RequestContext,
         further: &FurtherDecisions<'_>,
     ) -> Result<Proposed, Failure> {
-        let (deadline, who) = (context.deadline(), proof.who().identity());
+        let (mut deadline, who) = (context.deadline(), proof.who().identity());
         let is_paced = group == GroupId::SYSTEM && !who.admin;
         loop {
             let lane = CommandLane::of(&command);
@@ -230,7 +230,11 @@ impl Service {
             };
             match result {
                 Ok(proposed) => return Ok(proposed),
-                Err(error) if self.prepare_retry(group, &error, context).await => {}
+                // A pause must not use up the time that the command needs. Otherwise it would be
+                // applied after its client has been told that the outcome is unknown.
+                Err(error) if self.prepare_retry(group, &error, context).await => {
+                    deadline += pause_after(&error);
+                }
                 Err(error) => return Err(failure_for(proof, error)),
             }
         }
@@ -286,12 +290,7 @@ impl Service {
         error: &ProposeError,
         context: &RequestContext,
     ) -> bool {
-        let pause = match error {
-            ProposeError::Rejected(rejection) if rejection.code() == RejectionCode::TooFrequent => {
-                Duration::from_secs(rejection.value)
-            }
-            _ => Duration::ZERO,
-        };
+        let pause = pause_after(error);
         if Instant::now() + pause + 2 * limits::RIGHTS_CHANGE_INTERVAL >= context.deadline() {
             return false;
         }
@@ -315,6 +314,16 @@ pub(super) type FurtherDecisions<'a> =
 /// applies to the source too.
 pub(super) fn source_reach(source: Option<Reach>, target: Option<&Reach>) -> Option<Reach> {
     (source.as_ref() != target).then(|| source.unwrap_or_default())
+}
+
+/// Returns the time for which the account must pause before its command can succeed.
+fn pause_after(error: &ProposeError) -> Duration {
+    match error {
+        ProposeError::Rejected(rejection) if rejection.code() == RejectionCode::TooFrequent => {
+            Duration::from_secs(rejection.value)
+        }
+        _ => Duration::ZERO,
+    }
 }
 
 fn rejection_code(error: &ProposeError) -> Option<RejectionCode> {

@@ -1,12 +1,17 @@
 //! Tests that a batch is applied atomically, as one log entry of one datasource.
 
 use serde_json::{Value, json};
-use skep_metadata::wire::meta::v1::{ChangesQuery, Query, answer, query};
+use skep_metadata::wire::meta::v1::{
+    BatchStep, ChangesQuery, Command, EntryPath, Query, RejectionCode, SetMeta, TreeBatch,
+    TreeCommand, answer, batch_step, command, query, tree_command,
+};
+use skep_raft::errors::ProposeError;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::harness::{Node, PASSWORD};
+use crate::people_fixtures::{Person, text_of};
 use crate::shortcuts::COMMON;
 
 async fn batch(node: &Node, token: &str, operations: Vec<Value>) -> (u16, Value) {
@@ -92,6 +97,42 @@ async fn batch_is_limited_to_ten_thousand_operations() {
     }
     assert_eq!(node.names(&token, "common-files/b").await.len(), 10_000);
     assert_eq!(entries_that_made(&node, "b").await.len(), 1);
+    node.stop().await;
+}
+
+/// Makes an account pause for ten seconds, by a batch that reads a large note until it is refused.
+async fn make_pause(node: &Node, who: &Person) {
+    let id_bytes = |id: &str| uuid::Uuid::parse_str(id).expect("a UUID").as_bytes().to_vec();
+    node.mkdir("common-files/noted").await;
+    let folder = id_bytes(&text_of(&node.stat(&who.token, "common-files/noted").await["Uuid"]));
+    let note = |namespace: &str, bytes: usize| SetMeta {
+        path: Some(EntryPath { base: folder.clone().into(), names: Vec::new() }),
+        namespace: namespace.to_owned(),
+        json: "1".repeat(bytes),
+        ..SetMeta::default()
+    };
+    node.propose_tree_command(tree_command::What::SetMeta(note("large", 64 << 10))).await;
+    let step = BatchStep { what: Some(batch_step::What::SetMeta(note("small", 1))) };
+    let what = Some(tree_command::What::Batch(TreeBatch { steps: vec![step; 10_000] }));
+    let command = Command {
+        account: id_bytes(&who.id).into(),
+        what: Some(command::What::Tree(TreeCommand { what })),
+        ..Command::default()
+    };
+    let deadline = Instant::now() + Duration::from_secs(60);
+    let refused = node.metadata.propose(COMMON, command, deadline).await;
+    let Err(ProposeError::Rejected(rejection)) = refused else { panic!("it is not refused") };
+    assert_eq!(rejection.code(), RejectionCode::TooManyEntries, "{}", rejection.detail);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_large_batch_outlasts_the_pause_of_its_account() {
+    let node = Node::start().await;
+    let ana = node.person("ana").await;
+    make_pause(&node, &ana).await;
+    let folder = json!({"Type": "CREATE_FOLDER", "Path": "common-files/b", "Recursive": true});
+    let (status, done) = batch(&node, &ana.token, vec![folder; 5_000]).await;
+    assert_eq!(status, 200, "{done}");
     node.stop().await;
 }
 
