@@ -19,5 +19,5 @@ pub const ROOTS_NAMED_MAX: usize = 256;
 pub const FEED_TURN_MAX: Duration = Duration::from_millis(500);
 /// The time by which the updates of all sockets may exceed their share before they pause.
 pub const SOCKET_UPDATES_BURST: Duration = Duration::from_millis(20);
-/// Like [`RIGHTS_CHANGE_INTERVAL`], for new passwords, sign-outs and revocations of all tokens.
+/// Like [`RIGHTS_CHANGE_INTERVAL`], for an account's queues other than the general one.
 pub const SIDE_LANE_INTERVAL: Duration = Duration::from_millis(500);

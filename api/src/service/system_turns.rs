@@ -12,7 +12,9 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use skep_metadata::wire::meta::v1::{Command, command, identity_command, sign_in_command};
+use skep_metadata::wire::meta::v1::{
+    Command, PutToken, TokenKind, command, identity_command, sign_in_command,
+};
 use skep_placement::ids::RecordId;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout_at};
@@ -27,6 +29,9 @@ use crate::turns::{Turn, Turns};
 pub(super) enum CommandLane {
     General,
     NewPassword,
+    SignIn,
+    /// Access tokens, which the web page and applications need after a sign-in.
+    Renewal,
     SignOut,
     AllTokens,
 }
@@ -34,11 +39,18 @@ pub(super) enum CommandLane {
 impl CommandLane {
     pub(super) fn of(command: &Command) -> Self {
         use identity_command::What;
-        use sign_in_command::What::EndSessions;
+        use sign_in_command::What::{EndSessions, SpendTicket};
         let Some(command::What::Identity(identity)) = &command.what else { return Self::General };
         match &identity.what {
             Some(What::DeleteToken(delete)) if delete.id.is_empty() => Self::AllTokens,
             _ if command.replaces_credentials() => Self::NewPassword,
+            _ if command.signs_in() => Self::SignIn,
+            Some(What::PutToken(PutToken { token: Some(token), .. }))
+                if token.kind() == TokenKind::Access =>
+            {
+                Self::Renewal
+            }
+            Some(What::SignIn(step)) if matches!(step.what, Some(SpendTicket(_))) => Self::Renewal,
             Some(What::DeleteToken(_)) => Self::SignOut,
             Some(What::SignIn(step)) if matches!(step.what, Some(EndSessions(_))) => Self::SignOut,
             _ => Self::General,
@@ -130,7 +142,7 @@ impl Drop for SystemTurn<'_> {
 #[cfg(test)]
 mod tests {
     use futures_util::FutureExt;
-    use skep_metadata::wire::meta::v1::{DeleteToken, IdentityCommand, SetPassword};
+    use skep_metadata::wire::meta::v1::{DeleteToken, IdentityCommand, SetPassword, TokenRecord};
     use tokio::task::unconstrained;
 
     use super::*;
@@ -143,7 +155,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_new_password_does_not_wait_for_other_changes() {
+    async fn a_new_password_and_a_sign_in_do_not_wait_for_other_changes() {
         let (turns, account) = (SystemTurns::default(), RecordId([1; 16]));
         let begin = |what| {
             let what = Some(what);
@@ -157,6 +169,12 @@ mod tests {
         let revoke_all = identity_command::What::DeleteToken(DeleteToken::default());
         let _in_flight = (take(&turns, 1), begin(revoke_all));
         assert!(begin(identity_command::What::SetPassword(SetPassword::default())).is_some());
+        let put = |kind: TokenKind| {
+            let token = Some(TokenRecord { kind: kind.into(), ..TokenRecord::default() });
+            begin(identity_command::What::PutToken(PutToken { token, lifetime_seconds: 60 }))
+        };
+        assert!(put(TokenKind::Session).is_some() && put(TokenKind::Access).is_some());
+        assert!(put(TokenKind::Personal).is_none());
     }
 
     #[tokio::test]

@@ -15,7 +15,8 @@ use crate::state::transaction::Transaction;
 use crate::store::StateError;
 use crate::wire::meta::v1::tree_command::What;
 use crate::wire::meta::v1::{
-    Command, RejectionCode, TreeCommand, command, identity_command, outcome, sign_in_command,
+    Command, RejectionCode, TokenKind, TokenRecord, TreeCommand, command, identity_command,
+    outcome, sign_in_command,
 };
 
 const SECOND: u64 = 1_000_000;
@@ -50,6 +51,25 @@ impl Command {
             Some(_) | None => false,
         }
     }
+
+    /// Returns true for the steps of a sign-in. A user must sign in to shut a thief out, and a
+    /// stolen token is not enough to send them.
+    #[must_use]
+    pub fn signs_in(&self) -> bool {
+        use sign_in_command::What::{SpendTicket, UseFactor};
+        let kinds = [TokenKind::SignInStep, TokenKind::Code, TokenKind::Session];
+        let is_step = |token: &TokenRecord| kinds.contains(&token.kind());
+        let Some(command::What::Identity(identity)) = &self.what else { return false };
+        match &identity.what {
+            Some(identity_command::What::PutToken(put)) => put.token.iter().any(is_step),
+            Some(identity_command::What::SignIn(step)) => {
+                matches!(step.what, Some(UseFactor(_)))
+                    || matches!(&step.what, Some(SpendTicket(spend))
+                        if spend.tokens.iter().flat_map(|issued| &issued.token).any(is_step))
+            }
+            Some(_) | None => false,
+        }
+    }
 }
 
 /// Runs a command unless its account must pause. A rejection's value is the seconds left.
@@ -64,7 +84,7 @@ pub(super) fn run<T>(
     let tree = if let Some(command::What::Tree(tree)) = &command.what { Some(tree) } else { None };
     let may_pause = tree.is_some_and(is_large) || transaction.is_contended();
     let seconds = if may_pause { seconds_left(transaction)? } else { 0 };
-    if seconds == 0 || command.replaces_credentials() {
+    if seconds == 0 || command.replaces_credentials() || command.signs_in() {
         return work(transaction);
     }
     let refusal = || {

@@ -215,6 +215,8 @@ pub(crate) const MAIL_AUTHORITY_BYTES_MAX: usize = 16 * 1_024;
 pub(crate) const MAILED_TICKETS_MAX: usize = 3;
 /// The maximum number of mails that wait to be sent.
 pub(crate) const MAILS_QUEUED_MAX: u64 = 4_000;
+/// The number of attempts after which a mail can lose its place in a full queue.
+pub(crate) const MAIL_ATTEMPTS_KEPT: u32 = 3;
 /// The maximum size of an encoded mail.
 pub(crate) const MAIL_BYTES_MAX: usize = 32 << 10;
 /// The maximum number of mails that one user can cause in an hour.

@@ -3,11 +3,11 @@
 use skep_metadata::system_view::JobFilter;
 use skep_metadata::wire::meta::v1::{
     Actor, Batch, BatchStep, CancelJob, ClaimJob, Command, CreateJob, DeleteEntry, DeleteToken,
-    EndSessions, Idempotency, IdentityCommand, JobCommand, JobRecord, JobState, LockKind,
-    LocksQuery, MoveEntry, OpenSession, OpenUpload, Proposal, PruneJobs, PutToken, RejectionCode,
-    ReportJob, SetLock, SetMeta, SetPassword, SignInCommand, TokenKind, TokenRecord, TreeBatch,
-    answer, batch_step, command, content_command, identity_command, job_command, new_content,
-    outcome, query, sign_in_command, tree_command,
+    EndSessions, Idempotency, IdentityCommand, IssuedToken, JobCommand, JobRecord, JobState,
+    LockKind, LocksQuery, MailRecord, MoveEntry, OpenSession, OpenUpload, Proposal, PruneJobs,
+    PutToken, QueueMails, RejectionCode, ReportJob, SetLock, SetMeta, SetPassword, SignInCommand,
+    TokenKind, TokenRecord, TreeBatch, answer, batch_step, command, content_command,
+    identity_command, job_command, new_content, outcome, query, sign_in_command, tree_command,
 };
 
 use super::group::{Group, content, id, path, put_of, tree};
@@ -320,7 +320,7 @@ fn full_batches_of_ordinary_changes_stay_within_the_limits() {
 }
 
 #[test]
-fn a_paused_account_can_still_replace_its_credentials() {
+fn a_paused_account_can_still_sign_in_and_replace_its_credentials() {
     use identity_command::What;
     let (mut group, user) = (super::system::made(), bytes::Bytes::from(vec![1; 16]));
     let admin = group.view().user(user.as_ref().try_into().unwrap()).unwrap().unwrap();
@@ -344,8 +344,44 @@ fn a_paused_account_can_still_replace_its_credentials() {
     let costly =
         What::SignIn(SignInCommand { what: Some(sign_in_command::What::EndSessions(end)) });
     assert!((0..10_000).any(|_| send(costly.clone()) == [RejectionCode::TooFrequent]));
+    let token = Some(TokenRecord {
+        id: id(200),
+        user: user.clone(),
+        user_revision: admin.revision,
+        hash: vec![200; 32].into(),
+        kind: TokenKind::Session.into(),
+        ..TokenRecord::default()
+    });
+    assert_eq!(send(What::PutToken(PutToken { token, lifetime_seconds: 60 })), []);
     let password =
         SetPassword { user: user.clone(), password_phc: "new".to_owned(), ..Default::default() };
     assert_eq!(send(What::SetPassword(password)), []);
     assert_eq!(send(What::DeleteToken(DeleteToken { user, ..DeleteToken::default() })), []);
+}
+
+#[test]
+fn mails_that_keep_failing_do_not_block_a_password_reset() {
+    let (mut group, user) = (super::system::made(), bytes::Bytes::from(vec![1; 16]));
+    let admin = group.view().user(user.as_ref().try_into().unwrap()).unwrap().unwrap();
+    let mut queue = |numbers: std::ops::Range<u64>, attempts: u32| {
+        let token = Some(TokenRecord {
+            id: id(numbers.start),
+            user: user.clone(),
+            user_revision: admin.revision,
+            hash: id(numbers.start).repeat(2).into(),
+            kind: TokenKind::Reset.into(),
+            ..TokenRecord::default()
+        });
+        let mail = |number| MailRecord { id: id(number), attempts, ..MailRecord::default() };
+        let what = Some(sign_in_command::What::QueueMails(QueueMails {
+            mails: numbers.map(mail).collect(),
+            ticket: Some(IssuedToken { token, lifetime_seconds: 600 }),
+            ..QueueMails::default()
+        }));
+        let what = Some(identity_command::What::SignIn(SignInCommand { what }));
+        group.run(command::What::Identity(IdentityCommand { what })).is_ok()
+    };
+    assert!(queue(1..4_001, 9));
+    assert!(queue(5_000..5_001, 0));
+    assert!(!queue(6_000..6_001, 0), "a mail that has not failed yet keeps its place");
 }

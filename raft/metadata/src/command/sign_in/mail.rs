@@ -1,7 +1,8 @@
 //! The queue of outgoing mail.
 //!
 //! Invariant: a node claims a mail before sending it, and claiming only postpones the mail. If that
-//! node dies, the mail becomes due again, so each mail is sent at least once.
+//! node dies, the mail becomes due again, so each mail is sent at least once. The exception is a
+//! mail that keeps failing: it gives way if a ticket finds the queue full.
 
 use skep_placement::ids::Stamp;
 
@@ -45,7 +46,9 @@ pub(super) fn queue(transaction: &mut Transaction<'_>, command: &QueueMails) -> 
     let count = u64::try_from(command.mails.len()).unwrap_or(u64::MAX);
     // Notifications may fill only half of the queue, so that they cannot block password resets.
     let room = limits::MAILS_QUEUED_MAX / if command.ticket.is_some() { 1 } else { 2 };
-    if read::count::<MailKey>(transaction.state(), &[])?.saturating_add(count) > room {
+    if read::count::<MailKey>(transaction.state(), &[])?.saturating_add(count) > room
+        && !(command.ticket.is_some() && count == 1 && drop_failing_mail(transaction)?)
+    {
         return Err(refuse(RejectionCode::LimitReached, "too many mails are waiting to be sent"));
     }
     if !command.sender.is_empty() {
@@ -63,6 +66,14 @@ pub(super) fn queue(transaction: &mut Transaction<'_>, command: &QueueMails) -> 
         transaction.put(&MailKey { due_at, mail: id(&mail.id, "mail id")? }, mail);
     }
     Ok(Done { count, ..Done::default() })
+}
+
+/// Drops the mail that is due last, if it has failed repeatedly. Returns true if it did. Otherwise
+/// invitations to an address that the server always defers could block all password resets.
+fn drop_failing_mail(transaction: &mut Transaction<'_>) -> Result<bool, Stop> {
+    let last = read::rows::<MailKey>(transaction.state(), &[], Direction::Backward).next();
+    let failing = last.transpose()?.filter(|(_, mail)| mail.attempts >= limits::MAIL_ATTEMPTS_KEPT);
+    Ok(failing.inspect(|(key, _)| transaction.delete(key)).is_some())
 }
 
 fn charge(transaction: &mut Transaction<'_>, sender: &[u8], count: u64) -> Result<(), Stop> {
