@@ -127,9 +127,7 @@ impl UndoPlanner<'_> {
             if taken.contains(&was.entry) || !holders.is_empty() {
                 // The temporary name is never visible, because all steps share one stamp.
                 let name = EntryId((self.draw)()).to_string();
-                let parent = difference.names.iter().rev().nth(1);
-                let bound_for_bin = parent.is_some_and(|parent| is_bin_name(parent));
-                let aside = MoveEntry { bound_for_bin, ..moving(&was.entry, self.path(&[name])) };
+                let aside = moving(difference, &was.entry, self.path(&[name]));
                 steps.push((difference.above.len(), What::MoveEntry(aside)));
             }
             depths.extend(holders);
@@ -171,7 +169,7 @@ impl UndoPlanner<'_> {
         let stays = difference.is.as_ref().filter(|_| self.stays(difference));
         self.plan.namesakes.extend(difference.namesakes.iter().cloned());
         if difference.moved {
-            self.plan.steps.push(What::MoveEntry(moving(&was.entry, path)));
+            self.plan.steps.push(What::MoveEntry(moving(difference, &was.entry, path)));
             self.plan.moved += 1;
             if difference.mtime_now != was.mtime {
                 self.plan.steps.push(What::SetTimes(SetTimes {
@@ -252,8 +250,11 @@ impl UndoPlanner<'_> {
     }
 }
 
-fn moving(entry: &Bytes, to: EntryPath) -> MoveEntry {
-    MoveEntry { from: Some(by_id(entry)), to: Some(to), ..MoveEntry::default() }
+/// Returns a move that takes an entry to the path of `difference`, or out of the way until then.
+fn moving(difference: &Difference, entry: &Bytes, to: EntryPath) -> MoveEntry {
+    let parent = difference.names.iter().rev().nth(1);
+    let bound_for_bin = parent.is_some_and(|parent| is_bin_name(parent));
+    MoveEntry { from: Some(by_id(entry)), to: Some(to), bound_for_bin, ..MoveEntry::default() }
 }
 
 fn by_id(entry: &Bytes) -> EntryPath {

@@ -77,7 +77,7 @@ pub(super) fn apply(transaction: &mut Transaction<'_>, command: &MoveEntry) -> R
     // Recycling may have created a bin, but the locations of `source` and `target` are still valid.
     let moved = relink(transaction, command, &source, &target)?;
     reach::check_arrival(transaction, &moved, Some(&source))?;
-    if command.restore || (!command.bound_for_bin && has_left_bin(transaction, &target, &moved)?) {
+    if command.restore || (!command.bound_for_bin && has_left_bin(transaction, &source, &target)?) {
         note::write(transaction, moved.entry, recycle::NOTE, None)?;
         feed::record_note_change(
             transaction,
@@ -113,16 +113,26 @@ fn bin_of(command: &MoveEntry) -> Option<Bin<'_>> {
     command.recycle_root.as_ref().map(|root| Bin { root: Some(root), id: &command.bin })
 }
 
-/// Returns true if an entry is no longer in a recycle bin, but still has the note that records its
-/// original location. That note could reveal a private path to people who see the entry at its new
-/// place.
+/// Returns true if an entry is no longer in its recycle bin, but still has the note that records
+/// its original location. That note could reveal a private path to people who see the entry at its
+/// new place.
 fn has_left_bin(
     transaction: &Transaction<'_>,
+    source: &Located,
     target: &Target,
-    moved: &Located,
 ) -> Result<bool, Stop> {
-    let key = EntryMetaKey { entry: moved.entry, namespace: TrailingName(recycle::NOTE.into()) };
-    Ok(!origin::may_be_bin(&target.folder) && transaction.get(&key)?.is_some())
+    let key = EntryMetaKey { entry: source.entry, namespace: TrailingName(recycle::NOTE.into()) };
+    if transaction.get(&key)?.is_none() {
+        return Ok(false);
+    }
+    if !origin::may_be_bin(&target.folder) {
+        return Ok(true);
+    }
+    let Some((parent, _)) = &source.place else { return Ok(false) };
+    Ok(!source.chain.contains(&target.folder.entry)
+        && path::names_of(transaction.state(), *parent)?
+            .last()
+            .is_some_and(|it| origin::is_bin_name(it)))
 }
 
 /// Makes the source a new version of the file `existing`, and deletes the source.

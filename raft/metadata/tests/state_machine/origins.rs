@@ -104,3 +104,29 @@ fn a_bin_that_grows_during_a_scan_loses_its_oldest_entry() {
     assert_eq!(step(&mut group, passed.cursor).count, 1, "a lower limit starts the scan again");
     rename(&mut group, "/recycle_bin/new", "/new").unwrap();
 }
+
+#[test]
+fn the_original_path_stays_behind_when_an_entry_changes_its_bin() {
+    let mut group = Group::datasource();
+    for folder in ["/cell", "/cell/recycle_bin"] {
+        group.mkdir(folder).unwrap();
+    }
+    group.put("/secret", b"").unwrap();
+    let delete = DeleteEntry {
+        path: path("/secret"),
+        recycle_root: path("/"),
+        recycle_note_json: "\"files/secret\"".to_owned(),
+        bin: group.id(),
+        ..DeleteEntry::default()
+    };
+    group.tree(tree_command::What::DeleteEntry(delete)).unwrap();
+    let mut notes_after = |from: &str, to: &str| {
+        rename(&mut group, from, to).unwrap();
+        let stat = StatQuery { path: path(to), with_meta: true, ..StatQuery::default() };
+        let found = group.query(skep_metadata::wire::meta::v1::query::What::Stat(stat));
+        let answer::What::Entry(entry) = found else { panic!("{found:?}") };
+        entry.meta.len()
+    };
+    assert_eq!(notes_after("/recycle_bin/secret", "/recycle_bin/a"), 1);
+    assert_eq!(notes_after("/recycle_bin/a", "/cell/recycle_bin/a"), 0);
+}
