@@ -239,7 +239,7 @@ impl Service {
         let workspace = workspace_named(view, slug)?;
         let (who, permission) = (Identity::of_user(&user)?, permission.unwrap_or_default());
         let put = PutGrant {
-            user: user.id,
+            user: user.id.clone(),
             workspace: workspace.id.clone(),
             permission: permission.into(),
         };
@@ -249,8 +249,10 @@ impl Service {
             return Ok(());
         };
         let facts = Facts { request: context.facts.clone(), now_micros: self.now_micros() };
-        let further =
-            rights_in(&view, &who, &facts, &workspace)? & !bits::of_permission(permission);
+        // Somebody may have granted more in the meantime. No role is to blame for those rights.
+        let own = view.grant(record_id(&user.id), record_id(&workspace.id))?;
+        let granted = bits::of_permission(permission) | own.and_then(|it| it.rights).unwrap_or(0);
+        let further = rights_in(&view, &who, &facts, &workspace)? & !granted;
         if further == 0 {
             return Ok(());
         }

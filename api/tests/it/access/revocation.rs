@@ -177,3 +177,21 @@ async fn a_download_ends_when_its_link_gets_a_new_password() {
     pieces.next().await.expect("more follows").expect_err("the session has ended");
     office.node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_revocation_succeeds_although_a_new_grant_follows_at_once() {
+    let office = Office::with(&[]).await;
+    let Office { node, admin, .. } = &office;
+    let workspace = json!({"RootNodes": {"1": {"Path": "pydiods1/hr"}}, "AllowOverlap": true});
+    node.call_as(admin, "PUT", "/a/workspace/hr", workspace).await;
+    node.call_as(admin, "PUT", "/a/user/cy", json!({"Password": "a-long-password-1"})).await;
+    let set = async |permission: &str| {
+        let grant = json!({"Login": "cy", "Workspace": "hr", "Permission": permission});
+        for _ in 0..100 {
+            let answer = node.rest(&admin.token, "PUT", "/a/skep/grant", &grant).await;
+            assert_eq!(answer.status, 200, "{}", answer.text());
+        }
+    };
+    tokio::join!(set(""), set("r"), set(""), set("r"));
+    office.node.stop().await;
+}
