@@ -17,6 +17,7 @@ mod explanations;
 mod lasting;
 mod lineage;
 mod moves;
+mod policy_rows;
 mod recreated;
 mod returning;
 mod revocation;

@@ -111,6 +111,7 @@ impl Service {
                 ..GrantRecord::default()
             };
             let mut grant = view.grant(new.role, row.workspace)?.unwrap_or(empty);
+            check_single_policy(&grant, &row)?;
             match row.inner {
                 Some(_) => add_row(&mut grant, &row),
                 None => add_at_all_roots(&mut grant, &row, &admin_workspace(view, row.workspace)?),
@@ -300,6 +301,25 @@ fn quota_of(row: &AclRow) -> Result<u64, Failure> {
     row.value.parse().map_err(|_no_number| bad("Action.Value: expected a number of bytes"))
 }
 
+/// Refuses a policy row that would also replace the policy on another entry, because a grant has
+/// only one policy group.
+fn check_single_policy(grant: &GrantRecord, row: &AclRow) -> Result<(), Failure> {
+    let group = &grant.policy_group;
+    if row.action != AclAction::Policy || group.is_empty() || *group == row.value {
+        return Ok(());
+    }
+    let mut others = grant.clone();
+    remove_row(&mut others, row);
+    if bits::of_grant(&others) > Some(0) || others.at.iter().any(|at| at.rights != 0) {
+        let why = format!(
+            "Action.Value: this role already has the policy {group} elsewhere in this workspace, \
+             and can have only one; use another role, or delete those rows first"
+        );
+        return Err(Failure::new(ErrorCode::Conflict, why));
+    }
+    Ok(())
+}
+
 /// Adds a row for a whole workspace, and narrows the grant's other rows that would undo it.
 fn add_at_all_roots(grant: &mut GrantRecord, row: &AclRow, workspace: &WorkspaceRecord) {
     let had_rights = bits::of_grant(grant) > Some(0);
@@ -314,8 +334,7 @@ fn add_at_all_roots(grant: &mut GrantRecord, row: &AclRow, workspace: &Workspace
     }
     // A client may send `write` = 0 first on its way to read-only access, which closes nothing.
     if grant.rights == Some(0) && (had_rights || row.action == AclAction::Read) {
-        grant.at.retain(|at| at.rights != bits::ALL);
-        grant.at.iter_mut().for_each(|at| at.rights = 0);
+        bits::narrow_rows(grant, 0);
     }
 }
 

@@ -35,9 +35,7 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutGrant) -> Resu
         rights: Some(rights),
         ..was.unwrap_or_default()
     };
-    // Rows that restrict an entry stay, so that a later, wider permission does not uncover it.
-    record.at.retain(|row| row.rights != bits::ALL || rights == bits::ALL);
-    record.at.iter_mut().for_each(|row| row.rights &= rights);
+    bits::narrow_rows(&mut record, rights);
     write(transaction, &workspace, &record)?;
     check_count(transaction, &workspace)?;
     Ok(Done { created, ..Done::default() })

@@ -1,6 +1,6 @@
 //! The rights on an entry, as bits. They are stored, so their values never change.
 
-use crate::wire::meta::v1::{GrantRecord, Permission};
+use crate::wire::meta::v1::{EntryRights, GrantRecord, Permission};
 
 /// The right to see names, sizes, notes and changes, and to view contents in the web page.
 pub const READ: u32 = 1;
@@ -43,4 +43,19 @@ pub fn of_permission(permission: Permission) -> u32 {
 #[must_use]
 pub fn of_grant(grant: &GrantRecord) -> Option<u32> {
     grant.rights.or_else(|| Some(of_permission(grant.permission())).filter(|rights| *rights != 0))
+}
+
+/// Returns true if a row of a grant can withhold one of `rights`. Under a policy group every row
+/// can, whatever rights it stores.
+#[must_use]
+pub fn may_withhold(grant: &GrantRecord, row: &EntryRights, rights: u32) -> bool {
+    row.rights & rights != rights || !grant.policy_group.is_empty()
+}
+
+/// Removes all but `most` from the rows of a grant. A row that restricts its entry stays, so that a
+/// later, wider permission does not uncover that entry.
+pub fn narrow_rows(grant: &mut GrantRecord, most: u32) {
+    let rows = std::mem::take(&mut grant.at).into_iter();
+    let kept = rows.filter(|row| most == ALL || may_withhold(grant, row, ALL));
+    grant.at = kept.map(|row| EntryRights { rights: row.rights & most, ..row }).collect();
 }

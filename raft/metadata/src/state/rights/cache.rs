@@ -75,13 +75,24 @@ pub(super) fn restricted_by_grants(view: &SystemView) -> Result<&[Bytes], StateE
     if let Some(known) = view.rights_cache().restricted.get() {
         return Ok(known);
     }
+    let entries = entries_without(view, bits::ALL)?;
+    Ok(view.rights_cache().restricted.get_or_init(|| entries.into_iter().collect()))
+}
+
+/// Reads the entries on which a grant or a denial can withhold one of `rights` from anybody.
+pub(super) fn entries_without(
+    view: &SystemView,
+    rights: u32,
+) -> Result<BTreeSet<Bytes>, StateError> {
     let mut entries = BTreeSet::new();
     for workspace in view.owned(ROOT_GROUP, OwnedKind::AdminWorkspace)?.into_iter().chain([DENIALS])
     {
-        let rows = view.grants_on(workspace)?.into_iter().flat_map(|grant| grant.at);
-        entries.extend(rows.filter(|row| row.rights != bits::ALL).map(|row| row.entry));
+        for grant in view.grants_on(workspace)? {
+            let rows = grant.at.iter().filter(|row| bits::may_withhold(&grant, row, rights));
+            entries.extend(rows.map(|row| row.entry.clone()));
+        }
     }
-    Ok(view.rights_cache().restricted.get_or_init(|| entries.into_iter().collect()))
+    Ok(entries)
 }
 
 /// Returns the grants that count for a user in a workspace, in the order of the user's roles.

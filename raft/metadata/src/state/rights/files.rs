@@ -329,12 +329,7 @@ pub fn granted_entries(view: &SystemView, user: RecordId) -> Result<Vec<Bytes>, 
 /// [`StateError`] if the state cannot be read.
 pub fn confidential_entries(view: &SystemView) -> Result<Vec<Bytes>, StateError> {
     let mut entries: Vec<Bytes> = Rules::of(view)?.folders().map(bytes_of).collect();
-    for workspace in view.owned(ROOT_GROUP, OwnedKind::AdminWorkspace)?.into_iter().chain([DENIALS])
-    {
-        let rows = view.grants_on(workspace)?.into_iter().flat_map(|grant| grant.at);
-        let hiding = rows.filter(|row| row.rights & bits::READING != bits::READING);
-        entries.extend(hiding.map(|row| row.entry));
-    }
+    entries.extend(cache::entries_without(view, bits::READING)?);
     Ok(entries)
 }
 
@@ -359,7 +354,8 @@ pub fn restricts_alike(
     {
         for grant in view.grants_on(workspace)? {
             let mut of_source = grant.at.iter().filter(|row| {
-                row.rights != bits::ALL && lineage::are_related(&row.entry, &source.entry)
+                bits::may_withhold(&grant, row, bits::ALL)
+                    && lineage::are_related(&row.entry, &source.entry)
             });
             if !of_source.all(|of_source| grant.at.iter().any(|row| covers(row, of_source))) {
                 return Ok(false);

@@ -6,8 +6,8 @@
 //! - In a cell, the rights of all roles and teams add up, unless the user has a personal grant.
 //!   An external user without one gets at most what its owner's personal grant gives.
 //! - Through a link, only its visitors have rights, and they can never change or remove anything.
-//! - A denial overrides all of these. An external user without a personal grant is also bound by
-//!   its owner's denials.
+//! - A denial overrides all of these. An external user is also bound by its owner's denials, unless
+//!   a personal grant gives it a right in the whole workspace.
 //! - In an admin workspace, the grants of that owner and the root group's rows limit an external
 //!   user, but give it nothing.
 
@@ -82,7 +82,7 @@ impl Evaluation<'_> {
         {
             self.add_root_group_limits(layers, user, workspace, root)?;
             if let Some(owner) = owner {
-                self.add_owner_limits(layers, owner, workspace, root)?;
+                self.add_owner_limits(layers, user, owner, workspace, root)?;
             }
         }
         Ok(())
@@ -106,13 +106,12 @@ impl Evaluation<'_> {
     ) -> Result<(), StateError> {
         let id = read::stored_id(&workspace.id, "a workspace id")?;
         let common = self.view.grant(ROOT_GROUP, id)?;
-        let Some(common) = common.filter(|it| it.at.iter().any(|row| row.rights != bits::ALL))
-        else {
-            return Ok(());
-        };
-        let mut draft = self.draft_limits(root);
+        let restricts =
+            |it: &GrantRecord| it.at.iter().any(|row| bits::may_withhold(it, row, bits::ALL));
+        let Some(common) = common.filter(restricts) else { return Ok(()) };
+        let (mut draft, limit) = (self.draft_limits(root), self.limit(layers, &common)?);
         for (entry, rights) in rows(&common, root.datasource) {
-            draft.set(Some(entry), rights, || cause_of(&common));
+            draft.set(Some(entry), rights & limit, || cause_of(&common));
         }
         for grant in cache::grants(self.view, user, workspace)?.iter() {
             for (entry, rights) in rows(grant, root.datasource) {
@@ -125,9 +124,11 @@ impl Evaluation<'_> {
 
     /// Withholds from an external user whatever a grant withholds from its owner. Otherwise a user
     /// who has been shut out could create an account, and get in by a role of all external users.
+    /// A personal row of the external user makes an exception for its own entry.
     fn add_owner_limits(
         &self,
         layers: &mut Layers,
+        user: &UserRecord,
         owner: UserRecord,
         workspace: &WorkspaceRecord,
         root: &WorkspaceRoot,
@@ -139,19 +140,28 @@ impl Evaluation<'_> {
         let principal = &Principal::User(Arc::clone(&owner));
         let as_owner = Evaluation { principal, rules: Arc::clone(&self.rules), ..*self };
         as_owner.add_ordered_grants(layers, &mut draft, &owner, workspace, root)?;
+        for own in cache::grants(self.view, user, workspace)?.iter().filter(|it| it.user == user.id)
+        {
+            let limit = self.limit(&mut Layers::default(), own)?;
+            for (entry, rights) in rows(own, root.datasource).filter(|row| row.1 & limit != 0) {
+                draft.set(Some(entry), rights & limit, || cause_of(own));
+            }
+        }
         layers.push(draft);
         Ok(())
     }
 
-    /// Returns the owner of an external user who has no personal grant in a workspace. The owner
-    /// could sign in as that user, so the owner's restrictions must apply too.
+    /// Returns the owner of an external user, unless a personal grant gives that user a right in
+    /// the whole workspace. The owner could sign in as that user, so the owner's restrictions must
+    /// apply too.
     pub(super) fn binding_owner(
         &self,
         workspace: &WorkspaceRecord,
     ) -> Result<Option<UserRecord>, StateError> {
         let Principal::User(user) = self.principal else { return Ok(None) };
         let Some(owner) = people::optional_id(&user.owner) else { return Ok(None) };
-        if cache::grants(self.view, user, workspace)?.iter().any(|grant| grant.user == user.id) {
+        let admits = |grant: &GrantRecord| grant.user == user.id && bits::of_grant(grant) > Some(0);
+        if cache::grants(self.view, user, workspace)?.iter().any(admits) {
             return Ok(None);
         }
         self.view.user(owner)

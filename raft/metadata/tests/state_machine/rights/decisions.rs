@@ -164,6 +164,10 @@ fn an_external_user_gets_nothing_that_a_grant_withholds_from_its_owner() {
     assert_eq!(at(&world), [READING, READING]);
     world.grant(BOB, OFFICE, Some(0), &[]);
     assert_eq!((at(&world), slugs(&world, guest)), ([0, 0], Vec::new()));
+    world.grant(guest, OFFICE, None, &[("w/plans", 0)]);
+    assert_eq!(at(&world), [0, 0], "a restriction adds no right");
+    world.grant(guest, OFFICE, None, &[("w/hr", READING)]);
+    assert_eq!(at(&world), [0, READING], "a row on a folder opens nothing else");
     world.grant(guest, OFFICE, Some(READING), &[]);
     assert_eq!(at(&world), [READING, READING], "a personal grant is the administrator's choice");
 }

@@ -1,0 +1,63 @@
+//! Tests that a row with a policy restricts its entry like any narrower grant.
+
+use serde_json::{Value, json};
+
+use super::{COMMON, Office, acl_row, now};
+
+/// Stores a policy group that allows only Ana, and returns a row that names it.
+async fn only_ana(office: &Office, group: &str, role: &str, path: &str) -> Value {
+    let rule = json!({
+        "effect": "allow",
+        "subjects": ["user:ana"],
+        "resources": ["acl"],
+        "actions": ["read", "write"],
+    });
+    let stored = json!({"Uuid": group, "Name": group, "ResourceGroup": "acl", "Policies": [rule]});
+    office.node.call_as(&office.admin, "PUT", "/a/policy", stored).await;
+    let mut row = acl_row(role, "policy", COMMON, &office.id(path).await);
+    row["Action"]["Value"] = json!(group);
+    row
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_policy_row_survives_a_save_by_rename_and_a_copy_from_the_past() {
+    let office = Office::with(&["common-files/pay.xls", "common-files/hr/a.txt"]).await;
+    let Office { node, admin, ana, bob } = &office;
+    for path in ["common-files/pay.xls", "common-files/hr"] {
+        node.call_as(admin, "PUT", "/a/acl", only_ana(&office, "ana", &bob.id, path).await).await;
+    }
+    let script = format!(
+        "PUT common-files/draft second 201
+         MOVE common-files/draft common-files/pay.xls 204
+         COPY common-files@{}/hr common-files/hr-old 201",
+        now()
+    );
+    office.expect(ana, &script).await;
+    office.expect(bob, "GET common-files/pay.xls 404\nGET common-files/hr-old/a.txt 404").await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_policy_row_of_the_root_group_limits_an_external_user() {
+    let office = Office::with(&["common-files/hr/a.txt", "common-files/b.txt"]).await;
+    let Office { node, admin, ana, .. } = &office;
+    let guest = node.external(ana, "guest").await;
+    node.call_as(admin, "PUT", "/a/acl", acl_row(&guest.id, "read", COMMON, "")).await;
+    let row = only_ana(&office, "ana", "ROOT_GROUP", "common-files/hr").await;
+    node.call_as(admin, "PUT", "/a/acl", row).await;
+    office.expect(&guest, "GET common-files/b.txt 200\nGET common-files/hr/a.txt 404").await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_policy_row_does_not_replace_the_policy_of_another_entry() {
+    let office = Office::with(&["common-files/a", "common-files/b"]).await;
+    let Office { node, admin, bob, .. } = &office;
+    for (group, path, status) in
+        [("one", "a", 200), ("two", "b", 409), ("two", "a", 200), ("two", "b", 200)]
+    {
+        let row = only_ana(&office, group, &bob.id, &format!("common-files/{path}")).await;
+        assert_eq!(node.status_as(admin, "PUT", "/a/acl", row).await, status, "{group} on {path}");
+    }
+    office.node.stop().await;
+}
