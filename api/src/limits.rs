@@ -31,6 +31,8 @@ pub const BODY_SILENCE: Duration = Duration::from_secs(60);
 pub const HEAD_WAIT: Duration = Duration::from_secs(30);
 /// The timeout for a client that has stopped reading its response.
 pub const SEND_WAIT: Duration = Duration::from_secs(60);
+/// The number of unsent bytes in the kernel at which writes to a client's socket block.
+pub const SOCKET_UNSENT_BYTES: u32 = 64 * 1024;
 /// The timeout for a connection on which no open request makes progress.
 pub const REQUEST_SILENCE: Duration = Duration::from_secs(600);
 /// The time that a connection gets to close gracefully.
@@ -212,6 +214,8 @@ pub const HOUSEKEEPING: Duration = Duration::from_secs(600);
 pub const HOUSEKEEPING_STEP: u32 = 500;
 /// The maximum time that a WebDAV request waits for the job it started.
 pub const DAV_JOB_WAIT: Duration = Duration::from_secs(120);
+/// The maximum number of jobs that the retries of a WebDAV request with one idempotency key start.
+pub const DAV_JOBS_PER_KEY: usize = 16;
 /// The maximum number of users in one page of a listing.
 pub const USERS_LISTED: usize = 1_000;
 /// The interval at which open streams are reauthorized, so that a revocation stops them within a
@@ -318,7 +322,7 @@ pub(crate) const THUMBNAIL_SOURCE_BYTES: u64 = 32 << 20;
 pub(crate) const THUMBNAIL_DECODED_BYTES: u64 = 96 << 20;
 /// The time that a request waits for its thumbnail.
 pub(crate) const THUMBNAIL_WAIT: Duration = Duration::from_secs(30);
-/// The number of thumbnails that a node makes at once, each for a different user.
+/// The number of thumbnails that a node makes at once, each for a different person.
 pub(crate) const THUMBNAILS_AT_ONCE: usize = 2;
 
 /// The number of missing assets for which a node asks its peers at once.

@@ -41,6 +41,7 @@ use crate::slots::{Slot, Slots};
 use crate::{dav, health, limits, metrics, openapi, rest, web, ws};
 
 mod activity;
+mod client_socket;
 mod connection;
 mod header_blocks;
 mod header_guard;
@@ -54,6 +55,7 @@ mod unread_bytes;
 mod unsent_heads;
 mod write_timeout;
 
+use client_socket::ClientSocket;
 use connection::ConnectionHandler;
 pub use log_allowance::LogAllowance;
 use paced_socket::PacedSocket;
@@ -137,6 +139,7 @@ pub async fn serve(
             .trusting(&app.options().trusted_proxies),
         tls: tls.map(TlsAcceptor::from),
         slots: Slots::new(options.connections, limits::CONNECTIONS_MODEST),
+        ending: ending.clone(),
     };
     let answered = CancellationToken::new();
     let mut audit = JoinSet::new();
@@ -175,6 +178,8 @@ struct Server {
     tls: Option<TlsAcceptor>,
     /// The connection slots, counted per client network.
     slots: Slots,
+    /// Cancelled when the node stops.
+    ending: CancellationToken,
 }
 
 impl Server {
@@ -213,10 +218,8 @@ impl Server {
         let (handler, tls) = (self.handler.clone(), self.tls.clone());
         let pacer = handler.pacer(remote.ip(), &slot.connection);
         let evicted = slot.connection.evicted().clone();
+        let ((stream, closer), ending) = (ClientSocket::new(stream), self.ending.clone());
         let serving = Box::pin(async move {
-            if let Err(error) = stream.set_nodelay(true) {
-                tracing::debug!(%error, "could not set TCP_NODELAY");
-            }
             let stream = PacedSocket::new(stream, Arc::clone(&pacer));
             let Some(acceptor) = tls else {
                 return handler.serve(stream, remote, Transport { secure: false }, pacer).await;
@@ -233,6 +236,7 @@ impl Server {
         async move {
             let _open = (OpenConnection::new(), slot);
             evicted.run_until_cancelled(serving).await;
+            evicted.run_until_cancelled(closer.close(limits::SEND_WAIT, &ending)).await;
         }
     }
 }

@@ -1,0 +1,176 @@
+//! A client's TCP socket, which limits the unsent bytes that the kernel holds for it.
+//!
+//! All sockets of a host share one pool of kernel memory, including those between the nodes. By
+//! default, each can queue megabytes for a client that does not read, even after it is closed.
+//!
+//! Invariant: a socket holds little more than [`limits::SOCKET_UNSENT_BYTES`] unsent bytes, and
+//! only while its connection has a slot. A socket that is closed with unsent bytes is reset.
+
+use std::io::{self, IoSlice};
+use std::pin::Pin;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use rustix::event::{PollFd, PollFlags, Timespec};
+use socket2::SockRef;
+use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
+use tokio::net::TcpStream;
+use tokio::sync::oneshot;
+use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
+
+use crate::limits;
+
+/// The socket of an open connection. Dropping it passes any unsent bytes on to its [`Closer`].
+pub(super) struct ClientSocket(Option<(TcpStream, oneshot::Sender<TcpStream>)>);
+
+/// The owner of a socket's last unsent bytes. Dropping it discards them.
+pub(super) struct Closer(oneshot::Receiver<TcpStream>);
+
+impl ClientSocket {
+    pub(super) fn new(stream: TcpStream) -> (Self, Closer) {
+        let limit = |()| limit_unsent(&stream, limits::SOCKET_UNSENT_BYTES);
+        if let Err(error) = stream.set_nodelay(true).and_then(limit) {
+            tracing::debug!(%error, "could not configure a client's socket");
+        }
+        let (sender, receiver) = oneshot::channel();
+        (Self(Some((stream, sender))), Closer(receiver))
+    }
+
+    fn stream(&mut self) -> Pin<&mut TcpStream> {
+        Pin::new(&mut self.0.as_mut().expect("it is taken only when the socket is dropped").0)
+    }
+}
+
+impl Drop for ClientSocket {
+    fn drop(&mut self) {
+        if let Some((stream, closer)) = self.0.take().filter(|(stream, _)| has_unsent(stream)) {
+            let _set_or_gone = SockRef::from(&stream).set_linger(Some(Duration::ZERO));
+            let _passed_on_or_reset = closer.send(stream);
+        }
+    }
+}
+
+impl Closer {
+    /// Gives the client up to `wait` to read the rest, if the socket has been dropped. Once
+    /// `ending` is cancelled, the rest is left to the kernel, so that the node can stop.
+    pub(super) async fn close(mut self, wait: Duration, ending: &CancellationToken) {
+        let Ok(stream) = self.0.try_recv() else { return };
+        let sent = stream.async_io(Interest::WRITABLE, || {
+            if has_unsent(&stream) { Err(io::ErrorKind::WouldBlock.into()) } else { Ok(()) }
+        });
+        if timeout(wait, ending.run_until_cancelled(sent)).await.is_ok() {
+            let _set_or_gone = SockRef::from(&stream).set_linger(None);
+        }
+    }
+}
+
+/// Returns true if the kernel still has bytes to send. From now on, the socket is writable only
+/// while it has none.
+fn has_unsent(stream: &TcpStream) -> bool {
+    let mut watched = [PollFd::new(stream, PollFlags::OUT)];
+    limit_unsent(stream, 1).is_ok()
+        && rustix::event::poll(&mut watched, Some(&Timespec::default())) == Ok(0)
+}
+
+#[cfg(target_os = "linux")]
+fn limit_unsent(stream: &TcpStream, bytes: u32) -> io::Result<()> {
+    SockRef::from(stream).set_tcp_notsent_lowat(bytes)
+}
+
+#[cfg(not(target_os = "linux"))]
+fn limit_unsent(_stream: &TcpStream, _bytes: u32) -> io::Result<()> {
+    Err(io::ErrorKind::Unsupported.into())
+}
+
+impl AsyncRead for ClientSocket {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        self.stream().poll_read(context, buffer)
+    }
+}
+
+impl AsyncWrite for ClientSocket {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        self.stream().poll_write(context, bytes)
+    }
+
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        pieces: &[IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        self.stream().poll_write_vectored(context, pieces)
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        true
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.stream().poll_flush(context)
+    }
+
+    /// After a shutdown, the kernel no longer reports unsent bytes. So a socket that has some is
+    /// not shut down here, but by its [`Closer`].
+    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let stream = self.stream();
+        if has_unsent(&stream) { Poll::Ready(Ok(())) } else { stream.poll_shutdown(context) }
+    }
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use std::io::ErrorKind;
+
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::net::{TcpListener, TcpSocket};
+
+    use super::{CancellationToken, ClientSocket, Closer, Duration, TcpStream, limits};
+
+    /// Fills and closes the socket of a client that does not read. Returns the bytes written.
+    async fn close_when_full() -> (TcpStream, Closer, usize) {
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+        let client = TcpSocket::new_v4().expect("a socket");
+        client.set_recv_buffer_size(16 * 1024).expect("a valid size");
+        let address = listener.local_addr().expect("it is bound");
+        let client = client.connect(address).await.expect("it listens");
+        let (mut server, closer) = ClientSocket::new(listener.accept().await.expect("a client").0);
+        let mut written = server.write(&[7]).await.expect("it is open");
+        while let Ok(bytes) = server.stream().try_write(&[7; 4_096]) {
+            written += bytes;
+        }
+        server.shutdown().await.expect("it is open");
+        (client, closer, written)
+    }
+
+    #[tokio::test]
+    async fn a_client_that_does_not_read_holds_few_bytes_and_is_reset() {
+        let (mut client, closer, written) = close_when_full().await;
+        assert!(written < 3 * limits::SOCKET_UNSENT_BYTES as usize, "{written} bytes");
+        closer.close(Duration::from_millis(10), &CancellationToken::new()).await;
+        let read = client.read_to_end(&mut Vec::new()).await;
+        assert_eq!(read.expect_err("the rest is gone").kind(), ErrorKind::ConnectionReset);
+    }
+
+    #[tokio::test]
+    async fn a_client_that_reads_after_the_close_gets_everything() {
+        for node_stops in [false, true] {
+            let (mut client, closer, written) = close_when_full().await;
+            let (ending, mut all) = (CancellationToken::new(), Vec::new());
+            if node_stops {
+                ending.cancel();
+            }
+            let closed = closer.close(limits::SEND_WAIT, &ending);
+            let ((), read) = tokio::join!(closed, client.read_to_end(&mut all));
+            assert_eq!(read.expect("it ends in order"), written);
+        }
+    }
+}
