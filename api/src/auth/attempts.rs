@@ -20,7 +20,7 @@ enum AttemptKey {
     Login(IpAddr, String),
     Address(IpAddr),
     /// An IPv6 /48, which one client can control.
-    Site([u16; 3]),
+    Site(IpAddr),
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -72,28 +72,40 @@ impl Attempts {
         check_not_blocked(&self.rows(), login, address, now)
     }
 
-    /// Counts an attempt as failed before its password is checked, so that a guess counts even if
-    /// the client disconnects early.
+    /// Counts an attempt as failed when its check begins, so that a guess counts even if the client
+    /// disconnects before the answer.
     ///
     /// # Errors
     /// [`ErrorCode::TooManyAttempts`] with the time to wait, if too many attempts for this login
     /// have failed from this address.
-    pub fn begin(&self, login: &str, address: IpAddr, now: Instant) -> Result<Pace, Failure> {
+    pub fn begin(&self, login: &str, address: IpAddr, now: Instant) -> Result<(), Failure> {
         let mut rows = self.rows();
         check_not_blocked(&rows, login, address, now)?;
         count(&mut rows, login_key(login, address), now);
         if let Some(site) = of_site(address) {
             count(&mut rows, site, now);
         }
-        let of_address = count(&mut rows, of_address(address), now);
-        Ok(if of_address > limits::ATTEMPTS_PER_ADDRESS { Pace::AfterPause } else { Pace::AtOnce })
+        count(&mut rows, of_address(address), now);
+        Ok(())
     }
 
-    /// Returns the standing of an address whose attempt has just begun, and is counted as failed.
-    pub fn standing(&self, address: IpAddr) -> Standing {
+    /// Returns the delay before the next attempt from an address.
+    pub fn pace(&self, address: IpAddr, now: Instant) -> Pace {
+        let failures = self.failures(&of_address(address), now);
+        if failures < limits::ATTEMPTS_PER_ADDRESS { Pace::AtOnce } else { Pace::AfterPause }
+    }
+
+    /// Returns the standing of the next attempt from an address.
+    pub fn standing(&self, address: IpAddr, now: Instant) -> Standing {
         let widest = of_site(address).unwrap_or_else(|| of_address(address));
-        let count = self.rows().get(&widest).map_or(0, |failures| failures.count);
-        if count > limits::ATTEMPTS_UNSUSPECTED { Standing::Suspect } else { Standing::Good }
+        let failures = self.failures(&widest, now);
+        if failures < limits::ATTEMPTS_UNSUSPECTED { Standing::Good } else { Standing::Suspect }
+    }
+
+    fn failures(&self, row: &AttemptKey, now: Instant) -> u32 {
+        let rows = self.rows();
+        let current = rows.get(row).filter(|it| now < it.first + limits::ATTEMPT_WINDOW);
+        current.map_or(0, |failures| failures.count)
     }
 
     /// Records that no account has the login of an attempt that has begun.
@@ -109,9 +121,15 @@ impl Attempts {
 
     /// Undoes the count for a successful attempt, and clears the login's earlier failures.
     pub fn succeeded(&self, login: &str, address: IpAddr) {
+        self.withdraw(login, address);
+        self.rows().remove(&login_key(login, address));
+    }
+
+    /// Undoes the count for an attempt that has begun, but has not turned out to be wrong.
+    pub fn withdraw(&self, login: &str, address: IpAddr) {
         let mut rows = self.rows();
-        rows.remove(&login_key(login, address));
-        for row in of_site(address).into_iter().chain([of_address(address)]) {
+        let own = [of_address(address), login_key(login, address)];
+        for row in of_site(address).into_iter().chain(own) {
             if let Some(failures) = rows.get_mut(&row) {
                 failures.count = failures.count.saturating_sub(1);
             }
@@ -169,9 +187,19 @@ fn of_address(address: IpAddr) -> AttemptKey {
 }
 
 fn of_site(address: IpAddr) -> Option<AttemptKey> {
-    let IpAddr::V6(six) = address.to_canonical() else { return None };
-    let [a, b, c, ..] = six.segments();
-    Some(AttemptKey::Site([a, b, c]))
+    Some(site(address)).filter(IpAddr::is_ipv6).map(AttemptKey::Site)
+}
+
+/// Returns the widest network that one client is assumed to control: an IPv4 address or an IPv6
+/// /48.
+pub(crate) fn site(address: IpAddr) -> IpAddr {
+    match address.to_canonical() {
+        IpAddr::V6(six) => {
+            let [a, b, c, ..] = six.segments();
+            IpAddr::V6(Ipv6Addr::new(a, b, c, 0, 0, 0, 0, 0))
+        }
+        four => four,
+    }
 }
 
 /// Returns the rate-limiting key of an address. For IPv6 this is the /64, which usually belongs to
@@ -204,7 +232,7 @@ mod tests {
         let (attempts, now) = (Attempts::default(), Instant::now());
         let (here, there) = (address("10.0.0.1"), address("10.0.0.2"));
         for _ in 0..limits::ATTEMPTS_PER_LOGIN {
-            assert_eq!(attempts.begin("alice", here, now), Ok(Pace::AtOnce));
+            assert_eq!(attempts.begin("alice", here, now), Ok(()));
         }
         let refused = attempts.begin("alice", here, now).expect_err("closed");
         assert_eq!(refused.retry_after_seconds(), Some(600));
@@ -215,14 +243,16 @@ mod tests {
 
     #[test]
     fn failures_make_a_whole_site_suspect() {
-        let attempts = Attempts::default();
-        for number in 0..=limits::ATTEMPTS_UNSUSPECTED {
+        let (attempts, now) = (Attempts::default(), Instant::now());
+        for number in 0..limits::ATTEMPTS_UNSUSPECTED {
             let from = address(&format!("2001:db8:1:{number:x}::1"));
-            assert_eq!(attempts.standing(from), Standing::Good);
-            attempts.begin("nobody", from, Instant::now()).expect("not blocked");
+            assert_eq!(attempts.standing(from, now), Standing::Good);
+            attempts.begin("nobody", from, now).expect("not blocked");
         }
-        assert_eq!(attempts.standing(address("2001:db8:1:ff::1")), Standing::Suspect);
-        assert_eq!(attempts.standing(address("2001:db8:2::1")), Standing::Good);
+        let neighbour = address("2001:db8:1:ff::1");
+        assert_eq!(attempts.standing(neighbour, now), Standing::Suspect);
+        assert_eq!(attempts.standing(neighbour, now + limits::ATTEMPT_WINDOW), Standing::Good);
+        assert_eq!(attempts.standing(address("2001:db8:2::1"), now), Standing::Good);
     }
 
     #[test]
@@ -230,23 +260,21 @@ mod tests {
         let (attempts, now) = (Attempts::default(), Instant::now());
         for number in 0..limits::ATTEMPTS_PER_ADDRESS {
             let from = address(&format!("2001:db8::{number:x}"));
-            assert_eq!(attempts.begin(&format!("user{number}"), from, now), Ok(Pace::AtOnce));
+            assert_eq!(attempts.pace(from, now), Pace::AtOnce);
+            attempts.begin(&format!("user{number}"), from, now).expect("not blocked");
         }
-        assert_eq!(
-            attempts.begin("new", address("2001:db8::ffff"), now),
-            Ok(Pace::AfterPause),
-            "the password may be right"
-        );
-        assert_eq!(attempts.begin("new", address("2001:db8:0:1::1"), now), Ok(Pace::AtOnce));
+        assert_eq!(attempts.pace(address("2001:db8::ffff"), now), Pace::AfterPause);
+        assert_eq!(attempts.pace(address("2001:db8:0:1::1"), now), Pace::AtOnce);
     }
 
     #[test]
     fn a_success_clears_failures_and_is_not_counted() {
-        let (attempts, now) = (Attempts::default(), Instant::now());
+        let (attempts, now, here) = (Attempts::default(), Instant::now(), address("10.0.0.1"));
         for _ in 0..10 * limits::ATTEMPTS_PER_ADDRESS {
-            assert_eq!(attempts.begin("alice", address("10.0.0.1"), now), Ok(Pace::AtOnce));
-            attempts.succeeded("alice", address("10.0.0.1"));
+            attempts.begin("alice", here, now).expect("not blocked");
+            attempts.succeeded("alice", here);
         }
+        assert_eq!(attempts.pace(here, now), Pace::AtOnce);
     }
 
     #[test]

@@ -20,12 +20,11 @@ use skep_placement::ids::RecordId;
 use tokio::time::Instant;
 
 use self::tokens::{bad_token, by_token_hash};
-use crate::auth::attempts::{Attempts, Pace, network};
 use crate::auth::credentials::Credentials;
 use crate::auth::password::Passwords;
-use crate::auth::remembered::{AccountRevision, Asked, RememberedPasswords};
+use crate::auth::password_checks::{PasswordAttempt, PasswordChecks, PasswordVerdict};
+use crate::auth::remembered::StoredPassword;
 use crate::auth::secret::Secret;
-use crate::auth::sign_in_queue::SignInQueues;
 use crate::auth::token;
 use crate::error_code::{ErrorCode, Failure};
 use crate::ports::{Clock, Random};
@@ -214,10 +213,7 @@ pub struct SignInContext<'a> {
 
 /// Checks credentials.
 pub struct Authenticator {
-    passwords: Passwords,
-    remembered: RememberedPasswords,
-    attempts: Attempts,
-    queues: SignInQueues,
+    checks: PasswordChecks,
     clock: Arc<dyn Clock>,
 }
 
@@ -231,23 +227,13 @@ impl Authenticator {
     /// Creates an authenticator with empty caches.
     #[must_use]
     pub fn new(clock: Arc<dyn Clock>, random: &dyn Random) -> Self {
-        Self {
-            passwords: Passwords::default(),
-            remembered: RememberedPasswords::new(
-                random,
-                limits::PASSWORD_REMEMBERED,
-                limits::PASSWORDS_REMEMBERED,
-            ),
-            attempts: Attempts::default(),
-            queues: SignInQueues::default(),
-            clock,
-        }
+        Self { checks: PasswordChecks::new(random), clock }
     }
 
     /// Returns the password hasher, which limits the number of concurrent hashes.
     #[must_use]
     pub fn passwords(&self) -> &Passwords {
-        &self.passwords
+        &self.checks.passwords
     }
 
     /// Authenticates credentials.
@@ -276,9 +262,6 @@ impl Authenticator {
 
     /// Authenticates a login and password, as `POST /a/frontend/session` and the web page do.
     ///
-    /// Passwords from one address are checked one at a time, and each is counted before it is
-    /// checked, so concurrent guesses cannot bypass the limit.
-    ///
     /// # Errors
     /// As [`Authenticator::sign_in`]; [`ErrorCode::TooBusy`] if too many checks are queued.
     pub async fn by_password(
@@ -288,68 +271,33 @@ impl Authenticator {
         context: SignInContext<'_>,
     ) -> Result<SignedIn, Failure> {
         let user = context.view.user_by_login(login)?;
-        // Check the rate limit before the cache. Otherwise an attacker would get unlimited guesses
-        // at a cached password.
-        self.attempts.check(login, context.remote, Instant::now())?;
-        if let Some(known) = self.remembered(user.as_ref(), password, Asked::BeforeQueue)? {
-            return Ok(known);
+        let user = user.filter(|user| !user.disabled && !user.password_phc.is_empty());
+        let stored = match &user {
+            Some(user) => Some(StoredPassword {
+                phc: &user.password_phc,
+                revision: user.revision,
+                payer: context.view.account_of(&Identity::of_user(user)?)?,
+            }),
+            None => None,
+        };
+        let (remote, deadline) = (context.remote, Instant::now() + limits::SIGN_IN_WAIT);
+        let attempt = PasswordAttempt { login, stored, password, remote, deadline };
+        let verdict = self.checks.check(attempt).await?;
+        if verdict != PasswordVerdict::Remembered {
+            metrics::sign_in("password", verdict == PasswordVerdict::Right);
         }
-        let _turn = self.queues.turn(network(context.remote)).await?;
-        // Check again after queueing, so that a burst of requests hashes the password only once.
-        self.attempts.check(login, context.remote, Instant::now())?;
-        if let Some(known) = self.remembered(user.as_ref(), password, Asked::InTurn)? {
-            return Ok(known);
-        }
-        let pace = self.attempts.begin(login, context.remote, Instant::now())?;
-        if user.is_none() {
-            self.attempts.mark_unknown(login, context.remote);
-        }
-        if pace == Pace::AfterPause {
-            tokio::time::sleep(limits::ATTEMPT_PAUSE).await;
-        }
-        let phc = user.as_ref().map(|user| user.password_phc.clone()).filter(|phc| !phc.is_empty());
-        let standing = self.attempts.standing(context.remote);
-        let right = self.passwords.verify_guess(password.clone(), phc, standing).await?;
-        metrics::sign_in("password", right);
-        let Some(user) = user.filter(|user| right && !user.disabled) else {
+        let Some(user) = user.filter(|_| verdict != PasswordVerdict::Wrong) else {
             return Err(Failure::new(
                 ErrorCode::Unauthorized,
                 "the login or the password is wrong, or the account is disabled",
             ));
         };
-        self.attempts.succeeded(login, context.remote);
-        self.remembered.remember(
-            AccountRevision { phc: &user.password_phc, revision: user.revision },
-            password,
-            Instant::now(),
-        );
         Ok(SignedIn {
             identity: identity_of(&user, IdentityBinding::ToRevision, Vec::new())?,
             method: SignInMethod::Password,
             facts: Arc::default(),
             quota: quota_of(&user),
         })
-    }
-
-    /// Returns the user if this password was verified recently.
-    fn remembered(
-        &self,
-        user: Option<&UserRecord>,
-        password: &Secret,
-        asked: Asked,
-    ) -> Result<Option<SignedIn>, Failure> {
-        let Some(user) = user.filter(|user| !user.disabled) else { return Ok(None) };
-        let account = AccountRevision { phc: &user.password_phc, revision: user.revision };
-        if !self.remembered.knows(account, password, asked, Instant::now()) {
-            return Ok(None);
-        }
-        let identity = identity_of(user, IdentityBinding::ToRevision, Vec::new())?;
-        Ok(Some(SignedIn {
-            identity,
-            method: SignInMethod::Password,
-            facts: Arc::default(),
-            quota: quota_of(user),
-        }))
     }
 
     fn by_token(

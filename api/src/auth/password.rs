@@ -41,6 +41,13 @@ struct PasswordQueue {
     waiting: Arc<Semaphore>,
 }
 
+/// The right to check one password without further waiting. It ends on drop.
+#[derive(Debug)]
+pub(crate) struct ReservedHasher {
+    _hasher: OwnedSemaphorePermit,
+    _turn_of_suspects: Option<OwnedSemaphorePermit>,
+}
+
 impl Default for Passwords {
     fn default() -> Self {
         let queue = |at_once| PasswordQueue {
@@ -66,21 +73,16 @@ impl Passwords {
     /// # Cancel safety
     /// Once started, a check runs to completion and keeps its permit until then.
     pub async fn verify(&self, password: Secret, phc: Option<String>) -> Result<bool, Failure> {
-        self.sign_ins.blocking(move || verify_password(&password, phc.as_deref())).await
+        self.reserve(Standing::Good).await?.verify(password, phc).await
     }
 
-    /// Like [`Passwords::verify`], for a client that has not authenticated.
-    pub(crate) async fn verify_guess(
-        &self,
-        password: Secret,
-        phc: Option<String>,
-        standing: Standing,
-    ) -> Result<bool, Failure> {
-        let _turn = match standing {
+    /// Waits until a password can be checked. The caller must set a timeout.
+    pub(crate) async fn reserve(&self, standing: Standing) -> Result<ReservedHasher, Failure> {
+        let turn = match standing {
             Standing::Good => None,
             Standing::Suspect => Some(self.suspects.enter().await?),
         };
-        self.verify(password, phc).await
+        Ok(ReservedHasher { _hasher: self.sign_ins.enter().await?, _turn_of_suspects: turn })
     }
 
     /// Hashes a new password for storage.
@@ -102,15 +104,20 @@ impl Passwords {
     }
 }
 
+impl ReservedHasher {
+    /// Like [`Passwords::verify`], but begins at once.
+    pub(crate) async fn verify(
+        self,
+        password: Secret,
+        phc: Option<String>,
+    ) -> Result<bool, Failure> {
+        run_holding(self, move || verify_password(&password, phc.as_deref())).await
+    }
+}
+
 impl PasswordQueue {
     async fn enter(&self) -> Result<OwnedSemaphorePermit, Failure> {
-        let _waiting = self.waiting.try_acquire().map_err(|_none_left| {
-            Failure::new(
-                ErrorCode::TooBusy,
-                "too many password checks are queued on this node; try again later or use \
-                 another node",
-            )
-        })?;
+        let _waiting = self.waiting.try_acquire().map_err(|_none_left| too_many_checks())?;
         Ok(Arc::clone(&self.running).acquire_owned().await.expect("the semaphore is never closed"))
     }
 
@@ -118,15 +125,30 @@ impl PasswordQueue {
         &self,
         work: impl FnOnce() -> Result<T, Failure> + Send + 'static,
     ) -> Result<T, Failure> {
-        let permit = self.enter().await?;
-        let joined = tokio::task::spawn_blocking(move || {
-            let result = work();
-            drop(permit);
-            result
-        })
-        .await;
-        joined.map_err(|_panicked| internal("a password check failed; try again"))?
+        run_holding(self.enter().await?, work).await
     }
+}
+
+/// Runs work on a blocking thread, and keeps the permit until it ends, even if the caller leaves.
+async fn run_holding<T: Send + 'static>(
+    permit: impl Send + 'static,
+    work: impl FnOnce() -> Result<T, Failure> + Send + 'static,
+) -> Result<T, Failure> {
+    let joined = tokio::task::spawn_blocking(move || {
+        let result = work();
+        drop(permit);
+        result
+    })
+    .await;
+    joined.map_err(|_panicked| internal("a password check failed; try again"))?
+}
+
+/// Returns the refusal of a password that the node has no time to check.
+pub(super) fn too_many_checks() -> Failure {
+    Failure::new(
+        ErrorCode::TooBusy,
+        "too many password checks are queued on this node; try again later or use another node",
+    )
 }
 
 /// Computes the argon2id hash in PHC format on the current thread. This is for `skep init` and
@@ -248,7 +270,7 @@ mod tests {
     #[tokio::test]
     async fn suspect_addresses_cannot_fill_the_queue_of_sign_ins() {
         let passwords = Passwords::default();
-        let guess = |standing| Box::pin(passwords.verify_guess(secret("guess"), None, standing));
+        let guess = |standing| Box::pin(passwords.reserve(standing));
         let running: Vec<_> =
             std::iter::from_fn(|| passwords.sign_ins.running.try_acquire().ok()).collect();
         let mut flood: Vec<_> =

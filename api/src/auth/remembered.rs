@@ -1,138 +1,176 @@
-//! Caches successful password checks for a few minutes, so that WebDAV requests do not each pay for
-//! a password hash.
+//! Remembers which password was right for an account at an address, so that it is accepted there
+//! again without a hash and without a queue.
 //!
 //! Only an HMAC is stored, under a random key that never leaves the process. The HMAC covers the
 //! user's revision, so a new password, changed rights or a disabled account invalidate it
 //! immediately.
+//!
+//! Invariant: only guesses for the same account from the same address count against an entry.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::sync::{Mutex, MutexGuard};
-use std::time::Duration;
 
 use ring::hmac;
+use skep_placement::ids::RecordId;
 use tokio::time::Instant;
 
+use crate::auth::attempts::network;
 use crate::auth::secret::Secret;
 use crate::limits;
 use crate::ports::Random;
 
-/// An account at a specific revision.
+/// The stored password of a user or a link.
 #[derive(Clone, Copy, Debug)]
-pub struct AccountRevision<'a> {
-    /// The salted hash of the password. The login would not identify the account, because a new
-    /// account can reuse a login.
-    pub phc: &'a str,
-    /// The user's revision as read for this request.
-    pub revision: u64,
+pub(crate) struct StoredPassword<'a> {
+    /// The salted hash of the password. The login would not identify the user, because a new user
+    /// can reuse a login.
+    pub(crate) phc: &'a str,
+    /// The revision of the user or link, as read for this request.
+    pub(crate) revision: u64,
+    /// The [account](crate::account) that is charged for the room in the cache.
+    pub(crate) payer: RecordId,
 }
 
-/// The stage of a sign-in at which the cache is consulted.
+/// The cache's answer to a password.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Asked {
-    /// The request has not queued for its password check yet. A wrong guess here may never be
-    /// counted, because the queue may be full or the client may leave. To keep attackers from
-    /// guessing without limit, after a few wrong guesses a cached password is no longer accepted at
-    /// this stage.
-    BeforeQueue,
-    /// The request is at the front of the queue, and a wrong guess is counted at once.
-    InTurn,
+pub(crate) enum Recall {
+    Right,
+    /// The password differs, or too many others were tried before it.
+    NotAccepted,
+    /// The cache has no password for this account and address.
+    Absent,
 }
 
 struct RememberedPassword {
     tag: [u8; 32],
-    until: Instant,
+    payer: RecordId,
+    used_at: Instant,
+    /// The number of wrong passwords since `first_miss`. Nothing else limits these guesses, because
+    /// the client may leave or be refused before its password is hashed.
     misses: u32,
+    first_miss: Instant,
 }
+
+type RememberedByKey = BTreeMap<[u8; 32], RememberedPassword>;
 
 /// A bounded cache of verified passwords.
-pub struct RememberedPasswords {
+pub(crate) struct RememberedPasswords {
     key: hmac::Key,
-    lifetime: Duration,
     most: usize,
-    by_account: Mutex<BTreeMap<[u8; 32], RememberedPassword>>,
-}
-
-impl std::fmt::Debug for RememberedPasswords {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("RememberedPasswords").field("most", &self.most).finish_non_exhaustive()
-    }
+    entries: Mutex<RememberedByKey>,
 }
 
 impl RememberedPasswords {
     /// Creates an empty cache with a new random key.
-    #[must_use]
-    pub fn new(random: &dyn Random, lifetime: Duration, most: usize) -> Self {
+    pub(crate) fn new(random: &dyn Random, most: usize) -> Self {
         let mut key = zeroize::Zeroizing::new([0; 32]);
         random.fill(key.as_mut_slice());
-        Self {
-            key: hmac::Key::new(hmac::HMAC_SHA256, key.as_slice()),
-            lifetime,
-            most,
-            by_account: Mutex::default(),
-        }
+        let key = hmac::Key::new(hmac::HMAC_SHA256, key.as_slice());
+        Self { key, most, entries: Mutex::default() }
     }
 
-    /// Returns true if this password was recently verified for this revision of the account.
-    pub fn knows(
+    /// Compares a password with the one that was verified for this address.
+    pub(crate) fn recall(
         &self,
-        account: AccountRevision<'_>,
+        stored: StoredPassword<'_>,
+        address: IpAddr,
         password: &Secret,
-        asked: Asked,
         now: Instant,
-    ) -> bool {
-        let (key, tag) = (self.tag(account, ""), self.tag(account, password.expose()));
-        let mut all = self.by_account();
-        let Some(known) = all.get_mut(&key).filter(|known| now < known.until) else { return false };
-        if asked == Asked::BeforeQueue {
-            if known.misses >= limits::ATTEMPTS_PER_LOGIN {
-                return false;
-            }
-            known.misses += u32::from(known.tag != tag);
+    ) -> Recall {
+        let (key, tag) = self.key_and_tag(stored, address, password);
+        let mut entries = self.entries();
+        let Some(known) = entries.get_mut(&key).filter(|known| known.is_current(now)) else {
+            return Recall::Absent;
+        };
+        if known.misses == 0 || now >= known.first_miss + limits::ATTEMPT_WINDOW {
+            (known.misses, known.first_miss) = (0, now);
         }
-        known.tag == tag
+        if known.misses < limits::ATTEMPTS_PER_LOGIN && known.tag == tag {
+            known.used_at = now;
+            return Recall::Right;
+        }
+        known.misses = known.misses.saturating_add(1);
+        Recall::NotAccepted
     }
 
     /// Caches a password that has just been verified.
-    pub fn remember(&self, account: AccountRevision<'_>, password: &Secret, now: Instant) {
-        let (key, tag) = (self.tag(account, ""), self.tag(account, password.expose()));
-        let mut all = self.by_account();
-        if all.len() >= self.most {
-            all.retain(|_, known| now < known.until);
+    pub(crate) fn remember(
+        &self,
+        stored: StoredPassword<'_>,
+        address: IpAddr,
+        password: &Secret,
+        now: Instant,
+    ) {
+        let (key, tag) = self.key_and_tag(stored, address, password);
+        let payer = stored.payer;
+        let known = RememberedPassword { tag, payer, used_at: now, misses: 0, first_miss: now };
+        let mut entries = self.entries();
+        entries.retain(|_, known| known.is_current(now));
+        entries.insert(key, known);
+        if entries.len() > self.most {
+            evict(&mut entries);
         }
-        if all.len() >= self.most {
-            // Any entry can be evicted: it only costs its owner one more check.
-            all.pop_first();
-        }
-        all.insert(key, RememberedPassword { tag, until: now + self.lifetime, misses: 0 });
     }
 
-    fn by_account(&self) -> MutexGuard<'_, BTreeMap<[u8; 32], RememberedPassword>> {
-        self.by_account.lock().expect("no holder of this lock panics")
+    fn entries(&self) -> MutexGuard<'_, RememberedByKey> {
+        self.entries.lock().expect("no holder of this lock panics")
     }
 
-    fn tag(&self, account: AccountRevision<'_>, password: &str) -> [u8; 32] {
+    fn key_and_tag(
+        &self,
+        stored: StoredPassword<'_>,
+        address: IpAddr,
+        password: &Secret,
+    ) -> ([u8; 32], [u8; 32]) {
         let mut context = hmac::Context::with_key(&self.key);
-        let phc_length = u64::try_from(account.phc.len()).expect("a length fits 64 bits");
-        context.update(&account.revision.to_be_bytes());
-        context.update(&phc_length.to_be_bytes());
-        context.update(account.phc.as_bytes());
-        context.update(password.as_bytes());
-        context.sign().as_ref().try_into().expect("HMAC-SHA-256 has 32 bytes")
+        context.update(&stored.revision.to_be_bytes());
+        for part in [stored.phc, &network(address).to_string()] {
+            let length = u64::try_from(part.len()).expect("a length fits 64 bits");
+            context.update(&length.to_be_bytes());
+            context.update(part.as_bytes());
+        }
+        let key = context.clone().sign();
+        context.update(password.expose().as_bytes());
+        let bytes = |tag: hmac::Tag| tag.as_ref().try_into().expect("HMAC-SHA-256 has 32 bytes");
+        (bytes(key), bytes(context.sign()))
+    }
+}
+
+impl RememberedPassword {
+    fn is_current(&self, now: Instant) -> bool {
+        now < self.used_at + limits::PASSWORD_REMEMBERED
+    }
+}
+
+/// Removes the least recently used entry of the account that has most, so that nobody can displace
+/// the entries of others by signing in from many addresses.
+fn evict(entries: &mut RememberedByKey) {
+    let mut counts = BTreeMap::<RecordId, usize>::new();
+    for known in entries.values() {
+        *counts.entry(known.payer).or_default() += 1;
+    }
+    let rank =
+        |known: &RememberedPassword| (counts.get(&known.payer), std::cmp::Reverse(known.used_at));
+    if let Some(key) = entries.iter().max_by_key(|(_, known)| rank(known)).map(|(key, _)| *key) {
+        entries.remove(&key);
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use std::time::Duration;
+pub(super) mod tests {
+    use std::net::Ipv4Addr;
 
-    use tokio::time::Instant;
+    use super::Recall::{Absent, NotAccepted, Right};
+    use super::{Instant, IpAddr, Random, RecordId, RememberedPasswords, Secret, StoredPassword};
+    use crate::limits;
 
-    use super::Asked::{BeforeQueue, InTurn};
-    use super::{AccountRevision, RememberedPasswords};
-    use crate::auth::secret::Secret;
-    use crate::ports::Random;
+    const HERE: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 0, 1));
+    const THERE: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 0, 2));
+    const ALICE: StoredPassword<'_> =
+        StoredPassword { phc: "alice", revision: 4, payer: RecordId([1; 16]) };
 
-    struct Zeros;
+    pub(in crate::auth) struct Zeros;
 
     impl Random for Zeros {
         fn fill(&self, buffer: &mut [u8]) {
@@ -140,63 +178,66 @@ mod tests {
         }
     }
 
-    fn memory(most: usize) -> RememberedPasswords {
-        RememberedPasswords::new(&Zeros, Duration::from_secs(600), most)
+    fn right() -> Secret {
+        Secret::new("right".to_owned())
+    }
+
+    fn wrong() -> Secret {
+        Secret::new("wrong".to_owned())
+    }
+
+    fn memory_of_alice(now: Instant) -> RememberedPasswords {
+        let memory = RememberedPasswords::new(&Zeros, 3);
+        memory.remember(ALICE, HERE, &right(), now);
+        memory
     }
 
     #[test]
-    fn a_password_is_known_for_one_hash_revision_and_time() {
-        let (memory, now) = (memory(10), Instant::now());
-        let (right, wrong) = (Secret::new("right".to_owned()), Secret::new("wrong".to_owned()));
-        let alice = AccountRevision { phc: "alice", revision: 4 };
-        memory.remember(alice, &right, now);
-        assert!(memory.knows(alice, &right, InTurn, now));
-        assert!(!memory.knows(alice, &wrong, InTurn, now));
-        assert!(!memory.knows(AccountRevision { phc: "bob", ..alice }, &right, InTurn, now));
-        assert!(!memory.knows(AccountRevision { revision: 5, ..alice }, &right, InTurn, now));
-        assert!(!memory.knows(alice, &right, InTurn, now + Duration::from_secs(600)));
-    }
-
-    #[test]
-    fn the_boundary_between_hash_and_password_is_unambiguous() {
-        let (memory, now) = (memory(10), Instant::now());
-        memory.remember(
-            AccountRevision { phc: "ab", revision: 1 },
-            &Secret::new("c".to_owned()),
-            now,
-        );
-        assert!(!memory.knows(
-            AccountRevision { phc: "a", revision: 1 },
-            &Secret::new("bc".to_owned()),
-            InTurn,
-            now
-        ));
-    }
-
-    #[test]
-    fn guesses_against_the_cache_are_limited_even_if_they_never_queue() {
-        let (memory, now) = (memory(10), Instant::now());
-        let (right, wrong) = (Secret::new("right".to_owned()), Secret::new("wrong".to_owned()));
-        let alice = AccountRevision { phc: "alice", revision: 4 };
-        memory.remember(alice, &right, now);
-        for _ in 0..crate::limits::ATTEMPTS_PER_LOGIN {
-            assert!(memory.knows(alice, &right, BeforeQueue, now));
-            assert!(!memory.knows(alice, &wrong, BeforeQueue, now));
+    fn a_password_is_known_for_one_hash_revision_and_address() {
+        let now = Instant::now();
+        let memory = memory_of_alice(now);
+        assert_eq!(memory.recall(ALICE, HERE, &right(), now), Right);
+        assert_eq!(memory.recall(ALICE, HERE, &wrong(), now), NotAccepted);
+        assert_eq!(memory.recall(ALICE, THERE, &right(), now), Absent);
+        let others =
+            [StoredPassword { phc: "bob", ..ALICE }, StoredPassword { revision: 5, ..ALICE }];
+        for other in others {
+            assert_eq!(memory.recall(other, HERE, &right(), now), Absent);
         }
-        assert!(memory.knows(alice, &right, InTurn, now), "the owner needs no new hash");
-        assert!(!memory.knows(alice, &right, BeforeQueue, now));
     }
 
     #[test]
-    fn the_memory_is_bounded() {
-        let (memory, now) = (memory(3), Instant::now());
-        for revision in 0..100 {
-            memory.remember(
-                AccountRevision { phc: "alice", revision },
-                &Secret::new("right".to_owned()),
-                now,
-            );
+    fn a_password_is_forgotten_only_if_it_is_not_used() {
+        let (now, half) = (Instant::now(), limits::PASSWORD_REMEMBERED / 2);
+        let memory = memory_of_alice(now);
+        assert_eq!(memory.recall(ALICE, HERE, &right(), now + half), Right);
+        assert_eq!(memory.recall(ALICE, HERE, &right(), now + 2 * half), Right);
+        assert_eq!(memory.recall(ALICE, HERE, &right(), now + 4 * half), Absent);
+    }
+
+    #[test]
+    fn guesses_against_the_cache_are_limited_for_each_address() {
+        let now = Instant::now();
+        let memory = memory_of_alice(now);
+        memory.remember(ALICE, THERE, &right(), now);
+        for _ in 0..limits::ATTEMPTS_PER_LOGIN {
+            assert_eq!(memory.recall(ALICE, HERE, &right(), now), Right);
+            assert_eq!(memory.recall(ALICE, HERE, &wrong(), now), NotAccepted);
         }
-        assert_eq!(memory.by_account().len(), 3);
+        assert_eq!(memory.recall(ALICE, HERE, &right(), now), NotAccepted);
+        assert_eq!(memory.recall(ALICE, THERE, &right(), now), Right);
+        assert_eq!(memory.recall(ALICE, HERE, &right(), now + limits::ATTEMPT_WINDOW), Right);
+    }
+
+    #[test]
+    fn an_account_with_many_addresses_displaces_only_its_own_entries() {
+        let now = Instant::now();
+        let memory = memory_of_alice(now);
+        let mallory = StoredPassword { phc: "mallory", revision: 1, payer: RecordId([2; 16]) };
+        for number in 0..100 {
+            memory.remember(mallory, [10, 1, 0, number].into(), &right(), Instant::now());
+        }
+        assert_eq!(memory.entries().len(), 3);
+        assert_eq!(memory.recall(ALICE, HERE, &right(), now), Right);
     }
 }

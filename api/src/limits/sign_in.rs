@@ -14,16 +14,18 @@ pub const PASSWORD_CHECKS_WAITING: usize = 128;
 pub const ATTEMPTS_UNSUSPECTED: u32 = 3;
 /// The maximum number of queued password sign-ins per address.
 pub const SIGN_INS_WAITING: usize = 128;
+/// The maximum time that a password waits for its check.
+pub const SIGN_IN_WAIT: Duration = Duration::from_secs(15);
 /// The retry delay reported when an address's sign-in queue is full.
 pub const SIGN_IN_RETRY: Duration = Duration::from_secs(2);
 /// The maximum length of a password.
 pub const PASSWORD_BYTES: usize = 1_024;
 /// The minimum length of a new password.
 pub const PASSWORD_CHARACTERS_MIN: usize = 8;
-/// The time for which a verified password is cached.
-pub const PASSWORD_REMEMBERED: Duration = Duration::from_secs(600);
-/// The maximum number of cached password checks.
-pub const PASSWORDS_REMEMBERED: usize = 10_000;
+/// The time for which a verified password is cached after its last use from an address.
+pub const PASSWORD_REMEMBERED: Duration = Duration::from_secs(7 * 24 * 3_600);
+/// The maximum number of pairs of a login and an address for which a password is cached.
+pub const PASSWORDS_REMEMBERED: usize = 20_000;
 /// The maximum number of failed sign-ins per login and address within [`ATTEMPT_WINDOW`].
 pub const ATTEMPTS_PER_LOGIN: u32 = 10;
 /// The number of failed sign-ins per address within [`ATTEMPT_WINDOW`] after which each attempt is

@@ -19,7 +19,7 @@ use skep_raft::fair_share::{self, Meter};
 use tokio::time::timeout_at;
 
 use crate::app::{App, Caller};
-use crate::auth::authenticator::{LinkSession, SignedIn};
+use crate::auth::authenticator::{LinkSession, SignInContext, SignedIn};
 use crate::auth::secret::Secret;
 use crate::auth::sign_in_queue::Turn;
 use crate::budget::network_of;
@@ -240,7 +240,8 @@ async fn new_session(
     if !settings.password_phc.is_empty() {
         let password = arrival.password.ok_or_else(password_needed)?;
         context.asked_as(&Identity::of_link(id, 0).login);
-        app.authenticator().check_link_password(id, settings, password, context.remote).await?;
+        let asking = SignInContext { view, remote: context.remote };
+        app.authenticator().check_link_password(id, settings, password, asking).await?;
     }
     let mut visitor = app.service().draw_id();
     // A WebDAV client keeps no cookie and reads a file in many ranges. If the link has no download

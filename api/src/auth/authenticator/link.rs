@@ -4,7 +4,6 @@
 //! cannot fill the system group. The session contains the link's revision, so changing the link's
 //! password ends the session on every node.
 
-use std::net::IpAddr;
 use std::sync::Arc;
 
 use base64::Engine;
@@ -15,9 +14,9 @@ use skep_metadata::wire::meta::v1::LinkRecord;
 use skep_placement::ids::RecordId;
 use tokio::time::Instant;
 
-use super::{Authenticator, SignInMethod, SignedIn};
-use crate::auth::attempts::{Pace, network};
-use crate::auth::remembered::{AccountRevision, Asked};
+use super::{Authenticator, SignInContext, SignInMethod, SignedIn};
+use crate::auth::password_checks::{PasswordAttempt, PasswordVerdict};
+use crate::auth::remembered::StoredPassword;
 use crate::auth::secret::Secret;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
@@ -107,31 +106,20 @@ impl Authenticator {
         id: RecordId,
         link: &LinkRecord,
         password: &Secret,
-        remote: IpAddr,
+        context: SignInContext<'_>,
     ) -> Result<(), Failure> {
         // No login contains a slash, so this key cannot collide with an account's.
         let login = format!("link/{id}");
-        let account = AccountRevision { phc: &link.password_phc, revision: link.revision };
-        let is_remembered = |asked: Asked| {
-            self.attempts.check(&login, remote, Instant::now())?;
-            Ok::<bool, Failure>(self.remembered.knows(account, password, asked, Instant::now()))
-        };
-        if is_remembered(Asked::BeforeQueue)? {
-            return Ok(());
-        }
-        let _turn = self.queues.turn(network(remote)).await?;
-        if is_remembered(Asked::InTurn)? {
-            return Ok(());
-        }
-        if self.attempts.begin(&login, remote, Instant::now())? == Pace::AfterPause {
-            tokio::time::sleep(limits::ATTEMPT_PAUSE).await;
-        }
-        let (phc, standing) = (link.password_phc.clone(), self.attempts.standing(remote));
-        if !self.passwords.verify_guess(password.clone(), Some(phc), standing).await? {
+        let stored = Some(StoredPassword {
+            phc: &link.password_phc,
+            revision: link.revision,
+            payer: context.view.account_of(&Identity::of_link(id, link.revision))?,
+        });
+        let (remote, deadline) = (context.remote, Instant::now() + limits::SIGN_IN_WAIT);
+        let attempt = PasswordAttempt { login: &login, stored, password, remote, deadline };
+        if self.checks.check(attempt).await? == PasswordVerdict::Wrong {
             return Err(Failure::new(ErrorCode::Unauthorized, "The password is wrong."));
         }
-        self.attempts.succeeded(&login, remote);
-        self.remembered.remember(account, password, Instant::now());
         Ok(())
     }
 }

@@ -45,6 +45,6 @@ impl Authenticator {
     /// Limits the requests for password resets from one address, like wrong passwords.
     pub(crate) fn count_reset(&self, remote: IpAddr) -> Result<(), Failure> {
         // No login contains a slash, so this key cannot collide with an account's.
-        self.attempts.begin("/reset", remote, Instant::now()).map(drop)
+        self.checks.attempts.begin("/reset", remote, Instant::now())
     }
 }
