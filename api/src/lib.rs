@@ -53,6 +53,7 @@ pub mod service;
 mod sign_in;
 pub mod slots;
 mod thumbnails;
+mod time_shares;
 pub mod tolerance;
 pub mod transfer_retry;
 mod turns;

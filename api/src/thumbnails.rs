@@ -6,15 +6,18 @@
 //! Invariant: a client gets a thumbnail only after it has opened the image file with its own
 //! rights, so the cache never bypasses a check of rights.
 
+mod converters;
+
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use skep_metadata::wire::meta::v1::ContentQuery;
-use skep_placement::ids::DatasourceId;
+use skep_placement::ids::{DatasourceId, RecordId};
 use skep_raft::workers::WorkerName;
 use tokio::time::timeout;
 
+use self::converters::Converters;
 use crate::byte_cache::ByteCache;
 use crate::convert::Conversion;
 use crate::error_code::{ErrorCode, Failure};
@@ -22,7 +25,6 @@ use crate::peer_requests::{LiveNodes, PeerRequest};
 use crate::request_context::RequestContext;
 use crate::service::Service;
 use crate::service::content::OpenFile;
-use crate::turns::Turns;
 use crate::{limits, metrics};
 
 /// An encoded thumbnail.
@@ -52,7 +54,7 @@ struct ThumbnailKey {
 #[derive(Debug)]
 pub(crate) struct Thumbnails {
     service: Service,
-    turns: Turns<[u8; 16]>,
+    converters: Converters,
     /// The thumbnails that this node has made. An unsuitable file has an empty one.
     made: ByteCache<ThumbnailKey>,
 }
@@ -64,8 +66,8 @@ pub(crate) fn etag(file: &OpenFile, pixels: u32) -> String {
 
 impl Thumbnails {
     pub(crate) fn new(service: Service) -> Self {
-        let turns = Turns::new(limits::THUMBNAILS_AT_ONCE);
-        Self { service, turns, made: ByteCache::new(limits::THUMBNAILS_KEPT_BYTES) }
+        let converters = Converters::default();
+        Self { service, converters, made: ByteCache::new(limits::THUMBNAILS_KEPT_BYTES) }
     }
 
     /// Returns the image, scaled down to fit a square of `pixels`.
@@ -122,7 +124,7 @@ impl Thumbnails {
             return Err(Failure::new(ErrorCode::Conflict, why));
         }
         let queued = worker.enqueue();
-        let _turn = self.turns.wait(job.requester).await;
+        let _turn = self.converters.wait(RecordId(job.requester)).await;
         if let Some(made_meanwhile) = self.made.get(&job.key) {
             return Ok(made_meanwhile);
         }

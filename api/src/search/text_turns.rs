@@ -3,7 +3,7 @@
 //! Invariant: the account that is charged least reads next. However many slow documents an account
 //! stores, it therefore gets ahead of another waiting account by at most one turn.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use skep_metadata::state::rights::Identity;
@@ -11,6 +11,7 @@ use skep_metadata::system_view::SystemView;
 use skep_placement::ids::RecordId;
 
 use super::limits;
+use crate::time_shares::TimeShares;
 
 /// The random half of an account's id, which fits a column of the index.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -34,26 +35,20 @@ impl TextAccount {
 /// The time by which each account is ahead of the others.
 #[derive(Debug, Default)]
 pub(super) struct TextTurns {
-    charged: BTreeMap<TextAccount, Duration>,
+    shares: TimeShares<TextAccount>,
 }
 
 impl TextTurns {
     /// Returns the waiting account whose turn it is, or `None` if none is waiting.
     pub(super) fn next(&mut self, waiting: &BTreeSet<TextAccount>) -> Option<TextAccount> {
-        let charged = |account| self.charged.get(&account).copied().unwrap_or_default();
-        let (least, next) = waiting.iter().map(|&account| (charged(account), account)).min()?;
-        // Only the lead counts, so time that nobody else wanted is not held against an account.
-        self.charged.retain(|_, time| {
-            *time = time.saturating_sub(least);
-            !time.is_zero()
-        });
-        Some(next)
+        self.shares.level(waiting.iter().copied());
+        waiting.iter().copied().min_by_key(|&account| self.shares.lead(account))
     }
 
     /// Charges an account for a turn. A short turn counts as a whole one, because its texts have
     /// yet to be indexed.
     pub(super) fn charge(&mut self, account: TextAccount, time: Duration) {
-        *self.charged.entry(account).or_default() += time.max(limits::TEXT_BATCH_TIME);
+        self.shares.charge(account, time.max(limits::TEXT_BATCH_TIME));
     }
 }
 

@@ -32,6 +32,16 @@ impl SystemView {
         Ok(derived(self.creator_of(owner)?.unwrap_or(owner), VISITORS_MASK))
     }
 
+    /// Returns a key that is the same for the three accounts of one user, and for no others.
+    #[must_use]
+    pub fn person_of(account: RecordId) -> RecordId {
+        // Any two of these masks combine to a third, so each account leads to the same four ids.
+        [EXTERNAL_USERS_MASK, VISITORS_MASK, EXTERNAL_USERS_MASK ^ VISITORS_MASK]
+            .into_iter()
+            .map(|mask| RecordId(account.0.map(|byte| byte ^ mask)))
+            .fold(account, RecordId::min)
+    }
+
     fn creator_of(&self, user: RecordId) -> Result<Option<RecordId>, StateError> {
         Ok(self.shared_user(user)?.and_then(|it| RecordId::try_from(it.owner.as_ref()).ok()))
     }
