@@ -21,7 +21,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request_conditions::RequestConditions;
 use crate::request_context::RequestContext;
-use crate::service::jobs::{TransferSources, failure_of, job_id, job_name};
+use crate::service::jobs::{TransferSources, failure_of, job_id, job_name, was_refused_for_room};
 use crate::service::locks::{ConditionCheck, LockAccess};
 use crate::service::tree::StatRequest;
 use crate::service::user_path::UserPath;
@@ -43,16 +43,7 @@ pub(super) async fn transfer_as_job(
     let context = context(caller).continued();
     let created = target_is_free(caller, transfer, &context).await?;
     let context = check_conditions(caller, kind, from, transfer, parts).await?;
-    let sources = match kind {
-        TransferMethod::Copy => TransferSources::Copy(vec![caller.at::<ReadContent>(from)?]),
-        TransferMethod::Move => TransferSources::Move(vec![caller.at::<WriteTree>(from)?]),
-    };
-    let target = caller.at::<WriteTree>(&transfer.to)?;
-    let job = caller
-        .service()
-        .queue_one(target, sources, transfer.request.clone(), &context.continued())
-        .await?;
-    let ended = wait_for_job(caller, &job).await?;
+    let ended = run_job(caller, kind, from, transfer, &context).await?;
     match ended.state() {
         JobState::Finished => Ok(success_response(created, &transfer.to)),
         JobState::Failed => Err(failure_of(&ended)),
@@ -64,6 +55,36 @@ pub(super) async fn transfer_as_job(
             let body = format!("the transfer continues in the job {}\n", job_name(&ended));
             Ok((StatusCode::ACCEPTED, body).into_response())
         }
+    }
+}
+
+/// Queues the job, and returns its record when it has ended or the wait has timed out.
+///
+/// A retry with an idempotency key finds the first attempt's job. If that was refused for lack of
+/// room, the retry goes on to the next key in a fixed sequence. All retries therefore agree on the
+/// one job that may take effect.
+async fn run_job(
+    caller: &Caller,
+    kind: TransferMethod,
+    from: &UserPath,
+    transfer: &TransferHeaders,
+    context: &RequestContext,
+) -> Result<JobRecord, Failure> {
+    let (mut keyed, mut jobs) = (context.continued(), 0);
+    loop {
+        let sources = match kind {
+            TransferMethod::Copy => TransferSources::Copy(vec![caller.at::<ReadContent>(from)?]),
+            TransferMethod::Move => TransferSources::Move(vec![caller.at::<WriteTree>(from)?]),
+        };
+        let (target, request) = (caller.at::<WriteTree>(&transfer.to)?, transfer.request.clone());
+        let queued = caller.service().queue_one(target, sources, request, &keyed).await?;
+        let ended = wait_for_job(caller, &queued.job).await?;
+        jobs += 1;
+        if !queued.is_replayed || !was_refused_for_room(&ended) || jobs == limits::DAV_JOBS_PER_KEY
+        {
+            return Ok(ended);
+        }
+        keyed = context.continued().for_item(jobs);
     }
 }
 

@@ -290,10 +290,10 @@ pub(crate) async fn delete(State(_app): State<App>, request: RestRequest) -> Res
     let first = proofs.first().map(|(proof, _)| proof.subject().clone());
     let count = proofs.len();
     let mut node_uuid = String::new();
-    for (proof, condition) in proofs {
+    for (done, (proof, condition)) in proofs.into_iter().enumerate() {
         let request = DeleteRequest { permanently: message.remove_permanently, condition };
-        let deleted =
-            caller.service().delete(proof, request, &caller.context().continued()).await?;
+        let deleted = caller.service().delete(proof, request, &caller.context().continued()).await;
+        let deleted = deleted.map_err(|failure| after_deletions(failure, done))?;
         if node_uuid.is_empty() {
             node_uuid = crate::service::tree::entry_id(&deleted.entry).to_string();
         }
@@ -303,6 +303,16 @@ pub(crate) async fn delete(State(_app): State<App>, request: RestRequest) -> Res
         None => Vec::new(),
     };
     Ok(answer(DeleteNodesResponse { delete_jobs }))
+}
+
+/// Adds to a failure that the request's first `done` nodes have been deleted. The nodes may be in
+/// different datasources, so they are not deleted atomically.
+fn after_deletions(failure: Failure, done: usize) -> Failure {
+    if done == 0 {
+        return failure;
+    }
+    let detail = format!("{} (the items before it were deleted: {done})", failure.detail);
+    Failure { detail, ..failure }
 }
 
 /// Moves nodes from the recycle bin back to their original paths. The change is visible before the

@@ -64,6 +64,15 @@ pub enum TransferSources {
     Move(Vec<Authorized<WriteTree, Place>>),
 }
 
+/// A job that a request has asked for.
+#[derive(Debug)]
+pub struct QueuedJob {
+    /// The job as it was created.
+    pub job: JobRecord,
+    /// True if an earlier request with the same idempotency key created the job.
+    pub is_replayed: bool,
+}
+
 impl TransferSources {
     fn kind(&self) -> JobKind {
         match self {
@@ -105,7 +114,7 @@ impl Service {
         node_ids.iter().try_for_each(|id| super::tree::same_entry(id).map(drop))?;
         let parameters =
             TransferParameters { target_parent, node_ids, ..TransferParameters::default() };
-        self.queue(target, sources, parameters, context).await
+        Ok(self.queue(target, sources, parameters, context).await?.job)
     }
 
     /// Queues a conditional copy or move of one item to an exact path. With `overwrite`, an
@@ -119,7 +128,7 @@ impl Service {
         source: TransferSources,
         request: TransferRequest,
         context: &RequestContext,
-    ) -> Result<JobRecord, Failure> {
+    ) -> Result<QueuedJob, Failure> {
         let parameters = TransferParameters {
             overwrite: request.overwrite,
             condition: request.condition.map(Into::into),
@@ -135,7 +144,7 @@ impl Service {
         sources: TransferSources,
         parameters: TransferParameters,
         context: &RequestContext,
-    ) -> Result<JobRecord, Failure> {
+    ) -> Result<QueuedJob, Failure> {
         let nodes = sources.paths();
         if nodes.is_empty() || nodes.len() > limits::PATHS_PER_REQUEST {
             return Err(Failure::new(
@@ -193,7 +202,7 @@ impl Service {
         let verb = if kind == JobKind::Recycled { "Restoring" } else { "Deleting" };
         let label =
             if items == 1 { format!("{verb} 1 item") } else { format!("{verb} {items} items") };
-        self.create_job(&proof, kind, label, String::new(), context).await
+        Ok(self.create_job(&proof, kind, label, String::new(), context).await?.job)
     }
 
     /// Queues a restore of a file or folder to the stamp `at`. The job rechecks the rights when it
@@ -217,7 +226,8 @@ impl Service {
             into_shares,
             submitted: StoredConditions::of(&context.conditions),
         };
-        self.create_job(&proof, JobKind::Restore, label, parameters.to_json(), context).await
+        let json = parameters.to_json();
+        Ok(self.create_job(&proof, JobKind::Restore, label, json, context).await?.job)
     }
 
     /// Lists the jobs of an account, newest first.
@@ -319,7 +329,7 @@ impl Service {
         label: String,
         parameters_json: String,
         context: &RequestContext,
-    ) -> Result<JobRecord, Failure> {
+    ) -> Result<QueuedJob, Failure> {
         let identity = proof.who().identity();
         if identity.link {
             return Err(Failure::new(ErrorCode::Forbidden, "visitors of a link cannot start jobs"));
@@ -364,7 +374,7 @@ impl Service {
             what: Some(job_command::What::Create(CreateJob { job: Some(job.clone()) })),
         });
         let proposed = self.propose(proof, GroupId::SYSTEM, what, context).await?;
-        Ok(proposed.done.job.unwrap_or(job))
+        Ok(QueuedJob { job: proposed.done.job.unwrap_or(job), is_replayed: proposed.done.replayed })
     }
 }
 
@@ -386,6 +396,15 @@ pub(crate) fn failure_of(job: &JobRecord) -> Failure {
         AuditRule::Already
     };
     Failure::new(code, detail).audit(audit)
+}
+
+/// Returns true if the transfer of one item failed for lack of room and has changed nothing, and no
+/// administrator has run it again. A move records its copy's ETag before it makes the copy visible.
+pub(crate) fn was_refused_for_room(job: &JobRecord) -> bool {
+    let is_untouched = |at: position::JobPosition| at.item == 0 && at.copy_etag.is_none();
+    job.can_be_repeated()
+        && matches!(failure_of(job).code, ErrorCode::QuotaExceeded | ErrorCode::NoSpace)
+        && position::JobPosition::parse(&job.position_json).is_ok_and(is_untouched)
 }
 
 /// Returns the hash of the token whose expiry or revocation stops a new job, if any. A job outlives

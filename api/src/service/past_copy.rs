@@ -133,6 +133,7 @@ impl Service {
             let after = all.last().map(|last| last.names.clone()).unwrap_or_default();
             let (path, at) = (from.subject().entry(), from.subject().instant());
             let page = self.walk_page(from, path, at, after, &context.continued()).await?;
+            check_downloadable(&page).map_err(|it| it.at(&from.subject().path().to_string()))?;
             let bytes = |walked: &WalkEntry| size_of_val(walked) + path_bytes(&walked.names);
             size.add(page.entries.iter().map(bytes).sum())?;
             all.extend(page.entries);
@@ -258,6 +259,15 @@ pub(super) fn keeps_lineage(
 ) -> bool {
     let replaces_relative = there.is_some_and(|it| lineage::are_related(&it.entry, &was.entry));
     is_own_past(source, target) || (source.instant() != 0 && replaces_relative)
+}
+
+/// Fails if a page lacks an entry that the caller can see, so that a copy would seem complete
+/// without it.
+pub(super) fn check_downloadable(page: &WalkPage) -> Result<(), Failure> {
+    if page.has_withheld {
+        return Err(Failure::new(ErrorCode::Forbidden, "something in it may not be downloaded"));
+    }
+    Ok(())
 }
 
 /// Returns true for a recycle bin and the entries in it. Copies leave them out, because they would

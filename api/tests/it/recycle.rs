@@ -154,3 +154,18 @@ async fn a_workspace_without_a_bin_keeps_nothing() {
     assert_eq!(node.names(&token, "common-files").await, ["new", "old"], "no bin was created");
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_deletion_that_stops_halfway_says_what_it_has_deleted() {
+    let node = Node::start().await;
+    let token = node.token().await;
+    node.write("common-files/a", "a").await;
+    node.write("common-files/c", "c").await;
+    let nodes = ["a", "b", "c"].map(|name| json!({"Path": format!("common-files/{name}")}));
+    let answer = node.rest(&token, "POST", "/a/tree/delete", &json!({"Nodes": nodes})).await;
+    assert_eq!(answer.status, 404);
+    assert!(answer.text().contains("the items before it were deleted: 1"), "{}", answer.text());
+    assert!(node.read("common-files/a").await.is_err());
+    assert_eq!(node.read("common-files/c").await, Ok("c".to_owned()));
+    node.stop().await;
+}

@@ -44,6 +44,8 @@ mod metadata;
 mod model;
 #[path = "state_machine/moves.rs"]
 mod moves;
+#[path = "state_machine/never_visible.rs"]
+mod never_visible;
 #[path = "state_machine/operator.rs"]
 mod operator;
 #[path = "state_machine/origins.rs"]

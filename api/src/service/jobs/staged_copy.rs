@@ -31,7 +31,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::id_bytes;
 use crate::service::new_readers::KeptLineages;
-use crate::service::past_copy::is_of_bin;
+use crate::service::past_copy::{check_downloadable, is_of_bin};
 use crate::service::place::RECYCLE_BIN;
 use crate::service::tree::{entry_id, is_folder};
 
@@ -208,6 +208,10 @@ impl<'a> StagedCopy<'a> {
                 &context,
             )
             .await?;
+        // A move makes its own checks, which also cover hidden entries.
+        if self.endpoints.removal.is_none() {
+            check_downloadable(&page)?;
+        }
         // A move catches up with such changes, and the past is copied as the user can see it.
         if page.is_incomplete && self.endpoints.removal.is_none() && !self.is_past() {
             let why = "something in it was replaced or moved out of your reach during the copy, \

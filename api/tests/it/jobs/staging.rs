@@ -98,6 +98,27 @@ async fn a_copy_beyond_the_quota_stores_no_bytes() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_transfer_beyond_the_quota_does_not_use_up_its_idempotency_key() {
+    let node = Node::start().await;
+    let worker = node.start_worker();
+    let token = node.token().await;
+    let content = "a".repeat(10_000);
+    node.write("common-files/a", &content).await;
+    let headers = [("destination", "/dav/personal-files/a"), ("idempotency-key", "1")];
+    for (bytes, status) in [("9999", 507), ("9999", 507), ("99999", 201)] {
+        let quota = json!({"Attributes": {"skep:quota_bytes": bytes}});
+        assert_eq!(node.rest(&token, "PUT", "/a/user/admin", &quota).await.status, 200);
+        let copied = node.dav("COPY", "/dav/common-files/a", &headers, "").await;
+        assert_eq!(copied.status, status, "{}", copied.text());
+    }
+    node.write("common-files/a", "newer").await;
+    assert!(node.dav("COPY", "/dav/common-files/a", &headers, "").await.status.is_success());
+    assert_eq!(node.read("personal-files/a").await, Ok(content), "the retry copied it again");
+    worker.stop().await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_move_keeps_a_target_that_appears_while_it_catches_up() {
     let node = Node::start().await;
     let worker = node.start_worker();

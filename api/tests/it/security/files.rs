@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{OFFICE, OUTSIDE, Office, always, deny, from_outside, since_long_ago, when};
+use crate::shortcuts::now;
 
 /// Starts with the folder `d`, which contains `open.txt` and `secret.PNG`.
 async fn with_files() -> Office {
@@ -192,5 +193,26 @@ async fn a_new_time_does_not_lift_a_rule_on_the_time() {
         office.store(&deny("user:bob", "acl", action, dated.clone())).await;
         assert_eq!(node.status_as(bob, "POST", "/a/tree/batch", revert.clone()).await, status);
     }
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_copy_does_not_leave_out_a_file_that_its_user_can_see() {
+    let office = with_files().await;
+    let worker = office.node.start_worker();
+    office.store(&deny("user:bob", "acl", "download", images())).await;
+    let from_past = format!("COPY ~@{}/d ~/e", now());
+    let steps = [
+        ("COPY ~/d ~/e", 403),
+        (&from_past, 403),
+        ("PROPFIND ~/e", 404),
+        ("COPY ~/d /dav/personal-files/e", 403),
+        ("PROPFIND /dav/personal-files/e", 404),
+    ];
+    office.expect(&office.bob, &steps).await;
+    office.store(&deny("user:bob", "acl", "read", images())).await;
+    let steps = [(from_past.as_str(), 201), ("COPY ~/d /dav/personal-files/e", 201)];
+    office.expect(&office.bob, &steps).await;
+    worker.stop().await;
     office.node.stop().await;
 }

@@ -86,9 +86,9 @@ pub(super) fn apply(transaction: &mut Transaction<'_>, command: &CopyEntry) -> R
     Ok(Done { entry: Some(shown), created, count, final_path, ..Done::default() })
 }
 
-/// Copies those descendants of `folder` that the caller may download into `copy`. Returns the
-/// number of entries copied. Recycle bins are left out, because a copy would not record when and
-/// where their entries were deleted.
+/// Copies those descendants of `folder` that the caller may see into `copy`, and rejects the
+/// command if one of them may not be downloaded. Returns the number of entries copied. Recycle bins
+/// are left out, because a copy would not record when and where their entries were deleted.
 fn copy_below(
     transaction: &mut Transaction<'_>,
     seed: &[u8],
@@ -101,10 +101,14 @@ fn copy_below(
         let members = read::rows::<CurrentKey>(transaction.state(), &[&folder], Direction::Forward);
         for (key, current) in members.collect::<Result<Vec<_>, StateError>>()? {
             let trail = transaction.source_sight().member(&trail, &key.name.0, &current)?;
-            if !trail.allows(bits::READING)
+            if !trail.allows(bits::READ)
                 || (key.name.0 == reach::BIN && current.kind() == EntryKind::Folder)
             {
                 continue;
+            }
+            if !trail.allows(bits::DOWNLOAD) {
+                let detail = "something in it may not be downloaded";
+                return Err(refuse(RejectionCode::Forbidden, detail));
             }
             let target = Target { folder: Rc::clone(&copy), name: key.name.0, existing: None };
             let made = copy_one(transaction, seed, &current, &target)?;

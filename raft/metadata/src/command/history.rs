@@ -147,7 +147,7 @@ fn folder(
     key: &ReapKey,
     room: &mut usize,
 ) -> Result<bool, Stop> {
-    let replaced = tree::by_id(transaction, key.entry)?.1.replaced;
+    let ByIdRecord { replaced, never_visible, .. } = tree::by_id(transaction, key.entry)?.1;
     let members = read::rows::<CurrentKey>(transaction.state(), &[&key.entry], Direction::Forward)
         .take(*room);
     for (place, current) in members.collect::<Result<Vec<_>, StateError>>()? {
@@ -158,6 +158,7 @@ fn folder(
         let (by_id, mut record) = tree::by_id(transaction, member.entry)?;
         record.unlinked_at = key.since.0;
         record.replaced = replaced;
+        record.never_visible = never_visible;
         tree::leave_bin(transaction, member.entry, &mut record);
         transaction.put(&by_id, &record);
         transaction.put(&ReapKey { since: key.since, entry: member.entry }, &ReapRecord::default());
@@ -176,7 +177,8 @@ fn folder(
 }
 
 /// Drops the versions that the policy does not keep for a deleted file. The others age out through
-/// normal pruning. Returns true if no more need to be dropped now.
+/// normal pruning. A file that was never visible keeps none. Returns true if no more need to be
+/// dropped now.
 fn file(
     transaction: &mut Transaction<'_>,
     key: &ReapKey,
@@ -197,7 +199,11 @@ fn file(
         })?;
         record.reaped = true;
     }
-    let dropped = rules.dropped_on_reap(&versions);
+    let dropped = if record.never_visible {
+        versions.iter().map(|version| version.number).collect()
+    } else {
+        rules.dropped_on_reap(&versions)
+    };
     let now: Vec<u64> = dropped.iter().copied().take(*room).collect();
     prune::drop_versions(transaction, key.entry, &now)?;
     *room = room.saturating_sub(now.len());

@@ -9,7 +9,8 @@ use skep_placement::ids::EntryId;
 use super::past::Members;
 use super::{Found, look_up_at, not_a_folder, page, past, path_bytes};
 use crate::keys::CurrentKey;
-use crate::state::reach::{Sight, Trail};
+use crate::state::reach::{BIN, Sight, Trail};
+use crate::state::rights::bits;
 use crate::state::{entry, limits, read};
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::{CurrentRecord, EntryKind, WalkEntry, WalkPage, WalkQuery};
@@ -59,6 +60,9 @@ pub(super) fn walk(sight: &Sight<'_>, query: &WalkQuery) -> Result<Found, StateE
         let trail = sight.member_at(&here.trail, &name, &current, query.at)?;
         if !trail.allows(sight.listing_needs()) {
             answer.is_incomplete |= was_listed(sight, &here.trail, (&name, &current), query.at)?;
+            let is_of_bin = (name == BIN && current.kind() == EntryKind::Folder)
+                || open.iter().any(|above| above.after == BIN);
+            answer.has_withheld |= trail.allows(bits::READ) && !is_of_bin;
             open.push(here);
             continue;
         }

@@ -7,6 +7,7 @@
 //! - A folder's sums equal the totals of its members.
 //! - A record enters its name's history as soon as it stops being current.
 
+mod never_visible;
 mod target;
 
 use bytes::Bytes;
@@ -243,6 +244,7 @@ pub(crate) fn first_record(
         created_by: transaction.actor().user.clone(),
         rights_index: transaction.rights_index(),
         unnoted: true,
+        never_visible: place.is_none(),
         ..ByIdRecord::default()
     })
 }
@@ -339,6 +341,7 @@ pub(crate) fn discard_duplicate(
     let (key, mut record) = by_id(transaction, located.entry)?;
     record.unlinked_at = transaction.stamp();
     record.replaced = why == Change::Replaced;
+    record.never_visible = never_visible::holds_for(transaction, located)?;
     record.rights_index = transaction.rights_index();
     leave_bin(transaction, located.entry, &mut record);
     transaction.put(&key, &record);
@@ -376,6 +379,7 @@ pub(crate) fn relink(
     link(transaction, folder.entry, name, &current)?;
     let chain = folder.chain_with_self();
     add(transaction, &chain, weight)?;
+    never_visible::follow_move(transaction, &located.chain, &chain)?;
     let (key, mut record) = by_id(transaction, located.entry)?;
     if located.chain != chain && located.is_within(EntryId::ROOT) {
         record.former_places =

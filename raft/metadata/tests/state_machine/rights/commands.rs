@@ -133,6 +133,14 @@ fn a_folder_with_a_hidden_part_is_copied_without_it_and_cannot_be_removed() {
 }
 
 #[test]
+fn a_folder_with_a_visible_part_that_may_not_be_downloaded_is_not_copied() {
+    let mut world = World::office();
+    world.grant(BOB, OFFICE, None, &[("w/plans/old", ALL & !DOWNLOAD)]);
+    let bob = world.reach(BOB, OFFICE);
+    assert_eq!(code(world.run(&bob, copying("w/plans", "w/copy"))), Forbidden);
+}
+
+#[test]
 fn a_file_that_may_not_be_downloaded_cannot_be_taken_elsewhere() {
     let mut world = World::office();
     world.grant(BOB, OFFICE, None, &[("w/hr", ALL & !DOWNLOAD)]);
