@@ -33,6 +33,12 @@ pub const HEAD_WAIT: Duration = Duration::from_secs(30);
 pub const SEND_WAIT: Duration = Duration::from_secs(60);
 /// The number of unsent bytes in the kernel at which writes to a client's socket block.
 pub const SOCKET_UNSENT_BYTES: u32 = 64 * 1024;
+/// The size up to which a socket's send or receive buffer is not charged.
+pub const SOCKET_BUFFER_BYTES: usize = 128 * 1024;
+/// The total by which the buffers of all clients' sockets may exceed [`SOCKET_BUFFER_BYTES`].
+pub const SOCKET_BUFFERS_BYTES: usize = 256 << 20;
+/// The approximate number of unacknowledged bytes that a closed socket may leave to the kernel.
+pub const SOCKET_CLOSING_BYTES: usize = 4 * 1024;
 /// The timeout for a connection on which no open request makes progress.
 pub const REQUEST_SILENCE: Duration = Duration::from_secs(600);
 /// The time that a connection gets to close gracefully.

@@ -25,7 +25,7 @@ use tracing::Instrument;
 
 use crate::app::{App, remote_or_unspecified};
 use crate::auth::gate::admit_stranger;
-use crate::budget::id_of_network;
+use crate::budget::{Budget, id_of_network};
 use crate::client_address::client_address;
 use crate::error_code::{ErrorCode, Failure};
 use crate::metrics::{Interface, OpenConnection};
@@ -50,6 +50,7 @@ mod paced_socket;
 pub(crate) mod read_pacer;
 mod request_line;
 mod response_budget;
+mod socket_buffers;
 mod stream_budget;
 mod unread_bytes;
 mod unsent_heads;
@@ -139,6 +140,7 @@ pub async fn serve(
             .trusting(&app.options().trusted_proxies),
         tls: tls.map(TlsAcceptor::from),
         slots: Slots::new(options.connections, limits::CONNECTIONS_MODEST),
+        buffers: Budget::new(limits::SOCKET_BUFFERS_BYTES, 0),
         ending: ending.clone(),
     };
     let answered = CancellationToken::new();
@@ -178,6 +180,8 @@ struct Server {
     tls: Option<TlsAcceptor>,
     /// The connection slots, counted per client network.
     slots: Slots,
+    /// The bytes of the kernel's socket buffers, counted per client network.
+    buffers: Budget<IpAddr>,
     /// Cancelled when the node stops.
     ending: CancellationToken,
 }
@@ -218,7 +222,8 @@ impl Server {
         let (handler, tls) = (self.handler.clone(), self.tls.clone());
         let pacer = handler.pacer(remote.ip(), &slot.connection);
         let evicted = slot.connection.evicted().clone();
-        let ((stream, closer), ending) = (ClientSocket::new(stream), self.ending.clone());
+        let (stream, closer) = ClientSocket::new(stream, &self.buffers, remote.ip());
+        let ending = self.ending.clone();
         let serving = Box::pin(async move {
             let stream = PacedSocket::new(stream, Arc::clone(&pacer));
             let Some(acceptor) = tls else {

@@ -1,14 +1,18 @@
-//! A client's TCP socket, which limits the unsent bytes that the kernel holds for it.
+//! A client's TCP socket, which limits the memory that the kernel holds for it.
 //!
 //! All sockets of a host share one pool of kernel memory, including those between the nodes. By
-//! default, each can queue megabytes for a client that does not read, even after it is closed.
+//! default, each can hold megabytes for a client that stalls, even after it is closed.
 //!
-//! Invariant: a socket holds little more than [`limits::SOCKET_UNSENT_BYTES`] unsent bytes, and
-//! only while its connection has a slot. A socket that is closed with unsent bytes is reset.
+//! Invariants:
+//! - A socket holds little more than [`limits::SOCKET_UNSENT_BYTES`] unsent bytes.
+//! - Large buffers are charged to a budget ([`SocketBuffer`]).
+//! - A socket keeps its slot and its charge until the client has acknowledged all but a few
+//!   kilobytes. If it is closed earlier, it is reset.
 
 use std::io::{self, IoSlice};
+use std::net::IpAddr;
 use std::pin::Pin;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use rustix::event::{PollFd, PollFlags, Timespec};
@@ -19,34 +23,54 @@ use tokio::sync::oneshot;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
+use super::socket_buffers::{BufferSide, SocketBuffer};
+use crate::budget::Budget;
 use crate::limits;
 
-/// The socket of an open connection. Dropping it passes any unsent bytes on to its [`Closer`].
-pub(super) struct ClientSocket(Option<(TcpStream, oneshot::Sender<TcpStream>)>);
+/// The socket of an open connection. Dropping it passes any queued bytes on to its [`Closer`].
+pub(super) struct ClientSocket(Option<(ChargedStream, oneshot::Sender<ChargedStream>)>);
 
-/// The owner of a socket's last unsent bytes. Dropping it discards them.
-pub(super) struct Closer(oneshot::Receiver<TcpStream>);
+/// The owner of a socket's last queued bytes. Dropping it discards them.
+pub(super) struct Closer(oneshot::Receiver<ChargedStream>);
+
+struct ChargedStream {
+    stream: TcpStream,
+    receiving: SocketBuffer,
+    sending: SocketBuffer,
+}
 
 impl ClientSocket {
-    pub(super) fn new(stream: TcpStream) -> (Self, Closer) {
+    pub(super) fn new(stream: TcpStream, buffers: &Budget<IpAddr>, peer: IpAddr) -> (Self, Closer) {
         let limit = |()| limit_unsent(&stream, limits::SOCKET_UNSENT_BYTES);
         if let Err(error) = stream.set_nodelay(true).and_then(limit) {
             tracing::debug!(%error, "could not configure a client's socket");
         }
+        let [receiving, sending] = [BufferSide::Receive, BufferSide::Send]
+            .map(|side| SocketBuffer::new(side, buffers.clone(), peer));
         let (sender, receiver) = oneshot::channel();
-        (Self(Some((stream, sender))), Closer(receiver))
+        (Self(Some((ChargedStream { stream, receiving, sending }, sender))), Closer(receiver))
+    }
+
+    fn open(&mut self) -> &mut ChargedStream {
+        &mut self.0.as_mut().expect("it is taken only when the socket is dropped").0
     }
 
     fn stream(&mut self) -> Pin<&mut TcpStream> {
-        Pin::new(&mut self.0.as_mut().expect("it is taken only when the socket is dropped").0)
+        Pin::new(&mut self.open().stream)
+    }
+
+    fn record_sent(&mut self, bytes: usize) -> usize {
+        let open = self.open();
+        open.sending.record(&open.stream, bytes);
+        bytes
     }
 }
 
 impl Drop for ClientSocket {
     fn drop(&mut self) {
-        if let Some((stream, closer)) = self.0.take().filter(|(stream, _)| has_unsent(stream)) {
-            let _set_or_gone = SockRef::from(&stream).set_linger(Some(Duration::ZERO));
-            let _passed_on_or_reset = closer.send(stream);
+        if let Some((open, closer)) = self.0.take().filter(|(open, _)| has_queued(&open.stream)) {
+            let _set_or_gone = SockRef::from(&open.stream).set_linger(Some(Duration::ZERO));
+            let _passed_on_or_reset = closer.send(open);
         }
     }
 }
@@ -55,21 +79,22 @@ impl Closer {
     /// Gives the client up to `wait` to read the rest, if the socket has been dropped. Once
     /// `ending` is cancelled, the rest is left to the kernel, so that the node can stop.
     pub(super) async fn close(mut self, wait: Duration, ending: &CancellationToken) {
-        let Ok(stream) = self.0.try_recv() else { return };
+        let Ok(ChargedStream { stream, .. }) = &self.0.try_recv() else { return };
         let sent = stream.async_io(Interest::WRITABLE, || {
-            if has_unsent(&stream) { Err(io::ErrorKind::WouldBlock.into()) } else { Ok(()) }
+            if has_queued(stream) { Err(io::ErrorKind::WouldBlock.into()) } else { Ok(()) }
         });
         if timeout(wait, ending.run_until_cancelled(sent)).await.is_ok() {
-            let _set_or_gone = SockRef::from(&stream).set_linger(None);
+            let _set_or_gone = SockRef::from(stream).set_linger(None);
         }
     }
 }
 
-/// Returns true if the kernel still has bytes to send. From now on, the socket is writable only
-/// while it has none.
-fn has_unsent(stream: &TcpStream) -> bool {
+/// Returns true if the kernel has unsent bytes, or more than a few unacknowledged kilobytes. It
+/// shrinks the socket's limits for good, so that the socket is writable only while this is false.
+fn has_queued(stream: &TcpStream) -> bool {
     let mut watched = [PollFd::new(stream, PollFlags::OUT)];
     limit_unsent(stream, 1).is_ok()
+        && SockRef::from(stream).set_send_buffer_size(limits::SOCKET_CLOSING_BYTES).is_ok()
         && rustix::event::poll(&mut watched, Some(&Timespec::default())) == Ok(0)
 }
 
@@ -89,7 +114,11 @@ impl AsyncRead for ClientSocket {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        self.stream().poll_read(context, buffer)
+        let before = buffer.filled().len();
+        ready!(self.stream().poll_read(context, buffer))?;
+        let open = self.open();
+        open.receiving.record(&open.stream, buffer.filled().len() - before);
+        Poll::Ready(Ok(()))
     }
 }
 
@@ -99,7 +128,7 @@ impl AsyncWrite for ClientSocket {
         context: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        self.stream().poll_write(context, bytes)
+        self.stream().poll_write(context, bytes).map_ok(|bytes| self.record_sent(bytes))
     }
 
     fn poll_write_vectored(
@@ -107,7 +136,7 @@ impl AsyncWrite for ClientSocket {
         context: &mut Context<'_>,
         pieces: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        self.stream().poll_write_vectored(context, pieces)
+        self.stream().poll_write_vectored(context, pieces).map_ok(|bytes| self.record_sent(bytes))
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -118,11 +147,11 @@ impl AsyncWrite for ClientSocket {
         self.stream().poll_flush(context)
     }
 
-    /// After a shutdown, the kernel no longer reports unsent bytes. So a socket that has some is
+    /// After a shutdown, the kernel no longer reports queued bytes. So a socket that has some is
     /// not shut down here, but by its [`Closer`].
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         let stream = self.stream();
-        if has_unsent(&stream) { Poll::Ready(Ok(())) } else { stream.poll_shutdown(context) }
+        if has_queued(&stream) { Poll::Ready(Ok(())) } else { stream.poll_shutdown(context) }
     }
 }
 
@@ -133,7 +162,7 @@ mod tests {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::net::{TcpListener, TcpSocket};
 
-    use super::{CancellationToken, ClientSocket, Closer, Duration, TcpStream, limits};
+    use super::{Budget, CancellationToken, ClientSocket, Closer, Duration, TcpStream, limits};
 
     /// Fills and closes the socket of a client that does not read. Returns the bytes written.
     async fn close_when_full() -> (TcpStream, Closer, usize) {
@@ -142,7 +171,8 @@ mod tests {
         client.set_recv_buffer_size(16 * 1024).expect("a valid size");
         let address = listener.local_addr().expect("it is bound");
         let client = client.connect(address).await.expect("it listens");
-        let (mut server, closer) = ClientSocket::new(listener.accept().await.expect("a client").0);
+        let (server, peer) = listener.accept().await.expect("a client");
+        let (mut server, closer) = ClientSocket::new(server, &Budget::new(1 << 20, 0), peer.ip());
         let mut written = server.write(&[7]).await.expect("it is open");
         while let Ok(bytes) = server.stream().try_write(&[7; 4_096]) {
             written += bytes;
