@@ -108,6 +108,7 @@ async fn dispatch(app: App, request: Request) -> Result<Response, Failure> {
     }
     let caller = authenticate(&app, &parts).await?;
     let path = path::of_uri(parts.uri.path())?;
+    entry::check_selects_no_version(&parts)?;
     let caller = if_header::attach_to_caller(caller, &path, &parts)?;
     if matches!(parts.method.as_str(), "GET" | "HEAD" | "PROPFIND") {
         check_states(&caller, &path).await?;

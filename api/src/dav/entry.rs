@@ -27,6 +27,21 @@ struct FileQuery {
     at: String,
 }
 
+/// Refuses `versionId` and `at` for any method but GET and HEAD, because the request would act on
+/// the present instead.
+pub(super) fn check_selects_no_version(parts: &Parts) -> Result<(), Failure> {
+    let selects_none = |query: Query<FileQuery>| query.version_id.is_empty() && query.at.is_empty();
+    if matches!(parts.method.as_str(), "GET" | "HEAD")
+        || parts.uri.query().is_none()
+        || Query::try_from_uri(&parts.uri).is_ok_and(selects_none)
+    {
+        return Ok(());
+    }
+    let why = "query string: only GET and HEAD take versionId or at; to list or copy the past, \
+               write workspace@time in the path";
+    Err(Failure::new(ErrorCode::BadRequest, why))
+}
+
 /// Serves the current or a past version of a file, in full or as a byte range.
 pub(super) async fn get(
     caller: &Caller,

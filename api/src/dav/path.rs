@@ -71,6 +71,9 @@ pub(super) fn destination(
     let bad = |why: &str| Failure::new(ErrorCode::BadRequest, format!("Destination: {why}"));
     let header = headers.get("destination").ok_or_else(|| bad("the header is missing"))?;
     let text = header.to_str().map_err(|_not_ascii| bad("it is not a URL"))?;
+    if text.contains(['#', '?']) {
+        return Err(bad("write # in a name as %23, and ? as %3F"));
+    }
     of_url(text, own_host).map_err(|failure| Failure {
         detail: format!("Destination: {}", failure.detail),
         ..failure

@@ -6,8 +6,7 @@
 //!
 //! A *state list* is one list of conditions in the `If` header.
 
-use axum::response::{IntoResponse, Response};
-use http::StatusCode;
+use axum::response::Response;
 use http::request::Parts;
 use skep_metadata::wire::meta::v1::{JobRecord, JobState, StateList};
 use tokio::time::Instant;
@@ -51,10 +50,11 @@ pub(super) async fn transfer_as_job(
             ErrorCode::Conflict,
             format!("the job {} was stopped", job_name(&ended)),
         )),
-        JobState::Unspecified | JobState::Queued | JobState::Running => {
-            let body = format!("the transfer continues in the job {}\n", job_name(&ended));
-            Ok((StatusCode::ACCEPTED, body).into_response())
-        }
+        // A client would take 202 for success, and might delete the source.
+        JobState::Unspecified | JobState::Queued | JobState::Running => Err(Failure::new(
+            ErrorCode::Unknown,
+            format!("the transfer continues in the job {}", job_name(&ended)),
+        )),
     }
 }
 
