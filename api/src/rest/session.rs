@@ -66,6 +66,7 @@ pub(crate) async fn session(
             return Ok(answer(token_response(&token, lifetime, caller.login().to_owned())));
         }
         "credentials" => {
+            check_sender(&request.headers)?;
             let login = info("login");
             (app.sign_in_by_password(&login, &password, &party, context).await?, login)
         }
@@ -92,6 +93,16 @@ pub(crate) async fn session(
         },
         (None, _) => token_response(&progress.token, limits::SESSION_LIFETIME, login),
     }))
+}
+
+/// Refuses a password that any web page could have made a browser send. Wrong ones would block the
+/// login at that browser's address. Another site can send JSON only if the node has allowed it.
+fn check_sender(headers: &http::HeaderMap) -> Result<(), Failure> {
+    let kind = headers.get(http::header::CONTENT_TYPE).map(http::HeaderValue::as_bytes);
+    if kind.is_some_and(|kind| kind.starts_with(b"application/json")) {
+        return Ok(());
+    }
+    same_site::check(headers)
 }
 
 /// Issues an access token for the session in the browser's cookie. `seconds` can shorten its life.

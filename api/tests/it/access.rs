@@ -148,6 +148,30 @@ fn now() -> String {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn another_site_cannot_block_a_login_with_wrong_passwords() {
+    let office = Office::with(&[]).await;
+    let body = json!({"AuthInfo": {"type": "credentials", "login": "ana", "password": "wrong"}});
+    for (site, status) in [("cross-site", 403), ("same-origin", 401)] {
+        let headers = [("sec-fetch-site", site), ("content-type", "text/plain")];
+        let sent = office.node.dav("POST", "/a/frontend/session", &headers, body.to_string());
+        assert_eq!(sent.await.status, status);
+    }
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn webdav_never_ignores_a_part_of_a_url() {
+    let office = Office::with(&["common-files/x.txt"]).await;
+    let script = "DELETE common-files/x.txt?versionId=1 400
+                  COPY common-files/x.txt?at=1 common-files/y.txt 400
+                  MOVE common-files/x.txt common-files/C#.txt 400
+                  MOVE common-files/x.txt common-files/what?now 400";
+    office.expect(&office.ana, script).await;
+    assert_eq!(office.names(&office.ana, "common-files").await, ["x.txt"]);
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn another_site_cannot_use_the_password_that_a_browser_remembers() {
     let office = Office::with(&["common-files/x.txt"]).await;
     let body = json!({"Nodes": [{"Path": "common-files/new", "Type": "COLLECTION"}]}).to_string();
