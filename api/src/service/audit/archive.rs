@@ -6,7 +6,7 @@
 use futures_util::TryStreamExt;
 use skep_metadata::state::rights::bits;
 use skep_metadata::wire::meta::v1::identity_command::What;
-use skep_metadata::wire::meta::v1::{AuditArchive, AuditSearch};
+use skep_metadata::wire::meta::v1::{AuditArchive, AuditSearch, Precondition};
 use skep_placement::ids::GroupId;
 use skep_raft::workers::WorkerHandle;
 
@@ -28,6 +28,7 @@ const DAY_MICROS: u64 = 24 * 3_600 * 1_000_000;
 /// Chooses the folder, to which the caller must be able to write. An empty path stops archiving.
 pub(crate) async fn choose_folder(caller: &Caller, path: String) -> Result<(), Failure> {
     let (service, proof, context) = (caller.service(), caller.administer()?, caller.context());
+    let mut archive = AuditArchive { user: id_bytes(caller.user().0), ..AuditArchive::default() };
     if !path.is_empty() {
         let folder: UserPath = path.parse()?;
         let _may_write = caller.at::<WriteContent>(&folder)?;
@@ -36,8 +37,8 @@ pub(crate) async fn choose_folder(caller: &Caller, path: String) -> Result<(), F
             let why = "Path: choose a folder to which you can add files";
             return Err(Failure::new(ErrorCode::BadRequest, why));
         }
+        (archive.path, archive.folder) = (path, found.entry);
     }
-    let archive = AuditArchive { path, user: id_bytes(caller.user().0), until: 0 };
     service.propose_identity(&proof, What::PutAuditArchive(archive), context).await
 }
 
@@ -73,15 +74,29 @@ pub(crate) async fn write_next_day(app: &App, worker: &WorkerHandle) -> Result<b
         let day = start_of_day(first.record.stamp);
         until = day + DAY_MICROS;
         let name = format!("audit-{:.10}.csv", instant::show(day));
-        let file = caller.at(&archive.path.parse::<UserPath>()?.child(&name)?)?;
+        let file = caller.at(&chosen_folder(&caller, &archive).await?.child(&name)?)?;
+        let within =
+            Precondition { within: vec![archive.folder.clone()], ..Precondition::default() };
+        let request = PutRequest { condition: Some(within), ..PutRequest::default() };
         let csv = export::as_csv(lines(&caller, day..until).await?);
         let body = Box::pin(csv.map_err(|failure| BodyError::Unreadable(failure.detail)));
-        service.put_file(file, PutRequest::default(), body, &caller.context().continued()).await?;
+        service.put_file(file, request, body, &caller.context().continued()).await?;
         worker.done(1);
     }
     let (proof, context) = (caller.administer()?, caller.context().continued());
     service.propose_identity(&proof, What::AdvanceAuditArchive(until), &context).await?;
     Ok(true)
+}
+
+/// Returns the archive's path, unless another folder has taken it. Anybody may have created that.
+async fn chosen_folder(caller: &Caller, archive: &AuditArchive) -> Result<UserPath, Failure> {
+    let (path, context) = (archive.path.parse()?, caller.context().continued());
+    let found = caller.service().stat(caller.at(&path)?, StatRequest::default(), &context).await?;
+    if found.entry != archive.folder {
+        let why = "another folder has taken the audit archive's path; choose its folder again";
+        return Err(Failure::new(ErrorCode::Conflict, why));
+    }
+    Ok(path)
 }
 
 async fn lines(caller: &Caller, stamps: std::ops::Range<u64>) -> Result<AuditReader, Failure> {

@@ -218,6 +218,9 @@ async fn each_day_is_archived_once_and_a_failed_one_is_tried_again() {
         async || office.call("GET /a/skep/audit/archive", &json!({})).await["ArchivedUntil"].take();
     assert_eq!(progress().await, 0);
     office.expect(&office.bob, &[("MKCOL ~/audit", 201)]).await;
+    office.node.app.archive_audit().await.expect_err("nobody has chosen the new folder");
+    assert!(office.node.names(&office.bob.token, "common-files/audit").await.is_empty());
+    office.call("PUT /a/skep/audit/archive", &choice).await;
     for _ in 0..2 {
         office.node.app.archive_audit().await.expect("the days are written");
     }
