@@ -52,6 +52,8 @@ pub(crate) async fn run(
     let (service, context) = (caller.service(), caller.context().aside().once());
     let disable = UserChange { disabled: Some(true), ..UserChange::default() };
     service.change_user(proof, login, disable, &context).await?;
+    // The user could still change shares until now, so an older view must not judge them.
+    let caller = &caller.refreshed(caller.context()).await?;
     let mut step = HandOver {
         user: user.id.clone(),
         limit: limits::PAGE_ENTRIES,

@@ -61,3 +61,21 @@ async fn a_policy_row_does_not_replace_the_policy_of_another_entry() {
     }
     office.node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_cell_ends_if_the_heir_is_free_of_the_policy_of_its_owner() {
+    let office = Office::with(&["common-files/hr/a.txt"]).await;
+    let Office { node, admin, bob, .. } = &office;
+    let (cell, heir) = (office.share(&["common-files/hr"], "r").await, node.person("eva").await);
+    let row = only_ana(&office, "ana", "ROOT_GROUP", "common-files/hr").await;
+    for action in ["read", "write"] {
+        office.set(&heir.id, action, "common-files/hr").await;
+    }
+    node.call_as(admin, "PUT", "/a/acl", row).await;
+    let may_read =
+        async || office.dav(bob, "GET", &format!("{cell}/a.txt"), "").await.status == 200;
+    assert!(may_read().await);
+    node.call_as(admin, "POST", "/a/skep/user/ana/hand-over", json!({"Heir": "eva"})).await;
+    assert!(!may_read().await);
+    office.node.stop().await;
+}

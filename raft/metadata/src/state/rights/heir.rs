@@ -9,12 +9,12 @@ use skep_placement::ids::RecordId;
 
 use super::gate::{Person, Rules};
 use super::layers::{Evaluation, Layers};
-use super::{Principal, bits};
+use super::{Principal, bits, cache};
 use crate::keys::OwnedKind;
 use crate::state::read;
 use crate::store::StateError;
 use crate::system_view::SystemView;
-use crate::wire::meta::v1::{Layer, UserRecord, WorkspaceRecord};
+use crate::wire::meta::v1::{Layer, UserRecord, WorkspaceRecord, WorkspaceRoot};
 
 /// Returns those cells of `owner` in which no member would gain a right if they belonged to `heir`.
 ///
@@ -47,11 +47,26 @@ pub fn cells_that_keep_their_limits(
             let (mut before, mut after) = (Layers::default(), Layers::default());
             evaluation.add_owner_layers(&mut before, &cell, root)?;
             evaluation.add_owner_layers(&mut after, &inherited, root)?;
-            is_kept &= has_all_limits(&after, &before);
+            is_kept &= has_all_limits(&after, &before) && keeps_policies(view, root, owner, heir)?;
         }
         kept.extend(is_kept.then_some(id));
     }
     Ok(kept)
+}
+
+/// Returns false if a policy limits a grant of `owner` in a root's parent workspace, and `heir` has
+/// other grants there. The layers cannot show this, because they assume that every policy allows.
+fn keeps_policies(
+    view: &SystemView,
+    root: &WorkspaceRoot,
+    owner: &UserRecord,
+    heir: &UserRecord,
+) -> Result<bool, StateError> {
+    let Ok(parent) = RecordId::try_from(root.from_workspace.as_ref()) else { return Ok(true) };
+    let Some(parent) = view.shared_workspace(parent)? else { return Ok(true) };
+    let of_owner = cache::grants(view, owner, &parent)?;
+    Ok(of_owner.iter().all(|grant| grant.policy_group.is_empty())
+        || of_owner == cache::grants(view, heir, &parent)?)
 }
 
 fn has_all_limits(after: &Layers, before: &Layers) -> bool {
