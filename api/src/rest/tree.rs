@@ -293,7 +293,8 @@ pub(crate) async fn delete(State(_app): State<App>, request: RestRequest) -> Res
     for (done, (proof, condition)) in proofs.into_iter().enumerate() {
         let request = DeleteRequest { permanently: message.remove_permanently, condition };
         let deleted = caller.service().delete(proof, request, &caller.context().continued()).await;
-        let deleted = deleted.map_err(|failure| after_deletions(failure, done))?;
+        let note = |failure| after_items(failure, "the items before it were deleted:", done);
+        let deleted = deleted.map_err(note)?;
         if node_uuid.is_empty() {
             node_uuid = crate::service::tree::entry_id(&deleted.entry).to_string();
         }
@@ -305,13 +306,13 @@ pub(crate) async fn delete(State(_app): State<App>, request: RestRequest) -> Res
     Ok(answer(DeleteNodesResponse { delete_jobs }))
 }
 
-/// Adds to a failure that the request's first `done` nodes have been deleted. The nodes may be in
-/// different datasources, so they are not deleted atomically.
-fn after_deletions(failure: Failure, done: usize) -> Failure {
+/// Adds to a failure that the request's first `done` nodes have been changed. The nodes may be in
+/// different datasources, so they are not changed atomically.
+fn after_items(failure: Failure, note: &str, done: usize) -> Failure {
     if done == 0 {
         return failure;
     }
-    let detail = format!("{} (the items before it were deleted: {done})", failure.detail);
+    let detail = format!("{} ({note} {done})", failure.detail);
     Failure { detail, ..failure }
 }
 
@@ -334,16 +335,18 @@ pub(crate) async fn restore(State(_app): State<App>, request: RestRequest) -> Re
     check_count(message.nodes.len())?;
     let mut restored = Vec::new();
     for (item, sent) in message.nodes.iter().enumerate() {
-        let path: UserPath = sent.path.parse()?;
-        let context = caller.context().continued().for_item(item);
-        let proof = caller.at::<WriteTree>(&path)?;
-        let find = |path| caller.place(path).ok();
-        let from = caller.service().find_recycled(proof, &sent.uuid, find, &context).await?;
-        let to = caller.at::<WriteTree>(&from.original_path)?;
-        restored.push((
-            to.subject().clone(),
-            caller.service().restore_recycled(from, to, &context.in_one_step()).await?,
-        ));
+        let restore_one = async {
+            let path: UserPath = sent.path.parse()?;
+            let context = caller.context().continued().for_item(item);
+            let proof = caller.at::<WriteTree>(&path)?;
+            let find = |path| caller.place(path).ok();
+            let from = caller.service().find_recycled(proof, &sent.uuid, find, &context).await?;
+            let to = caller.at::<WriteTree>(&from.original_path)?;
+            let place = to.subject().clone();
+            Ok((place, caller.service().restore_recycled(from, to, &context.in_one_step()).await?))
+        };
+        let note = |failure| after_items(failure, "the items before it were restored:", item);
+        restored.push(restore_one.await.map_err(note)?);
     }
     let Some((place, entry)) = restored.first() else {
         return Ok(answer(RestoreNodesResponse::default()));
