@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv6Addr};
 use std::sync::{Mutex, MutexGuard};
 
+use skep_placement::ids::RecordId;
 use tokio::time::Instant;
 
 use crate::error_code::{ErrorCode, Failure};
@@ -21,6 +22,8 @@ enum AttemptKey {
     Address(IpAddr),
     /// An IPv6 /48, which one client can control.
     Site(IpAddr),
+    /// Counts the right passwords that were hashed for an account, instead of failures.
+    Account(RecordId),
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -54,12 +57,12 @@ pub enum Pace {
     AfterPause,
 }
 
-/// The rank of an address in the queue of password checks.
+/// The rank of an attempt in the queue of password checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Standing {
     /// Few sign-ins from the address have failed recently.
     Good,
-    /// The address may be guessing, so it queues behind all others.
+    /// The attempt may be a guess or part of a flood, so it queues behind all others.
     Suspect,
 }
 
@@ -100,6 +103,17 @@ impl Attempts {
         let widest = of_site(address).unwrap_or_else(|| of_address(address));
         let failures = self.failures(&widest, now);
         if failures < limits::ATTEMPTS_UNSUSPECTED { Standing::Good } else { Standing::Suspect }
+    }
+
+    /// Counts the hash of a right password. Only those who know one of an account's passwords can
+    /// raise this count.
+    pub fn count_hash(&self, account: RecordId, now: Instant) {
+        count(&mut self.rows(), AttemptKey::Account(account), now);
+    }
+
+    /// Returns true if so many right passwords were hashed for an account that they may be a flood.
+    pub fn has_many_hashes(&self, account: RecordId, now: Instant) -> bool {
+        self.failures(&AttemptKey::Account(account), now) >= limits::HASHES_UNSUSPECTED
     }
 
     fn failures(&self, row: &AttemptKey, now: Instant) -> u32 {

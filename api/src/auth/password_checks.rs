@@ -6,13 +6,13 @@
 //! - An attempt counts as a failure only once its hash begins. A refusal by the node, or a client
 //!   that gives up waiting, therefore counts against neither the login nor the address.
 //! - Every other attempt passes the same queues and costs the same hash, whether or not its login
-//!   exists or is remembered.
+//!   exists or is remembered. Only a flood of an account's right passwords changes its rank.
 
 use std::net::IpAddr;
 
 use tokio::time::{Instant, sleep, timeout_at};
 
-use crate::auth::attempts::{Attempts, Pace, network, site};
+use crate::auth::attempts::{Attempts, Pace, Standing, network, site};
 use crate::auth::password::{Passwords, too_many_checks};
 use crate::auth::remembered::{Recall, RememberedPasswords, StoredPassword};
 use crate::auth::secret::Secret;
@@ -89,8 +89,7 @@ impl PasswordChecks {
             sleep(limits::ATTEMPT_PAUSE).await;
         }
         let _site = wait_until(deadline, self.sites.wait(site(remote))).await?;
-        let standing = self.attempts.standing(remote, Instant::now());
-        let hasher = wait_until(deadline, self.passwords.reserve(standing)).await??;
+        let hasher = wait_until(deadline, self.passwords.reserve(self.standing(attempt))).await??;
         self.attempts.begin(login, remote, Instant::now())?;
         if stored.is_none() {
             self.attempts.mark_unknown(login, remote);
@@ -100,8 +99,17 @@ impl PasswordChecks {
         let is_right = verified.inspect_err(|_| self.attempts.withdraw(login, remote))?;
         let Some(stored) = stored.filter(|_| is_right) else { return Ok(PasswordVerdict::Wrong) };
         self.attempts.succeeded(login, remote);
+        self.attempts.count_hash(stored.payer, Instant::now());
         self.remembered.remember(stored, remote, password, Instant::now());
         Ok(PasswordVerdict::Right)
+    }
+
+    fn standing(&self, attempt: PasswordAttempt<'_>) -> Standing {
+        let now = Instant::now();
+        if attempt.stored.is_some_and(|stored| self.attempts.has_many_hashes(stored.payer, now)) {
+            return Standing::Suspect;
+        }
+        self.attempts.standing(attempt.remote, now)
     }
 
     fn recall(&self, attempt: PasswordAttempt<'_>) -> Recall {
@@ -197,6 +205,21 @@ mod tests {
         drop((flood, hashers));
         assert_eq!(checks.attempts.standing(OFFICE, Instant::now()), Standing::Good);
         assert_eq!(checks.check(alice(&RIGHT, OFFICE)).await, Ok(Right));
+    }
+
+    #[tokio::test]
+    async fn the_right_passwords_of_one_account_cannot_fill_the_queue_of_the_hashers() {
+        let checks = PasswordChecks::new(&Zeros);
+        for number in (0..=u8::MAX).take(limits::HASHES_UNSUSPECTED as usize) {
+            assert_eq!(checks.check(alice(&RIGHT, [10, 2, 0, number].into())).await, Ok(Right));
+        }
+        let _hashers = occupy_hashers(&checks).await;
+        let _flood: Vec<_> = (0..=u8::MAX)
+            .take(limits::PASSWORD_CHECKS_WAITING)
+            .map(|number| queued(&checks, alice(&RIGHT, [10, 1, 0, number].into())))
+            .collect();
+        let stored = Some(StoredPassword { phc: &PHC, revision: 1, payer: RecordId([2; 16]) });
+        queued(&checks, PasswordAttempt { login: "bob", stored, ..alice(&RIGHT, OFFICE) });
     }
 
     #[tokio::test]

@@ -12,6 +12,9 @@ pub const PASSWORD_CHECKS_WAITING: usize = 128;
 /// The number of failed sign-ins within [`ATTEMPT_WINDOW`] after which an address, or its IPv6 /48,
 /// queues behind all others.
 pub const ATTEMPTS_UNSUSPECTED: u32 = 3;
+/// The number of right passwords that are hashed for one account within [`ATTEMPT_WINDOW`], after
+/// which its further ones queue behind all others.
+pub const HASHES_UNSUSPECTED: u32 = 32;
 /// The maximum number of queued password sign-ins per address.
 pub const SIGN_INS_WAITING: usize = 128;
 /// The maximum time that a password waits for its check.
