@@ -35,6 +35,7 @@ use crate::rest::charged_response::{charged, reserve_page};
 use crate::service::listing::ListRequest;
 use crate::service::tree::{StatRequest, is_folder};
 use crate::service::user_path::UserPath;
+use crate::web::same_site;
 use crate::{dav, form_upload, limits, page};
 
 const COOKIE_NAME: &str = "skep_link";
@@ -97,6 +98,7 @@ async fn serve(
         wants_content: matches!(address.action, "download" | "view")
             || (is_webdav && parts.method == Method::GET),
         is_webdav,
+        is_embedded: same_site::is_embedded(&parts.headers),
     };
     let visit = Visit::begin(app, arrival, &context.continued()).await?;
     let acted = act(&visit, address, parts, body).await;

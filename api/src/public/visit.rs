@@ -27,6 +27,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::request_context::RequestContext;
 use crate::service::identity::record_id;
 use crate::service::place::RECYCLE_BIN;
+use crate::service::sharing::visitors::LinkRequest;
 use crate::service::sharing::{link_ended, recipients};
 use crate::service::user_path::UserPath;
 use crate::{account, limits};
@@ -44,6 +45,8 @@ pub(crate) struct Arrival<'a> {
     pub(crate) wants_content: bool,
     /// True for a client that is not expected to keep cookies.
     pub(crate) is_webdav: bool,
+    /// True if a page of another site has made a browser send the request in the background.
+    pub(crate) is_embedded: bool,
 }
 
 /// A link that is open now.
@@ -91,10 +94,12 @@ impl Visit {
         let context = &context.continued();
         let view = service.metadata().system(context.deadline()).await?;
         let known = session_of(app, &view, arrival)?;
+        let (remote, is_embedded) = (context.remote, arrival.is_embedded);
+        let request = LinkRequest { remote, link: arrival.hash, is_embedded };
         // The rate limit also applies to existing links, or else it would reveal which guesses are
         // wrong.
         if known.is_none() {
-            service.visitors().misses.check(context.remote)?;
+            service.visitors().misses.check(request)?;
         }
         let mut link = None;
         if let Some(share) = view.link_by_hash(recipients::hash_of(arrival.hash))? {
@@ -119,7 +124,7 @@ impl Visit {
         }
         drop(turn);
         let Some(link) = link else {
-            service.visitors().misses.count(context.remote);
+            service.visitors().misses.count(request);
             return Err(link_ended());
         };
         let session = match known {

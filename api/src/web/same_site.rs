@@ -23,6 +23,12 @@ pub(crate) fn check(headers: &HeaderMap) -> Result<(), Failure> {
     if host.is_some() && host == text(HOST.as_str()) { Ok(()) } else { foreign() }
 }
 
+/// Returns true if a page of another site has sent the request without leading the browser there.
+pub(crate) fn is_embedded(headers: &HeaderMap) -> bool {
+    let is_navigation = headers.get("sec-fetch-dest").is_some_and(|target| target == "document");
+    !is_navigation && check(headers).is_err()
+}
+
 #[cfg(test)]
 mod tests {
     use http::{HeaderMap, HeaderName, HeaderValue};

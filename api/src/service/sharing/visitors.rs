@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
+use ring::digest::{SHA256, digest};
 use skep_placement::ids::RecordId;
 use tokio::time::Instant;
 
@@ -16,8 +17,7 @@ use crate::limits;
 /// The recent activity of visitors on this node.
 #[derive(Debug, Default)]
 pub(crate) struct Visitors {
-    /// Requests for links that do not exist or have ended.
-    pub(crate) misses: AddressLimit<{ limits::LINK_MISSES_PER_ADDRESS }>,
+    pub(crate) misses: Misses,
     /// Downloads, each of which costs a replicated write.
     pub(super) downloads: AddressLimit<{ limits::LINK_DOWNLOADS_PER_ADDRESS }>,
     counted: RecentEvents<Bytes>,
@@ -40,17 +40,67 @@ impl Visitors {
     }
 }
 
+/// A request for a link that may be a guess.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct LinkRequest<'a> {
+    pub(crate) remote: IpAddr,
+    /// The path segment after `/public/`.
+    pub(crate) link: &'a str,
+    /// True if a page of another site has made a browser send the request in the background.
+    pub(crate) is_embedded: bool,
+}
+
+/// Limits the requests for links that do not exist or have ended.
+///
+/// A client that keeps asking for one ended link does not close the other links to its network,
+/// and neither does a hostile page in one of its browsers.
+#[derive(Debug, Default)]
+pub(crate) struct Misses {
+    direct: AddressLimit<{ limits::LINK_MISSES_PER_ADDRESS }>,
+    embedded: AddressLimit<{ limits::LINK_MISSES_PER_ADDRESS }>,
+    /// The misses of each network at each link.
+    repeats: RecentEvents<(IpAddr, [u8; 16])>,
+}
+
+impl Misses {
+    pub(crate) fn check(&self, request: LinkRequest<'_>) -> Result<(), Failure> {
+        if self.repeats.get(&repeat_key(request)) >= limits::LINK_MISSES_PER_ADDRESS {
+            return Err(too_many_requests());
+        }
+        self.limit_of(request).check(request.remote)
+    }
+
+    pub(crate) fn count(&self, request: LinkRequest<'_>) {
+        if self.repeats.add(repeat_key(request)) == 1 {
+            self.limit_of(request).count(request.remote);
+        }
+    }
+
+    fn limit_of(
+        &self,
+        request: LinkRequest<'_>,
+    ) -> &AddressLimit<{ limits::LINK_MISSES_PER_ADDRESS }> {
+        if request.is_embedded { &self.embedded } else { &self.direct }
+    }
+}
+
+fn repeat_key(request: LinkRequest<'_>) -> (IpAddr, [u8; 16]) {
+    let hash = digest(&SHA256, request.link.as_bytes());
+    (network_of(request.remote), *hash.as_ref().first_chunk().expect("a hash has 32 bytes"))
+}
+
+fn too_many_requests() -> Failure {
+    let why = "too many requests for links have come from your address; try again later";
+    Failure::new(ErrorCode::TooManyAttempts, why).retry_after(limits::ATTEMPT_WINDOW)
+}
+
 /// Allows each network `MOST` events in [`limits::ATTEMPT_WINDOW`].
 #[derive(Debug, Default)]
 pub(crate) struct AddressLimit<const MOST: u32>(RecentEvents<IpAddr>);
 
 impl<const MOST: u32> AddressLimit<MOST> {
     pub(crate) fn check(&self, address: IpAddr) -> Result<(), Failure> {
-        if self.0.get(&network_of(address)) < MOST {
-            return Ok(());
-        }
-        let why = "too many requests for links have come from your address; try again later";
-        Err(Failure::new(ErrorCode::TooManyAttempts, why).retry_after(limits::ATTEMPT_WINDOW))
+        if self.0.get(&network_of(address)) < MOST { Ok(()) } else { Err(too_many_requests()) }
     }
 
     pub(crate) fn count(&self, address: IpAddr) {

@@ -171,11 +171,29 @@ async fn guessing_link_addresses_is_limited_but_existing_sessions_keep_working()
     let office = Office::open().await;
     let link = office.link(PLAN, json!({})).await;
     let page = office.stranger("GET", &link, "").await;
-    for _ in 0..limits::LINK_MISSES_PER_ADDRESS {
-        assert_eq!(office.node.visit("GET", "/public/guess", &[], "").await.status, 404);
+    for number in 0..limits::LINK_MISSES_PER_ADDRESS {
+        let guess = format!("/public/guess{number}");
+        assert_eq!(office.node.visit("GET", &guess, &[], "").await.status, 404);
     }
     assert_eq!(office.stranger("GET", &link, "").await.status, 429);
     assert_eq!(office.node.visit("GET", &link.url, &[cookie(&page)], "").await.status, 200);
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn neither_another_site_nor_one_dead_link_closes_the_links_of_an_address() {
+    let office = Office::open().await;
+    let link = office.link(PLAN, json!({})).await;
+    let image = [("sec-fetch-site", "cross-site"), ("sec-fetch-dest", "image")];
+    for number in 0..limits::LINK_MISSES_PER_ADDRESS {
+        let guess = format!("/public/guess{number}");
+        assert_eq!(office.node.visit("GET", &guess, &image, "").await.status, 404);
+        assert_eq!(office.node.visit("GET", "/public/dead", &[], "").await.status, 404);
+    }
+    assert_eq!(office.node.visit("GET", &link.url, &image, "").await.status, 429);
+    assert_eq!(office.node.visit("GET", "/public/dead", &[], "").await.status, 429);
+    let click = [("sec-fetch-site", "cross-site"), ("sec-fetch-dest", "document")];
+    assert_eq!(office.node.visit("GET", &link.url, &click, "").await.status, 200);
     office.close().await;
 }
 
