@@ -46,6 +46,9 @@ const DIRECTORY_ENTRY_BYTES: usize = 300;
 /// budget for reads.
 const PIECE_BYTES: usize = 128 * 1024;
 
+const WIDE_BACKSLASH: char = '\u{ff3c}';
+const WIDE_COLON: char = '\u{ff1a}';
+
 type DownloadProof = Authorized<ReadContent, Place>;
 
 /// Answers with an archive of the given files and folders.
@@ -105,7 +108,26 @@ impl Archive {
                 archive.select(proof, name).await?;
             }
         }
+        archive.check_names_differ()?;
         Ok(archive)
+    }
+
+    /// Refuses names that [`name_in_archive`] makes equal, which the writer would notice too late.
+    fn check_names_differ(&self) -> Result<(), Failure> {
+        let mut hashes = BTreeSet::new();
+        for entry in &self.entries {
+            let name = name_in_archive(&self.selected[entry.selected].1, &entry.below);
+            if !name.contains([WIDE_BACKSLASH, WIDE_COLON]) {
+                continue;
+            }
+            let mut hasher = FileHasher::new();
+            hasher.update(name.as_bytes());
+            if !hashes.insert(hasher.hash()) {
+                let why = format!("path: two items would be named {name:?}; rename one of them");
+                return Err(Failure::new(ErrorCode::BadRequest, why));
+            }
+        }
+        Ok(())
     }
 
     async fn select(&mut self, mut proof: DownloadProof, name: String) -> Result<(), Failure> {
@@ -266,7 +288,12 @@ impl ZipStream {
 /// as path syntax, so a name could otherwise escape the folder into which the archive is unpacked.
 fn name_in_archive(top: &str, below: &[String]) -> String {
     let names: Vec<&str> = [top].into_iter().chain(below.iter().map(String::as_str)).collect();
-    names.join("/").replace('\\', "\u{ff3c}").replace(':', "\u{ff1a}")
+    let safe = |character| match character {
+        '\\' => WIDE_BACKSLASH,
+        ':' => WIDE_COLON,
+        other => other,
+    };
+    names.join("/").chars().map(safe).collect()
 }
 
 fn options(mtime: u64) -> SimpleFileOptions {

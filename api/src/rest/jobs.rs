@@ -2,6 +2,7 @@
 
 use axum::extract::{Path, State};
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use skep_metadata::wire::meta::v1::{JobRecord, JobState};
 
 use super::messages::{
@@ -49,6 +50,7 @@ pub(crate) async fn start(
         return restore(&caller, &message.json_parameters).await;
     }
     let parameters = TransferParameters::from_json(&message.json_parameters)?;
+    check_selects_no_version(&message.json_parameters)?;
     if parameters.nodes.len() > limits::PATHS_PER_REQUEST {
         let why = format!("nodes: name 1 to {} paths", limits::PATHS_PER_REQUEST);
         return Err(Failure::new(ErrorCode::BadRequest, why).into());
@@ -83,6 +85,22 @@ pub(crate) async fn start(
     let job =
         caller.service().queue_transfer(target, sources, parameters, caller.context()).await?;
     Ok(answer(StartJobResponse { job_uuid: job_name(&job) }))
+}
+
+/// Refuses `at` and `versionId` in a copy or move, which would act on the present instead.
+fn check_selects_no_version(parameters: &str) -> Result<(), Failure> {
+    #[derive(Deserialize)]
+    struct Selection {
+        at: Option<IgnoredAny>,
+        #[serde(rename = "versionId")]
+        version_id: Option<IgnoredAny>,
+    }
+    if let Ok(Selection { at: None, version_id: None }) = serde_json::from_str(parameters) {
+        return Ok(());
+    }
+    let why = "JsonParameters: a copy or move takes neither at nor versionId; to copy the past, \
+               write workspace@time in the path";
+    Err(Failure::new(ErrorCode::BadRequest, why))
 }
 
 /// The JSON parameters of a `restore-instant` job.

@@ -22,6 +22,11 @@ pub(crate) async fn get_archive(method: Method, uri: Uri, request: RestRequest) 
     let caller = request.caller().await?;
     let Query(pairs) = Query::<Vec<(String, String)>>::try_from_uri(&uri)
         .map_err(|rejection| bad(rejection.body_text()))?;
+    if let Some((name, _)) = pairs.iter().find(|(name, _)| name == "at" || name == "versionId") {
+        return Err(
+            bad(format!("{name}: to get the past, write workspace@time in the path")).into()
+        );
+    }
     let paths = pairs
         .iter()
         .filter(|(name, _)| name == "path")

@@ -44,6 +44,31 @@ async fn an_archive_has_the_selection_under_safe_names() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_archive_with_equal_names_is_refused_before_it_begins() {
+    let office = Office::open().await;
+    office.write("personal-files/plans/a:b", "one").await;
+    office.write("personal-files/plans/a\u{ff1a}b", "two").await;
+    let answer = office.send(&office.ana, "GET", &format!("/a/skep/archive?path={PLANS}")).await;
+    assert!(answer.status == 400 && answer.text().contains("rename one"), "{}", answer.text());
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn neither_an_archive_nor_a_copy_gives_the_present_for_the_past() {
+    let office = Office::open().await;
+    let archive = format!("/a/skep/archive?path={PLANS}&at=1");
+    assert_eq!(office.send(&office.ana, "GET", &archive).await.status, 400);
+    let mut copy = json!({"nodes": [PLAN], "target": "personal-files/copy", "at": "1"});
+    for status in [400, 200] {
+        let job = json!({"JsonParameters": copy.to_string()});
+        let answer = office.node.rest(&office.ana.token, "PUT", "/a/jobs/user/copy", &job).await;
+        assert_eq!(answer.status, status, "{}", answer.text());
+        copy.as_object_mut().expect("an object").remove("at");
+    }
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_top_level_of_a_cell_stands_for_all_its_items() {
     let office = Office::open().await;
     office.write("common-files/docs/a", "a").await;
