@@ -10,6 +10,7 @@
 
 pub mod api;
 pub mod authority;
+mod client_verifier;
 pub mod credentials;
 pub mod peer_name;
 pub mod renewal;

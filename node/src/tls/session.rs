@@ -14,6 +14,7 @@ use rustls::{ClientConfig, ServerConfig, SignatureScheme};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer, ServerName};
 use skep_placement::ids::ClusterId;
 
+use super::client_verifier::DirectlySigned;
 use super::verify::{Expected, NodeVerifier, roots};
 use super::{NodeCredentials, PeerName, TlsError, provider};
 
@@ -105,7 +106,7 @@ impl NodeTls {
             Arc::new(roots(&self.authority)?),
             provider(),
         );
-        let verifier = verifier.allow_unauthenticated().build()?;
+        let verifier = Arc::new(DirectlySigned(verifier.allow_unauthenticated().build()?));
         let builder =
             ServerConfig::builder_with_provider(provider()).with_protocol_versions(&[&TLS13])?;
         let mut config =
