@@ -111,7 +111,7 @@ impl Attempts {
         count(&mut self.rows(), AttemptKey::Account(account), now);
     }
 
-    /// Returns true if so many right passwords were hashed for an account that they may be a flood.
+    /// Returns true if the right passwords that were hashed for an account may be a flood.
     pub fn has_many_hashes(&self, account: RecordId, now: Instant) -> bool {
         self.failures(&AttemptKey::Account(account), now) >= limits::HASHES_UNSUSPECTED
     }
