@@ -48,6 +48,7 @@ mod header_guard;
 mod log_allowance;
 mod paced_socket;
 pub(crate) mod read_pacer;
+pub mod receive_buffer;
 mod request_line;
 mod response_budget;
 mod socket_buffers;

@@ -22,7 +22,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use skep_api::budget::{Budget, id_of_network, network_of};
-use skep_api::server::LogAllowance;
+use skep_api::server::{LogAllowance, receive_buffer};
 use skep_api::slots::Slots;
 use skep_placement::ids::NodeId;
 use skep_raft::fair_share::{ConnectionMeter, FairShares, StrangerWork};
@@ -205,6 +205,7 @@ async fn accept(listener: TcpListener, gate: Arc<ConnectionGate>, stop: Cancella
         match stop.run_until_cancelled(listener.accept()).await {
             None => break,
             Some(Ok((stream, address))) => {
+                receive_buffer::lock(&stream);
                 let (handshakes, work) =
                     match gate.node_networks().contains(&network_of(address.ip())) {
                         true => (&of_nodes, StrangerWork::Reconnecting),

@@ -10,6 +10,8 @@ pub const SEND_WAIT: Duration = Duration::from_secs(60);
 pub const SOCKET_UNSENT_BYTES: u32 = 64 * 1024;
 /// The size up to which a socket's send or receive buffer is not charged.
 pub const SOCKET_BUFFER_BYTES: usize = 128 * 1024;
+/// The size of a read after which the next one may enlarge the socket's receive buffer.
+pub const SOCKET_BULK_READ_BYTES: usize = 512;
 /// The total by which the buffers of all clients' sockets may exceed [`SOCKET_BUFFER_BYTES`].
 pub const SOCKET_BUFFERS_BYTES: usize = 256 << 20;
 /// The approximate number of unacknowledged bytes that a closed socket may leave to the kernel.

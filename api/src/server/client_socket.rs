@@ -12,7 +12,7 @@
 use std::io::{self, IoSlice};
 use std::net::IpAddr;
 use std::pin::Pin;
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll};
 use std::time::Duration;
 
 use rustix::event::{PollFd, PollFlags, Timespec};
@@ -23,6 +23,7 @@ use tokio::sync::oneshot;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
+use super::receive_buffer;
 use super::socket_buffers::{BufferSide, SocketBuffer};
 use crate::budget::Budget;
 use crate::limits;
@@ -41,6 +42,7 @@ struct ChargedStream {
 
 impl ClientSocket {
     pub(super) fn new(stream: TcpStream, buffers: &Budget<IpAddr>, peer: IpAddr) -> (Self, Closer) {
+        receive_buffer::lock(&stream);
         let limit = |()| limit_unsent(&stream, limits::SOCKET_UNSENT_BYTES);
         if let Err(error) = stream.set_nodelay(true).and_then(limit) {
             tracing::debug!(%error, "could not configure a client's socket");
@@ -61,7 +63,7 @@ impl ClientSocket {
 
     fn record_sent(&mut self, bytes: usize) -> usize {
         let open = self.open();
-        open.sending.record(&open.stream, bytes);
+        open.sending.record_sent(&open.stream, bytes);
         bytes
     }
 }
@@ -114,11 +116,8 @@ impl AsyncRead for ClientSocket {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let before = buffer.filled().len();
-        ready!(self.stream().poll_read(context, buffer))?;
         let open = self.open();
-        open.receiving.record(&open.stream, buffer.filled().len() - before);
-        Poll::Ready(Ok(()))
+        open.receiving.poll_read(&mut open.stream, context, buffer)
     }
 }
 
@@ -159,10 +158,13 @@ impl AsyncWrite for ClientSocket {
 mod tests {
     use std::io::ErrorKind;
 
+    use futures_util::FutureExt;
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::net::{TcpListener, TcpSocket};
 
-    use super::{Budget, CancellationToken, ClientSocket, Closer, Duration, TcpStream, limits};
+    use super::{
+        Budget, CancellationToken, ClientSocket, Closer, Duration, SockRef, TcpStream, limits,
+    };
 
     /// Fills and closes the socket of a client that does not read. Returns the bytes written.
     async fn close_when_full() -> (TcpStream, Closer, usize) {
@@ -202,5 +204,43 @@ mod tests {
             let ((), read) = tokio::join!(closed, client.read_to_end(&mut all));
             assert_eq!(read.expect("it ends in order"), written);
         }
+    }
+
+    async fn connect(budget: &Budget<std::net::IpAddr>) -> (TcpStream, ClientSocket) {
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+        let address = listener.local_addr().expect("it is bound");
+        let client = TcpStream::connect(address).await.expect("it listens");
+        client.set_nodelay(true).expect("it is open");
+        let (server, peer) = listener.accept().await.expect("a client");
+        (client, ClientSocket::new(server, budget, peer.ip()).0)
+    }
+
+    #[tokio::test]
+    async fn small_segments_do_not_enlarge_a_buffer_that_nobody_reads() {
+        for reads in [0, 2] {
+            let (mut client, mut server) = connect(&Budget::new(1 << 30, 0)).await;
+            for _ in 0..reads {
+                client.write_all(&[7; 4_096]).await.expect("it is open");
+                server.read_exact(&mut [0; 4_096]).await.expect("it is open");
+            }
+            let socket = SockRef::from(&server.open().stream);
+            let size = socket.recv_buffer_size().expect("it is open");
+            for _ in 0..20_000 {
+                // With delayed acknowledgements, the client's kernel would merge the segments.
+                socket.set_tcp_quickack(true).expect("it is open");
+                let _sent_or_full = client.try_write(&[7; 100]);
+            }
+            assert_eq!(socket.recv_buffer_size().expect("it is open"), size, "{reads} reads");
+        }
+    }
+
+    #[tokio::test]
+    async fn an_upload_enlarges_the_buffer_and_pays_for_it() {
+        let budget = Budget::new(1 << 30, 0);
+        let (mut client, mut server) = connect(&budget).await;
+        let (sent, mut received) = (vec![7; 32 << 20], vec![0; 32 << 20]);
+        tokio::try_join!(client.write_all(&sent), server.read_exact(&mut received))
+            .expect("it is open");
+        assert!(budget.emptied().now_or_never().is_none());
     }
 }

@@ -3,14 +3,21 @@
 //! The kernel enlarges a socket's buffers to many megabytes while data flows, as a distant client
 //! needs. A client can then stall, and leave them full.
 //!
-//! Invariant: a buffer is measured whenever half of [`limits::SOCKET_BUFFER_BYTES`] has passed
-//! through it. If the budget cannot pay for its growth, it is fixed at the size that was paid for.
+//! Invariants:
+//! - A send buffer is measured whenever half of [`limits::SOCKET_BUFFER_BYTES`] has passed through.
+//! - A receive buffer can grow only during a read, and is measured after each such read.
+//! - If the budget cannot pay for a buffer's growth, it is fixed at the size that was paid for.
 
+use std::io;
 use std::net::IpAddr;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
 
 use socket2::SockRef;
+use tokio::io::{AsyncRead, ReadBuf};
 use tokio::net::TcpStream;
 
+use super::receive_buffer;
 use crate::budget::{Budget, BudgetPermit, network_of};
 use crate::limits;
 
@@ -28,7 +35,7 @@ pub(super) struct SocketBuffer {
     network: IpAddr,
     /// The size that is free or paid for. `None` once the buffer has been fixed at that size.
     allowed_bytes: Option<usize>,
-    /// The number of bytes that have passed since the last measurement.
+    /// The number of bytes that were written since the last measurement, or read by the last read.
     passed_bytes: usize,
     permits: Vec<BudgetPermit<IpAddr>>,
 }
@@ -39,14 +46,40 @@ impl SocketBuffer {
         Self { side, budget, network, allowed_bytes, passed_bytes: 0, permits: Vec::new() }
     }
 
-    /// Records a read or a write, and charges for the growth that it may have caused.
-    pub(super) fn record(&mut self, stream: &TcpStream, bytes: usize) {
-        let Some(allowed) = self.allowed_bytes else { return };
-        self.passed_bytes += bytes;
-        if self.passed_bytes < limits::SOCKET_BUFFER_BYTES / 2 {
-            return;
+    /// Reads from a socket whose receive buffer is locked. If the client is sending a large body,
+    /// the buffer may grow meanwhile.
+    pub(super) fn poll_read(
+        &mut self,
+        stream: &mut TcpStream,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        let may_grow =
+            self.allowed_bytes.is_some() && self.passed_bytes >= limits::SOCKET_BULK_READ_BYTES;
+        if may_grow {
+            ready!(stream.poll_read_ready(context))?;
+            receive_buffer::unlock(stream);
         }
-        self.passed_bytes = 0;
+        let before = buffer.filled().len();
+        let read = Pin::new(&mut *stream).poll_read(context, buffer);
+        if may_grow {
+            receive_buffer::lock(stream);
+            self.charge(stream);
+        }
+        read.map_ok(|()| self.passed_bytes = buffer.filled().len() - before)
+    }
+
+    /// Records a write, and charges for the growth that it may have caused.
+    pub(super) fn record_sent(&mut self, stream: &TcpStream, bytes: usize) {
+        self.passed_bytes += bytes;
+        if self.passed_bytes >= limits::SOCKET_BUFFER_BYTES / 2 {
+            self.passed_bytes = 0;
+            self.charge(stream);
+        }
+    }
+
+    fn charge(&mut self, stream: &TcpStream) {
+        let Some(allowed) = self.allowed_bytes else { return };
         let socket = SockRef::from(stream);
         let size = match self.side {
             BufferSide::Receive => socket.recv_buffer_size(),
@@ -87,7 +120,7 @@ mod tests {
             for grown in [2 * FREE, 3 * FREE] {
                 socket.set_recv_buffer_size(grown / 2).expect("a valid size");
                 socket.set_send_buffer_size(grown / 2).expect("a valid size");
-                buffer.record(&stream, FREE);
+                buffer.charge(&stream);
                 let size = match side {
                     BufferSide::Receive => socket.recv_buffer_size(),
                     BufferSide::Send => socket.send_buffer_size(),

@@ -4,6 +4,7 @@ use std::io::{self, IoSlice};
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
+use skep_api::server::receive_buffer;
 use tokio::io::{AsyncRead, AsyncWrite, BufReader, ReadBuf};
 use tokio::net::TcpStream;
 
@@ -31,9 +32,11 @@ impl BufferedSocket {
         Self { left_bytes: Some(STRANGER_BYTES_MAX), ..self }
     }
 
-    /// Lifts the limit, because the peer has shown a certificate of this cluster.
+    /// Lifts that limit and the lock on the kernel's buffer, because the peer has shown a
+    /// certificate of this cluster.
     pub(crate) fn trust(&mut self) {
         self.left_bytes = None;
+        receive_buffer::unlock(self.socket.get_ref());
     }
 }
 
