@@ -38,6 +38,7 @@ use crate::{limits, metrics};
 
 mod progress;
 
+use progress::ExpectedFile;
 pub(crate) use progress::UploadProgress;
 
 const LEASE_SECONDS: u64 = limits::RESUMABLE_UPLOAD_LEASE.as_secs();
@@ -80,6 +81,14 @@ impl Service {
         let found = self.stat_creating_home(&mut proof, StatRequest::default(), context).await?;
         let growth = refuse_early(&proof, request, &found)?;
         progress.pin = UploadPin::of(proof.subject(), &found);
+        progress.expected = match &request.condition {
+            Some(sent) if sent.must_not_exist => Some(ExpectedFile::Absent),
+            // A file that exists has one of these ETags. For a missing one, no commit will match.
+            Some(sent) if !sent.etags_any.is_empty() => {
+                Some(ExpectedFile::WithEtag(found.map(|file| file.etag).unwrap_or_default()))
+            }
+            _ => None,
+        };
         proof.subject().name().unwrap_or_default().clone_into(&mut progress.name);
         self.refuse_over_quota(&mut proof, Growth { bytes, ..growth }, context).await?;
         let quotas = proof.quotas().into_iter().filter(|quota| quota.bytes_max != 0);
@@ -227,7 +236,7 @@ impl Service {
             size: progress.size,
             blake3: Bytes::copy_from_slice(&blake3),
             mtime: request.mtime,
-            condition: self.pinned(pin, request.condition)?,
+            condition: self.pinned(pin, progress.condition(place.name(), request.condition))?,
             content: Some(NewContent { from, key_version: 0 }),
             recursive: request.recursive,
             parents: self.parent_ids(place, request.recursive),

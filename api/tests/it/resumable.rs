@@ -193,3 +193,22 @@ async fn open_uploads_do_not_exceed_the_quota_together() {
     assert_eq!(second.call("POST").await.status, 204);
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_condition_of_the_opening_request_binds_the_commit() {
+    let (node, path) = (Node::start().await, "common-files/new/file");
+    let body = json!({"Path": path, "Size": 1, "PartBytes": PART}).to_string();
+    let mut etag = "*".to_owned();
+    for header in ["if-none-match", "if-match"] {
+        let opened = node.dav("POST", "/a/skep/uploads", &[(header, &etag)], body.clone()).await;
+        let url = format!("/a/skep/uploads/{}/{path}", opened.json()["Id"].as_str().unwrap());
+        let upload = TestUpload { node: &node, url, bytes: vec![7] };
+        upload.send(0).await;
+        node.dav("PUT", &format!("/a/skep/files/{path}"), &[], "newer").await;
+        assert_eq!(upload.call("POST").await.status, 412, "{header}");
+        let forced = node.dav("POST", &upload.url, &[("if-match", "*")], "").await;
+        upload.assert_stored("file").await;
+        forced.header("etag").clone_into(&mut etag);
+    }
+    node.stop().await;
+}

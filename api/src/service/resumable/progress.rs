@@ -5,6 +5,7 @@
 use bytes::Bytes;
 use ring::digest::{Context, SHA256, digest};
 use serde::{Deserialize, Serialize};
+use skep_metadata::wire::meta::v1::Precondition;
 use skep_placement::chunk::PartHasher;
 
 use crate::error_code::{ErrorCode, Failure};
@@ -33,6 +34,16 @@ pub(crate) struct UploadProgress {
     /// The last name of that path.
     #[serde(default)]
     pub(super) name: String,
+    /// The file that a conditional request found at that path when it opened the upload.
+    #[serde(default)]
+    pub(super) expected: Option<ExpectedFile>,
+}
+
+/// The state of a path that an upload may replace.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+pub(super) enum ExpectedFile {
+    Absent,
+    WithEtag(String),
 }
 
 /// The running hashes of the part that is being received.
@@ -53,6 +64,27 @@ impl UploadProgress {
             return bad(format!("Size: the file must have 1 to {} parts", limits::UPLOAD_PARTS));
         }
         Ok(Self { version, size, part_bytes, ..Self::default() })
+    }
+
+    /// Returns the condition for a commit under `name`. That of the opening request still applies,
+    /// unless the commit chooses another name or says itself which file it expects.
+    pub(super) fn condition(
+        &self,
+        name: Option<&str>,
+        sent: Option<Precondition>,
+    ) -> Option<Precondition> {
+        let is_replaced =
+            |it: &Precondition| it.must_exist || it.must_not_exist || !it.etags_any.is_empty();
+        if name != Some(&self.name) || sent.as_ref().is_some_and(is_replaced) {
+            return sent;
+        }
+        let Some(expected) = &self.expected else { return sent };
+        let mut condition = sent.unwrap_or_default();
+        match expected {
+            ExpectedFile::Absent => condition.must_not_exist = true,
+            ExpectedFile::WithEtag(etag) => condition.etags_any.push(etag.clone()),
+        }
+        Some(condition)
     }
 
     pub(super) fn encode(&self) -> Bytes {
