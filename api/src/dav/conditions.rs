@@ -63,7 +63,11 @@ pub(crate) fn for_change(headers: &HeaderMap) -> Result<Option<Precondition>, Fa
                 ));
             }
         }
-        None => condition.unmodified_since = date(headers, &IF_UNMODIFIED_SINCE).unwrap_or(0),
+        // In a command, 0 means no condition, so the epoch itself becomes its first second.
+        None => {
+            condition.unmodified_since =
+                date(headers, &IF_UNMODIFIED_SINCE).map_or(0, |it| it.max(1));
+        }
     }
     match tags(headers, &IF_NONE_MATCH)? {
         Some(EntityTags::Any) => condition.must_not_exist = true,
@@ -212,6 +216,10 @@ mod tests {
         };
         assert!(condition("if-none-match", "*").must_not_exist);
         assert!(condition("if-match", "*").must_exist);
+        assert_eq!(
+            condition("if-unmodified-since", "Thu, 01 Jan 1970 00:00:00 GMT").unmodified_since,
+            1
+        );
         assert_eq!(condition("if-match", "\"a\", W/\"b\"").etags_any, ["a"]);
         assert_eq!(condition("if-unmodified-since", THEN).unmodified_since, 784_111_777);
         assert_eq!(for_change(&HeaderMap::new()), Ok(None));

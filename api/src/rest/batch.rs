@@ -22,7 +22,7 @@ use crate::service::user_path::UserPath;
 
 /// A batch of changes to one datasource.
 #[derive(Clone, Debug, Default, Deserialize, ToSchema)]
-#[serde(rename_all = "PascalCase", default)]
+#[serde(rename_all = "PascalCase", default, deny_unknown_fields)]
 #[schema(as = skepBatchRequest)]
 pub(crate) struct BatchRequest {
     /// The operations, which are applied in order. If one fails, nothing is changed.
@@ -31,7 +31,7 @@ pub(crate) struct BatchRequest {
 
 /// One operation of a batch.
 #[derive(Clone, Debug, Default, Deserialize, Serialize, ToSchema)]
-#[serde(rename_all = "PascalCase", default)]
+#[serde(rename_all = "PascalCase", default, deny_unknown_fields)]
 #[schema(as = skepBatchOperation)]
 pub(crate) struct BatchOperation {
     /// CREATE_FOLDER, PUT_FILE, MOVE, DELETE or REVERT.

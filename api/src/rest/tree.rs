@@ -281,6 +281,10 @@ pub(crate) async fn delete(State(_app): State<App>, request: RestRequest) -> Res
     let message: DeleteNodesRequest = request.json()?;
     let caller = request.caller().await?;
     check_count(message.nodes.len())?;
+    if crate::dav::conditions::for_change(&request.headers)?.is_some() {
+        let why = "conditional headers do not apply here; use IfMatch in /a/tree/batch";
+        return Err(Failure::new(ErrorCode::BadRequest, why).into());
+    }
     // Authorize all paths first, so that nothing is deleted if one of them is forbidden.
     let proofs = message
         .nodes

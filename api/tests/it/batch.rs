@@ -300,3 +300,15 @@ async fn each_workspace_of_a_batch_is_authorized_separately() {
     assert_eq!(nodes, expected);
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_deletion_does_not_ignore_a_misplaced_condition() {
+    let (node, path) = (Node::start().await, "common-files/plan");
+    node.write(path, "kept").await;
+    let misspelt = json!({"Operations": [{"Type": "DELETE", "Path": path, "If-Match": "old"}]});
+    assert_eq!(node.dav("POST", "/a/tree/batch", &[], misspelt.to_string()).await.status, 400);
+    let (header, body) = ([("if-match", "\"old\"")], json!({"Nodes": [{"Path": path}]}));
+    assert_eq!(node.dav("POST", "/a/tree/delete", &header, body.to_string()).await.status, 400);
+    assert_eq!(node.read(path).await, Ok("kept".to_owned()));
+    node.stop().await;
+}
