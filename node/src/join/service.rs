@@ -2,9 +2,11 @@
 //! system group, signs its certificate and sends it the master key.
 
 use std::fmt;
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use bytes::Bytes;
+use skep_api::server::LogAllowance;
 use skep_metadata::store::StateError;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1 as meta;
@@ -211,12 +213,15 @@ impl JoinService {
 #[tonic::async_trait]
 impl Join for JoinService {
     async fn join(&self, request: Request<JoinRequest>) -> Result<Response<JoinReply>, Status> {
+        static ALLOWANCE: LazyLock<LogAllowance> = LazyLock::new(LogAllowance::default);
         let request = request.into_inner();
         let answered = self.admit(&request).await;
-        if let Err(status) = &answered {
+        if let Err(status) = &answered
+            && let Some(omitted_before) = ALLOWANCE.take(Instant::now())
+        {
             // The name comes from an unauthenticated peer, so it is shortened and escaped.
             let name: String = request.name.chars().take(TEXT_BYTES_MAX).collect();
-            tracing::warn!(?name, "a node could not join: {}", status.message());
+            tracing::warn!(?name, omitted_before, "a node could not join: {}", status.message());
         }
         answered.map(Response::new)
     }
