@@ -65,6 +65,7 @@ pub mod recycle;
 pub mod restore;
 mod restrictions;
 pub(crate) mod resumable;
+pub(crate) mod revision;
 mod roots;
 pub(crate) mod scan_turns;
 mod sealing;

@@ -23,6 +23,7 @@ use super::wire::{RestResult, answer};
 use crate::app::{App, Caller};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
+use crate::service::revision::check_revision;
 use crate::service::sharing::roots::Selected;
 use crate::service::sharing::{Share, no_share};
 
@@ -80,6 +81,10 @@ async fn share_to_change(
         return Err(Failure::new(ErrorCode::PreconditionFailed, why));
     }
     Ok(Some(share))
+}
+
+fn check_sent_revision(sent: &str, was: Option<&Share>) -> Result<(), Failure> {
+    was.map_or(Ok(()), |share| check_revision(sent, share.record.changed_at))
 }
 
 fn etag(share: &Share) -> String {

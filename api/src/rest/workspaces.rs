@@ -56,6 +56,9 @@ pub(crate) struct WorkspaceMessage {
     /// The time of the last change, in seconds since the Unix epoch.
     #[serde(rename = "LastUpdated")]
     pub last_updated: i32,
+    /// The state of the record. A change that sends back an outdated one is refused.
+    #[serde(rename = "Revision")]
+    pub revision: String,
     /// A JSON-encoded object with `SKIP_RECYCLE`, `QUOTA` (in bytes, and per user if each user has
     /// a separate folder), `QUOTA_ENTRIES`, `DEFAULT_RIGHTS` and any client-defined keys.
     #[serde(rename = "Attributes")]
@@ -93,6 +96,9 @@ pub(crate) struct WorkspacesResponse {
 #[serde(default)]
 #[schema(as = skepPutWorkspaceRequest)]
 pub(crate) struct PutWorkspaceRequest {
+    /// The revision that was read. If it is outdated, the change is refused.
+    #[serde(rename = "Revision")]
+    pub revision: String,
     /// The display name.
     #[serde(rename = "Label")]
     pub label: Option<String>,
@@ -199,6 +205,7 @@ pub(crate) async fn put(
     let (service, context) = (caller.service(), caller.context());
     let proof = caller.administer()?;
     let change = WorkspaceChange {
+        revision: sent.revision.clone(),
         label: sent.label.clone(),
         description: sent.description.clone(),
         ..attributes(&sent.attributes)?
@@ -208,12 +215,11 @@ pub(crate) async fn put(
     if was.is_some() {
         if sent.replace_roots || sent.root_nodes.values().any(|node| !node.path.is_empty()) {
             let kept = sent.root_uuids.iter().filter_map(|uuid| uuid.parse().ok()).collect();
-            let roots = RootsChange { kept, folders, may_overlap };
-            service
-                .change_roots(caller.administer()?, caller.view(), &slug, roots, &context.once())
-                .await?;
+            let roots = RootsChange { kept, folders, may_overlap, set: change };
+            service.change_roots(proof, caller.view(), &slug, roots, &context.once()).await?;
+        } else {
+            service.change_workspace(proof, &slug, change, context).await?;
         }
-        service.change_workspace(proof, &slug, change, context).await?;
     } else if folders.is_empty() {
         let why = "a new workspace needs a root: RootUUIDs [\"DATASOURCE:name\"], or RootNodes \
                    with a Path of the form datasource/folder";
@@ -367,6 +373,7 @@ fn message(
             WorkspaceScope::Admin | WorkspaceScope::Unspecified => "ADMIN",
         },
         last_updated: i32::try_from(seconds(record.changed_at)).unwrap_or(i32::MAX),
+        revision: record.changed_at.to_string(),
         attributes: attributes_text(record),
         root_uuids,
         root_names: named_roots.map(|root| root.name.clone()).collect(),

@@ -11,6 +11,7 @@ use skep_metadata::wire::meta::v1::{
 use skep_placement::ids::{DatasourceId, GroupId, RecordId};
 
 use super::name::check_name;
+use super::revision::check_revision;
 use super::{Service, id_bytes, is_outdated};
 use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::{Account, Administer, Authorized, Cluster, ReadAccount};
@@ -79,6 +80,8 @@ pub struct WorkspaceRequest {
 /// An update to a workspace. Fields that are `None` stay unchanged.
 #[derive(Clone, Debug, Default)]
 pub struct WorkspaceChange {
+    /// The revision that the workspace must have. Empty for any.
+    pub revision: String,
     /// The display name.
     pub label: Option<String>,
     /// A human-readable description.
@@ -98,6 +101,7 @@ pub struct WorkspaceChange {
 impl WorkspaceChange {
     /// Applies the update to a record.
     fn of(&self, was: WorkspaceRecord) -> Result<WorkspaceRecord, Failure> {
+        check_revision(&self.revision, was.changed_at)?;
         let mut attributes = was.attributes;
         for (name, text) in self.attributes.clone() {
             if name.len() > limits::NAME_BYTES || text.len() > limits::WORKSPACE_ATTRIBUTE_BYTES {
@@ -172,11 +176,15 @@ impl Service {
         context: &RequestContext,
     ) -> Result<RecordId, Failure> {
         check_name(&request.slug).map_err(|failure| failure.at("the slug"))?;
+        check_revision(&request.set.revision, 0)?;
         let id = RecordId(self.draw_id());
         let of = RootOf { workspace: id_bytes(id.0), slug: request.slug.clone() };
         let first = RootFolder { datasource: request.datasource, folder: request.folder };
         let folders: Vec<RootFolder> = std::iter::once(first).chain(request.more_roots).collect();
         let mut roots = self.create_roots(&proof, view, &of, &folders, context).await?;
+        if !request.may_overlap {
+            self.check_moved_roots(view, &of, &roots, context).await?;
+        }
         for root in &mut roots {
             root.folder_per_user = request.folder_per_user;
         }

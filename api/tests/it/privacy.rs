@@ -79,3 +79,25 @@ async fn overlapping_workspace_needs_allow_overlap() {
     assert_eq!(node.read("same/plan").await, Ok("x".to_owned()));
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_root_that_has_moved_still_counts_as_an_overlap() {
+    let node = Node::start().await;
+    let admin = node.token().await;
+    let put = async |slug: &str, folder: &str, may_overlap: bool| {
+        let root = json!({"Path": format!("pydiods1/{folder}")});
+        let body = json!({"RootNodes": {"r": root}, "AllowOverlap": may_overlap});
+        node.rest(&admin, "PUT", &format!("/a/workspace/{slug}"), &body).await.status
+    };
+    assert_eq!(put("board", "common-files/board", true).await, 200);
+    assert_eq!(put("other", "other", false).await, 200);
+    node.dav("MKCOL", "/dav/common-files/public", &[], "").await;
+    let target = [("destination", "/dav/common-files/public/board")];
+    assert_eq!(node.dav("MOVE", "/dav/common-files/board", &target, "").await.status, 201);
+    assert_eq!(node.dav("DELETE", "/a/workspace/common-files", &[], "").await.status, 200);
+    for slug in ["new", "other"] {
+        assert_eq!(put(slug, "common-files/public", false).await, 409, "{slug}");
+    }
+    assert_eq!(put("new", "common-files/public", true).await, 200);
+    node.stop().await;
+}

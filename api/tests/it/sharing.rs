@@ -7,6 +7,7 @@ mod links;
 mod members;
 mod protections;
 mod recipients;
+mod stale_forms;
 mod visitors;
 
 use serde_json::{Value, json};

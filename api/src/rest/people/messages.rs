@@ -108,6 +108,8 @@ pub(crate) struct RoleMessage {
     force_override: bool,
     /// The time of the last change, in seconds since the Unix epoch.
     last_updated: i32,
+    /// The state of the record. A change that sends back an outdated one is refused.
+    revision: String,
     /// The rules of its visibility. Present if the caller may change the role or its rules.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     policies: Vec<PolicyMessage>,
@@ -142,6 +144,7 @@ impl RoleMessage {
             RoleHolder::Role(role) => {
                 let profiles = role.auto_applies().map(profile_name);
                 message.auto_applies = profiles.map(str::to_owned).collect();
+                message.revision = role.changed_at.to_string();
                 message.force_override = role.force_override;
                 message.last_updated = i32::try_from(seconds(role.changed_at)).unwrap_or(i32::MAX);
             }

@@ -19,6 +19,8 @@ use crate::service::people::{Viewer, malformed};
 #[derive(Default, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default)]
 pub(crate) struct PutRoleRequest {
+    /// The revision that was read. If it is outdated, the change is refused.
+    revision: String,
     /// The name.
     label: Option<String>,
     /// Creates a team, which the caller owns.
@@ -65,6 +67,7 @@ pub(crate) async fn put_role(Path(uuid): Path<String>, request: RestRequest) -> 
     let sent: PutRoleRequest = request.json()?;
     let form = RoleForm {
         id: role_id(&uuid)?,
+        revision: sent.revision,
         label: sent.label,
         is_team: sent.is_team,
         auto_applies: sent.auto_applies.as_deref().map(profiles).transpose()?,

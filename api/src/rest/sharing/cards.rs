@@ -103,6 +103,7 @@ fn link_url(caller: &Caller, address: &str) -> String {
 pub(super) async fn card(caller: &Caller, share: &Share) -> Result<ShareCard, Failure> {
     let (viewer, record) = (viewer(caller)?, &share.record);
     let mut card = ShareCard {
+        revision: record.changed_at.to_string(),
         uuid: share.id().to_string(),
         slug: record.slug.clone(),
         label: record.label.clone(),

@@ -10,7 +10,9 @@ use super::messages::{
     CellMembersRequest, CellMessage, CellPreviewMessage, PutCellRequest, RefusedMemberMessage,
     SentMember,
 };
-use super::{bad, card_response, done, reread, selection_of, share_to_change, stamp_of};
+use super::{
+    bad, card_response, check_sent_revision, done, reread, selection_of, share_to_change, stamp_of,
+};
 use crate::error_code::Failure;
 use crate::limits;
 use crate::rest::messages::{DoneResponse, RestError};
@@ -22,7 +24,7 @@ use crate::service::sharing::{Members, Share};
 /// The rights of members, by the names that clients use.
 pub(super) const ACTIONS: [(&str, u32); 2] = [("read", bits::READING), ("write", bits::WRITING)];
 
-/// Creates or changes a cell. With `If-Match`, an outdated member list is refused.
+/// Creates or changes a cell. With `Revision` or `If-Match`, an outdated member list is refused.
 #[utoipa::path(
     put,
     path = "/a/share/cell",
@@ -34,6 +36,7 @@ pub(crate) async fn put_cell(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let sent: PutCellRequest = request.json()?;
     let was = share_to_change(&caller, &sent.room.uuid, Room, &request.headers).await?;
+    check_sent_revision(&sent.room.revision, was.as_ref())?;
     let id = cells::put(&caller, was.as_ref(), &request_of(&sent)?).await?;
     let (caller, cell) = reread(&caller, id).await?;
     card_response(&caller, &cell).await

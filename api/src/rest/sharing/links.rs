@@ -9,7 +9,10 @@ use skep_metadata::state::rights::bits;
 use skep_metadata::wire::meta::v1::WorkspaceScope::Link;
 
 use super::messages::{LinkMessage, PutLinkRequest};
-use super::{bad, card_response, cards, done, reread, selection_of, share_to_change, stamp_of};
+use super::{
+    bad, card_response, cards, check_sent_revision, done, reread, selection_of, share_to_change,
+    stamp_of,
+};
 use crate::auth::secret::Secret;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
@@ -41,6 +44,7 @@ pub(crate) async fn put_link(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let sent: PutLinkRequest = request.small_json(limits::JSON_TREE_BYTES)?;
     let was = share_to_change(&caller, &sent.share_link.uuid, Link, &request.headers).await?;
+    check_sent_revision(&sent.share_link.revision, was.as_ref())?;
     let id = links::put(&caller, was.as_ref(), request_of(sent)?).await?;
     let (caller, link) = reread(&caller, id).await?;
     card_response(&caller, &link).await

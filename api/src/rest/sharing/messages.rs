@@ -44,6 +44,8 @@ pub(crate) struct PutCellRequest {
 #[serde(rename_all = "PascalCase", default)]
 #[schema(as = skepSentCell)]
 pub(crate) struct SentCell {
+    /// The revision that was read. If it is outdated, the change is refused.
+    pub revision: String,
     /// The cell to change. Empty for a new one.
     pub uuid: String,
     /// The display name. If empty, it is kept or derived.
@@ -104,6 +106,8 @@ pub(crate) struct CellMembersRequest {
 #[serde(rename_all = "PascalCase")]
 #[schema(as = skepShareCard)]
 pub(crate) struct ShareCard {
+    /// The state of the record. A change that sends back an outdated one is refused.
+    pub revision: String,
     /// The id of the share's workspace.
     pub uuid: String,
     /// The name of the workspace in paths.
@@ -240,6 +244,8 @@ pub(crate) struct PutLinkRequest {
 #[serde(rename_all = "PascalCase", default)]
 #[schema(as = skepSentLink)]
 pub(crate) struct SentLink {
+    /// The revision that was read. If it is outdated, the change is refused.
+    pub revision: String,
     /// The link to change. Empty for a new one.
     pub uuid: String,
     /// The display name. By default it follows the name of the target.

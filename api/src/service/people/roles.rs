@@ -18,11 +18,13 @@ use crate::app::Caller;
 use crate::error_code::{ErrorCode, Failure};
 use crate::service::id_bytes;
 use crate::service::identity::record_id;
+use crate::service::revision::check_revision;
 
 /// The fields that a client sent for a role or team. Those that are absent stay unchanged.
 #[derive(Debug)]
 pub(crate) struct RoleForm {
     pub id: RecordId,
+    pub revision: String,
     pub label: Option<String>,
     pub is_team: Option<bool>,
     pub auto_applies: Option<Vec<UserProfile>>,
@@ -49,6 +51,7 @@ fn plan(viewer: &Viewer, form: &RoleForm) -> Result<Option<What>, Failure> {
         // The system group refuses the id if anything else has it.
         _ => blank(viewer, form)?,
     };
+    check_revision(&form.revision, was.changed_at)?;
     let (rules, mut role) = (Visibility::of_role(&was), was.clone());
     role.label = form.label.clone().unwrap_or(role.label);
     role.is_team = form.is_team.unwrap_or(role.is_team);

@@ -58,8 +58,8 @@ pub(crate) struct LinkRequest<'a> {
 pub(crate) struct Misses {
     direct: AddressLimit<{ limits::LINK_MISSES_PER_ADDRESS }>,
     embedded: AddressLimit<{ limits::LINK_MISSES_PER_ADDRESS }>,
-    /// The misses of each network at each link.
-    repeats: RecentEvents<(IpAddr, [u8; 16])>,
+    /// The misses of each network at each link, with embedded requests counted separately.
+    repeats: RecentEvents<(IpAddr, bool, [u8; 16])>,
 }
 
 impl Misses {
@@ -84,9 +84,13 @@ impl Misses {
     }
 }
 
-fn repeat_key(request: LinkRequest<'_>) -> (IpAddr, [u8; 16]) {
+fn repeat_key(request: LinkRequest<'_>) -> (IpAddr, bool, [u8; 16]) {
     let hash = digest(&SHA256, request.link.as_bytes());
-    (network_of(request.remote), *hash.as_ref().first_chunk().expect("a hash has 32 bytes"))
+    (
+        network_of(request.remote),
+        request.is_embedded,
+        *hash.as_ref().first_chunk().expect("a hash has 32 bytes"),
+    )
 }
 
 fn too_many_requests() -> Failure {

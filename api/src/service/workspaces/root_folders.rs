@@ -3,12 +3,13 @@
 use skep_metadata::state::limits::WORKSPACE_ROOTS_MAX;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
-    CreateFolder, EntryPath, PutWorkspace, RootOf, TreeCommand, WorkspaceRecord, WorkspaceRoot,
-    command, tree_command, workspace_command,
+    CreateFolder, EntryPath, PutWorkspace, Rejection, RejectionCode, RootOf, TreeCommand,
+    WorkspaceRecord, WorkspaceRoot, command, tree_command, workspace_command,
 };
 use skep_placement::ids::{DatasourceId, EntryId};
+use skep_raft::errors::ProposeError;
 
-use super::admin_workspace_named;
+use super::{WorkspaceChange, admin_workspace_named};
 use crate::auth::rights::{Administer, Authorized, Cluster};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
@@ -35,6 +36,8 @@ pub struct RootsChange {
     pub folders: Vec<RootFolder>,
     /// Allows overlap with another workspace.
     pub may_overlap: bool,
+    /// The settings that change in the same command.
+    pub set: WorkspaceChange,
 }
 
 impl Service {
@@ -51,13 +54,18 @@ impl Service {
         change: RootsChange,
         context: &RequestContext,
     ) -> Result<(), Failure> {
-        let was = admin_workspace_named(view, slug)?;
+        let was = change.set.of(admin_workspace_named(view, slug)?)?;
         if was.roots.iter().any(|root| root.folder_per_user) {
             let why = format!("{slug} has a folder for each user, so its root cannot be changed");
             return Err(Failure::new(ErrorCode::BadRequest, why));
         }
         let of = RootOf { workspace: was.id.clone(), slug: was.slug.clone() };
         let named = self.create_roots(&proof, view, &of, &change.folders, context).await?;
+        if !change.may_overlap {
+            let mut added = named.clone();
+            added.retain(|root| !was.roots.iter().any(|other| is_same(root, other)));
+            self.check_moved_roots(view, &of, &added, context).await?;
+        }
         let mut roots = was.roots.clone();
         roots.retain(|root| {
             change.kept.iter().any(|kept| root.entry == kept.0.as_slice())
@@ -76,6 +84,36 @@ impl Service {
             may_overlap: change.may_overlap,
         };
         self.propose_workspace(&proof, workspace_command::What::PutWorkspace(put), context).await
+    }
+
+    /// Refuses new roots into which the root of another workspace has been moved. The system group
+    /// knows only where each root was at first. The new roots must be marked already, so that no
+    /// other root can move into them after this check.
+    pub(super) async fn check_moved_roots(
+        &self,
+        view: &SystemView,
+        of: &RootOf,
+        added: &[WorkspaceRoot],
+        context: &RequestContext,
+    ) -> Result<(), Failure> {
+        for other in view.admin_workspaces()?.iter().filter(|other| other.id != of.workspace) {
+            for root in &other.roots {
+                let is_nearby = |new: &&WorkspaceRoot| new.datasource == root.datasource;
+                let nearby: Vec<EntryId> = added.iter().filter(is_nearby).map(folder_of).collect();
+                if nearby.is_empty() {
+                    continue;
+                }
+                let datasource = DatasourceId(root.datasource);
+                let found = self.locate(datasource, folder_of(root), &context.continued()).await?;
+                if found.is_some_and(|(_, above)| above.iter().any(|it| nearby.contains(it))) {
+                    let detail = format!("the workspace {:?} and {:?}", other.slug, of.slug);
+                    let code = RejectionCode::Overlap.into();
+                    let overlap = Rejection { code, detail, ..Rejection::default() };
+                    return Err(ProposeError::Rejected(overlap).into());
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Creates the missing folders, and marks all of them as roots.
@@ -162,6 +200,10 @@ pub(super) fn named_uniquely(roots: Vec<WorkspaceRoot>) -> Vec<WorkspaceRoot> {
         unique.push(root);
     }
     unique
+}
+
+fn folder_of(root: &WorkspaceRoot) -> EntryId {
+    EntryId::try_from(root.entry.as_ref()).unwrap_or_default()
 }
 
 fn is_same(one: &WorkspaceRoot, other: &WorkspaceRoot) -> bool {

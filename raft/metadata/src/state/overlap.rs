@@ -3,8 +3,8 @@
 //!
 //! Only workspaces created by administrators are compared, because a cell shares another
 //! workspace's files on purpose. The check uses the ancestors that a root had when it became a
-//! root, even if it has moved since. That is sufficient, because a root cannot be moved into a
-//! workspace that does not already contain it.
+//! root, even if it has moved since. A root cannot be moved into a workspace that does not already
+//! contain it, and the gateway checks that a new root contains no root that has moved.
 
 use std::collections::{BTreeMap, BTreeSet};
 
