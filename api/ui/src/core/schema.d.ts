@@ -352,6 +352,7 @@ export interface components {
             LastUpdated: number;
             Policies?: components["schemas"]["serviceResourcePolicy"][];
             PoliciesContextEditable: boolean;
+            Revision: string;
             UserRole: boolean;
             Uuid: string;
         };
@@ -376,6 +377,7 @@ export interface components {
             LastUpdated: number;
             Notice?: string | null;
             PoliciesContextEditable: boolean;
+            Revision: string;
             RootDatasources: string[];
             RootNames: string[];
             RootUUIDs: string[];
@@ -867,6 +869,7 @@ export interface components {
             Owner: components["schemas"]["skepSharePerson"];
             Policies: components["schemas"]["serviceResourcePolicy"][];
             PoliciesContextEditable: boolean;
+            Revision: string;
             RootNodes: components["schemas"]["treeNode"][];
             Slug: string;
             Uuid: string;
