@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use axum::BoxError;
 use bytes::Buf;
 use http_body::{Body, Frame, SizeHint};
 use tokio::time::{Instant, sleep_until};
@@ -141,19 +142,19 @@ impl<B> CountedBody<B> {
     }
 }
 
-impl<B: Body + Unpin> Body for CountedBody<B> {
+impl<B: Body<Error: Into<BoxError>> + Unpin> Body for CountedBody<B> {
     type Data = B::Data;
-    type Error = B::Error;
+    type Error = BoxError;
 
     fn poll_frame(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<B::Data>, B::Error>>> {
+    ) -> Poll<Option<Result<Frame<B::Data>, BoxError>>> {
         let frame = Pin::new(&mut self.body).poll_frame(context);
         if frame.is_ready() {
             self.request.0.record_progress();
         }
-        let Self { request, watch, .. } = &mut *self;
+        let Self { body, request, watch } = &mut *self;
         match (&frame, watch.as_mut()) {
             (_, None) => {}
             (Poll::Pending, Some(watch)) => watch.drained(request.0.unclaimed_bytes()),
@@ -165,9 +166,13 @@ impl<B: Body + Unpin> Body for CountedBody<B> {
             // After an error, keep the watch. A reset stream still holds the frames that it had
             // received, until its body is dropped.
             (Poll::Ready(Some(Err(_))), Some(_)) => {}
-            (Poll::Ready(None), Some(_)) => *watch = None,
+            (Poll::Ready(None), Some(_)) if body.is_end_stream() => *watch = None,
+            // hyper reports a reset with NO_ERROR as a regular end, which would truncate a file.
+            (Poll::Ready(None), Some(_)) => {
+                return Poll::Ready(Some(Err("the client reset the stream".into())));
+            }
         }
-        frame
+        frame.map_err(Into::into)
     }
 
     fn is_end_stream(&self) -> bool {
@@ -184,9 +189,13 @@ mod tests {
     use std::sync::Arc;
     use std::time::Duration;
 
+    use axum::body::{Body, to_bytes};
     use tokio::time::Instant;
 
-    use super::{Activity, ProgressTimeouts};
+    use super::{Activity, CountedBody, ProgressTimeouts};
+    use crate::budget::Budget;
+    use crate::client_connection::ClientConnection;
+    use crate::server::unread_bytes::UnreadBytes;
 
     const TIMEOUTS: ProgressTimeouts =
         ProgressTimeouts { idle: Duration::from_millis(20), open: Duration::from_millis(200) };
@@ -209,5 +218,17 @@ mod tests {
             started.elapsed() >= TIMEOUTS.idle / 2 && !activity.is_stuck(),
             "the end of a request counts as progress"
         );
+    }
+
+    #[tokio::test]
+    async fn a_request_body_that_stops_without_its_end_fails() {
+        let request = Arc::new(Activity::new(TIMEOUTS)).begin();
+        let (budget, client) = (Budget::new(1, 0), ClientConnection::default());
+        let unread = UnreadBytes::new(budget, [192, 0, 2, 1].into(), client);
+        let reset = Body::from_stream(futures_util::stream::empty::<std::io::Result<String>>());
+        for (body, is_whole) in [(Body::empty(), true), (reset, false)] {
+            let body = CountedBody::new(body, Arc::clone(&request), Some(unread.watch()));
+            assert_eq!(to_bytes(Body::new(body), 1).await.is_ok(), is_whole);
+        }
     }
 }
