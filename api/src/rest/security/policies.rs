@@ -3,7 +3,7 @@
 //! Unknown fields are refused here. A rule whose misspelt conditions were ignored would apply to
 //! every request.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use axum::extract::Path;
 use serde::{Deserialize, Serialize};
@@ -13,11 +13,12 @@ use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     AuditSearch, PolicyCondition, PolicyGroupRecord, PolicyRule, ResourceGroup,
 };
-use skep_placement::ids::RecordId;
+use skep_placement::ids::{DatasourceId, EntryId, RecordId};
 use utoipa::ToSchema;
 
 use super::log_message::LogMessage;
 use super::{administrator, auditor, bad};
+use crate::app::Caller;
 use crate::error_code::Failure;
 use crate::rest::messages::{DoneResponse, RestError};
 use crate::rest::wire::{RestRequest, RestResult, answer, number, seconds};
@@ -155,7 +156,9 @@ pub(crate) async fn put_policy_group(request: RestRequest) -> RestResult {
         sent.uuid = repeated.unwrap_or_else(|| RecordId(service.draw_id())).to_string();
     }
     let group = sent.into_record(caller.view())?;
-    let stored = service.put_policy_group(caller.administer()?, group, context).await?;
+    check_new_folders(&caller, &group).await?;
+    let stored =
+        service.put_policy_group(caller.administer()?, group, &context.continued()).await?;
     Ok(answer(PolicyGroupMessage::of(caller.view(), stored)?))
 }
 
@@ -269,7 +272,7 @@ impl RuleMessage {
             description: self.description,
             allow: self.effect == "allow",
             subjects: subjects.collect::<Result<_, _>>()?,
-            resources: self.resources,
+            resources: with_roots(view, self.resources)?,
             actions: self.actions,
             conditions: conditions.collect(),
         })
@@ -293,6 +296,57 @@ impl RuleMessage {
             conditions: conditions.collect(),
         })
     }
+}
+
+fn folder_id(resource: &str) -> Option<RecordId> {
+    resource.strip_prefix("acl:")?.parse().ok()
+}
+
+/// Replaces the id of a workspace or cell with those of its roots. Clients know its top folder by
+/// that id, but rules match only entries.
+fn with_roots(view: &SystemView, resources: Vec<String>) -> Result<Vec<String>, Failure> {
+    let mut resolved = Vec::new();
+    for resource in resources {
+        let Some(workspace) = folder_id(&resource).map_or(Ok(None), |id| view.workspace(id))?
+        else {
+            resolved.push(resource);
+            continue;
+        };
+        for root in &workspace.roots {
+            if root.entry == EntryId::ROOT.0.as_slice() {
+                return Err(bad(format!(
+                    "{} covers a whole datasource, which a rule cannot name; choose a folder in \
+                     it, or attach the policy to the workspace's grants",
+                    workspace.slug
+                )));
+            }
+            resolved.push(format!("acl:{}", uuid_text(&root.entry)));
+        }
+    }
+    Ok(resolved)
+}
+
+/// Refuses a folder that does not exist, because its rule would protect nothing. A folder that the
+/// stored group already names may stay, since it can be restored.
+async fn check_new_folders(caller: &Caller, group: &PolicyGroupRecord) -> Result<(), Failure> {
+    let folders = |group: &PolicyGroupRecord| -> BTreeSet<RecordId> {
+        group.rules.iter().flat_map(|rule| &rule.resources).filter_map(|it| folder_id(it)).collect()
+    };
+    let stored = caller.view().policy_group(&group.uuid)?.unwrap_or_default();
+    'folders: for id in &folders(group) - &folders(&stored) {
+        let mut failure =
+            bad(format!("acl:{id} names no folder; /a/tree/stat shows a folder's id"));
+        for datasource in caller.view().datasources()? {
+            let (datasource, context) = (DatasourceId(datasource.id), caller.context().continued());
+            match caller.service().locate(datasource, EntryId(id.0), &context).await {
+                Ok(Some(_)) => continue 'folders,
+                Ok(None) => {}
+                Err(unavailable) => failure = unavailable,
+            }
+        }
+        return Err(failure);
+    }
+    Ok(())
 }
 
 /// Replaces the login in `user:<login>` with the id, so that a later user with that login inherits

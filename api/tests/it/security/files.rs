@@ -216,3 +216,20 @@ async fn a_copy_does_not_leave_out_a_file_that_its_user_can_see() {
     worker.stop().await;
     office.node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_rule_on_a_top_folder_binds_its_roots_or_is_refused() {
+    let office = with_files().await;
+    let (node, owner, bob) = (&office.node, &office.admin.token, &office.bob);
+    let cell = node.create_cell(owner, "Plans", &["common-files/d"], &[(&bob.id, "rw")]).await;
+    let rule = |id: &str| deny("user:bob", &format!("acl:{id}"), "read", always());
+    for id in [&office.uuid("").await, &bob.id] {
+        assert_eq!(office.attempt("PUT /a/policy", &rule(id)).await.status, 400);
+    }
+    let stored = office.store(&rule(&cell.uuid)).await;
+    let in_cell = format!("GET /dav/{}/open.txt", cell.slug);
+    office.expect(bob, &[(&in_cell, 404), ("GET ~/d/open.txt", 404)]).await;
+    office.expect(&office.admin, &[("DELETE ~/d", 204), ("DELETE ~/recycle_bin/d", 204)]).await;
+    office.store(&stored).await;
+    office.node.stop().await;
+}
