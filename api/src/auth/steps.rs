@@ -4,7 +4,7 @@
 
 use skep_metadata::state::people::profile_of;
 use skep_metadata::system_view::SystemView;
-use skep_metadata::wire::meta::v1::UserRecord;
+use skep_metadata::wire::meta::v1::{TokenKind, TokenRecord, UserRecord};
 use skep_placement::ids::RecordId;
 
 use crate::error_code::{ErrorCode, Failure};
@@ -61,10 +61,17 @@ pub(super) fn check_password_suffices(view: &SystemView, user: RecordId) -> Resu
     Err(Failure::new(ErrorCode::Unauthorized, why))
 }
 
-/// Refuses to renew a session whose account lacks a second factor that is now required.
-pub(crate) fn check_renewable(view: &SystemView, user: RecordId) -> Result<(), Failure> {
-    if view.factors(user)?.is_none() && requires_factor(view, &account(view, user)?)? {
-        let why = "a second factor is now required; sign in again to set it up";
+/// Refuses to renew a session that lacks a second factor that is now required. A factor that was
+/// set up later does not count, because the session may belong to a thief of the password. Personal
+/// tokens always pass.
+pub(crate) fn check_renewable(view: &SystemView, token: &TokenRecord) -> Result<(), Failure> {
+    let user = record_id(&token.user);
+    let has_factor = token.second_factor_at != 0 && view.factors(user)?.is_some();
+    if !has_factor
+        && token.kind() != TokenKind::Personal
+        && requires_factor(view, &account(view, user)?)?
+    {
+        let why = "a second factor is now required; sign in again to enter it or set it up";
         return Err(Failure::new(ErrorCode::Unauthorized, why));
     }
     Ok(())

@@ -215,8 +215,8 @@ impl Service {
         }
         let who = proof.who();
         // A session that may not be renewed must not be exchanged for a token that lasts longer.
-        if who.token(view)?.is_some_and(|token| token.kind() != TokenKind::Personal) {
-            steps::check_renewable(view, who.identity().user)?;
+        if let Some(token) = who.token(view)? {
+            steps::check_renewable(view, &token)?;
         }
         let issuer = binding_issuer(view, who)?.unwrap_or_default();
         let lifetime = request.sliding.or_else(|| {

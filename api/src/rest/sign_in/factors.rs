@@ -151,8 +151,13 @@ pub(super) async fn remove(uri: Uri, request: RestRequest) -> RestResult {
 }
 
 /// Checks the caller's password. A wrong password is not answered with 401, because clients react
-/// to 401 by signing out.
+/// to 401 by signing out. A session that has not passed a required factor cannot replace it.
 async fn check_password(caller: &Caller, password: String) -> Result<(), Failure> {
+    if let Some(token) = caller.who().token(caller.view())?
+        && caller.view().factors(caller.user())?.is_some()
+    {
+        steps::check_renewable(caller.view(), &token)?;
+    }
     let (authenticator, password) = (caller.app().authenticator(), Secret::new(password));
     match authenticator.by_password(caller.login(), &password, caller.sign_in_context()).await {
         Err(failure) if failure.code == ErrorCode::Unauthorized => {

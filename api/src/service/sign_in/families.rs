@@ -75,13 +75,13 @@ impl Service {
         // An access token must not be able to renew itself.
         let session = proof.who().token(view)?.filter(|token| token.kind() == TokenKind::Session);
         let session = session.ok_or_else(ticket::ended)?;
-        steps::check_renewable(view, proof.subject().0)?;
+        steps::check_renewable(view, &session)?;
         let access = self.draw_in(&session, TokenKind::Access, lifetime, context);
         self.store_token(&proof, access, context).await
     }
 
     /// Issues a sliding token with one scope, for an editor. It ends with the caller's session or
-    /// personal token.
+    /// personal token. If the caller sent a password instead, the token does not slide.
     pub(crate) async fn create_document_token(
         &self,
         proof: AccountProof,
@@ -95,13 +95,14 @@ impl Service {
             None => TokenRecord::default(),
         };
         let is_personal = used.kind() == TokenKind::Personal;
+        let sliding = proof.who().token_hash().map(|_| limits::DOCUMENT_LIFETIME);
         let parent = TokenRecord {
             issuer_hash: if is_personal { used.hash.clone() } else { Bytes::new() },
             user: user.id,
             user_revision: user.revision,
             label: scope.clone(),
             scopes: vec![scope],
-            auto_refresh_seconds: limits::DOCUMENT_LIFETIME.as_secs(),
+            auto_refresh_seconds: sliding.unwrap_or_default().as_secs(),
             ..used
         };
         let token = self.draw_in(&parent, TokenKind::Document, limits::DOCUMENT_LIFETIME, context);

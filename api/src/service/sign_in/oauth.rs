@@ -41,7 +41,7 @@ impl Service {
         issuer: &str,
         context: &RequestContext,
     ) -> Result<ClientTokens, Failure> {
-        steps::check_renewable(view, proof.subject().0)?;
+        steps::check_renewable(view, &ticket.record)?;
         // Sign the ID token before using up the ticket, so that the client can retry if signing
         // fails.
         let claims = id_token::claims(&proof, view, ticket, issuer)?;
@@ -75,10 +75,7 @@ impl Service {
             let why = "the code is for another application, or its code_verifier is wrong";
             return Err(Failure::new(ErrorCode::Unauthorized, why));
         }
-        steps::check_renewable(
-            &self.metadata().system(context.deadline()).await?,
-            proof.subject().0,
-        )?;
+        steps::check_renewable(&self.metadata().system(context.deadline()).await?, &code.record)?;
         let session = self.draw_in(&code.record, TokenKind::Session, lifetime, context);
         let stamp = self.spend(&proof, code, &[&session], String::new(), context).await?;
         Ok(session.stored_at(stamp))

@@ -150,6 +150,13 @@ async fn a_required_factor_is_set_up_before_the_session_begins() {
     let codes = answer_step(&node, &page, ("code", &code)).await;
     let cookie = cookie_of(&answer_step(&node, &codes, ("code", "")).await);
     assert_eq!(renew(&node, &cookie).await.status, 200);
+    assert_eq!(renew(&node, &old).await.status, 401, "it began with the password alone");
+    for (path, body) in [
+        ("/a/auth/token/personal", json!({})),
+        ("/a/skep/factors/remove", json!({"Password": PASSWORD})),
+    ] {
+        assert_eq!(node.status_as(&admin, "POST", path, body).await, 401, "{path}");
+    }
     assert_eq!(answer_step(&node, &late, ("code", &late_code)).await.status, 403);
     assert_eq!(sign_in_with(&node, &between(&codes.text(), "<li>", '<')).await, 303);
     node.stop().await;
