@@ -237,3 +237,19 @@ async fn a_link_is_not_narrowed_by_naming_another_path() {
     }
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn read_only_default_rights_also_limit_the_guests_of_a_user() {
+    let office = Office::with(&[]).await;
+    let Office { node, admin, bob, .. } = &office;
+    let guest = node.external(bob, "guest").await;
+    let role = node.role(json!({"Label": "Guests", "AutoApplies": ["shared"]})).await;
+    let id = text_of(&put_workspace(&office, two_roots(), "rw").await["UUID"]);
+    for action in ["read", "write"] {
+        node.call_as(admin, "PUT", "/a/acl", acl_row(&role, action, &id, &id)).await;
+    }
+    office.expect(&guest, "PUT both/one/a x 201").await;
+    put_workspace(&office, two_roots(), "r").await;
+    office.expect(&guest, "GET both/one/a 200\nPUT both/one/a x 403").await;
+    office.node.stop().await;
+}

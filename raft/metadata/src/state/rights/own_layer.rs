@@ -124,6 +124,7 @@ impl Evaluation<'_> {
 
     /// Withholds from an external user whatever a grant withholds from its owner. Otherwise a user
     /// who has been shut out could create an account, and get in by a role of all external users.
+    /// The workspace's default permission counts as a grant.
     /// A personal row of the external user makes an exception for its own entry.
     fn add_owner_limits(
         &self,
@@ -133,10 +134,15 @@ impl Evaluation<'_> {
         workspace: &WorkspaceRecord,
         root: &WorkspaceRoot,
     ) -> Result<(), StateError> {
-        if cache::grants(self.view, &owner, workspace)?.is_empty() {
+        let default =
+            Some(default_rights(&owner, workspace)).filter(|it| ![0, bits::ALL].contains(it));
+        if default.is_none() && cache::grants(self.view, &owner, workspace)?.is_empty() {
             return Ok(());
         }
         let (owner, mut draft) = (Arc::new(owner), self.draft_limits(root));
+        if let Some(default) = default {
+            draft.set(None, default, || Cause::DefaultPermission);
+        }
         let principal = &Principal::User(Arc::clone(&owner));
         let as_owner = Evaluation { principal, rules: Arc::clone(&self.rules), ..*self };
         as_owner.add_ordered_grants(layers, &mut draft, &owner, workspace, root)?;
