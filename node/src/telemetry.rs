@@ -89,7 +89,7 @@ pub fn check_filter(filter: &str) -> Result<(), InvalidFilter> {
 /// # Errors
 /// [`InvalidFilter`] if the filter cannot be parsed.
 pub fn init_logging(options: &LoggingOptions) -> Result<(), InvalidFilter> {
-    let parsed = EnvFilter::try_new(with_quiet_consensus(&options.filter));
+    let parsed = EnvFilter::try_new(with_quiet_libraries(&options.filter));
     let filter = parsed.map_err(|error| InvalidFilter {
         filter: options.filter.clone(),
         why: error.to_string(),
@@ -114,8 +114,9 @@ pub fn init_logging(options: &LoggingOptions) -> Result<(), InvalidFilter> {
 }
 
 /// Limits the consensus library to warnings under a plain `info` filter, where it is too verbose.
-fn with_quiet_consensus(filter: &str) -> String {
-    if filter == "info" { "info,openraft=warn".to_owned() } else { filter.to_owned() }
+/// The warnings of the HTTP/2 library are left out, because any stranger can cause them.
+fn with_quiet_libraries(filter: &str) -> String {
+    if filter == "info" { "info,openraft=warn,h2=error".to_owned() } else { filter.to_owned() }
 }
 
 /// The process's metrics.

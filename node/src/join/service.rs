@@ -249,7 +249,7 @@ fn check(request: &JoinRequest) -> Result<(), Status> {
         }
     }
     if request.version != env!("CARGO_PKG_VERSION") {
-        tracing::info!(
+        tracing::debug!(
             name = %request.name,
             version = %request.version,
             "a node with a different version is joining"
