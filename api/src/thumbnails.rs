@@ -14,6 +14,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use skep_metadata::wire::meta::v1::ContentQuery;
 use skep_placement::ids::{DatasourceId, RecordId};
+use skep_raft::fair_share::PeerCall;
 use skep_raft::workers::WorkerName;
 use tokio::time::timeout;
 
@@ -104,10 +105,11 @@ impl Thumbnails {
         let hasher = BuildHasherDefault::<DefaultHasher>::new();
         let nodes = others.into_iter().chain([own]);
         let maker = nodes.max_by_key(|node| hasher.hash_one((node.0, job.key))).unwrap_or(own);
-        if maker != own
-            && let Some(made) = port.ask_peer(maker, PeerRequest::Thumbnail(job.clone())).await
-        {
-            return Ok(made);
+        if maker != own {
+            let _turn = PeerCall::Thumbnail.turn().await;
+            if let Some(made) = port.ask_peer(maker, PeerRequest::Thumbnail(job.clone())).await {
+                return Ok(made);
+            }
         }
         self.make(job).await
     }

@@ -103,7 +103,14 @@ pub struct NodePeers {
 struct PeerPool {
     tls: Arc<NodeTls>,
     book: Arc<AddressBook>,
-    channels: Mutex<BTreeMap<NodeId, Channel>>,
+    channels: Mutex<BTreeMap<(NodeId, Traffic), Channel>>,
+}
+
+/// The kinds of calls that have separate connections.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Traffic {
+    Control,
+    ForClients,
 }
 
 impl fmt::Debug for NodePeers {
@@ -127,8 +134,12 @@ impl NodePeers {
     /// # Errors
     /// [`DialError::UnknownAddress`] until the node is in the cluster map or the configuration.
     pub fn channel(&self, node: NodeId) -> Result<Channel, DialError> {
+        self.channel_of(node, Traffic::Control)
+    }
+
+    fn channel_of(&self, node: NodeId, traffic: Traffic) -> Result<Channel, DialError> {
         let mut channels = self.shared.channels.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(channel) = channels.get(&node) {
+        if let Some(channel) = channels.get(&(node, traffic)) {
             return Ok(channel.clone());
         }
         if self.shared.book.get(node).is_none() {
@@ -140,7 +151,7 @@ impl NodePeers {
             async move { shared.dial(node, Alpn::Control).await.map(TokioIo::new) }
         });
         let channel = endpoint().connect_with_connector_lazy(connector);
-        channels.insert(node, channel.clone());
+        channels.insert((node, traffic), channel.clone());
         Ok(channel)
     }
 
@@ -171,6 +182,11 @@ impl PeerPool {
 impl skep_raft::options::Peers for NodePeers {
     fn channel(&self, node: NodeId) -> Result<Channel, PeerError> {
         NodePeers::channel(self, node).map_err(|error| PeerError { node, why: error.to_string() })
+    }
+
+    fn channel_for_clients(&self, node: NodeId) -> Result<Channel, PeerError> {
+        let channel = self.channel_of(node, Traffic::ForClients);
+        channel.map_err(|error| PeerError { node, why: error.to_string() })
     }
 
     fn known(&self) -> Vec<NodeId> {

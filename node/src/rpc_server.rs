@@ -167,6 +167,9 @@ impl RpcServer {
         let for_nodes = tonic::transport::Server::builder()
             .http2_keepalive_interval(Some(KEEP_ALIVE_INTERVAL))
             .http2_keepalive_timeout(Some(KEEP_ALIVE_TIMEOUT))
+            // A node cancels a call whenever its client hangs up. That must not close a connection
+            // that others share.
+            .http2_max_pending_accept_reset_streams(Some(usize::MAX))
             .initial_stream_window_size(STREAM_WINDOW_BYTES)
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
             .serve_with_incoming_shutdown(

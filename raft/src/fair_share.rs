@@ -20,6 +20,7 @@
 
 mod connection_meter;
 mod ledger;
+mod peer_calls;
 #[cfg(test)]
 mod tests;
 
@@ -39,6 +40,7 @@ use tokio::time::{Instant, sleep};
 pub use self::connection_meter::ConnectionMeter;
 use self::ledger::{AccountShare, WorkKind};
 pub use self::ledger::{FairShares, StrangerWork};
+pub use self::peer_calls::PeerCall;
 use crate::consensus::limits;
 
 tokio::task_local! {
@@ -277,8 +279,9 @@ pub(crate) async fn pause_within(deadline: Option<Instant>) {
 /// # Errors
 /// The work panicked.
 ///
-/// # Cancel safety Work that has started runs to its end, even if the future is dropped. Until then
-/// it occupies its thread and is charged to the account.
+/// # Cancel safety
+/// Work that has started runs to its end, even if the future is dropped. Until then it occupies its
+/// thread and is charged to the account.
 pub async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, JoinError> {

@@ -31,6 +31,15 @@ pub trait Peers: Send + Sync {
     /// The node has no known address.
     fn channel(&self, node: NodeId) -> Result<Channel, PeerError>;
 
+    /// Returns a channel for calls that are made for clients. It should have its own connection, so
+    /// that their replies do not delay heartbeats.
+    ///
+    /// # Errors
+    /// The node has no known address.
+    fn channel_for_clients(&self, node: NodeId) -> Result<Channel, PeerError> {
+        self.channel(node)
+    }
+
     /// Lists the nodes that can be reached without a readable replica of the system group.
     fn known(&self) -> Vec<NodeId> {
         Vec::new()

@@ -26,13 +26,15 @@ mod status;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use futures_util::future::join_all;
 use harness::{
     Cluster, DATA, Settings, create_folder, has_folder, later, make_folder, soon, until,
 };
 use skep_metadata::wire::meta::v1::{Proposal, outcome};
-use skep_placement::ids::{GroupId, NodeId};
+use skep_placement::ids::{GroupId, NodeId, RecordId};
 use skep_raft::errors::{ProposeError, QueryError};
+use skep_raft::fair_share::{FairShares, Meter, PeerCall};
 use skep_raft::options::Peers as _;
 use skep_raft::wire::raft::v1::metadata_client::MetadataClient;
 use skep_raft::wire::raft::v1::raft_client::RaftClient;
@@ -176,6 +178,15 @@ async fn a_node_without_a_replica_reads_and_writes() {
         has_folder(outside[1], "here", later()).await.unwrap(),
         "another node without a replica reads the write"
     );
+    let queued = async {
+        let calls = [PeerCall::Lookup(DATA), PeerCall::Scan(DATA)].repeat(100);
+        let take = |call: PeerCall| tokio::task::unconstrained(call.turn()).now_or_never();
+        let turns: Vec<_> = calls.into_iter().filter_map(take).collect();
+        assert!(has_folder(outside[1], "here", soon()).await.is_err(), "no turn is free");
+        drop(turns);
+        assert!(has_folder(outside[1], "here", later()).await.unwrap());
+    };
+    Meter::of_account(&FairShares::default(), RecordId([1; 16])).run(Box::pin(queued)).await;
     let missing = outside[0].metadata.propose(GroupId(99), create_folder("x", 9), later()).await;
     assert_eq!(missing, Err(ProposeError::NoSuchGroup(GroupId(99))), "a group that is not there");
     cluster.close().await;

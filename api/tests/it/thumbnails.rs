@@ -73,3 +73,28 @@ async fn one_users_thumbnails_do_not_delay_anothers_and_failing_peers_are_replac
     assert_eq!((report().done, report().queue), (7, 0));
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_account_asks_other_nodes_for_only_a_few_thumbnails_at_once() {
+    let port = Arc::new(FakePort::default());
+    port.peers.lock().unwrap().extend((2..2_000).map(|node| (NodeId(node), BTreeMap::new())));
+    port.peers_held.send_replace(true);
+    let node = Node::start_behind(Arc::clone(&port)).await;
+    let (admin, alice) = (node.token().await, node.session_of("alice").await);
+    node.dav("PUT", "/dav/common-files/a", &[], "x").await;
+    let get = async |token: &str| {
+        node.rest(token, "GET", "/a/skep/thumbnail/common-files/a", &Value::Null).await
+    };
+    let open = || port.peers_held.receiver_count();
+    tokio::select! {
+        _ = join_all([&admin, &alice].repeat(50).into_iter().map(|token| get(token))) => {
+            panic!("the calls are held");
+        }
+        () = async {
+            node.eventually("calls of both accounts", async || open() >= 16).await;
+            node.dav("PUT", "/dav/common-files/b", &[], "x").await;
+            assert_eq!(open(), 16);
+        } => {}
+    }
+    node.stop().await;
+}

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use skep_api::app::App;
 use skep_api::peer_requests::PeerRequest;
 use skep_placement::ids::NodeId;
+use skep_raft::options::Peers;
 use tonic::{Request, Status};
 
 use super::wire::admin_client::AdminClient;
@@ -15,7 +16,7 @@ use crate::peers::NodePeers;
 /// Returns a node's answer, or `None` if the call failed.
 pub(crate) async fn ask(peers: &NodePeers, node: NodeId, request: PeerRequest) -> Option<Bytes> {
     let request = AskPeerRequest { json: serde_json::to_string(&request).ok()? };
-    let client = AdminClient::new(peers.channel(node).ok()?);
+    let client = AdminClient::new(peers.channel_for_clients(node).ok()?);
     let reply = client.max_decoding_message_size(RESULT_BYTES_MAX).ask_peer(request).await;
     let reply = reply.inspect_err(|error| tracing::debug!(%node, %error, "a peer did not help"));
     Some(reply.ok()?.into_inner().body)

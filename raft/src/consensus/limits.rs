@@ -11,6 +11,12 @@ pub const INLINE_READS_MAX: usize = 128;
 /// The maximum number of requests that one account has in flight on a node.
 pub const ACCOUNT_REQUESTS_MAX: usize = 1_024;
 
+/// The number of lookups in one group that an account has open at other nodes.
+pub const ACCOUNT_PEER_LOOKUPS_MAX: usize = 64;
+
+/// The same for each kind of call whose reply can have several MiB.
+pub const ACCOUNT_PEER_LARGE_CALLS_MAX: usize = 8;
+
 /// The number of reads of the system group after which a request lets other tasks run.
 pub const POLL_READS_BEFORE_YIELD: usize = 20_000;
 /// The number of such reads at which a request fails if it has not let others run in between.

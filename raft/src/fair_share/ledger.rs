@@ -17,6 +17,7 @@ use skep_placement::ids::RecordId;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep_until};
 
+use super::peer_calls::PeerCallQueues;
 use crate::consensus::limits;
 
 /// The shares of all accounts on one node. Clones share them.
@@ -52,6 +53,7 @@ pub(super) struct AccountShare {
     pub(super) account: RecordId,
     pub(super) requests: AtomicUsize,
     pub(super) threads: Arc<Semaphore>,
+    pub(super) peer_calls: PeerCallQueues,
     /// The time at which all work so far will have been paid off.
     paid_at: AtomicU64,
     /// The queue of the account's paused tasks.
@@ -261,6 +263,7 @@ impl AccountShare {
             account,
             requests: AtomicUsize::new(0),
             threads: Arc::new(Semaphore::new(threads)),
+            peer_calls: PeerCallQueues::default(),
             paid_at: AtomicU64::new(0),
             paused: tokio::sync::Mutex::default(),
             crowd,

@@ -29,6 +29,8 @@ pub(crate) struct FakePort {
     pub(crate) protocols: ProtocolMeters,
     /// The sizes of the files that have been converted, in order.
     pub(crate) converted: Mutex<Vec<usize>>,
+    /// The calls to peers wait while this is true. Each open call is one of its receivers.
+    pub(crate) peers_held: tokio::sync::watch::Sender<bool>,
 }
 
 impl Node {
@@ -102,6 +104,7 @@ impl NodePort for FakePort {
 
     fn ask_peer(&self, node: NodeId, request: PeerRequest) -> BoxFuture<'_, Option<Bytes>> {
         Box::pin(async move {
+            self.peers_held.subscribe().wait_for(|held| !held).await.ok()?;
             let PeerRequest::Asset(path) = request else { return None };
             Some(self.peers.lock().ok()?.get(&node)?.get(&path).cloned().unwrap_or_default())
         })

@@ -17,6 +17,7 @@ use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::query::What;
 use skep_metadata::wire::meta::v1::{Answer, Query, answer};
 use skep_placement::ids::{GroupId, NodeId, RaftId};
+use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::brief_state::BriefState;
@@ -26,7 +27,7 @@ use crate::consensus::limits;
 use crate::consensus::placement::directory::Directory;
 use crate::consensus::replica::Replica;
 use crate::errors::QueryError;
-use crate::fair_share;
+use crate::fair_share::{self, PeerCall};
 use crate::wire::raft::v1::metadata_client::MetadataClient;
 use crate::wire::raft::v1::{QueryRequest, Status};
 
@@ -137,7 +138,7 @@ impl Context {
                 }
             }
             if !holders.is_empty() {
-                match Box::pin(self.query_any(holders, group, &query, deadline)).await {
+                match Box::pin(self.query_in_turn(holders, group, &query, deadline)).await {
                     Ok(answer) => return Ok(answer),
                     Err(failed) => why = failed,
                 }
@@ -191,6 +192,27 @@ impl Context {
         Ok(found)
     }
 
+    /// Asks other nodes once it is the account's turn. This runs in a task of its own, so that a
+    /// response that a slow client has stopped reading does not keep the turn.
+    async fn query_in_turn(
+        self: &Arc<Self>,
+        nodes: Vec<NodeId>,
+        group: GroupId,
+        query: &Arc<Query>,
+        deadline: Instant,
+    ) -> Result<Answer, String> {
+        let call =
+            if is_cheap_query(query) { PeerCall::Lookup(group) } else { PeerCall::Scan(group) };
+        let (context, query, mut task) = (Arc::clone(self), Arc::clone(query), JoinSet::new());
+        task.spawn(fair_share::inherit(async move {
+            let _turn = tokio::time::timeout_at(deadline, call.turn())
+                .await
+                .map_err(|_elapsed| "the account's earlier queries are still running")?;
+            context.query_any(nodes, group, &query, deadline).await
+        }));
+        task.join_next().await.and_then(Result::ok).ok_or("the query was interrupted")?
+    }
+
     /// Asks the nodes in turn, beginning with the one that answered last, and returns the first
     /// answer. A silent node may be dead or only slow, so the call to it keeps running while the
     /// next node is asked.
@@ -230,7 +252,7 @@ impl Context {
         query: Query,
         deadline: Instant,
     ) -> Result<Answer, String> {
-        let channel = self.peers.channel(node).map_err(|error| error.to_string())?;
+        let channel = self.peers.channel_for_clients(node).map_err(|error| error.to_string())?;
         let left = deadline.saturating_duration_since(Instant::now());
         let request = QueryRequest {
             envelope: Some(self.envelope(group, RaftId(0), RaftId(0))),
