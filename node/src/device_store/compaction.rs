@@ -150,6 +150,12 @@ impl Compactor {
         }
         let segment = self.shared.segments.get(number)?;
         let plan = self.plan(&segment)?;
+        if self.shared.segments.is_unread(number) {
+            // The node reopens the device, and the new index has the records that were skipped.
+            self.shared
+                .fail_index(&format!("segment {number} is readable again and must be indexed"));
+            return Ok(());
+        }
         if choice.is_futile(number, &plan, &self.shared) {
             return Ok(());
         }

@@ -3,6 +3,10 @@
 //! Every record that recovery accepts is durable, because the newest segments are synced, dropped
 //! from the page cache and reread before any request is served. Only these segments can have a torn
 //! tail, which is truncated. All other damage is reported.
+//!
+//! Invariant: a record is never taken for deleted because it could not be read. A segment that gave
+//! read errors is marked, and the index is rebuilt once it is readable. So it is if a segment that
+//! was missing has returned.
 
 mod intake;
 mod tail;
@@ -17,7 +21,8 @@ use super::events::{DeviceEvent, Events};
 use super::index::{IndexedPosition, ShardIndex};
 use super::limits::FLUSH_BYTES_FREE;
 use super::options::DeviceOptions;
-use super::record::Location;
+use super::record::{Location, RecordKind};
+use super::scan::{ScanItem, SegmentScan};
 use super::segment::{DATA_START, RecordFault, Segment, SegmentClass, is_damage};
 use super::segment_set::SegmentSet;
 use intake::Intake;
@@ -59,6 +64,9 @@ pub(super) fn recover(
     let folder = options.folder.as_path();
     let index_failed = |source| OpenError::Index { folder: folder.to_owned(), source };
     let (index, is_rebuild) = open_index(options, segments, events)?;
+    if is_rebuild {
+        segments.clear_unread().map_err(|source| OpenError::io(folder, source))?;
+    }
     let positions = index.ledger().positions;
     let mut appender = Appender {
         buffer: AlignedBuffer::default(),
@@ -182,7 +190,8 @@ fn open_index(
     Ok((index, true))
 }
 
-/// Returns whether every segment known to the index exists and reaches the indexed position.
+/// Returns whether every segment known to the index exists and reaches the indexed position, and
+/// the index knows every older segment that holds shards.
 fn fits(index: &ShardIndex, segments: &SegmentSet, events: &Events) -> bool {
     let ledger = index.ledger();
     let mut fits = true;
@@ -202,7 +211,28 @@ fn fits(index: &ShardIndex, segments: &SegmentSet, events: &Events) -> bool {
         // A damaged header is reported when the segment is read.
         Err(_damaged) => false,
     };
-    fits && !ledger.positions.iter().flatten().any(is_short)
+    let mut classes = [SegmentClass::Large, SegmentClass::Small].into_iter().zip(ledger.positions);
+    let has_returned = classes.any(|(class, position)| {
+        segments.numbers(class).into_iter().any(|number| {
+            position.is_some_and(|position| number < position.segment)
+                && !ledger.segments.contains_key(&number)
+                && !segments.is_unread(number)
+                && segments.emptying() != Some(number)
+                && may_hold_shards(segments, number)
+        })
+    });
+    fits && !has_returned && !ledger.positions.iter().flatten().any(is_short)
+}
+
+fn may_hold_shards(segments: &SegmentSet, number: u64) -> bool {
+    let segment = match segments.get(number) {
+        Ok(segment) => segment,
+        Err(fault) => return matches!(fault, RecordFault::Io(_)),
+    };
+    let Ok(length) = segment.file.length() else { return true };
+    let mut scan = SegmentScan::new(&segment, DATA_START, length);
+    scan.any(|it| matches!(it, ScanItem::Record { header, .. } if header.kind == RecordKind::Shard))
+        || scan.tail().unreadable
 }
 
 /// The part of a class that remains after its sealed segments are replayed.
@@ -239,6 +269,9 @@ fn read_class(
             Err(RecordFault::Io(source)) if !is_damage(&source) => {
                 return Err(OpenError::io(folder, source));
             }
+            Err(RecordFault::Io(_)) => intake
+                .report_unread(Location { segment: number, offset: 0 })
+                .map_err(|source| OpenError::io(folder, source))?,
             Err(_damaged) => intake.report(None, Location { segment: number, offset: 0 }),
         }
     }

@@ -181,17 +181,18 @@ impl Segment {
     /// Opens a segment file and reads its header from either copy.
     pub(super) fn open(files: &dyn DeviceFiles, path: &Path) -> Result<Segment, RecordFault> {
         let file = files.open(path)?;
-        let mut copy = [0; LENGTH];
+        let (mut copy, mut failure) = ([0; LENGTH], RecordFault::Segment);
         for at in COPIES_AT {
             let read = file.read_exact_at(&mut copy, at).map_err(missing_is(RecordFault::Segment));
             match read.map(|()| SegmentHeader::decode(&copy)) {
                 Ok(Some(header)) => return Ok(Segment { header, file }),
                 // Recovery skips a damaged segment, so a transient error must not count as damage.
                 Err(fault) if !fault.is_damage() => return Err(fault),
+                Err(unreadable @ RecordFault::Io(_)) => failure = unreadable,
                 Ok(None) | Err(_) => {}
             }
         }
-        Err(RecordFault::Segment)
+        Err(failure)
     }
 
     /// Creates a segment file durably.

@@ -2,7 +2,7 @@
 //!
 //! Segment numbers increase and are never reused, so a location always identifies the same record.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -18,6 +18,8 @@ use super::segment::{
 /// The file name suffixes of a segment and of the marker showing that it is being emptied.
 const SUFFIX: &str = ".seg";
 const MARK_SUFFIX: &str = ".emptying";
+/// The suffix of the marker showing that recovery could not read all of a segment.
+const UNREAD_SUFFIX: &str = ".unread";
 
 /// The subfolder of a device that holds the segments.
 pub(super) const SEGMENT_FOLDER: &str = "segments";
@@ -40,6 +42,8 @@ struct SegmentSetState {
     used_before: u64,
     /// The segment being emptied. Its marker file is created before any record is copied.
     emptying: Option<u64>,
+    /// The segments that may hold live records which the index lacks.
+    unread: BTreeSet<u64>,
     /// The number of segments removed since the device was opened.
     removed: u64,
 }
@@ -68,7 +72,7 @@ impl SegmentSet {
         let folder = device_folder.join(SEGMENT_FOLDER);
         std::fs::create_dir_all(&folder)?;
         let mut known = BTreeMap::new();
-        let mut marks = Vec::new();
+        let (mut marks, mut unread) = (Vec::new(), BTreeSet::new());
         for file in std::fs::read_dir(&folder)? {
             let file = file?;
             let name = file.file_name();
@@ -80,6 +84,9 @@ impl SegmentSet {
                     parse_segment_name(&format!("{marked}{SUFFIX}"))
                         .map(|(_class, number)| (number, file.path())),
                 );
+            } else if let Some(marked) = name.strip_suffix(UNREAD_SUFFIX) {
+                let segment = parse_segment_name(&format!("{marked}{SUFFIX}"));
+                unread.extend(segment.map(|(_class, number)| number));
             } else if let Some((class, number)) = parse_segment_name(name) {
                 known.insert(number, class);
             }
@@ -92,7 +99,8 @@ impl SegmentSet {
                 std::fs::remove_file(mark)?;
             }
         }
-        let state = Mutex::new(SegmentSetState { known, emptying, ..SegmentSetState::default() });
+        let state =
+            Mutex::new(SegmentSetState { known, emptying, unread, ..SegmentSetState::default() });
         Ok(Self { folder, identity, files, open_max, state })
     }
 
@@ -190,18 +198,39 @@ impl SegmentSet {
             self.emptying().is_none_or(|emptying| emptying == number),
             "only one segment may be emptied at a time"
         );
-        let Some(mark) = self.path(number).map(|path| path.with_extension(&MARK_SUFFIX[1..]))
-        else {
-            return Ok(());
-        };
-        match self.files.create(&mark) {
-            Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),
-            _created_now_or_before => {}
-        }
+        let Some(path) = self.path(number) else { return Ok(()) };
+        self.create_marker(&path, MARK_SUFFIX)?;
         // Set this before the sync, which may fail. No other segment may get a marker while this
         // one exists, because startup honors only one marker.
         self.state().emptying = Some(number);
         sync_folder(&self.folder)
+    }
+
+    fn create_marker(&self, segment: &Path, suffix: &str) -> io::Result<()> {
+        match self.files.create(&segment.with_extension(&suffix[1..])) {
+            Err(error) if error.kind() != io::ErrorKind::AlreadyExists => Err(error),
+            _created_now_or_before => Ok(()),
+        }
+    }
+
+    /// Durably marks a segment that gave read errors. Call this before the index moves past it.
+    pub(super) fn mark_unread(&self, number: u64) -> io::Result<()> {
+        let Some(path) = self.path(number) else { return Ok(()) };
+        self.create_marker(&path, UNREAD_SUFFIX)?;
+        self.state().unread.insert(number);
+        sync_folder(&self.folder)
+    }
+
+    /// Returns true if a segment may hold live records that the index lacks.
+    pub(super) fn is_unread(&self, number: u64) -> bool {
+        self.state().unread.contains(&number)
+    }
+
+    /// Removes these marks, because all segments are about to be read again.
+    pub(super) fn clear_unread(&self) -> io::Result<()> {
+        let unread = std::mem::take(&mut self.state().unread);
+        let mut paths = unread.into_iter().filter_map(|number| self.path(number));
+        paths.try_for_each(|path| self.files.remove(&path.with_extension(&UNREAD_SUFFIX[1..])))
     }
 
     /// Removes a segment that the index no longer references. Open handles stay readable.

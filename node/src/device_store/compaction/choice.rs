@@ -67,8 +67,9 @@ impl SegmentPicker {
         self.failed.insert(number, Instant::now());
     }
 
-    /// Returns the segment whose compaction is unfinished, or else the oldest one that is worth
-    /// compacting. A segment is returned only if the disk has room for copies of its live records.
+    /// Returns the segment whose compaction is unfinished, or else one that recovery could not
+    /// read, or else the oldest one that is worth compacting. A segment is returned only if the
+    /// disk has room for copies of its live records.
     pub(super) fn next(&mut self, shared: &DeviceContext) -> io::Result<Option<u64>> {
         let space = shared.files.space(&shared.folder)?;
         let candidates = self.candidates(shared);
@@ -84,7 +85,8 @@ impl SegmentPicker {
             let begun = candidates.iter().find(|candidate| candidate.number == begun);
             return Ok(begun.filter(can_begin).map(|candidate| candidate.number));
         }
-        Ok(worthy.filter(can_begin).map(|candidate| candidate.number).next())
+        let unread = candidates.iter().filter(|it| shared.segments.is_unread(it.number));
+        Ok(unread.chain(worthy).find(can_begin).map(|candidate| candidate.number))
     }
 
     fn candidates(&mut self, shared: &DeviceContext) -> Vec<SegmentCandidate> {

@@ -130,6 +130,12 @@ impl<'a> Intake<'a> {
         self.report(shard.map(|header| header.shard.key()), location);
     }
 
+    /// Reports a read error, which may be transient, and marks its segment.
+    pub(super) fn report_unread(&mut self, location: Location) -> std::io::Result<()> {
+        self.report(None, location);
+        self.segments.mark_unread(location.segment)
+    }
+
     pub(super) fn report(&mut self, shard: Option<ShardKey>, location: Location) {
         self.corrupt += 1;
         self.events.send(DeviceEvent::Corrupt { device: self.events.device, shard, location });

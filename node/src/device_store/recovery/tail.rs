@@ -58,7 +58,9 @@ pub(super) fn read_sealed(
         }
     }
     let tail = scan.tail();
-    if tail.garbage || tail.unreadable {
+    if tail.unreadable {
+        intake.report_unread(place(last_end))?;
+    } else if tail.garbage {
         intake.report(None, place(last_end));
     }
     Ok(())
@@ -109,8 +111,12 @@ pub(super) fn read_newest(
                 let is_completed =
                     fault.is_some() && complete_copy(segment, offset, &header, intake)?;
                 if let Some(fault) = fault.filter(|_fault| !is_completed) {
-                    is_unreadable |= matches!(fault, RecordFault::Io(_));
-                    suspects.push(SuspectRegion { offset, header: Some(header) });
+                    if matches!(fault, RecordFault::Io(_)) {
+                        // The record may be intact, so it must not get a tombstone.
+                        is_unreadable = true;
+                    } else {
+                        suspects.push(SuspectRegion { offset, header: Some(header) });
+                    }
                     continue;
                 }
                 for SuspectRegion { offset, header } in suspects.drain(..) {
@@ -123,7 +129,7 @@ pub(super) fn read_newest(
     }
     let tail = scan.tail();
     if is_unreadable || tail.unreadable {
-        intake.report(None, place(good_end));
+        intake.report_unread(place(good_end))?;
         return Ok(SegmentEnd { end: good_end, is_whole: false });
     }
     let is_torn = tail.garbage || !suspects.is_empty();

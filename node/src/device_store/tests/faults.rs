@@ -20,6 +20,8 @@ pub(super) struct FileFaults {
     pub(super) sync_error: Option<i32>,
     pub(super) write_error: Option<i32>,
     pub(super) read_error: Option<i32>,
+    /// Reads that end at or before this offset are exempt from `read_error`.
+    pub(super) readable_bytes: u64,
     pub(super) free_bytes: Option<u64>,
     pub(super) syncs: u64,
     /// The number of modifying operations until a simulated crash. All later ones fail.
@@ -108,7 +110,9 @@ impl DeviceFiles for FaultyFiles {
 
 impl SegmentFile for FaultyFile {
     fn read_exact_at(&self, bytes: &mut [u8], offset: u64) -> io::Result<()> {
-        fault(self.files.plan().read_error)?;
+        if offset + bytes.len() as u64 > self.files.plan().readable_bytes {
+            fault(self.files.plan().read_error)?;
+        }
         self.inner.read_exact_at(bytes, offset)
     }
 

@@ -100,3 +100,48 @@ async fn an_append_does_not_hide_that_a_segment_was_truncated() {
     file.set_length(8_300).expect("truncated");
     assert!(matches!(store.put(shard(2, 300)).await, Err(PutError::Failed { .. })));
 }
+
+/// Stores three shards, each in a segment of its own, and crashes.
+async fn with_three_segments() -> (TestDevice, [ShardRecord; 3]) {
+    let (bench, records) = (TestDevice::new(), [1, 2, 3].map(|number| shard(number, 400_000)));
+    let store = bench.open();
+    for record in &records {
+        store.put(record.clone()).await.expect("stored");
+    }
+    store.crash().await;
+    (bench, records)
+}
+
+#[tokio::test]
+async fn shards_that_were_unreadable_at_one_start_are_found_again() {
+    // The errors begin in the header of a segment, in that of a record, and in a payload.
+    for readable_bytes in [0, 8_192, 100_000] {
+        let (mut bench, records) = with_three_segments().await;
+        bench.lose_index();
+        bench.files.plan().readable_bytes = readable_bytes;
+        bench.files.plan().read_error = Some(rustix::io::Errno::IO.raw_os_error());
+        bench.open().crash().await;
+        bench.files.plan().read_error = None;
+        bench.taken_events();
+        bench.compaction_interval = Duration::from_millis(1);
+        let store = bench.open();
+        let event = tokio::time::timeout(Duration::from_secs(20), bench.events.recv()).await;
+        assert!(matches!(event, Ok(Some(DeviceEvent::Failed { .. }))), "{event:?}");
+        store.crash().await;
+        let store = bench.open();
+        for record in &records {
+            assert_stored(&store, record).await;
+        }
+        assert!(bench.segment_paths().iter().all(|it| it.extension() != Some("unread".as_ref())));
+    }
+}
+
+#[tokio::test]
+async fn a_segment_that_was_missing_at_one_start_is_indexed_when_it_returns() {
+    let (bench, records) = with_three_segments().await;
+    let (path, away) = (bench.segment_paths().remove(0), bench.folder.path().join("away"));
+    std::fs::rename(&path, &away).expect("moved");
+    bench.open().crash().await;
+    std::fs::rename(&away, &path).expect("moved");
+    assert_stored(&bench.open(), &records[0]).await;
+}
