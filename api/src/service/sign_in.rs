@@ -102,8 +102,13 @@ impl Service {
                 let seed = Seed::derive(&input.ticket.secret);
                 // If a second factor was set up in the meantime, someone who knows only the
                 // password must not be able to add another.
-                let factor =
-                    NewFactor { seed, code: input.code, label: String::new(), only_first: true };
+                let factor = NewFactor {
+                    seed,
+                    code: input.code,
+                    label: String::new(),
+                    only_first: true,
+                    family: input.ticket.record.family.clone(),
+                };
                 recovery_codes = self.put_factor(&proof, factor, context).await?;
                 second_factor_at = self.now_micros();
             }

@@ -115,8 +115,13 @@ pub(super) async fn add(request: RestRequest) -> RestResult {
         Failure::new(ErrorCode::BadRequest, "Secret: send the one from /a/skep/factors/new")
     })?;
     check_password(&caller, sent.password).await?;
-    let factor =
-        NewFactor { seed, code: Secret::new(sent.code), label: sent.label, only_first: false };
+    let factor = NewFactor {
+        seed,
+        code: Secret::new(sent.code),
+        label: sent.label,
+        only_first: false,
+        family: family_of(&caller)?,
+    };
     let context = caller.context().continued();
     let recovery_codes = caller.service().put_factor(&proof, factor, &context).await?;
     Ok(answer(RecoveryCodes { recovery_codes }))
@@ -146,8 +151,15 @@ pub(super) async fn remove(uri: Uri, request: RestRequest) -> RestResult {
     if proof.subject().0 == caller.user() && !caller.who().is_operator() {
         check_password(&caller, sent.password).await?;
     }
-    caller.service().remove_factor(proof, factor, &caller.context().continued()).await?;
+    caller
+        .service()
+        .remove_factor(proof, factor, family_of(&caller)?, &caller.context().continued())
+        .await?;
     Ok(done("the second factor was removed"))
+}
+
+fn family_of(caller: &Caller) -> Result<bytes::Bytes, Failure> {
+    Ok(caller.who().token(caller.view())?.unwrap_or_default().family)
 }
 
 /// Checks the caller's password. A wrong password is not answered with 401, because clients react

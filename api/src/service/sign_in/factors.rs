@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use skep_metadata::state::limits::RECOVERY_CODES;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::sign_in_command::What;
 use skep_metadata::wire::meta::v1::{
-    DeleteFactor, FactorRecord, PutFactor, SignInRules, UseFactor,
+    DeleteFactor, EndSessions, FactorRecord, PutFactor, SignInRules, UseFactor,
 };
 use skep_placement::ids::RecordId;
 
@@ -27,6 +28,8 @@ pub(crate) struct NewFactor {
     pub(crate) label: String,
     /// If true, the account must not have a factor yet.
     pub(crate) only_first: bool,
+    /// The session that sets it up. The first factor ends all others, which passed none.
+    pub(crate) family: Bytes,
 }
 
 impl Service {
@@ -37,7 +40,7 @@ impl Service {
         factor: NewFactor,
         context: &RequestContext,
     ) -> Result<Vec<String>, Failure> {
-        let NewFactor { seed, code, label, only_first } = factor;
+        let NewFactor { seed, code, label, only_first, family } = factor;
         let user = proof.subject().0;
         let factor = FactorRecord {
             // The same seed must not be added twice, or each of its codes would work twice.
@@ -54,20 +57,24 @@ impl Service {
             factor: Some(factor),
             recovery_sha256: codes.iter().map(|code| totp::recovery_hash(code)).collect(),
             only_first,
+            end_if_first: Some(other_sessions(user, family)),
         };
         self.propose_sign_in(proof, What::PutFactor(put), context).await?;
         Ok(codes)
     }
 
-    /// Removes one factor of an account or, with `None`, all of them.
+    /// Removes one factor of an account or, with `None`, all of them. A lost device may still be
+    /// signed in, so this also ends the account's sessions, except `family`.
     pub(crate) async fn remove_factor(
         &self,
         proof: AccountProof,
         factor: Option<RecordId>,
+        family: Bytes,
         context: &RequestContext,
     ) -> Result<(), Failure> {
         let factor = factor.map(|id| id_bytes(id.0)).unwrap_or_default();
-        let delete = DeleteFactor { user: id_bytes(proof.subject().0.0), factor };
+        let end = Some(other_sessions(proof.subject().0, family));
+        let delete = DeleteFactor { user: id_bytes(proof.subject().0.0), factor, end };
         self.propose_sign_in(&proof, What::DeleteFactor(delete), context).await.map(drop)
     }
 
@@ -146,6 +153,10 @@ impl Service {
         let mail = Mail { to: account.email, subject, text, path: "/login".to_owned() };
         self.queue_mails(None, vec![mail], context).await.map(drop)
     }
+}
+
+fn other_sessions(user: RecordId, except: Bytes) -> EndSessions {
+    EndSessions { user: id_bytes(user.0), family: Bytes::new(), except }
 }
 
 fn purpose(user: RecordId) -> String {

@@ -94,6 +94,9 @@ impl Service {
             Some(_) => proof.who().token(view)?.ok_or_else(ticket::ended)?,
             None => TokenRecord::default(),
         };
+        if proof.who().token_hash().is_some() {
+            steps::check_renewable(view, &used)?;
+        }
         let is_personal = used.kind() == TokenKind::Personal;
         let sliding = proof.who().token_hash().map(|_| limits::DOCUMENT_LIFETIME);
         let parent = TokenRecord {

@@ -157,7 +157,7 @@ async fn a_required_factor_is_set_up_before_the_session_begins() {
     ] {
         assert_eq!(node.status_as(&admin, "POST", path, body).await, 401, "{path}");
     }
-    assert_eq!(answer_step(&node, &late, ("code", &late_code)).await.status, 403);
+    assert_eq!(answer_step(&node, &late, ("code", &late_code)).await.status, 401);
     assert_eq!(sign_in_with(&node, &between(&codes.text(), "<li>", '<')).await, 303);
     node.stop().await;
 }
@@ -216,5 +216,20 @@ async fn lockouts_get_longer_even_if_the_user_signs_in_between_them() {
         }
         assert_eq!(sign_in_with(&node, code).await, 303);
     }
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_first_factor_and_each_removal_end_the_other_sessions() {
+    let node = Node::start().await;
+    let (admin, older) = (node.admin().await, node.token().await);
+    let recovery = enrol(&node, &admin).await;
+    assert!(!is_accepted(&node, &older).await);
+    let page = submit(&node, "/login", ADMIN).await;
+    let phone = cookie_of(&answer_step(&node, &page, ("code", &recovery[0])).await);
+    assert_eq!(renew(&node, &phone).await.status, 200);
+    node.call_as(&admin, "POST", "/a/skep/factors/remove", json!({"Password": PASSWORD})).await;
+    assert_eq!(renew(&node, &phone).await.status, 401);
+    assert!(is_accepted(&node, &admin.token).await);
     node.stop().await;
 }

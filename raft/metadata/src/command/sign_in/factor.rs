@@ -6,6 +6,7 @@
 
 use skep_placement::ids::RecordId;
 
+use super::ticket::end_sessions;
 use crate::command::user;
 use crate::keys::FactorsKey;
 use crate::state::limits;
@@ -36,6 +37,9 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutFactor) -> Res
     if record.factors.len() >= limits::FACTORS_MAX {
         let detail = format!("a user can have at most {} second factors", limits::FACTORS_MAX);
         return Err(refuse(RejectionCode::LimitReached, detail));
+    }
+    if let Some(end) = command.end_if_first.as_ref().filter(|_| record.factors.is_empty()) {
+        end_sessions(transaction, end)?;
     }
     record.factors.push(FactorRecord { confirmed_at: transaction.stamp(), ..given.clone() });
     record.recovery_sha256.clone_from(&command.recovery_sha256);
@@ -114,6 +118,9 @@ pub(super) fn delete(
     record.factors.retain(|factor| !command.factor.is_empty() && factor.id != command.factor);
     if record.factors.len() == before {
         return Err(no_factor());
+    }
+    if let Some(end) = &command.end {
+        end_sessions(transaction, end)?;
     }
     if record.factors.is_empty() {
         transaction.delete(&key);
