@@ -60,7 +60,12 @@ pub fn is_open_to_strangers(path: &str) -> bool {
 /// Names the protocol and the path within it. Repeated and trailing slashes are dropped, because
 /// the handlers ignore them too.
 fn resource_of(path: &str) -> String {
-    let path = if path == LOGIN_ALIAS { "/login" } else { path };
+    let path = match path {
+        LOGIN_ALIAS => "/login",
+        "/ws/chats" => "/ws/chat",
+        "/ws/events" => "/ws/event",
+        other => other,
+    };
     let names = path.split('/').filter(|name| !name.is_empty());
     let (protocol, skipped) = match names.clone().next().unwrap_or_default() {
         "a" => ("rest:/", 1),
