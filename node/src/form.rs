@@ -190,6 +190,7 @@ fn first_command(
         devices,
         device_nonces: folders.iter().map(|folder| Bytes::copy_from_slice(&folder.nonce)).collect(),
         common_workspace: new_id(),
+        common_folder: new_id(),
         personal_workspace: new_id(),
         ..meta::InitCluster::default()
     })

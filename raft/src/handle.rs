@@ -147,24 +147,24 @@ impl Metadata {
             .initialize(node)
             .await
             .map_err(|fatal| ProposeError::unavailable(fatal.to_string()))?;
-        let common_folder = command.common_workspace.clone();
+        let (workspace, folder) = (command.common_workspace.clone(), command.common_folder.clone());
         let cluster = ClusterCommand { what: Some(cluster_command::What::Init(command)) };
         let command = Command { what: Some(command::What::Cluster(cluster)), ..Command::default() };
         let begun = self
             .propose(GroupId::SYSTEM, command, Instant::now() + limits::CHANGE_DEADLINE)
             .await?;
-        self.make_common_folder(common_folder).await?;
+        self.make_common_folder(workspace, folder).await?;
         Ok(begun)
     }
 
     /// Creates the root folder of the common files workspace. Its datasource has only just been
     /// created, so this retries until the group is available.
-    async fn make_common_folder(&self, entry: Bytes) -> Result<(), ProposeError> {
+    async fn make_common_folder(&self, workspace: Bytes, entry: Bytes) -> Result<(), ProposeError> {
         let path = EntryPath {
             base: Bytes::copy_from_slice(&EntryId::ROOT.0),
             names: vec![COMMON_FOLDER.to_owned()],
         };
-        let root_of = Some(RootOf { workspace: entry.clone(), slug: COMMON_FOLDER.to_owned() });
+        let root_of = Some(RootOf { workspace, slug: COMMON_FOLDER.to_owned() });
         let folder = CreateFolder {
             path: Some(path),
             entry,

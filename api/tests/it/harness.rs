@@ -550,6 +550,7 @@ fn init() -> InitCluster {
         }),
         default_profile: Some(Profile { automatic: true, ..Profile::default() }),
         common_workspace: id(4),
+        common_folder: id(44),
         personal_workspace: id(5),
         ..InitCluster::default()
     }

@@ -606,6 +606,7 @@ pub(crate) fn init() -> InitCluster {
         admin: Some(UserRecord { id: id(1), login: "admin".to_owned(), ..UserRecord::default() }),
         default_profile: Some(Profile { automatic: true, ..Profile::default() }),
         common_workspace: id(4),
+        common_folder: id(44),
         personal_workspace: id(5),
         ..InitCluster::default()
     }

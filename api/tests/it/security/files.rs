@@ -223,7 +223,8 @@ async fn a_rule_on_a_top_folder_binds_its_roots_or_is_refused() {
     let (node, owner, bob) = (&office.node, &office.admin.token, &office.bob);
     let cell = node.create_cell(owner, "Plans", &["common-files/d"], &[(&bob.id, "rw")]).await;
     let rule = |id: &str| deny("user:bob", &format!("acl:{id}"), "read", always());
-    for id in [&office.uuid("").await, &bob.id] {
+    let personal = office.call("GET /a/tree/stat/personal-files", &Value::Null).await;
+    for id in [personal["Node"]["Uuid"].as_str().unwrap(), &bob.id] {
         assert_eq!(office.attempt("PUT /a/policy", &rule(id)).await.status, 400);
     }
     let stored = office.store(&rule(&cell.uuid)).await;

@@ -93,12 +93,14 @@ fn add_workspaces(transaction: &mut Transaction<'_>, command: &InitCluster) -> R
     for (workspace, slug, label, datasource, folder_per_user) in workspaces {
         id::<RecordId>(workspace, "workspace id")?;
         // The common files get their own folder, so that workspaces created next to it are not
-        // visible to every user. The folder reuses the workspace's id.
+        // visible to every user.
         let tree_root = Bytes::copy_from_slice(&EntryId::ROOT.0);
         let (entry, above) = if folder_per_user {
             (tree_root, Vec::new())
-        } else {
+        } else if command.common_folder.is_empty() {
             (workspace.clone(), vec![tree_root])
+        } else {
+            (command.common_folder.clone(), vec![tree_root])
         };
         let root = WorkspaceRoot {
             datasource: datasource.0,

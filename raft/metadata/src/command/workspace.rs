@@ -126,6 +126,12 @@ fn check(transaction: &Transaction<'_>, workspace: &WorkspaceRecord) -> Result<(
     if !matches!(workspace.owner.len(), 0 | 16) {
         return Err(invalid("the owner id is malformed"));
     }
+    // In a grant or a token's scope, the workspace's id stands for all of its roots.
+    if workspace.roots.len() > 1 && workspace.roots.iter().any(|root| root.entry == workspace.id) {
+        return Err(invalid(
+            "this workspace shares its id with its root, so it cannot have others",
+        ));
+    }
     if workspace.roots.is_empty() || workspace.roots.len() > limits::WORKSPACE_ROOTS_MAX {
         return Err(invalid(format!(
             "a workspace must have 1 to {} roots",

@@ -37,6 +37,7 @@ pub(crate) fn init() -> InitCluster {
         }),
         default_profile: automatic(),
         common_workspace: vec![3; 16].into(),
+        common_folder: vec![33; 16].into(),
         personal_workspace: vec![4; 16].into(),
         device_nonces: vec![vec![1; 16].into(), vec![2; 16].into()],
     }
