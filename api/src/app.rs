@@ -57,6 +57,8 @@ pub struct AppOptions {
     pub json_body_bytes: usize,
     /// The maximum total size of all buffered JSON bodies.
     pub bodies_bytes: usize,
+    /// The maximum total size of the messages that wait for the clients of sockets.
+    pub socket_messages_bytes: usize,
     /// If true, `/metrics` requires no authentication.
     pub metrics_public: bool,
 }
@@ -68,6 +70,7 @@ impl Default for AppOptions {
             public_url: None,
             trusted_proxies: Vec::new(),
             json_body_bytes: limits::JSON_BODY_BYTES,
+            socket_messages_bytes: limits::SOCKET_MESSAGES_BYTES,
             bodies_bytes: limits::BODIES_BYTES,
             metrics_public: true,
         }
@@ -113,6 +116,8 @@ struct AppState {
     arrivals: SignInQueues,
     /// Bytes of unread responses, per account.
     responses: Budget<RecordId>,
+    /// Bytes of the messages that wait for the clients of sockets, per account.
+    socket_messages: Budget<RecordId>,
     /// Open change streams, sockets and long polls, per account.
     feeds: Budget<RecordId>,
     /// Sockets that have not authenticated yet, per address.
@@ -146,6 +151,9 @@ impl App {
             arrivals: SignInQueues::default(),
             responses: Budget::new(limits::RESPONSES_BYTES, 0)
                 .with_allowance(limits::RESULTS_BYTES_ALLOWANCE),
+            socket_messages: Budget::new(options.socket_messages_bytes, 0).with_allowance(
+                options.socket_messages_bytes / limits::SOCKET_MESSAGES_ALLOWANCE_DIVISOR,
+            ),
             feeds: Budget::new(limits::FEEDS_OPEN, limits::FEEDS_MODEST)
                 .with_allowance(limits::FEEDS_ALLOWANCE),
             anonymous_sockets: Slots::new(
@@ -205,6 +213,10 @@ impl App {
     /// Returns the memory budget for unread responses.
     pub(crate) fn responses(&self) -> &Budget<RecordId> {
         &self.inner.responses
+    }
+
+    pub(crate) fn socket_messages(&self) -> &Budget<RecordId> {
+        &self.inner.socket_messages
     }
 
     /// Returns the memory budget for buffered request bodies.

@@ -236,6 +236,10 @@ pub const SOCKET_SILENCE: Duration = Duration::from_secs(60);
 pub const SOCKET_SEND_WAIT: Duration = Duration::from_secs(30);
 /// The maximum number of queued events per socket.
 pub const SOCKET_EVENTS: usize = 64;
+/// The maximum total size of the messages that wait for the clients of all sockets.
+pub const SOCKET_MESSAGES_BYTES: usize = 128 << 20;
+/// An account gets that size divided by this number, even if others have taken all of it.
+pub const SOCKET_MESSAGES_ALLOWANCE_DIVISOR: usize = 128;
 /// The maximum number of workspaces that one event socket follows.
 pub const SOCKET_WORKSPACES: usize = 64;
 /// The maximum number of refusals queued for the audit log per node. Further ones are dropped and

@@ -31,6 +31,7 @@ mod chat;
 pub(crate) mod presence;
 mod socket;
 mod subscription;
+mod unsent;
 
 use socket::Socket;
 

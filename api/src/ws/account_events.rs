@@ -14,8 +14,9 @@ use tokio::time::{sleep, timeout};
 
 use super::is_transient;
 use super::subscription::SubscriptionEvent;
+use super::unsent::UnsentMessage;
 use crate::account::run_blocking;
-use crate::app::Caller;
+use crate::app::{App, Caller};
 use crate::error_code::Failure;
 use crate::limits;
 use crate::rest::jobs::job_message;
@@ -49,13 +50,14 @@ async fn account_events(before: &mut Caller) -> Result<Vec<SubscriptionEvent>, F
         events.push(SubscriptionEvent::WorkspacesChanged);
     }
     for (kind, workspace) in changes {
-        events.push(event(&json!({"@type": "idm", "Type": kind, "Workspace": workspace})));
+        let message = json!({"@type": "idm", "Type": kind, "Workspace": workspace});
+        events.push(event(now.app(), &message)?);
     }
     let (view, user, stamp) = (now.view().clone(), now.user(), before.view().stamp()?);
     let read = move || view.jobs_changed_after(user, stamp).map_err(Failure::from);
     for job in run_blocking(read).await? {
         let job = job_message(&job);
-        events.push(event(&json!({"TaskUpdated": job.tasks.first(), "Job": job})));
+        events.push(event(now.app(), &json!({"TaskUpdated": job.tasks.first(), "Job": job}))?);
     }
     *before = now;
     Ok(events)
@@ -136,20 +138,21 @@ impl InboxCursor {
         let items = shown::newest(&self.caller, &answers, limits::ACTIVITIES_PAGE).await?;
         (self.signal, self.number) = (signal, number);
         let events = items.iter().rev().map(|item| {
-            event(&json!({
+            let message = json!({
                 "@type": "activity",
                 "OwnerType": "USER",
                 "OwnerId": self.caller.login(),
                 "BoxName": "inbox",
                 "Activity": item,
-            }))
+            });
+            event(self.caller.app(), &message)
         });
-        Ok(events.collect())
+        events.collect()
     }
 }
 
 /// Passes events or a lasting failure to the socket. Returns false if the task should end.
-async fn forward(
+pub(super) async fn forward(
     events: Result<Vec<SubscriptionEvent>, Failure>,
     to: &Sender<SubscriptionEvent>,
 ) -> bool {
@@ -170,6 +173,9 @@ async fn forward(
     true
 }
 
-fn event(message: &Value) -> SubscriptionEvent {
-    SubscriptionEvent::Event(message.to_string())
+pub(super) fn event(
+    app: &App,
+    message: &impl serde::Serialize,
+) -> Result<SubscriptionEvent, Failure> {
+    UnsentMessage::new(app, message).map(SubscriptionEvent::Event)
 }

@@ -18,6 +18,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
 use super::chat::ChatSession;
 use super::subscription::{Subscription, SubscriptionEvent};
+use super::unsent::UnsentMessage;
 use super::{CloseReason, SocketKind, is_transient};
 use crate::app::App;
 use crate::auth::credentials::Credentials;
@@ -141,17 +142,17 @@ impl Socket {
                 SocketWakeup::Received(Some(Ok(message))) => {
                     self.last_received = Instant::now();
                     let replies = self.handle_message(message).await?;
-                    self.send_all(replies).await
+                    self.send_all(replies).await?
                 }
-                SocketWakeup::Chat(replies) => self.send_all(replies?).await,
+                SocketWakeup::Chat(replies) => self.send_all(replies?).await?,
                 SocketWakeup::Event(SubscriptionEvent::WorkspacesChanged) => {
                     if let Some(subscription) = &mut self.subscription {
                         subscription.refresh_now().await?;
                     }
                     true
                 }
-                SocketWakeup::Event(SubscriptionEvent::Event(text)) => {
-                    self.send(Message::Text(text.into())).await
+                SocketWakeup::Event(SubscriptionEvent::Event(message)) => {
+                    self.send(Message::Text(message.text.into())).await
                 }
                 SocketWakeup::Event(SubscriptionEvent::Ended(failure)) => return Err(failure),
                 SocketWakeup::Tick => self.heartbeat().await?,
@@ -235,13 +236,14 @@ impl Socket {
         Ok(is_responsive && self.send(Message::Ping(bytes::Bytes::new())).await)
     }
 
-    async fn send_all(&mut self, messages: Vec<Value>) -> bool {
-        for message in messages {
-            if !self.send(Message::Text(message.to_string().into())).await {
-                return false;
+    async fn send_all(&mut self, messages: Vec<Value>) -> Result<bool, Failure> {
+        let charged = messages.into_iter().map(|message| UnsentMessage::new(&self.app, &message));
+        for message in charged.collect::<Result<Vec<_>, _>>()? {
+            if !self.send(Message::Text(message.text.into())).await {
+                return Ok(false);
             }
         }
-        true
+        Ok(true)
     }
 
     /// Sends a message. Returns false if that fails or the client does not read it in time.

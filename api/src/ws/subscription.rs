@@ -12,8 +12,9 @@ use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::Instant;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use super::account_events::{forward_account, forward_inbox};
-use crate::app::Caller;
+use super::account_events::{event, forward, forward_account, forward_inbox};
+use super::unsent::UnsentMessage;
+use crate::app::{App, Caller};
 use crate::auth::rights::{Authorized, ReadAccount, ReadTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
@@ -24,10 +25,10 @@ use crate::service::place::Place;
 /// A message from a workspace task to the socket.
 pub(super) enum SubscriptionEvent {
     /// An event, serialized as JSON.
-    Event(String),
+    Event(UnsentMessage),
     /// The set of workspaces that the user can open has changed.
     WorkspacesChanged,
-    /// The user's credentials are no longer valid.
+    /// The user's credentials are no longer valid, or too many events are unread.
     Ended(Failure),
 }
 
@@ -130,7 +131,11 @@ impl Subscription {
                 Ok(follower) => {
                     let stop = CancellationToken::new();
                     let follower = follower.taking_turns(stop.clone());
-                    let changes = forward_changes(follower, self.to_events.clone());
+                    let changes = forward_changes(
+                        self.caller.app().clone(),
+                        follower,
+                        self.to_events.clone(),
+                    );
                     let task = tokio::spawn(inherit(changes));
                     self.followed.insert(key, (task, stop.drop_guard()));
                 }
@@ -162,20 +167,21 @@ fn interleave<T, G: Ord>(items: Vec<T>, group_of: impl Fn(&T) -> G) -> Vec<T> {
 }
 
 /// Forwards a workspace's changes until the user loses access or the follower is stopped.
-async fn forward_changes(mut follower: Follower, to: mpsc::Sender<SubscriptionEvent>) {
+async fn forward_changes(app: App, mut follower: Follower, to: mpsc::Sender<SubscriptionEvent>) {
     loop {
         match follower.next(limits::FEED_CHANGES_DEFAULT, limits::FEED_HEARTBEAT).await {
             Ok(FeedPoll::Changes { changes, .. }) => {
                 // Moves can make paths longer than the limit for paths that clients send. Skip such
                 // changes, because they would take too much memory in the queue.
-                for change in changes.iter().filter(|it| it.paths_bytes() <= 2 * limits::PATH_BYTES)
-                {
-                    let message = message(follower.place(), change, IdPlacement::Each);
-                    let text =
-                        serde_json::to_string(&message).expect("the message is serializable");
-                    if to.send(SubscriptionEvent::Event(text)).await.is_err() {
-                        return;
-                    }
+                let events = changes
+                    .into_iter()
+                    .filter(|change| change.paths_bytes() <= 2 * limits::PATH_BYTES)
+                    .map(|change| {
+                        event(&app, &message(follower.place(), &change, IdPlacement::Each))
+                    })
+                    .collect();
+                if !forward(events, &to).await {
+                    return;
                 }
             }
             // Some changes have expired. This protocol has no way to report the gap, so just

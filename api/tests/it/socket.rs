@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures_util::{SinkExt, StreamExt};
 use serde_json::{Value, json};
+use skep_api::app::AppOptions;
 use skep_api::server::{Drained, ServerOptions, serve};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
@@ -216,6 +217,23 @@ async fn invalid_message_gets_an_error_and_closes_the_socket() {
         .filter(|line| line.action == "sign-in")
         .collect();
     assert_eq!(tried.len(), 1, "an invalid token is audited: {tried:?}");
+    server.stop().await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_socket_is_closed_if_its_unsent_events_do_not_fit() {
+    let options = AppOptions { socket_messages_bytes: 16 * 1024, ..AppOptions::default() };
+    let node = Node::start_with(options).await;
+    let (token, server) = (node.token().await, Server::start(&node).await);
+    let mut socket = server.connect("/ws/event").await;
+    send(&mut socket, &json!({"@type": "subscribe", "jwt": token})).await;
+    assert_eq!(first_event(&node, &mut socket, "common-files").await["Type"], "CREATE");
+    let deep = json!({"Path": format!("common-files{}", "/a".repeat(50)), "Type": "COLLECTION"});
+    let create = json!({"Nodes": [deep], "Recursive": true});
+    assert_eq!(node.rest(&token, "POST", "/a/tree/create", &create).await.status, 200);
+    while node_event(&mut socket).await["@type"] != "error" {}
+    assert_eq!(receive(&mut socket).await, Err(1008));
     server.stop().await;
     node.stop().await;
 }

@@ -119,7 +119,7 @@ impl Context {
         deadline: Instant,
     ) -> Result<Answer, QueryError> {
         self.ensure_group(group, deadline).await?;
-        let mut why = "no node has a replica of the group".to_owned();
+        let mut why = "the time ran out before a replica could be asked".to_owned();
         let query = Arc::new(query);
         while Instant::now() < deadline {
             let mut holders = self.directory().holders(group, self.options.node);
