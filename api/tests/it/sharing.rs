@@ -133,6 +133,11 @@ fn changed(object: &Value, fields: &Value) -> Value {
     object.into()
 }
 
+/// Returns a card as a client sends it that does not know `Revision`, and so may send it twice.
+fn without_revision(card: &Value) -> Value {
+    changed(card, &json!({"Revision": ""}))
+}
+
 fn in_days(days: u64) -> u64 {
     now_micros() / 1_000_000 + days * 86_400
 }

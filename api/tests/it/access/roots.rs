@@ -256,7 +256,7 @@ async fn read_only_default_rights_also_limit_the_guests_of_a_user() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_grant_on_the_first_root_of_the_common_files_opens_no_other() {
-    let office = Office::with(&["common-files/a"]).await;
+    let office = Office::with(&["common-files/a.txt"]).await;
     let Office { node, admin, bob, .. } = &office;
     let path = "/a/workspace/common-files";
     let kept = node.call_as(admin, "PUT", path, json!({})).await["RootUUIDs"].take();
@@ -266,7 +266,7 @@ async fn a_grant_on_the_first_root_of_the_common_files_opens_no_other() {
     office.expect(admin, "PUT common-files/pay/b x 201").await;
     let guest = node.external(bob, "guest").await;
     office.set(&guest.id, "read", &format!("common-files/{name}")).await;
-    office.expect(&guest, &format!("GET common-files/{name}/a 200")).await;
+    office.expect(&guest, &format!("GET common-files/{name}/a.txt 200")).await;
     office.expect(&guest, "GET common-files/pay/b 404").await;
     office.node.stop().await;
 }

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{Office, PLAN, PLANS, card_path, changed, in_days};
+use super::{Office, PLAN, PLANS, card_path, changed, in_days, without_revision};
 use crate::people_fixtures::{column, new_uuid};
 use crate::shares::{TestShare, cell_request, link_request};
 
@@ -94,7 +94,7 @@ async fn an_ended_cell_comes_back_with_a_later_date() {
     let office = Office::open().await;
     let cell = office.cell(&[(&office.bob.id, "r")]).await;
     for (end, status) in [(1_000, 404), (in_days(2), 200)] {
-        let room = changed(&cell.card, &json!({"AccessEnd": end.to_string()}));
+        let room = changed(&without_revision(&cell.card), &json!({"AccessEnd": end.to_string()}));
         office.call("PUT", "/a/share/cell", json!({"Room": room})).await;
         assert_eq!(office.on_plan(&office.bob, "GET", &cell).await, status);
     }
@@ -265,7 +265,7 @@ async fn a_reopened_cell_does_not_show_the_time_in_which_it_had_ended() {
     let office = Office::open().await;
     let cell = office.cell(&[(&office.bob.id, "r")]).await;
     let end_at = async |end: String| {
-        let room = changed(&cell.card, &json!({"AccessEnd": end}));
+        let room = changed(&without_revision(&cell.card), &json!({"AccessEnd": end}));
         office.call("PUT", "/a/share/cell", json!({"Room": room})).await
     };
     end_at(1_000.to_string()).await;

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{Office, PLANS, card_path, changed};
+use super::{Office, PLANS, card_path, changed, without_revision};
 use crate::people_fixtures::new_uuid;
 use crate::shares::{TestShare, cell_request, member};
 
@@ -21,7 +21,7 @@ async fn an_exclusion_overrides_team_membership_and_survives_a_save_by_an_old_cl
             office.call("PATCH", &members_path(&cell), json!({"remove": [office.bob.id]})).await;
         assert_eq!(card["Excluded"][0]["Left"], false);
     }
-    office.call("PUT", "/a/share/cell", json!({"Room": cell.card})).await;
+    office.call("PUT", "/a/share/cell", json!({"Room": without_revision(&cell.card)})).await;
     assert_eq!(office.on_plan(&office.bob, "GET", &cell).await, 404);
     assert_eq!(office.send(&office.bob, "GET", &card_path(&cell)).await.status, 404);
     office.close().await;
@@ -77,7 +77,7 @@ async fn editing_a_card_gives_neither_files_nor_members() {
         (json!({"ACLs": {&bob.id: member(&bob.id, "r")}}), 403),
         (json!({"AccessEnd": 1_000}), 403),
     ] {
-        let request = json!({"Room": changed(&card, &fields)});
+        let request = json!({"Room": changed(&without_revision(&card), &fields)});
         assert_eq!(office.node.status_as(bob, "PUT", "/a/share/cell", request).await, status);
     }
     let add = json!({"Add": [member(&bob.id, "r")]});

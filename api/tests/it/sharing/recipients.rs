@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::visitors::cookie;
-use super::{Office, PLANS, card_path, changed};
+use super::{Office, PLANS, card_path, changed, without_revision};
 use crate::people_fixtures::text_of;
 
 fn url_of(card: &Value, name: &str) -> String {
@@ -51,7 +51,7 @@ async fn a_restricted_link_opens_only_for_its_present_recipients() {
         (omitted.clone(), [false, true, true]),
         (changed(&omitted, &json!({"TargetUsers": {"Gus": {}}})), [false, false, true]),
     ] {
-        let request = json!({"ShareLink": changed(&link.card, &fields)});
+        let request = json!({"ShareLink": changed(&without_revision(&link.card), &fields)});
         office.call("PUT", "/a/share/link", request).await;
         for ((url, token), is_open) in urls.iter().zip(&mut tokens).zip(are_open) {
             let page = node.visit("GET", url, &[], "").await;

@@ -7,7 +7,7 @@ use ring::digest::{SHA256, digest};
 use serde_json::{Value, json};
 use skep_api::limits;
 
-use super::{LINK_PASSWORD, Office, PLAN, PLANS, in_days};
+use super::{LINK_PASSWORD, Office, PLAN, PLANS, in_days, without_revision};
 use crate::harness::TestResponse;
 use crate::people_fixtures::{column, text_of};
 use crate::shares::TestShare;
@@ -213,7 +213,8 @@ async fn a_password_guards_every_path_and_a_new_one_ends_the_sessions() {
     assert_eq!(opened.header("location"), link.url);
     office.call("PUT", "/a/share/link", json!({"ShareLink": link.card})).await;
     assert_eq!(office.node.visit("GET", &file, &[cookie(&opened)], "").await.text(), "the plan");
-    let renewed = json!({"ShareLink": link.card, "UpdatePassword": "another one"});
+    let renewed =
+        json!({"ShareLink": without_revision(&link.card), "UpdatePassword": "another one"});
     office.call("PUT", "/a/share/link", renewed).await;
     assert_eq!(office.node.visit("GET", &file, &[cookie(&opened)], "").await.status, 401);
     assert_eq!(office.unlock(&link, LINK_PASSWORD).await.status, 401);
