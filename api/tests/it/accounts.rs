@@ -68,28 +68,23 @@ async fn concurrent_updates_of_one_record_are_not_lost() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn password_reset_revokes_all_tokens() {
+async fn a_new_password_revokes_all_tokens() {
     let node = Node::start().await;
     let admin = node.token().await;
-    let session = node.session_of("alice").await;
-    let made =
-        node.rest(&session, "POST", "/a/auth/token/personal", &json!({"Label": "old"})).await;
-    assert_eq!(made.status, 200, "{}", made.text());
-    let personal = made.json()["AccessToken"].as_str().expect("a token").to_owned();
-    let status = async |token: &str| {
-        node.rest(token, "GET", "/a/user/alice", &Value::Null).await.status.as_u16()
-    };
-
-    let own = json!({"Password": "another horse", "OldPassword": PASSWORD});
-    assert_eq!(node.rest(&session, "PUT", "/a/user/alice", &own).await.status, 200);
-    assert_eq!(
-        (status(&session).await, status(&personal).await),
-        (401, 200),
-        "changing one's own password keeps personal tokens"
-    );
-    let reset = json!({"Password": "a third horse"});
-    assert_eq!(node.rest(&admin, "PUT", "/a/user/alice", &reset).await.status, 200);
-    assert_eq!(status(&personal).await, 401);
+    for (login, is_own) in [("alice", true), ("bob", false)] {
+        let (session, path) = (node.session_of(login).await, format!("/a/user/{login}"));
+        let made = node.rest(&session, "POST", "/a/auth/token/personal", &json!({})).await;
+        let personal = made.json()["AccessToken"].as_str().expect("a token").to_owned();
+        let (by, change) = if is_own {
+            (&session, json!({"Password": "another horse", "OldPassword": PASSWORD}))
+        } else {
+            (&admin, json!({"Password": "another horse"}))
+        };
+        assert_eq!(node.rest(by, "PUT", &path, &change).await.status, 200);
+        for token in [&session, &personal] {
+            assert_eq!(node.rest(token, "GET", &path, &Value::Null).await.status, 401, "{login}");
+        }
+    }
     node.stop().await;
 }
 

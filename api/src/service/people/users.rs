@@ -181,9 +181,8 @@ impl UserPlan<'_> {
             user: edit.was.id.clone(),
             password_phc: self.password_phc.clone(),
             revision_was: if is_own { edit.was.revision } else { 0 },
-            // If an administrator resets the password, also revoke the tokens, because the account
-            // may have been stolen.
-            end_tokens: !is_own,
+            // Whoever knew the old password may have created a token.
+            end_tokens: true,
         }))
     }
 }
