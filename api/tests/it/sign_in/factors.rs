@@ -233,3 +233,16 @@ async fn the_first_factor_and_each_removal_end_the_other_sessions() {
     assert!(is_accepted(&node, &admin.token).await);
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn no_sign_in_in_flight_outlives_the_first_factor() {
+    let node = Node::start().await;
+    let admin = node.admin().await;
+    let info = json!({"AuthInfo": {"type": "credentials", "login": "admin", "password": PASSWORD}});
+    let sign_in = async |_| node.rest("none", "POST", "/a/frontend/session", &info).await.json();
+    let (_codes, answers) = tokio::join!(enrol(&node, &admin), join_all((0..8).map(sign_in)));
+    for token in answers.iter().filter_map(|answer| answer["JWT"].as_str()) {
+        assert!(!is_accepted(&node, token).await);
+    }
+    node.stop().await;
+}

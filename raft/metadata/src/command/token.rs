@@ -7,7 +7,7 @@ use bytes::Bytes;
 use skep_placement::ids::{RecordId, Stamp};
 
 use super::{rights_revision, user};
-use crate::keys::{TokenByIdKey, TokenByUserKey, TokenExpiryKey, TokenKey};
+use crate::keys::{FactorsKey, TokenByIdKey, TokenByUserKey, TokenExpiryKey, TokenKey};
 use crate::state::rejection::{Stop, id, invalid, refuse, required, text};
 use crate::state::transaction::Transaction;
 use crate::state::{limits, read};
@@ -30,6 +30,12 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutToken) -> Resu
         if !tokens.iter().any(|token| token.family == given.family) {
             return Err(refuse(RejectionCode::TokenExpired, "the session has ended"));
         }
+    }
+    if matches!(given.kind(), TokenKind::Session | TokenKind::Code)
+        && given.second_factor_at == 0
+        && transaction.get(&FactorsKey { user: id(&given.user, "user id")? })?.is_some()
+    {
+        return Err(refuse(RejectionCode::Stale, "a second factor was set up during the sign-in"));
     }
     add(transaction, given, command.lifetime_seconds)
 }
