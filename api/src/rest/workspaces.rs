@@ -118,6 +118,10 @@ pub(crate) struct PutWorkspaceRequest {
     /// replace the roots of an existing workspace.
     #[serde(rename = "RootNodes")]
     pub root_nodes: BTreeMap<String, SentNode>,
+    /// Further roots: the datasources in which a folder is created with the slug as its name. If
+    /// that folder exists, the call is refused, so that no old files are exposed.
+    #[serde(rename = "NewFoldersIn")]
+    pub new_folders_in: Vec<String>,
     /// Allows a new workspace to overlap an existing one. Users with rights on either workspace can
     /// then access the shared files.
     #[serde(rename = "AllowOverlap")]
@@ -213,7 +217,10 @@ pub(crate) async fn put(
     let (mut folders, may_overlap) = (root_folders(&sent)?, sent.allow_overlap);
     let was = caller.view().workspace_by_slug(&slug).map_err(Failure::from)?;
     if was.is_some() {
-        if sent.replace_roots || sent.root_nodes.values().any(|node| !node.path.is_empty()) {
+        if sent.replace_roots
+            || !sent.new_folders_in.is_empty()
+            || sent.root_nodes.values().any(|node| !node.path.is_empty())
+        {
             let kept = sent.root_uuids.iter().filter_map(|uuid| uuid.parse().ok()).collect();
             let roots = RootsChange { kept, folders, may_overlap, set: change };
             service.change_roots(proof, caller.view(), &slug, roots, &context.once()).await?;
@@ -274,7 +281,8 @@ pub(crate) async fn delete(
 fn root_folders(sent: &PutWorkspaceRequest) -> Result<Vec<RootFolder>, Failure> {
     let by_path = sent.root_nodes.values().map(|node| node.path.as_str());
     let by_name = sent.root_uuids.iter().filter_map(|uuid| uuid.strip_prefix(DATASOURCE_ROOT));
-    let mut folders = Vec::new();
+    let new = |name: &String| RootFolder { datasource: name.clone(), folder: String::new() };
+    let mut folders: Vec<_> = sent.new_folders_in.iter().map(new).collect();
     for path in by_path.chain(by_name) {
         let path: UserPath = path.parse()?;
         let folder = format!("/{}", path.below().join("/"));

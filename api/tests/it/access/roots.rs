@@ -270,3 +270,13 @@ async fn a_grant_on_the_first_root_of_the_common_files_opens_no_other() {
     office.expect(&guest, "GET common-files/pay/b 404").await;
     office.node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_new_folder_is_never_that_of_a_deleted_workspace() {
+    let Office { node, admin, .. } = Office::with(&[]).await;
+    for (method, status) in [("PUT", 200), ("DELETE", 200), ("PUT", 409)] {
+        let body = json!({"NewFoldersIn": ["pydiods1"]});
+        assert_eq!(node.status_as(&admin, method, "/a/workspace/hr", body).await, status);
+    }
+    node.stop().await;
+}

@@ -40,8 +40,11 @@
     ReplaceRoots: true,
     RootUUIDs: kept,
     RootNodes: Object.fromEntries(
-      roots.map((root, index) => [index, { Path: `${root.datasource}/${root.folder || slug}` }]),
+      roots
+        .filter((root) => root.folder)
+        .map((root, index) => [index, { Path: `${root.datasource}/${root.folder}` }]),
     ),
+    NewFoldersIn: roots.filter((root) => !root.folder).map((root) => root.datasource),
   });
   const calls = $derived<Call[]>([
     [
