@@ -24,6 +24,7 @@ pub(crate) enum ScanKind {
     Tags,
     SocketAccount,
     SocketFeed(DatasourceId),
+    SocketInbox(DatasourceId),
 }
 
 /// The queues of one node. Each account has its own and there is no shared limit, because a read

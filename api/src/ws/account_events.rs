@@ -128,6 +128,7 @@ impl InboxCursor {
         // alive.
         self.caller = self.caller.refreshed(&self.caller.context().continued()).await?;
         let Ok(signal) = changed else { return Ok(Vec::new()) };
+        let _turn = service.scan_turns().wait(ScanKind::SocketInbox(self.datasource)).await?;
         let query = InboxQuery { user: id_bytes(user.0), after: self.number, unread_only: false };
         let mut answer = service.query_people(self.datasource, What::Inbox(query)).await?;
         let number = answer.participant.unwrap_or_default().notices;

@@ -120,6 +120,7 @@ impl Subscription {
         roots.sort_by_key(|root| root.subject().is_share());
         roots.truncate(limits::SOCKET_WORKSPACES);
         keep_within_memory(&mut roots);
+        roots.shrink_to_fit();
         let wanted: BTreeSet<_> = roots.iter().map(|root| key_of(root.subject())).collect();
         self.followed.retain(|key, (task, _)| wanted.contains(key) && !task.is_finished());
         for root in roots {

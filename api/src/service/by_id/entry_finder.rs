@@ -4,7 +4,7 @@
 use skep_metadata::wire::meta::v1::Entry;
 use skep_placement::ids::{DatasourceId, EntryId};
 
-use super::{VisibleRoot, below_root, place_of_uuid, roots};
+use super::{RootsCharge, VisibleRoot, below_root, place_of_uuid, roots};
 use crate::app::Caller;
 use crate::auth::rights::{ReadTree, if_allowed};
 use crate::error_code::Failure;
@@ -56,13 +56,14 @@ impl ReadableEntry {
 pub(crate) struct EntryFinder<'a> {
     caller: &'a Caller,
     roots: Vec<VisibleRoot>,
+    _charge: RootsCharge,
 }
 
 impl<'a> EntryFinder<'a> {
     pub(crate) fn new(caller: &'a Caller) -> Result<Self, Failure> {
-        let mut roots = roots(caller)?;
+        let (mut roots, charge) = roots(caller)?;
         roots.sort_by_key(|root| root.place.root_record().shared_at);
-        Ok(Self { caller, roots })
+        Ok(Self { caller, roots, _charge: charge })
     }
 
     /// Returns `None` if the entry does not exist, is hidden, or has too long a path.
