@@ -181,7 +181,7 @@ impl UserPlan<'_> {
             user: edit.was.id.clone(),
             password_phc: self.password_phc.clone(),
             revision_was: if is_own { edit.was.revision } else { 0 },
-            // Whoever knew the old password may have created a token.
+            // Someone who knew the old password may have created a token.
             end_tokens: true,
         }))
     }
