@@ -116,8 +116,6 @@ pub const COLLECTED_BYTES_FREE: usize = 1024 * 1024;
 /// The same allowance for one page of a listing. It is smaller, because a client can keep thousands
 /// of pages in memory at once.
 pub const LISTING_BYTES_FREE: usize = 64 * 1024;
-/// The estimated memory for one root in the list of all that a user may read.
-pub const ROOT_BYTES: usize = 512;
 /// The node's budget for the collected results of all requests.
 pub const COLLECTED_BYTES_PER_NODE: usize = 2 * COLLECTED_BYTES;
 /// The time for which a zip download may stall before other users can reclaim its memory.

@@ -57,6 +57,12 @@ impl Caller {
         Self { workspaces_size: None, ..self }
     }
 
+    /// Returns a copy that is charged for its workspaces until it is dropped, even on a socket.
+    pub(crate) fn charged(&self) -> Self {
+        let workspaces_size = Some(self.workspaces_size.clone().unwrap_or_default());
+        Self { workspaces_size, ..self.clone() }
+    }
+
     /// Revalidates the caller against a fresh view that includes every acknowledged change.
     pub(crate) async fn refreshed(&self, context: &RequestContext) -> Result<Self, Failure> {
         let view = self.service().metadata().system(context.deadline()).await?;

@@ -9,16 +9,13 @@ use std::collections::BTreeMap;
 
 use futures_util::{StreamExt, stream};
 use skep_metadata::state::rights::bits;
-use skep_placement::ids::{DatasourceId, EntryId, RecordId};
+use skep_placement::ids::{DatasourceId, EntryId};
 
 use crate::app::Caller;
 use crate::auth::rights::{Authorized, ReadTree, WriteTree, if_allowed};
-use crate::budget::BudgetPermit;
 use crate::error_code::{ErrorCode, Failure};
+use crate::limits;
 use crate::service::place::Place;
-use crate::{account, limits};
-
-type RootsCharge = Option<BudgetPermit<RecordId>>;
 
 /// A workspace root as the caller sees it.
 struct VisibleRoot {
@@ -50,7 +47,8 @@ impl ShareAttempts {
 /// [`ErrorCode::Unavailable`] if a datasource that might contain it does not respond.
 pub(crate) async fn place_of_uuid(caller: &Caller, uuid: EntryId) -> Result<Place, Failure> {
     skep_raft::fair_share::pause().await;
-    let (roots, _charge) = roots(caller)?;
+    let caller = &caller.charged();
+    let roots = roots(caller)?;
     if let Some(root) = roots.iter().find(|root| root.place.id().0 == uuid.0) {
         return caller.place(root.place.path().prefix(1));
     }
@@ -95,28 +93,18 @@ pub(crate) async fn place_of_text(caller: &Caller, uuid: &str) -> Result<Place, 
 /// # Errors
 /// [`ErrorCode::Unauthorized`], [`ErrorCode::Internal`].
 pub(crate) fn readable_roots(caller: &Caller) -> Result<Vec<Place>, Failure> {
-    Ok(roots(caller)?.0.into_iter().map(|root| root.place).collect())
+    Ok(roots(caller)?.into_iter().map(|root| root.place).collect())
 }
 
 /// Returns the caller's readable roots. Admin workspaces come before shares, because a share hides
-/// the history from before it was created. A long list is charged to the account, because each of
-/// its requests and sockets may hold one while it waits.
-fn roots(caller: &Caller) -> Result<(Vec<VisibleRoot>, RootsCharge), Failure> {
+/// the history from before it was created.
+fn roots(caller: &Caller) -> Result<Vec<VisibleRoot>, Failure> {
     let visible = |proof: &Authorized<ReadTree, Place>| {
         Some(VisibleRoot { base: proof.subject().root_id()?, place: proof.subject().clone() })
     };
     let mut roots: Vec<VisibleRoot> = caller.roots()?.iter().filter_map(visible).collect();
     roots.sort_by_key(|root| root.place.is_share());
-    let records = roots.chunk_by(|one, next| one.place.id() == next.place.id());
-    let bytes = records.map(|same| same[0].place.workspace().memory_bytes()).sum::<usize>()
-        + roots.len() * limits::ROOT_BYTES;
-    if bytes <= limits::LISTING_BYTES_FREE {
-        return Ok((roots, None));
-    }
-    let charge = caller.app().responses().try_take(&account::id(), bytes).ok_or_else(|| {
-        Failure::new(ErrorCode::TooBusy, "your account has too many lookups running; try again")
-    })?;
-    Ok((roots, Some(charge)))
+    Ok(roots)
 }
 
 /// Returns the entry's place under the first writable root that contains it, or else under the

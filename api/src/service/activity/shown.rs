@@ -91,7 +91,7 @@ struct NoticeReader<'a> {
     caller: &'a Caller,
     /// The ids of the workspaces that the caller can open.
     open: Vec<bytes::Bytes>,
-    finder: EntryFinder<'a>,
+    finder: EntryFinder,
     entries: BTreeMap<(DatasourceId, EntryId), Option<ReadableEntry>>,
 }
 

@@ -4,7 +4,7 @@
 use skep_metadata::wire::meta::v1::Entry;
 use skep_placement::ids::{DatasourceId, EntryId};
 
-use super::{RootsCharge, VisibleRoot, below_root, place_of_uuid, roots};
+use super::{VisibleRoot, below_root, place_of_uuid, roots};
 use crate::app::Caller;
 use crate::auth::rights::{ReadTree, if_allowed};
 use crate::error_code::Failure;
@@ -53,17 +53,17 @@ impl ReadableEntry {
 }
 
 /// The roots of one caller, read once for many look-ups.
-pub(crate) struct EntryFinder<'a> {
-    caller: &'a Caller,
+pub(crate) struct EntryFinder {
+    caller: Caller,
     roots: Vec<VisibleRoot>,
-    _charge: RootsCharge,
 }
 
-impl<'a> EntryFinder<'a> {
-    pub(crate) fn new(caller: &'a Caller) -> Result<Self, Failure> {
-        let (mut roots, charge) = roots(caller)?;
+impl EntryFinder {
+    pub(crate) fn new(caller: &Caller) -> Result<Self, Failure> {
+        let caller = caller.charged();
+        let mut roots = roots(&caller)?;
         roots.sort_by_key(|root| root.place.root_record().shared_at);
-        Ok(Self { caller, roots, _charge: charge })
+        Ok(Self { caller, roots })
     }
 
     /// Returns `None` if the entry does not exist, is hidden, or has too long a path.
@@ -88,7 +88,7 @@ impl<'a> EntryFinder<'a> {
                     && attempts.admit(&root.place)
                 {
                     let place = root.place.with_path(root.place.path().descendant(below)?);
-                    let found = ReadableEntry::at(self.caller, place).await?;
+                    let found = ReadableEntry::at(&self.caller, place).await?;
                     if found.as_ref().is_some_and(|found| found.id == id) {
                         return Ok(found);
                     }
