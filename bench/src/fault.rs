@@ -8,12 +8,14 @@ pub struct Fault {
     what: String,
     place: String,
     advice: String,
+    /// Whether the server refused the request because it was busy.
+    pub(crate) is_busy: bool,
 }
 
 impl Fault {
     /// Creates an error without a location or advice.
     pub fn new(what: impl Into<String>) -> Self {
-        Self { what: what.into(), place: String::new(), advice: String::new() }
+        Self { what: what.into(), place: String::new(), advice: String::new(), is_busy: false }
     }
 
     /// Sets the location unless one is already set.

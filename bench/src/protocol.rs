@@ -339,11 +339,10 @@ impl ProtocolClient {
         let answer = connection.request(request, take).await?;
         let at = |fault: Fault| fault.at(format!("{:?}", connection.address()));
         if !answer.status.is_success() {
-            return Err(at(Fault::new(format!(
-                "{called} answered {}: {}",
-                answer.status,
-                answer.shown()
-            ))));
+            let mut fault =
+                Fault::new(format!("{called} answered {}: {}", answer.status, answer.shown()));
+            fault.is_busy = answer.status == http::StatusCode::SERVICE_UNAVAILABLE;
+            return Err(at(fault));
         }
         if let Some(expected) = expected {
             let checked = expected.check(&String::from_utf8_lossy(&answer.body));

@@ -111,7 +111,7 @@ pub(super) async fn write_set(
 }
 
 async fn prepare_folder(side: &Side, entries: u64, data: &mut PreparedData) -> Result<(), Fault> {
-    if data.folders.insert(entries) && !matches!(side.client.protocol(), Protocol::Limit) {
+    if !data.folders.contains(&entries) && !matches!(side.client.protocol(), Protocol::Limit) {
         let folder = folder_of(entries);
         create_folders(side, vec![folder.clone()]).await?;
         create_files(
@@ -119,6 +119,8 @@ async fn prepare_folder(side: &Side, entries: u64, data: &mut PreparedData) -> R
             (0..entries).map(|number| format!("{folder}/{}", file_of(number))).collect(),
         )
         .await?;
+        // Only a complete folder counts, or later rows would measure a smaller one.
+        data.folders.insert(entries);
     }
     Ok(())
 }

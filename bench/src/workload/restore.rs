@@ -1,6 +1,6 @@
 //! Restores a folder to a past instant after a tenth of its files have changed.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use serde_json::json;
 
@@ -14,6 +14,9 @@ use crate::side::Side;
 
 /// Entries that are compared by one request.
 const PAGE: u64 = 1_000;
+/// The longest wait for the end of the account's pause, and the interval between attempts.
+const PAUSE_MAX: Duration = Duration::from_secs(60);
+const PAUSE_POLL: Duration = Duration::from_secs(1);
 /// The file contents before and after the change.
 const THEN: &str = "then";
 const LATER: &str = "changed later";
@@ -42,5 +45,20 @@ pub(crate) async fn restore(side: &Side, entries: u64) -> Result<Duration, Fault
             .await;
         listed.map_err(|fault| fault.at("after the restoration"))?;
     }
+    wait_out_pause(side, &folder).await?;
     Ok(took)
+}
+
+/// Skep makes an account pause after a change this large. The next row must not pay for that.
+async fn wait_out_pause(side: &Side, folder: &str) -> Result<(), Fault> {
+    let deadline = Instant::now() + PAUSE_MAX;
+    loop {
+        let names = ["a", "b"].map(|name| format!("{folder}/{name}"));
+        match create_folders(side, names.to_vec()).await {
+            Err(fault) if fault.is_busy && Instant::now() < deadline => {
+                tokio::time::sleep(PAUSE_POLL).await;
+            }
+            result => return result,
+        }
+    }
 }
