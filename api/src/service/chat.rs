@@ -57,18 +57,21 @@ impl OpenRoom {
     /// error.
     pub(crate) async fn open(caller: &Caller, room: Room) -> Result<Self, Failure> {
         let opened = match room {
-            Room::Cell(cell) => Self::of_cell(caller, cell),
+            Room::Cell(cell) => Self::of_cell(caller, cell).await,
             Room::Entry(entry) => ReadableEntry::named(caller, entry).await.map(Self::of_entry),
         };
         if_allowed(opened)?.ok_or_else(no_room)
     }
 
-    fn of_cell(caller: &Caller, id: RecordId) -> Result<Self, Failure> {
+    async fn of_cell(caller: &Caller, id: RecordId) -> Result<Self, Failure> {
         let cell = caller.view().workspace(id)?;
         let cell = cell.filter(|cell| cell.scope() == WorkspaceScope::Room && cell.chat != 0);
         let cell = cell.ok_or_else(no_room)?;
         let proof = caller.at::<ReadTree>(&UserPath::default().child(&cell.slug)?)?;
         let (datasource, place) = (DatasourceId(cell.chat), proof.subject().clone());
+        if !may_read_an_item(caller, &place).await? {
+            return Err(no_room());
+        }
         Ok(Self { room: Room::Cell(id), datasource, place, since: 0 })
     }
 
@@ -79,7 +82,7 @@ impl OpenRoom {
 
     async fn reopen(&self, caller: &Caller) -> Result<Self, Failure> {
         let again = match self.room {
-            Room::Cell(cell) => if_allowed(Self::of_cell(caller, cell))?,
+            Room::Cell(cell) => if_allowed(Self::of_cell(caller, cell).await)?,
             Room::Entry(entry) => {
                 EntryFinder::new(caller)?.find(self.datasource, entry).await?.map(Self::of_entry)
             }
@@ -229,6 +232,26 @@ impl OpenRoom {
         }
         Ok(users)
     }
+}
+
+/// Returns true if the caller may read one of a cell's items. A proof alone does not show that,
+/// because only the datasource knows whether an item is inside a folder that is denied.
+async fn may_read_an_item(caller: &Caller, cell: &Place) -> Result<bool, Failure> {
+    let context = caller.context().continued();
+    for item in cell.roots(caller.view(), caller.who())? {
+        let Some(mut proof) = if_allowed(caller.authorize::<ReadTree, _>(item))? else { continue };
+        let is_unrestricted = proof.reach().is_none_or(|reach| {
+            reach.entry_rules.is_empty() && reach.layers.iter().all(|layer| layer.at.is_empty())
+        });
+        if is_unrestricted {
+            return Ok(true);
+        }
+        let rights = if_allowed(Box::pin(caller.service().rights_on(&mut proof, &context)).await)?;
+        if rights.is_some_and(|rights| rights & bits::READ != 0) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 fn no_room() -> Failure {

@@ -279,3 +279,30 @@ async fn the_card_of_a_cell_says_when_each_member_got_access() {
     assert!(since(&after, &bob) > since(&after, &scene.guest));
     scene.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_denial_above_all_items_of_a_cell_closes_its_chat() {
+    let scene = ChatScene::start().await;
+    let (node, admin) = (&scene.node, scene.node.admin().await);
+    let items = ["common-files/plans/2027", "common-files/photos/party"];
+    for item in items {
+        node.mkdir(item).await;
+    }
+    let cell = node.create_cell(&scene.ana.token, "Inner", &items, &[(&scene.guest.id, "r")]).await;
+    let join = async |who| scene.enter(who, "WORKSPACE", &cell.uuid, &Value::Null).await;
+    let deny = async |folder| {
+        let id = node.stat(&admin.token, folder).await["Uuid"].clone();
+        let action = json!({"Name": "deny", "Value": "1"});
+        let row = json!({"RoleID": scene.guest.id, "NodeID": id, "Action": action});
+        node.call_as(&admin, "PUT", "/a/acl", row).await;
+    };
+    deny("common-files/plans").await;
+    let mut guest = join(&scene.guest).await;
+    guest.post("one item is left").await;
+
+    deny("common-files/photos").await;
+    join(&scene.ana).await.post("secret").await;
+    assert_eq!(guest.next().await["code"], "not-found");
+    assert_eq!(join(&scene.guest).await.joined["code"], "not-found");
+    scene.stop().await;
+}
