@@ -33,7 +33,10 @@ use crate::{limits, metrics};
 /// The method by which a user was authenticated.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum SignInMethod {
+    /// A step of a sign-in, which a second factor may follow.
     Password,
+    /// HTTP Basic with a password, which suffices only while the account has no second factor.
+    Basic,
     Token {
         hash: [u8; 32],
         /// Set for an access token.
@@ -41,9 +44,7 @@ enum SignInMethod {
     },
     /// A job runs on behalf of the user who started it. It stops when the token with this hash
     /// expires or is revoked.
-    Job {
-        token: Option<[u8; 32]>,
-    },
+    Job { token: Option<[u8; 32]> },
     /// An operator runs the CLI on a node.
     Operator,
     /// Someone without an account visits a public link.
@@ -193,8 +194,13 @@ impl SignedIn {
             SignInMethod::Job { token: Some(hash) } => {
                 by_token_hash(view, *hash, now_micros).map(|_valid| self.clone())
             }
+            SignInMethod::Basic if view.factors(self.identity.user)?.is_some() => {
+                let why = "this account now has a second factor; use a personal token";
+                Err(Failure::new(ErrorCode::Unauthorized, why))
+            }
             // Nothing to check here, because the authorization decision rereads the account itself.
             SignInMethod::Password
+            | SignInMethod::Basic
             | SignInMethod::Link(_)
             | SignInMethod::Job { token: None }
             | SignInMethod::Operator => Ok(self.clone()),
@@ -254,7 +260,7 @@ impl Authenticator {
                 } else {
                     let who = self.by_password(login, password, context).await?;
                     super::steps::check_password_suffices(context.view, who.identity.user)?;
-                    Ok(who)
+                    Ok(SignedIn { method: SignInMethod::Basic, ..who })
                 }
             }
         }

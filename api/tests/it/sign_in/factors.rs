@@ -2,6 +2,9 @@
 
 use std::time::Duration;
 
+use axum::body::Body;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use futures_util::future::join_all;
 use serde_json::{Value, json};
 use skep_metadata::wire::meta::v1::{
@@ -244,5 +247,27 @@ async fn no_sign_in_in_flight_outlives_the_first_factor() {
     for token in answers.iter().filter_map(|answer| answer["JWT"].as_str()) {
         assert!(!is_accepted(&node, token).await);
     }
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_upload_with_a_password_does_not_outlive_the_first_factor() {
+    let node = Node::start().await;
+    let (reading, is_read) = tokio::sync::oneshot::channel();
+    let (bytes, arrival) = tokio::sync::oneshot::channel();
+    let body = futures_util::stream::once(async {
+        reading.send(()).expect("the test waits");
+        arrival.await
+    });
+    let upload = http::Request::put("/dav/common-files/a.txt")
+        .header("authorization", format!("Basic {}", STANDARD.encode(format!("admin:{PASSWORD}"))))
+        .body(Body::from_stream(body))
+        .expect("a request");
+    let (answer, ()) = tokio::join!(node.send(upload), async {
+        is_read.await.expect("the upload was accepted");
+        enrol(&node, &node.admin().await).await;
+        bytes.send("late").expect("the upload waits");
+    });
+    assert_eq!(answer.status, 401);
     node.stop().await;
 }
