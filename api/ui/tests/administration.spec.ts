@@ -36,6 +36,25 @@ test('a new person gets and loses access to a new workspace through their group'
   expect(await read()).toBe(404);
 });
 
+test('access to one of two roots is not shown as access to both', async ({ page, admin }) => {
+  const [ben, Slug] = [await admin.createUser('Ben'), unique('two-roots')];
+  const RootNodes = { a: { Path: `pydiods1/${Slug}-a` }, b: { Path: `pydiods1/${Slug}-b` } };
+  const made = await admin.call('PUT', `/a/workspace/${Slug}`, { Label: Slug, RootNodes });
+  const row = { RoleID: ben.uuid, WorkspaceID: made.UUID };
+  await admin.call('PUT', '/a/acl', { ...row, Action: { Name: 'read', Value: '1' } });
+  await signIn(page, admin, '/admin/workspaces');
+  await chooseAction(page, Slug, 'Access');
+  const entries = page.getByRole('listitem').filter({ hasText: ben.name }).locator('.detail');
+  await expect(entries).toHaveCount(1);
+
+  const Action = { Name: 'write', Value: '1' };
+  await admin.call('PUT', '/a/acl', { ...row, NodeID: made.RootUUIDs[0], Action });
+  await page.reload();
+  await chooseAction(page, Slug, 'Access');
+  await expect(entries).toHaveCount(2);
+  await expect(entries.filter({ hasText: `Can edit: ${Slug}-a` })).toHaveCount(1);
+});
+
 test('a folder is blocked for one person, and opened again @long', async ({ page, admin }) => {
   const [ben, folder] = [await admin.createUser('Ben'), `common-files/${unique('salaries')}`];
   await admin.mkdir(folder);

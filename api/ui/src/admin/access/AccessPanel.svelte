@@ -20,6 +20,18 @@
   let { workspace, onclose }: { workspace: Workspace; onclose: () => void } = $props();
 
   const isInner = (row: Row) => !row.WorkspaceID || !workspace.RootUUIDs.includes(row.NodeID);
+  const groups = (rows: Row[], keyOf: (row: Row) => unknown[]) => [
+    ...Map.groupBy(rows, (row) => keyOf(row).join()).values(),
+  ];
+
+  /** Whether the rows give the same access to every root of the workspace. */
+  const isWhole = (rows: Row[]) =>
+    !rows.some(isInner) &&
+    groups(rows, ({ Action }) => [Action.Name, Action.Value]).every(
+      (alike) =>
+        alike.length === workspace.RootUUIDs.length &&
+        workspace.RootUUIDs.every((root) => alike.some((row) => row.NodeID === root)),
+    );
 
   /** The rows of each role and folder. Blocks belong to no workspace, so all of them are listed. */
   const grants = liveResource(async (signal) => {
@@ -31,11 +43,7 @@
       { Actions: [{ Name: 'deny' }] },
     ];
     const { ACLs } = await query<Schema<'restACLCollection'>>('/a/acl', { Queries }, { signal });
-    return [
-      ...Map.groupBy(ACLs, (row) =>
-        [row.WorkspaceID, row.RoleID, isInner(row) && row.NodeID].join(),
-      ).values(),
-    ];
+    return groups(ACLs, (row) => [row.WorkspaceID, row.RoleID, isInner(row) && row.NodeID]);
   });
 
   const policies = liveResource(listGrantPolicies);
@@ -82,9 +90,21 @@
           {const [row] = $derived(rows)}
           <li>
             <span class="grow">
-              <SubjectName subject="role:{row.RoleID}" /><span class="detail">
-                {accessOf(rows)}{#if isInner(row)}: <ItemPath id={row.NodeID} />{/if}
-              </span>
+              <SubjectName subject="role:{row.RoleID}" />
+              {#if isWhole(rows)}
+                <span class="detail">{accessOf(rows)}</span>
+              {:else}
+                {#each groups(rows, (row) => [row.NodeID]) as part (part[0].NodeID)}
+                  {const name = $derived(
+                    workspace.RootNames[workspace.RootUUIDs.indexOf(part[0].NodeID)],
+                  )}
+                  <span class="detail">
+                    {accessOf(part)}: {#if name}<bdi>{name}</bdi>{:else}<ItemPath
+                        id={part[0].NodeID}
+                      />{/if}
+                  </span>
+                {/each}
+              {/if}
             </span>
             <IconButton
               icon="close"

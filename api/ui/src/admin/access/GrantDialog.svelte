@@ -75,7 +75,7 @@
   />
   {#if canLimit}<SelectField
       label={t`Limit by a policy`}
-      hint={t`It applies to their access in this whole workspace, until you remove the entry.`}
+      hint={t`It limits all their entries in this workspace, but not access through other groups or roles.`}
       options={{ '': t`Don’t set one`, ...policies.value }}
       bind:value={policy}
     />{/if}
