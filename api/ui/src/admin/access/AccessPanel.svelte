@@ -24,7 +24,7 @@
     ...Map.groupBy(rows, (row) => keyOf(row).join()).values(),
   ];
 
-  /** Whether the rows give the same access to every root of the workspace. */
+  /** Returns true if the rows give the same access to every root of the workspace. */
   const isWhole = (rows: Row[]) =>
     !rows.some(isInner) &&
     groups(rows, ({ Action }) => [Action.Name, Action.Value]).every(
