@@ -8,7 +8,7 @@ pub struct Fault {
     what: String,
     place: String,
     advice: String,
-    /// Whether the server refused the request because it was busy.
+    /// True if the server refused the request because it was busy.
     pub(crate) is_busy: bool,
 }
 
