@@ -114,9 +114,11 @@ pub fn init_logging(options: &LoggingOptions) -> Result<(), InvalidFilter> {
 }
 
 /// Limits the consensus library to warnings under a plain `info` filter, where it is too verbose.
-/// The warnings of the HTTP/2 library are left out, because any stranger can cause them.
+/// Any stranger can cause warnings of the HTTP/2 and TLS libraries, so those are left out unless
+/// the filter names the library.
 fn with_quiet_libraries(filter: &str) -> String {
-    if filter == "info" { "info,openraft=warn,h2=error".to_owned() } else { filter.to_owned() }
+    let filter = if filter == "info" { "info,openraft=warn" } else { filter };
+    format!("h2=error,rustls=error,{filter}")
 }
 
 /// The process's metrics.
@@ -282,5 +284,17 @@ mod tests {
     fn filters_are_checked() {
         check_filter("info,skep_raft=debug").unwrap();
         assert!(check_filter("info,=").unwrap_err().to_string().contains("log filter"));
+    }
+
+    #[test]
+    fn warnings_that_strangers_can_cause_are_logged_only_on_request() {
+        for (level, expected) in [("info", false), ("warn", false), ("info,rustls=warn", true)] {
+            let filter = EnvFilter::new(with_quiet_libraries(level));
+            let is_logged = tracing::subscriber::with_default(
+                tracing_subscriber::registry().with(filter),
+                || tracing::enabled!(target: "rustls::msgs::handshake", tracing::Level::WARN),
+            );
+            assert_eq!(is_logged, expected, "{level}");
+        }
     }
 }
