@@ -42,12 +42,24 @@ const ALLOWANCES: usize = 64;
 /// The maximum number of waiters per budget. Further requests fail immediately.
 const WAITING_MAX: usize = 4_096;
 
-/// Maps an address to its holder. IPv6 addresses are grouped by /64, because one client usually
-/// controls the whole prefix.
+/// Maps an address to its holder: an IPv4 address or an IPv6 /48. Anybody can get a whole /48, and
+/// would count as 65,536 holders if each /64 in it were one.
 #[must_use]
 pub fn network_of(address: IpAddr) -> IpAddr {
+    with_prefix(address, 48)
+}
+
+/// Returns an IPv4 address or an IPv6 /64. It is for what a client earns or loses alone, such as
+/// trust or a lockout, which must not extend to the other customers in a provider's /48.
+#[must_use]
+pub fn subnet_of(address: IpAddr) -> IpAddr {
+    with_prefix(address, 64)
+}
+
+fn with_prefix(address: IpAddr, ipv6_bits: u32) -> IpAddr {
+    let mask = u128::MAX << (Ipv6Addr::BITS - ipv6_bits);
     match address.to_canonical() {
-        IpAddr::V6(address) => IpAddr::V6(Ipv6Addr::from_bits(address.to_bits() >> 64 << 64)),
+        IpAddr::V6(address) => IpAddr::V6(Ipv6Addr::from_bits(address.to_bits() & mask)),
         address @ IpAddr::V4(_) => address,
     }
 }

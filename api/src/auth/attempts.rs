@@ -5,12 +5,13 @@
 //! out.
 
 use std::collections::BTreeMap;
-use std::net::{IpAddr, Ipv6Addr};
+use std::net::IpAddr;
 use std::sync::{Mutex, MutexGuard};
 
 use skep_placement::ids::RecordId;
 use tokio::time::Instant;
 
+use crate::budget::{network_of, subnet_of};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 
@@ -193,39 +194,15 @@ fn count(rows: &mut BTreeMap<AttemptKey, FailureCount>, row: AttemptKey, now: In
 }
 
 fn login_key(login: &str, address: IpAddr) -> AttemptKey {
-    AttemptKey::Login(network(address), login.to_owned())
+    AttemptKey::Login(subnet_of(address), login.to_owned())
 }
 
 fn of_address(address: IpAddr) -> AttemptKey {
-    AttemptKey::Address(network(address))
+    AttemptKey::Address(subnet_of(address))
 }
 
 fn of_site(address: IpAddr) -> Option<AttemptKey> {
-    Some(site(address)).filter(IpAddr::is_ipv6).map(AttemptKey::Site)
-}
-
-/// Returns the widest network that one client is assumed to control: an IPv4 address or an IPv6
-/// /48.
-pub(crate) fn site(address: IpAddr) -> IpAddr {
-    match address.to_canonical() {
-        IpAddr::V6(six) => {
-            let [a, b, c, ..] = six.segments();
-            IpAddr::V6(Ipv6Addr::new(a, b, c, 0, 0, 0, 0, 0))
-        }
-        four => four,
-    }
-}
-
-/// Returns the rate-limiting key of an address. For IPv6 this is the /64, which usually belongs to
-/// one customer.
-pub(crate) fn network(address: IpAddr) -> IpAddr {
-    match address.to_canonical() {
-        IpAddr::V6(six) => {
-            let [a, b, c, d, ..] = six.segments();
-            IpAddr::V6(Ipv6Addr::new(a, b, c, d, 0, 0, 0, 0))
-        }
-        four => four,
-    }
+    Some(network_of(address)).filter(IpAddr::is_ipv6).map(AttemptKey::Site)
 }
 
 #[cfg(test)]

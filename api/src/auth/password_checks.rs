@@ -12,11 +12,12 @@ use std::net::IpAddr;
 
 use tokio::time::{Instant, sleep, timeout_at};
 
-use crate::auth::attempts::{Attempts, Pace, Standing, network, site};
+use crate::auth::attempts::{Attempts, Pace, Standing};
 use crate::auth::password::{Passwords, too_many_checks};
 use crate::auth::remembered::{Recall, RememberedPasswords, StoredPassword};
 use crate::auth::secret::Secret;
 use crate::auth::sign_in_queue::SignInQueues;
+use crate::budget::{network_of, subnet_of};
 use crate::error_code::Failure;
 use crate::limits;
 use crate::ports::Random;
@@ -79,7 +80,7 @@ impl PasswordChecks {
         if recalled == Recall::Right {
             return Ok(PasswordVerdict::Remembered);
         }
-        let _address = wait_until(deadline, self.addresses.turn(network(remote))).await??;
+        let _address = wait_until(deadline, self.addresses.turn(subnet_of(remote))).await??;
         self.attempts.check(login, remote, Instant::now())?;
         // An earlier request of the same burst may have verified the password meanwhile.
         if recalled == Recall::Absent && self.recall(attempt) == Recall::Right {
@@ -88,7 +89,7 @@ impl PasswordChecks {
         if self.attempts.pace(remote, Instant::now()) == Pace::AfterPause {
             sleep(limits::ATTEMPT_PAUSE).await;
         }
-        let _site = wait_until(deadline, self.sites.wait(site(remote))).await?;
+        let _site = wait_until(deadline, self.sites.wait(network_of(remote))).await?;
         let hasher = wait_until(deadline, self.passwords.reserve(self.standing(attempt))).await??;
         self.attempts.begin(login, remote, Instant::now())?;
         if stored.is_none() {

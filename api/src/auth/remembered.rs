@@ -15,8 +15,8 @@ use ring::hmac;
 use skep_placement::ids::RecordId;
 use tokio::time::Instant;
 
-use crate::auth::attempts::network;
 use crate::auth::secret::Secret;
+use crate::budget::subnet_of;
 use crate::limits;
 use crate::ports::Random;
 
@@ -125,7 +125,7 @@ impl RememberedPasswords {
     ) -> ([u8; 32], [u8; 32]) {
         let mut context = hmac::Context::with_key(&self.key);
         context.update(&stored.revision.to_be_bytes());
-        for part in [stored.phc, &network(address).to_string()] {
+        for part in [stored.phc, &subnet_of(address).to_string()] {
             let length = u64::try_from(part.len()).expect("a length fits 64 bits");
             context.update(&length.to_be_bytes());
             context.update(part.as_bytes());

@@ -72,7 +72,8 @@ async fn a_waiter_that_times_out_takes_no_units() {
 #[test]
 fn an_ipv6_prefix_counts_as_one_holder() {
     let network = |text: &str| network_of(text.parse().expect("an address")).to_string();
-    assert_eq!(network("2001:db8:1:2:3:4:5:6"), "2001:db8:1:2::");
+    assert_eq!(network("2001:db8:1:2:3:4:5:6"), "2001:db8:1::");
+    assert_eq!(network("2001:db8:1:ffff::1"), "2001:db8:1::");
     assert_eq!(
         (network("::ffff:192.0.2.1"), network("192.0.2.1")),
         ("192.0.2.1".to_owned(), "192.0.2.1".to_owned())

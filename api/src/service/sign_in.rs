@@ -16,7 +16,6 @@ use self::factors::NewFactor;
 use self::issue::DrawnToken;
 use super::sessions::NewToken;
 use super::{Service, id_bytes};
-use crate::auth::attempts::network;
 use crate::auth::oauth::{Authorization, WEB_CLIENT};
 use crate::auth::password::Passwords;
 use crate::auth::rights::{Account, Authorized, ChangeAccount};
@@ -24,6 +23,7 @@ use crate::auth::secret::Secret;
 use crate::auth::steps::{self, SignInStep};
 use crate::auth::ticket::{Lineage, Ticket};
 use crate::auth::totp::Seed;
+use crate::budget::subnet_of;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request_context::RequestContext;
@@ -68,7 +68,7 @@ impl Service {
         context: &RequestContext,
     ) -> Result<SignInProgress, Failure> {
         let refusal = "you have signed in too often; use a session for more than one request";
-        self.sign_ins.count((proof.subject().0, network(context.remote)), refusal)?;
+        self.sign_ins.count((proof.subject().0, subnet_of(context.remote)), refusal)?;
         let view = self.metadata().system(context.deadline()).await?;
         let step = steps::pending(&view, &steps::account(&view, proof.subject().0)?, 0)?;
         let next = self.draw_next(&proof, step, party, context);

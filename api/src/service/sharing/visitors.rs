@@ -10,7 +10,7 @@ use ring::digest::{SHA256, digest};
 use skep_placement::ids::RecordId;
 use tokio::time::Instant;
 
-use crate::budget::network_of;
+use crate::budget::subnet_of;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 
@@ -87,7 +87,7 @@ impl Misses {
 fn repeat_key(request: LinkRequest<'_>) -> (IpAddr, bool, [u8; 16]) {
     let hash = digest(&SHA256, request.link.as_bytes());
     (
-        network_of(request.remote),
+        subnet_of(request.remote),
         request.is_embedded,
         *hash.as_ref().first_chunk().expect("a hash has 32 bytes"),
     )
@@ -104,11 +104,11 @@ pub(crate) struct AddressLimit<const MOST: u32>(RecentEvents<IpAddr>);
 
 impl<const MOST: u32> AddressLimit<MOST> {
     pub(crate) fn check(&self, address: IpAddr) -> Result<(), Failure> {
-        if self.0.get(&network_of(address)) < MOST { Ok(()) } else { Err(too_many_requests()) }
+        if self.0.get(&subnet_of(address)) < MOST { Ok(()) } else { Err(too_many_requests()) }
     }
 
     pub(crate) fn count(&self, address: IpAddr) {
-        self.0.add(network_of(address));
+        self.0.add(subnet_of(address));
     }
 }
 
