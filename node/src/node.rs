@@ -19,6 +19,7 @@ mod copy_check;
 mod devices;
 mod errors;
 pub mod metadata;
+mod open_files;
 mod port;
 mod shards;
 mod starting;
@@ -157,11 +158,12 @@ fn make_room(config: &Config) {
 }
 
 async fn listen(key: &'static str, address: SocketAddr) -> Result<TcpListener, NodeStartError> {
-    TcpListener::bind(address).await.map_err(|source| NodeStartError::Listen {
-        key,
-        address,
-        source,
-    })
+    // The default of 128 overflows in a burst, and each dropped client then waits for a second.
+    const BACKLOG: i32 = 4_096;
+    let failed = |source| NodeStartError::Listen { key, address, source };
+    let listener = TcpListener::bind(address).await.map_err(failed)?;
+    rustix::net::listen(&listener, BACKLOG).map_err(|errno| failed(errno.into()))?;
+    Ok(listener)
 }
 
 impl Node {
@@ -170,7 +172,8 @@ impl Node {
     ///
     /// # Errors
     /// [`NodeStartError`]. Nothing is left running.
-    pub async fn start(config: Config) -> Result<Self, NodeStartError> {
+    pub async fn start(mut config: Config) -> Result<Self, NodeStartError> {
+        config.limits.connections_max = open_files::make_room_for(config.limits.connections_max)?;
         let mut base = NodeBase::of(config)?;
         copy_check::refuse_copy(&base).await?;
         let api_tls = base

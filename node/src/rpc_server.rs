@@ -21,7 +21,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use skep_api::budget::{Budget, id_of_network, network_of};
+use skep_api::budget::{Budget, id_of_network, network_of, subnet_of};
 use skep_api::server::{LogAllowance, receive_buffer};
 use skep_api::slots::Slots;
 use skep_placement::ids::NodeId;
@@ -56,6 +56,8 @@ const FIRST_BYTE_TIMEOUT: Duration = Duration::from_secs(5);
 const JOINERS_MAX: usize = 32;
 /// The number of such connections that each address may have even when the port is busy.
 const JOINERS_MODEST: usize = 2;
+/// The maximum number of connections that peers without a certificate can hold.
+pub(crate) const STRANGERS_MAX: usize = HANDSHAKES_MAX + JOINERS_MAX;
 /// The maximum lifetime of a connection without a certificate. A join takes less time.
 const JOINER_TIME_MAX: Duration = Duration::from_secs(60);
 /// The processor time that is charged for such a connection. Its bytes cannot cost more.
@@ -146,7 +148,7 @@ impl RpcServer {
             cluster: self.tls.name(),
             cut,
             shares: self.shares,
-            node_networks: Mutex::new(self.node_addresses.into_iter().map(network_of).collect()),
+            node_networks: Mutex::new(self.node_addresses.into_iter().map(subnet_of).collect()),
             log: LogAllowance::default(),
             connections: Budget::new(CONNECTIONS_MAX, CONNECTIONS_MAX),
             joiners: Budget::new(JOINERS_MAX, JOINERS_MODEST),
@@ -210,7 +212,7 @@ async fn accept(listener: TcpListener, gate: Arc<ConnectionGate>, stop: Cancella
             Some(Ok((stream, address))) => {
                 receive_buffer::lock(&stream);
                 let (handshakes, work) =
-                    match gate.node_networks().contains(&network_of(address.ip())) {
+                    match gate.node_networks().contains(&subnet_of(address.ip())) {
                         true => (&of_nodes, StrangerWork::Reconnecting),
                         false => (&of_others, StrangerWork::Joining),
                     };
@@ -320,7 +322,7 @@ impl ConnectionGate {
     fn note_node_at(&self, address: IpAddr) {
         let mut networks = self.node_networks();
         if networks.len() < CONNECTIONS_MAX {
-            networks.insert(network_of(address));
+            networks.insert(subnet_of(address));
         }
     }
 

@@ -6,6 +6,7 @@
 use std::io;
 use std::sync::Arc;
 
+use rustix::io::Errno;
 use skep_placement::ids::DeviceId;
 
 use super::aligned::AlignedBuffer;
@@ -19,7 +20,7 @@ use super::shard::{ShardHeader, ShardRecord};
 /// An error from appending a record.
 #[derive(Debug)]
 pub(super) enum AppendError {
-    /// The disk is full. The segment is unchanged.
+    /// The disk is full, or no new segment can be opened. The segment is unchanged.
     Full,
     /// An I/O error after which the device can no longer be trusted.
     Io(io::Error),
@@ -198,7 +199,13 @@ impl Appender {
             full.synced = full.end;
             self.syncs += 1;
         }
-        let segment = self.segments.create(class)?;
+        let segment = self.segments.create(class).map_err(|error| {
+            // A shortage of file descriptors says nothing about the disk, and passes.
+            match Errno::from_io_error(&error) {
+                Some(Errno::MFILE | Errno::NFILE) => AppendError::Full,
+                _ => error.into(),
+            }
+        })?;
         *self.slot(class) = Some(ActiveSegment { segment, end: DATA_START, synced: DATA_START });
         Ok(())
     }

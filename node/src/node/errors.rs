@@ -36,6 +36,17 @@ pub enum NodeStartError {
     /// A device cannot be opened.
     #[error(transparent)]
     Device(#[from] OpenError),
+    /// The process may not open enough files.
+    #[error(
+        "this process may open only {limit} files, and a node needs at least {needed}; raise the \
+         hard limit with `ulimit -n`, or with LimitNOFILE in a systemd unit"
+    )]
+    TooFewOpenFiles {
+        /// The limit after the node has tried to raise it.
+        limit: u64,
+        /// The lowest limit with which a node starts.
+        needed: u64,
+    },
     /// A port cannot be bound.
     #[error("cannot listen on {address} ({key}): {source}; is another process using it?")]
     Listen {
