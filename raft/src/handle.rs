@@ -339,6 +339,13 @@ impl Metadata {
         self.context.leadership(group).subscribe()
     }
 
+    /// Returns the time that the nodes' clocks agree on, in microseconds since the Unix epoch, or
+    /// `None` until it is known. One wrong clock does not move it.
+    #[must_use]
+    pub fn cluster_time(&self) -> Option<u64> {
+        self.context.clocks.now()
+    }
+
     /// Returns how far this node's clock is ahead of its peers' median, in microseconds, or `None`
     /// until a peer has reported its time.
     #[must_use]

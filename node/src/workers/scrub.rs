@@ -33,9 +33,6 @@ const STEP_CHUNKS_MAX: u32 = 256;
 const STEP_TIME_MAX: Duration = Duration::from_secs(2);
 /// The time for which a pass waits for a device, which may only be restarting.
 const OUTAGE_WAIT_MAX: Duration = Duration::from_secs(60);
-/// A pass skips chunks whose write began at least this long after the start of the pass. This lets
-/// the pass finish under any write load.
-const CLOCK_MARGIN_MICROS: u64 = 60_000_000;
 
 /// The worker that checks stored shards.
 #[derive(Clone, Debug)]
@@ -119,14 +116,14 @@ impl ScrubWorker {
         self.maps.current().datasources.keys().copied().collect()
     }
 
-    /// Returns the schedule and the record of a group, if this node leads it.
+    /// Returns the schedule and the record of a group, if this node leads it and knows the time.
     async fn led(&self, group: GroupId) -> Option<(ScrubSchedule, meta::ScrubRecord)> {
         if !self.metadata.is_leader(group).await {
             return None;
         }
         let system = self.metadata.scrub_record(GroupId::SYSTEM)?;
         let schedule = ScrubSchedule {
-            now: clock_stamp().0,
+            now: self.metadata.cluster_time()?,
             period: u64::try_from(self.period.as_micros()).ok()?,
             created_at: self.metadata.system_stale().cluster().ok()??.created_at,
             request: system.requested_at,
@@ -153,7 +150,7 @@ impl ScrubWorker {
                 let totals = GroupCalls::new(&self.metadata, datasource).totals().await?;
                 schedule.begin(&was, totals.chunk_bytes)
             }
-            Some(ScrubStep::Continue) => self.check_page(datasource, was).await?,
+            Some(ScrubStep::Continue) => self.check_page(datasource, was, schedule.now).await?,
         };
         if is != was {
             let advance = meta::AdvanceScrub { was: Some(was), is: Some(is) };
@@ -186,6 +183,7 @@ impl ScrubWorker {
         &mut self,
         datasource: DatasourceId,
         mut pass: ScrubPass,
+        now: u64,
     ) -> Result<ScrubPass, GroupCallError> {
         let (_busy, started) = (self.worker.busy(), Instant::now());
         let query = meta::PlacedQuery { after: pass.after, limit: STEP_CHUNKS_MAX };
@@ -201,7 +199,7 @@ impl ScrubWorker {
             }
         }
         if !page.more {
-            schedule::finish(&mut pass, clock_stamp().0);
+            schedule::finish(&mut pass, self.metadata.cluster_time().unwrap_or(now));
             tracing::info!(%datasource, ?pass, "the scrub has finished a pass");
         }
         Ok(pass)
@@ -215,10 +213,7 @@ impl ScrubWorker {
         pass: &mut ScrubPass,
     ) -> Result<bool, ProposeError> {
         let (Some(chunk), Some(record)) = (placed.chunk, &placed.record) else { return Ok(true) };
-        // A chunk that is dated in the future was written under a wrong clock, and may be old.
-        let [start, now] =
-            [pass.started_at, clock_stamp().0].map(|time| time.saturating_add(CLOCK_MARGIN_MICROS));
-        if (start..now).contains(&record.begun) {
+        if schedule::skips(pass, record) {
             return Ok(true);
         }
         let length = u64::from(record.length);
@@ -279,7 +274,8 @@ pub(crate) async fn compare_replicas(
     group: GroupId,
     request: u64,
 ) -> Result<(), ProposeError> {
-    let compare = meta::CompareReplicas { request, clock: clock_stamp().0 };
+    let clock = metadata.cluster_time().unwrap_or_else(|| clock_stamp().0);
+    let compare = meta::CompareReplicas { request, clock };
     propose(metadata, group, scrub_command::What::CompareReplicas(compare)).await
 }
 

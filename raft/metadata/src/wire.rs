@@ -36,6 +36,7 @@ impl From<&meta::v1::StoredChunk> for meta::v1::ChunkRecord {
             nonce: stored.nonce.clone(),
             damage_reports: 0,
             revision: 0,
+            recorded_at: 0,
         }
     }
 }

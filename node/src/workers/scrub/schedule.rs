@@ -1,13 +1,16 @@
 //! Decides when the scrub works. A pass begins once per period and is spread over the first half of
 //! it, which leaves the second half for pauses and outages. All times are in microseconds.
 
-use skep_metadata::wire::meta::v1::{ScrubPass, ScrubRecord};
+use skep_metadata::wire::meta::v1::{ChunkRecord, ScrubPass, ScrubRecord};
 
 /// The longest interval between two comparisons of a group's replicas.
 const COMPARISON_INTERVAL_MAX: u64 = 24 * 3_600 * 1_000_000;
 /// If a device has lost records and the pass that followed could not read all shards, the pass is
 /// repeated after this pause.
 const REPEAT_PAUSE: u64 = 10 * 1_000_000;
+/// The time after its start in which a pass still takes on new chunks. Their uploads may have been
+/// under way when a device lost records.
+const LATE_CHUNKS: u64 = 60 * 1_000_000;
 
 /// The inputs that determine the scrub's next step.
 #[derive(Clone, Copy, Debug)]
@@ -73,6 +76,12 @@ impl ScrubSchedule {
     }
 }
 
+/// Returns true if a chunk is left to the next pass, so that this one ends under any write load.
+/// Both times are stamps of the same group, so no wrong clock makes an old chunk look new.
+pub(super) fn skips(pass: &ScrubPass, chunk: &ChunkRecord) -> bool {
+    chunk.recorded_at > pass.start_stamp.saturating_add(LATE_CHUNKS)
+}
+
 /// Ends a pass that has reached the last chunk.
 pub(super) fn finish(pass: &mut ScrubPass, now: u64) {
     (pass.finished_at, pass.total_bytes) = (now, pass.done_bytes);
@@ -109,6 +118,17 @@ mod tests {
         finish(&mut third, later.now);
         assert_eq!(after(8, 9 * REPEAT_PAUSE).next_step(&third), None);
         assert!(!is_open(third) && !is_open(after(9, later.now).begin(&third, 1)));
+    }
+
+    #[test]
+    fn no_clock_decides_which_chunks_a_pass_skips() {
+        const HOUR: u64 = 3_600 * 1_000_000;
+        let pass = ScrubPass { started_at: HOUR, start_stamp: 5 * HOUR, ..ScrubPass::default() };
+        let chunk = |begun, recorded_at| ChunkRecord { begun, recorded_at, ..Default::default() };
+        for begun in [0, 4 * HOUR, 9 * HOUR] {
+            assert!(!skips(&pass, &chunk(begun, 4 * HOUR)), "it was recorded before the pass");
+            assert!(skips(&pass, &chunk(begun, 6 * HOUR)), "it was recorded long after the start");
+        }
     }
 
     #[test]

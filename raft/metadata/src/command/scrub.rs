@@ -7,7 +7,7 @@ use crate::keys::ScrubKey;
 use crate::state::rejection::{Stop, refuse, required};
 use crate::state::transaction::Transaction;
 use crate::wire::meta::v1::scrub_command::What;
-use crate::wire::meta::v1::{Done, RejectionCode, RequestScrub, ScrubCommand};
+use crate::wire::meta::v1::{Done, RejectionCode, RequestScrub, ScrubCommand, ScrubPass};
 
 /// Records a request, which the leaders of all groups then find in the system group.
 pub(super) fn request(
@@ -37,7 +37,12 @@ pub(super) fn apply(
         What::Advance(advance)
             if advance.was.unwrap_or_default() == record.pass.unwrap_or_default() =>
         {
-            record.pass = advance.is;
+            let was = advance.was.unwrap_or_default();
+            record.pass = advance.is.map(|is| {
+                let is_new = is.number != was.number;
+                let start_stamp = if is_new { transaction.stamp() } else { was.start_stamp };
+                ScrubPass { start_stamp, ..is }
+            });
         }
         What::Advance(_) => {
             return Err(refuse(RejectionCode::Stale, "another node has advanced the scrub"));

@@ -193,7 +193,8 @@ pub(crate) fn begin(
     }
     check_begun(transaction, named.stored.begun, place)?;
     closed_devices::check(transaction, &named.stored.devices, named.stored.topology)?;
-    let record = ChunkRecord { contents: 1, ..ChunkRecord::from(named.stored) };
+    let recorded_at = transaction.stamp();
+    let record = ChunkRecord { contents: 1, recorded_at, ..ChunkRecord::from(named.stored) };
     count(transaction, &record)?;
     Ok(repair_queue::put_placed(transaction, named.chunk, record)?)
 }
@@ -301,7 +302,8 @@ pub(crate) fn replace(
 ) -> Result<(), StateError> {
     // `new_instances` has rejected a re-encoding that presents the current instance as new.
     assert_ne!(named.stored.instance, record.instance, "the live instance would be deleted");
-    let replacing = ChunkRecord { contents: record.contents, ..ChunkRecord::from(named.stored) };
+    let ChunkRecord { contents, recorded_at, .. } = *record;
+    let replacing = ChunkRecord { contents, recorded_at, ..ChunkRecord::from(named.stored) };
     uncount(transaction, record)?;
     count(transaction, &replacing)?;
     repair_queue::put_placed(transaction, named.chunk, replacing)?;

@@ -486,3 +486,26 @@ fn a_reencoding_swaps_instances_and_the_old_one_is_to_be_deleted() {
     assert_eq!(totals(&group).stored_bytes, 1_350_000);
     group.check();
 }
+
+#[test]
+fn the_group_dates_its_chunks_and_the_start_of_a_scrub() {
+    use skep_metadata::wire::meta::v1::{
+        AdvanceScrub, ScrubCommand, ScrubPass, ScrubQuery, command, scrub_command,
+    };
+    let mut group = Group::datasource();
+    group.put_chunks("/a", &[stored(1, 900_000, 1, 900)]).unwrap();
+    let mut advance = |was, is| {
+        let what = Some(scrub_command::What::Advance(AdvanceScrub { was, is: Some(is) }));
+        group.run(command::What::Scrub(ScrubCommand { what })).unwrap();
+        match group.query(query::What::Scrub(ScrubQuery {})) {
+            answer::What::Scrub(record) => record.pass.unwrap(),
+            other => panic!("{other:?}"),
+        }
+    };
+    let begun = advance(None, ScrubPass { number: 1, started_at: 5, ..ScrubPass::default() });
+    let continued = advance(Some(begun), ScrubPass { done_bytes: 1, ..begun });
+    assert_eq!(continued.start_stamp, begun.start_stamp);
+    group.put_chunks("/b", &[stored(2, 900_000, 2, 900)]).unwrap();
+    let [before, after] = [1, 2].map(|chunk| record(&group, chunk).unwrap().recorded_at);
+    assert!(0 < before && before < begun.start_stamp && begun.start_stamp < after);
+}
