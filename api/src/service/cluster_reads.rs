@@ -23,6 +23,11 @@ impl Service {
         Ok(self.metadata().query(datasource.into(), question, deadline).await?)
     }
 
+    /// Returns the stamp of a datasource's last command. It can be ahead of every clock.
+    pub(crate) async fn last_stamp(&self, datasource: DatasourceId) -> Result<u64, Failure> {
+        Ok(self.query_as_cluster(datasource, query::What::Totals(Default::default())).await?.stamp)
+    }
+
     /// Streams a range, which must lie within the content and not be empty.
     pub(crate) async fn read_as_cluster(
         &self,

@@ -219,7 +219,7 @@ impl Share {
     /// from [`Share::id`] if an earlier attempt of the same request has created the share.
     async fn store(&self, caller: &Caller, proof: ShareProof) -> Result<RecordId, Failure> {
         let put = PutShare {
-            workspace: Some(self.record.clone()),
+            workspace: Some(roots::dated(caller, self.record.clone()).await?),
             grants: grants_of(&self.members),
             changed_at_was: self.record.changed_at,
         };

@@ -5,7 +5,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use skep_api::ports::Clock;
 use skep_metadata::wire::meta::v1::{
-    Command, ExpireTokens, IdentityCommand, command, identity_command,
+    AdvanceHorizon, Command, ContentCommand, ExpireTokens, IdentityCommand, command,
+    content_command, identity_command,
 };
 use skep_placement::ids::GroupId;
 
@@ -40,5 +41,21 @@ impl Node {
             self.metadata.system_stale().stamp().expect("the state is readable") >= wanted
         })
         .await;
+    }
+
+    /// Leaves the stamps of one datasource an hour ahead, as a wrong clock does that is corrected.
+    pub(crate) async fn date_ahead(&self, group: GroupId) {
+        let what = Some(content_command::What::AdvanceHorizon(AdvanceHorizon { collection: 0 }));
+        let what = Some(command::What::Content(ContentCommand { what }));
+        let nothing = Command { what, ..Command::default() };
+        for seconds in [3_600, 0] {
+            self.clock.ahead_seconds.store(seconds, Ordering::Relaxed);
+            self.eventually("the cluster's time", async || {
+                let time = self.metadata.cluster_time().unwrap_or(0);
+                time.abs_diff(self.clock.micros()) < 60_000_000
+            })
+            .await;
+            self.propose(group, nothing.clone()).await;
+        }
     }
 }

@@ -1,5 +1,7 @@
 //! Turns the entries that a user selects into the roots of a share, and finds them again.
 
+use std::collections::BTreeMap;
+
 use skep_metadata::state::rights::{self, Target, bits};
 use skep_metadata::wire::meta::v1::{Entry, WorkspaceRecord, WorkspaceRoot, WorkspaceScope};
 use skep_placement::ids::{DatasourceId, EntryId, RecordId};
@@ -86,6 +88,28 @@ pub(super) async fn resolve(
              them; the items of a cell are shared by its owner"
         ))
     })
+}
+
+/// Dates the roots whose history begins now just after the last change in their datasource. Other
+/// changes of a share ask no datasource, so that a revocation works while one is down.
+pub(super) async fn dated(
+    caller: &Caller,
+    mut share: WorkspaceRecord,
+) -> Result<WorkspaceRecord, Failure> {
+    let old_end = caller.view().workspace(record_id(&share.id))?.map_or(0, |was| was.access_end);
+    let may_reopen =
+        share.link.is_none() && old_end != 0 && !(1..=old_end).contains(&share.access_end);
+    let mut stamps = BTreeMap::new();
+    for root in share.roots.iter_mut().filter(|root| may_reopen || root.shared_at == 0) {
+        let datasource = DatasourceId(root.datasource);
+        let last = match stamps.get(&datasource) {
+            Some(last) => *last,
+            None => caller.service().last_stamp(datasource).await?,
+        };
+        stamps.insert(datasource, last);
+        root.shared_at = last + 1;
+    }
+    Ok(share)
 }
 
 /// Returns the rights that the caller could pass on by sharing a root.

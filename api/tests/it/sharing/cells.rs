@@ -1,6 +1,7 @@
 //! Creating, changing, listing and deleting cells.
 
 use serde_json::{Value, json};
+use skep_placement::ids::GroupId;
 
 use super::{Office, PLAN, PLANS, card_path, changed, in_days, without_revision};
 use crate::people_fixtures::{column, new_uuid};
@@ -274,5 +275,19 @@ async fn a_reopened_cell_does_not_show_the_time_in_which_it_had_ended() {
     end_at(in_days(2).to_string()).await;
     assert_eq!(office.on_plan(&office.bob, "GET", &cell).await, 200);
     assert!(office.send(&office.bob, "GET", &meanwhile).await.status.is_client_error());
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_cell_hides_its_past_although_the_stamps_of_its_datasource_are_ahead() {
+    let office = Office::open().await;
+    office.node.date_ahead(GroupId(2)).await;
+    let overwrite = async || office.send(&office.ana, "PUT", &format!("/dav/{PLAN}")).await.status;
+    assert_eq!(overwrite().await, 204);
+    let cell = office.cell(&[(&office.bob.id, "r")]).await;
+    let past = format!("/dav/{}@{}/plan.txt", cell.slug, crate::shortcuts::now());
+    let answer = office.send(&office.bob, "GET", &past).await;
+    assert!(answer.status.is_client_error(), "{}", answer.text());
+    assert_eq!(office.on_plan(&office.bob, "GET", &cell).await, 200);
     office.close().await;
 }

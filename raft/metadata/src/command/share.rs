@@ -2,8 +2,8 @@
 //!
 //! Invariants:
 //! - A share and its grants are written together, and its owner exists.
-//! - `shared_at` of a root is the stamp at which the root was added to the share, or at which
-//!   its ended cell was reopened, whatever the command says.
+//! - `shared_at` of a root is the time at which the root was added to the share, or at which its
+//!   ended cell was reopened. It is later than the stamps of all earlier changes in the datasource.
 //! - If a command that removes a user from a cell succeeds, the user has no access left, not even
 //!   through a user group, a role or a team. The user keeps an *exclusion*, which is a grant
 //!   without rights, so this also holds for those that are added later.
@@ -54,7 +54,10 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutShare) -> Resu
         let mut known = running.iter().flat_map(|was| &was.roots);
         match known.find(|known| known.datasource == root.datasource && known.entry == root.entry) {
             Some(known) => root.shared_at = known.shared_at,
-            None => root.shared_at = transaction.stamp(),
+            None if root.shared_at == 0 => root.shared_at = transaction.stamp(),
+            // The date is compared with the datasource's stamps, so the gateway has read it there.
+            // After a wrong clock, the stamps of this group can be far from those.
+            None => root.shared_at = root.shared_at.max(transaction.clock()),
         }
     }
     link::prepare(&mut share, was.as_ref())?;

@@ -95,6 +95,21 @@ fn the_history_of_each_root_begins_when_it_is_added() {
 }
 
 #[test]
+fn a_root_is_dated_by_its_datasource_and_not_by_the_stamps_of_this_group() {
+    let mut group = with_ana();
+    let dated = |number, shared_at| WorkspaceRecord {
+        roots: vec![WorkspaceRoot { shared_at, ..root(50) }],
+        ..cell(number)
+    };
+    let ahead = group.clock + 3_600_000_000;
+    assert_eq!(put(&mut group, dated(1, ahead)).unwrap().roots[0].shared_at, ahead);
+    let right = std::mem::replace(&mut group.clock, ahead);
+    put(&mut group, cell(2)).unwrap();
+    group.clock = right;
+    assert_eq!(put(&mut group, dated(3, 5)).unwrap().roots[0].shared_at, right);
+}
+
+#[test]
 fn a_link_keeps_its_root_and_never_allows_changing_or_removing() {
     let mut group = with_ana();
     for rights in [0, bits::CHANGE, bits::READ | bits::REMOVE] {
