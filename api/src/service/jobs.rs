@@ -31,6 +31,7 @@ use crate::service::transfer::TransferRequest;
 mod carried_notes;
 mod claimed_job;
 mod endpoints;
+mod leases;
 mod leftovers;
 mod pins;
 mod plan;
@@ -217,7 +218,7 @@ impl Service {
         RestorePoint { at, into_shares }: RestorePoint,
         context: &RequestContext,
     ) -> Result<JobRecord, Failure> {
-        super::instant::check_past(at, self.now_micros())?;
+        self.check_restore_instant(proof.subject(), at).await?;
         let path = proof.subject().path().to_string();
         let label = format!("Restoring {path} to {}", super::instant::show(at));
         let parameters = RestoreParameters {
@@ -408,7 +409,8 @@ pub(crate) fn was_refused_for_room(job: &JobRecord) -> bool {
 }
 
 /// Returns the hash of the token whose expiry or revocation stops a new job, if any. A job outlives
-/// the session that started it, so that people need not stay signed in. A new password stops it.
+/// the session that started it, so that people need not stay signed in. A new password or a first
+/// second factor stops it.
 fn binding_token(view: &SystemView, who: &SignedIn) -> Result<Bytes, Failure> {
     let Some(hash) = who.token_hash() else { return Ok(Bytes::new()) };
     let token = view.token_by_hash(&hash)?;

@@ -127,7 +127,7 @@ impl Service {
         context: &RequestContext,
         confirm: impl Fn(Restored) -> F,
     ) -> Result<Restored, Failure> {
-        super::instant::check_past(settings.at, self.now_micros())?;
+        self.check_restore_instant(proof.subject(), settings.at).await?;
         let place = proof.subject().clone();
         let context = context.at_most_once(RecordId(self.draw_id()));
         // The counts to report if the final step was sent but we do not know whether it was
@@ -195,6 +195,19 @@ impl Service {
         Err(failure.at(&place.path().to_string()))
     }
 
+    /// Rejects an instant in the future. After a wrong clock, changes can be dated there, and the
+    /// dates of those changes are accepted. Otherwise nobody could undo a restore.
+    pub(super) async fn check_restore_instant(
+        &self,
+        place: &Place,
+        at: u64,
+    ) -> Result<(), Failure> {
+        if super::instant::check_past(at, self.now_micros()).is_err() {
+            super::instant::check_past(at, self.last_stamp(place.datasource()).await?)?;
+        }
+        Ok(())
+    }
+
     /// Plans the next step. Returns `None` if the comparison must be repeated, because it has found
     /// a newer share than it allowed for.
     async fn compare_and_plan(
@@ -248,6 +261,14 @@ impl Service {
                     self.refuse_exposure(proof.subject(), &page.replaced, context).await?;
                 }
                 Ok(page)
+            }
+            Some(answer::What::Absence(absence)) if absence.not_a_folder => {
+                let why = format!(
+                    "{}: a file stands where this path needs a folder, now or at that time; \
+                     restore a folder further up, or rename the file",
+                    proof.subject().path()
+                );
+                Err(Failure::new(ErrorCode::NotFound, why))
             }
             Some(answer::What::Absence(absence)) if absence.horizon == 0 => {
                 let (path, then) = (proof.subject().path(), super::instant::show(at));

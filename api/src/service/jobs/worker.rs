@@ -15,6 +15,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::claimed_job::{AbandonReason, ClaimedJob};
+use super::leases::JobLeases;
 use super::position::JobPosition;
 use super::record::JobKind;
 use super::schedule::JobSchedule;
@@ -60,14 +61,14 @@ impl Worker {
     async fn run_jobs(&self, stop: CancellationToken) {
         let mut changed = self.service.metadata().watch_system();
         let mut running: JoinSet<RecordId> = JoinSet::new();
-        let mut schedule = JobSchedule::default();
+        let (mut schedule, mut leases) = (JobSchedule::default(), JobLeases::default());
         let mut next_sweep = Instant::now() + limits::HOUSEKEEPING;
         while !stop.is_cancelled() {
             changed.borrow_and_update();
             while let Some(ended) = running.try_join_next() {
                 free_slot(&mut schedule, ended);
             }
-            self.start_jobs(&mut running, &mut schedule, &stop).await;
+            self.start_jobs(&mut running, &mut schedule, &mut leases, &stop).await;
             if Instant::now() >= next_sweep {
                 next_sweep = Instant::now() + limits::HOUSEKEEPING;
                 stop.run_until_cancelled(self.sweep()).await;
@@ -89,6 +90,7 @@ impl Worker {
         &self,
         running: &mut JoinSet<RecordId>,
         schedule: &mut JobSchedule,
+        leases: &mut JobLeases,
         stop: &CancellationToken,
     ) {
         // Interrupted jobs come first and then the oldest, so that new jobs cannot starve them.
@@ -101,9 +103,8 @@ impl Worker {
                 return;
             }
         };
-        let now = self.service.now_micros();
         let worker = self.service.metadata().worker(WorkerName::Jobs);
-        jobs.retain(|job| is_free(job, now));
+        leases.retain_free(&mut jobs, self.service.now_micros(), Instant::now());
         worker.set_queue(jobs.len() as u64);
         while running.len() < limits::JOBS_AT_ONCE
             && !stop.is_cancelled()
@@ -195,14 +196,6 @@ fn free_slot(schedule: &mut JobSchedule, ended: Result<RecordId, JoinError>) {
     }
 }
 
-fn is_free(job: &JobRecord, now_micros: u64) -> bool {
-    match job.state() {
-        JobState::Queued => true,
-        JobState::Running => job.lease_until < now_micros,
-        _ => false,
-    }
-}
-
 /// Returns a context for commands that the cluster issues in its own name.
 pub(crate) fn cluster_context(what: &str) -> RequestContext {
     RequestContext::new(what.into(), std::net::IpAddr::V4(std::net::Ipv4Addr::LOCALHOST))
@@ -264,27 +257,5 @@ async fn steps(running: &ClaimedJob, position_is_good: bool) -> Result<(), Failu
             ErrorCode::Unsupported,
             format!("this version does not know jobs named {}", running.job.name),
         )),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use skep_metadata::wire::meta::v1::{JobRecord, JobState};
-
-    use super::is_free;
-
-    #[test]
-    fn a_job_can_be_claimed_when_queued_or_when_its_lease_has_expired() {
-        let job = |state: JobState, lease_until| JobRecord {
-            state: state.into(),
-            lease_until,
-            ..JobRecord::default()
-        };
-        assert!(is_free(&job(JobState::Queued, 0), 100));
-        assert!(is_free(&job(JobState::Running, 99), 100));
-        assert!(!is_free(&job(JobState::Running, 101), 100));
-        for ended in [JobState::Finished, JobState::Failed, JobState::Cancelled] {
-            assert!(!is_free(&job(ended, 0), 100));
-        }
     }
 }
