@@ -198,6 +198,10 @@ impl SignedIn {
                 let why = "this account now has a second factor; use a personal token";
                 Err(Failure::new(ErrorCode::Unauthorized, why))
             }
+            SignInMethod::Job { token: None } if self.predates_factors(view)? => {
+                let why = "the account has got a second factor since the job was started";
+                Err(Failure::new(ErrorCode::Unauthorized, why))
+            }
             // Nothing to check here, because the authorization decision rereads the account itself.
             SignInMethod::Password
             | SignInMethod::Basic
@@ -205,6 +209,13 @@ impl SignedIn {
             | SignInMethod::Job { token: None }
             | SignInMethod::Operator => Ok(self.clone()),
         }
+    }
+
+    /// Returns true if the user has second factors, and all were set up after the job was started.
+    fn predates_factors(&self, view: &SystemView) -> Result<bool, Failure> {
+        let factors = view.factors(self.identity.user)?.unwrap_or_default().factors;
+        let first = factors.iter().map(|factor| factor.confirmed_at).min();
+        Ok(first.is_some_and(|first| first > self.facts.now_micros))
     }
 }
 

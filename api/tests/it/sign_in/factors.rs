@@ -18,6 +18,7 @@ use super::{
     is_accepted, renew, submit,
 };
 use crate::harness::{Node, PASSWORD};
+use crate::jobs::{begin, end_of};
 use crate::people_fixtures::{Person, column, text_of};
 
 /// The seed of the examples in RFC 6238, which is the digits from 1 to 0 twice.
@@ -269,5 +270,21 @@ async fn an_upload_with_a_password_does_not_outlive_the_first_factor() {
         bytes.send("late").expect("the upload waits");
     });
     assert_eq!(answer.status, 401);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_queued_job_does_not_outlive_the_first_factor() {
+    let node = Node::start().await;
+    let admin = node.admin().await;
+    node.write("common-files/a", "alpha").await;
+    let copy = |target| json!({"nodes": ["common-files/a"], "target": target});
+    let before = begin(&node, &admin.token, "copy", &copy("common-files/b")).await;
+    enrol(&node, &admin).await;
+    let after = begin(&node, &admin.token, "copy", &copy("common-files/c")).await;
+    let worker = node.start_worker();
+    assert_eq!(end_of(&node, &admin.token, &before).await["Status"], "Error");
+    assert_eq!(end_of(&node, &admin.token, &after).await["Status"], "Finished");
+    worker.stop().await;
     node.stop().await;
 }
