@@ -190,7 +190,9 @@ async fn revoke(
     request: Request,
 ) -> Result<Response, OauthFailure> {
     let sent: TokenForm = form_from_anywhere(request).await?;
-    app.service().revoke_session(&Secret::new(sent.token), &context.continued()).await?;
+    let secret = Secret::new(sent.token);
+    app.service().revoke_session(&secret, &context.continued()).await?;
+    app.service().check_revoked(&secret, &context.continued()).await?;
     Ok(answer(json!({})))
 }
 

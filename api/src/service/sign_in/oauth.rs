@@ -118,4 +118,20 @@ impl Service {
             _ => Ok(()),
         }
     }
+
+    /// Fails for a token that is not part of a session, and so has survived its revocation.
+    ///
+    /// Public: it only tells the holder of a secret that it exists.
+    pub(crate) async fn check_revoked(
+        &self,
+        secret: &Secret,
+        context: &RequestContext,
+    ) -> Result<(), Failure> {
+        let view = self.metadata().system(context.deadline()).await?;
+        if view.token_by_hash(&token::hash(secret))?.is_some() {
+            let why = "this token belongs to no session; revoke it with /a/auth/token/revoke";
+            return Err(Failure::new(ErrorCode::BadRequest, why));
+        }
+        Ok(())
+    }
 }

@@ -218,3 +218,14 @@ async fn the_callback_opens_a_session_for_the_web_client_only() {
     }
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_revocation_of_a_token_without_a_session_is_refused_and_not_ignored() {
+    let node = Node::start().await;
+    node.write("common-files/a", "alpha").await;
+    let file = json!({"Path": "common-files/a"});
+    let made = node.call_as(&node.admin().await, "POST", "/a/auth/token/document", file).await;
+    let token = made["AccessToken"].as_str().expect("a token");
+    assert_eq!(submit(&node, "/oidc/oauth2/revoke", &[("token", token)]).await.status, 400);
+    node.stop().await;
+}
