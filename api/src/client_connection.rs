@@ -1,6 +1,7 @@
 //! A handle to a client's connection. The node uses it to close the connection when another client
 //! needs its slot or its memory.
 
+use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 
 use skep_placement::ids::RecordId;
@@ -18,6 +19,7 @@ struct ClientConnectionState {
     signed_in: CancellationToken,
     evicted: CancellationToken,
     repaid_at: Mutex<Option<Instant>>,
+    forwarded_for: Mutex<Option<IpAddr>>,
 }
 
 impl ClientConnection {
@@ -51,6 +53,11 @@ impl ClientConnection {
     /// Returns the time at which the connection last returned the memory of a piece that it sent.
     pub(crate) fn repaid_at(&self) -> MutexGuard<'_, Option<Instant>> {
         self.0.repaid_at.lock().expect("no holder of this lock panics")
+    }
+
+    /// Returns the client of the latest request, if this is a trusted proxy's connection.
+    pub(crate) fn forwarded_for(&self) -> MutexGuard<'_, Option<IpAddr>> {
+        self.0.forwarded_for.lock().expect("no holder of this lock panics")
     }
 
     /// Returns a token that is cancelled when something that the connection holds has gone to

@@ -6,13 +6,17 @@
 //!
 //! - A network must have more strangers' connections than the newcomer's network has slots in all.
 //! - An account must have many times as many, and strangers must hold less than half of the slots.
+//! - A trusted proxy's connection counts for the network of its latest request instead. That
+//!   network must have more than a modest number, and more than the newcomer's.
 //!
-//! Invariant: an account with a modest number of connections never loses a slot.
+//! Invariant: an account with a modest number of direct connections never loses a slot.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
+
+use skep_placement::ids::RecordId;
 
 use crate::budget::{Budget, BudgetPermit, network_of};
 use crate::client_connection::ClientConnection;
@@ -36,6 +40,30 @@ struct Occupants {
 struct Occupant {
     permit: BudgetPermit<IpAddr>,
     connection: ClientConnection,
+}
+
+/// The holder that a connection counts for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum SlotHolder {
+    Account(RecordId),
+    Network(IpAddr),
+    /// A network behind a trusted proxy. The proxy reuses a connection for any of its clients, so
+    /// an earlier sign-in on it says nothing.
+    Forwarded(IpAddr),
+}
+
+impl SlotHolder {
+    fn of(connection: &ClientConnection, network: IpAddr) -> Self {
+        match (*connection.forwarded_for(), connection.account()) {
+            (Some(client), _) => Self::Forwarded(network_of(client)),
+            (None, Some(account)) => Self::Account(account),
+            (None, None) => Self::Network(network),
+        }
+    }
+
+    fn is_forwarded(self) -> bool {
+        matches!(self, Self::Forwarded(_))
+    }
 }
 
 /// One slot, which is freed on drop.
@@ -82,30 +110,28 @@ impl Slots {
 
 impl Occupants {
     fn evict_for(&mut self, newcomer: IpAddr, modest: usize) -> Option<BudgetPermit<IpAddr>> {
-        let held = self.networks.get(&newcomer).map_or(0, BTreeMap::len);
         // A holder is ranked by its number of connections, and then by its oldest one.
-        let mut candidates = Vec::new();
-        let mut accounts = BTreeMap::new();
-        let (mut strangers, mut users) = (0, 0);
+        let mut ranks = BTreeMap::new();
+        let (mut held, mut strangers, mut users) = (0, 0, 0);
         for (network, all) in &self.networks {
-            let mut rank = None;
             for (arrival, one) in all {
+                let holder = SlotHolder::of(&one.connection, *network);
+                held += usize::from(*network == newcomer && !holder.is_forwarded());
+                match holder {
+                    SlotHolder::Account(_) => users += 1,
+                    SlotHolder::Network(_) | SlotHolder::Forwarded(_) => strangers += 1,
+                }
                 let this = Reverse((*arrival, *network));
-                let (count, oldest) = if let Some(account) = one.connection.account() {
-                    users += 1;
-                    accounts.entry(account).or_insert((0, this))
-                } else {
-                    strangers += 1;
-                    rank.get_or_insert((0, this))
-                };
+                let (count, oldest) = ranks.entry(holder).or_insert((0, this));
                 (*count, *oldest) = (*count + 1, this.max(*oldest));
             }
-            candidates.extend(rank.filter(|(count, _)| *count > held));
         }
-        if users > strangers {
-            candidates.extend(accounts.values().filter(|(count, _)| *count > modest * (held + 1)));
-        }
-        let (_, Reverse((oldest, network))) = candidates.into_iter().max()?;
+        let candidates = ranks.into_iter().filter(|(holder, (count, _))| match holder {
+            SlotHolder::Network(_) => *count > held,
+            SlotHolder::Forwarded(_) => *count > held.max(modest),
+            SlotHolder::Account(_) => users > strangers && *count > modest * (held + 1),
+        });
+        let (_, Reverse((oldest, network))) = candidates.map(|(_, rank)| rank).max()?;
         let Occupant { mut permit, connection } = self.remove(network, oldest)?;
         connection.evicted().cancel();
         permit.hand_to(newcomer);

@@ -16,7 +16,7 @@ use axum::Router;
 use axum::body::Body;
 use axum::response::IntoResponse;
 use http::header::UPGRADE;
-use http::{StatusCode, Version};
+use http::{HeaderMap, StatusCode, Version};
 use hyper::body::{Body as _, Incoming};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto;
@@ -34,6 +34,7 @@ use super::unread_bytes::UnreadBytes;
 use super::write_timeout::WriteTimeout;
 use super::{ServerOptions, stream_budget};
 use crate::budget::Budget;
+use crate::client_address::client_address;
 use crate::client_connection::ClientConnection;
 use crate::limits;
 use crate::request_context::Transport;
@@ -71,7 +72,7 @@ impl ConnectionHandler {
     }
 
     pub(super) fn pacer(&self, peer: IpAddr, client: &ClientConnection) -> Arc<ReadPacer> {
-        let is_proxy = self.trusted_proxies.iter().any(|it| it.contains(&peer.to_canonical()));
+        let is_proxy = is_among(peer, &self.trusted_proxies);
         ReadPacer::new(client.clone(), peer, (!is_proxy).then(|| self.shares.clone()))
     }
 
@@ -85,7 +86,7 @@ impl ConnectionHandler {
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
         let client = pacer.client.clone();
-        let Self { builder, router, head_wait, streams, ending, .. } = self;
+        let Self { builder, router, head_wait, streams, ending, trusted_proxies, .. } = self;
         let activity = Arc::new(Activity::new(ProgressTimeouts {
             idle: head_wait,
             open: limits::REQUEST_SILENCE,
@@ -100,6 +101,7 @@ impl ConnectionHandler {
         let first = first_request.clone();
         let service = hyper::service::service_fn(move |mut request: http::Request<Incoming>| {
             first.cancel();
+            let sender = note_sender(&client, remote.ip(), request.headers(), &trusted_proxies);
             let has_fragment = fragments.had_fragment(&request);
             request.extensions_mut().insert(remote);
             request.extensions_mut().insert(transport);
@@ -119,7 +121,7 @@ impl ConnectionHandler {
                     let why = "the URL must not have a fragment: write # in a name as %23\n";
                     Ok((StatusCode::BAD_REQUEST, why).into_response())
                 } else {
-                    stream_budget::answer_within(streams, remote.ip(), router, request).await
+                    stream_budget::answer_within(streams, sender, router, request).await
                 };
                 if let Some(unsent) = unsent {
                     // The last piece can wait for flow control long after the body has ended.
@@ -156,6 +158,24 @@ impl ConnectionHandler {
             None => tracing::debug!(%remote, "closed an idle or stalled connection"),
         }
     }
+}
+
+/// Returns the address that a request is charged to. Behind a trusted proxy that is the proxy's
+/// client, for whom the connection then counts too.
+fn note_sender(
+    connection: &ClientConnection,
+    peer: IpAddr,
+    headers: &HeaderMap,
+    proxies: &[IpNet],
+) -> IpAddr {
+    if !is_among(peer, proxies) {
+        return peer;
+    }
+    *connection.forwarded_for().insert(client_address(peer, headers, proxies))
+}
+
+fn is_among(peer: IpAddr, networks: &[IpNet]) -> bool {
+    networks.iter().any(|network| network.contains(&peer.to_canonical()))
 }
 
 /// Waits until the connection should start its graceful shutdown.
