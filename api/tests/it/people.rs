@@ -336,8 +336,9 @@ async fn a_token_or_a_working_password_ends_the_control_of_the_owner() {
     let node = Node::start().await;
     let (admin, ana) = (node.admin().await, node.person("ana").await);
     node.external(&ana, "by-token").await;
-    assert_eq!(put(&node, &ana, "by-basic", json!({})).await, 200);
-    assert_eq!(put(&node, &admin, "by-basic", json!({"Password": PASSWORD})).await, 200);
+    let guest = node.call_as(&ana, "PUT", "/a/user/by-basic", json!({})).await;
+    let form = json!({"Uuid": guest["Uuid"], "Password": PASSWORD});
+    assert_eq!(put(&node, &admin, "by-basic", form).await, 200);
     for login in ["by-token", "by-basic"] {
         assert_eq!(put(&node, &ana, login, attribute("email", "ana@example.org")).await, 403);
         assert_eq!(delete(&node, &ana, login).await, 403);

@@ -222,3 +222,30 @@ async fn concurrent_changes_of_roles_are_all_kept() {
     );
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_outdated_list_of_roles_does_not_undo_a_removal() {
+    let node = Node::start().await;
+    let (ana, bob) = (node.person("ana").await, node.person("bob").await);
+    for (who, name) in [(&ana, "one"), (&node.admin().await, "two")] {
+        node.team(&ana, name, &[&bob]).await;
+        let old = node.call_as(who, "GET", "/a/user/bob", Value::Null).await;
+        node.call_as(who, "PUT", "/a/user/roles/bob", old.clone()).await;
+        node.call_as(&ana, "PUT", "/a/user/roles/bob", json!({"Roles": []})).await;
+        let saved = node.rest(&who.token, "PUT", "/a/user/roles/bob", &old).await;
+        assert_eq!(saved.status, 409, "{}", saved.text());
+    }
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_administrator_does_not_adopt_an_external_user_by_its_login_alone() {
+    let node = Node::start().await;
+    let (admin, ana) = (node.admin().await, node.person("ana").await);
+    let guest = node.call_as(&ana, "PUT", "/a/user/auditor", json!({})).await;
+    let mut form = json!({"Password": "a long password", "Attributes": {"profile": "shared"}});
+    assert_eq!(node.rest(&admin.token, "PUT", "/a/user/auditor", &form).await.status, 409);
+    form["Uuid"] = guest["Uuid"].clone();
+    node.call_as(&admin, "PUT", "/a/user/auditor", form).await;
+    node.stop().await;
+}

@@ -120,8 +120,13 @@ pub(crate) async fn put_user_roles(Path(login): Path<String>, request: RestReque
     let caller = request.caller().await?;
     let sent: PutUserRequest = request.json()?;
     let login = Viewer::calling(&caller)?.user_named(&login)?.login;
-    let sent = sent.roles.ok_or_else(|| malformed("Roles: send a list, which may be empty"))?;
-    let viewer = roles::replace(&caller, &login, &role_ids(&sent)?).await?;
+    let listed = sent.roles.ok_or_else(|| malformed("Roles: send a list, which may be empty"))?;
+    let form = roles::RolesForm {
+        roles: role_ids(&listed)?,
+        id: Some(sent.uuid.as_str()).filter(|id| !id.is_empty()).map(role_id).transpose()?,
+        revision: sent.attributes.unwrap_or_default().remove(attributes::REVISION),
+    };
+    let viewer = roles::replace(&caller, &login, &form).await?;
     Ok(answer(UserMessage::of_user(&viewer, &by_login(&viewer.view, &login)?)?))
 }
 

@@ -37,7 +37,7 @@ const SIGNED_IN: &str = "skep:signed_in";
 const LAST_SIGN_IN: &str = "skep:last_sign_in";
 /// The stamp of the user's record. It is exposed as an attribute because clients send all
 /// attributes back with an update.
-const REVISION: &str = "skep:revision";
+pub(crate) const REVISION: &str = "skep:revision";
 
 /// Returns the attributes of a visible user that the viewer may see.
 pub(crate) fn shown(
@@ -57,7 +57,9 @@ pub(crate) fn shown(
     show(true, DISPLAY_NAME, &user.display_name);
     show(sees_all || is_internal(&viewer.user), EMAIL, &user.email);
     show(sees_all || !is_internal(user), PROFILE, profile_name(profile_of(user)));
-    show(edits, REVISION, &user.changed_at.to_string());
+    // Without the revision, an old form could put the user back into one of the viewer's teams.
+    let needs_revision = edits || !super::roles::shown(viewer, user)?.is_empty();
+    show(needs_revision, REVISION, &user.changed_at.to_string());
     show(sees_all || is_owner, SIGNED_IN, &(user.first_sign_in != 0).to_string());
     let last_sign_in = user.last_sign_in / 1_000_000;
     show(sees_all && last_sign_in != 0, LAST_SIGN_IN, &last_sign_in.to_string());
@@ -74,6 +76,12 @@ pub(crate) fn shown(
         show(sees_all || is_owner, OWNER, &record_id(&owner.id).to_string());
     }
     Ok(shown)
+}
+
+/// Returns the failure for a form that was filled from an earlier state of the user.
+pub(super) fn outdated() -> Failure {
+    let why = "the user has changed since you read it; reload it and try again";
+    Failure::new(ErrorCode::Conflict, why)
 }
 
 /// A viewer's change to the attributes of one user.
@@ -98,10 +106,7 @@ impl AttributeEdit<'_> {
             }
             match name.as_str() {
                 ADDED_BY | SIGNED_IN | LAST_SIGN_IN => {}
-                REVISION => {
-                    let why = "the user has changed since you read it; reload it and try again";
-                    return Err(Failure::new(ErrorCode::Conflict, why));
-                }
+                REVISION => return Err(outdated()),
                 _ => {
                     self.authorize(name)?;
                     set(&mut user, name, value)?;

@@ -145,14 +145,28 @@ fn is_leaving(viewer: &Viewer, sent: &TeamChange) -> Result<bool, Failure> {
         && !Rules::of(&viewer.view)?.restrict_role(sent.team))
 }
 
+/// A user's new roles and teams, with the id and the revision of the user if the client sent them.
+#[derive(Debug)]
+pub(crate) struct RolesForm {
+    pub roles: Vec<RecordId>,
+    pub id: Option<RecordId>,
+    pub revision: Option<String>,
+}
+
 /// Replaces those roles and teams of a user that the caller may change.
 pub(crate) async fn replace(
     caller: &Caller,
     login: &str,
-    sent: &[RecordId],
+    form: &RolesForm,
 ) -> Result<Viewer, Failure> {
     let plan = |viewer: &Viewer| {
-        Ok(replacement(viewer, &viewer.user_named(login)?, sent)?.map(What::SetRoles))
+        let user = viewer.user_named(login)?;
+        if form.id.is_some_and(|id| id != record_id(&user.id))
+            || form.revision.as_ref().is_some_and(|sent| *sent != user.changed_at.to_string())
+        {
+            return Err(super::attributes::outdated());
+        }
+        Ok(replacement(viewer, &user, &form.roles)?.map(What::SetRoles))
     };
     change(caller, plan).await
 }

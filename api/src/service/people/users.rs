@@ -19,6 +19,7 @@ use crate::auth::secret::Secret;
 use crate::error_code::{ErrorCode, Failure};
 use crate::service::id_bytes;
 use crate::service::identity::record_id;
+use crate::service::mail::Mail;
 use crate::service::name::check_login;
 
 /// The fields that a client sent for a user. Those that are absent stay unchanged.
@@ -58,7 +59,34 @@ pub(crate) async fn save(caller: &Caller, form: &UserForm) -> Result<Viewer, Fai
     if let Some(password) = form.password.clone() {
         plan.password_phc = authenticator.passwords().hash(password, service.random()).await?;
     }
-    change(caller, |viewer| plan.command(viewer)).await
+    let was = plan.stored(&viewer)?;
+    let saved = change(caller, |viewer| plan.command(viewer)).await?;
+    // The change is stored, so a failure to announce it must not fail the request.
+    if let Some(was) = was
+        && let Err(failure) = tell_old_address(caller, &saved, was).await
+    {
+        tracing::info!(%failure, "a change of an email address was not mailed to the old one");
+    }
+    Ok(saved)
+}
+
+/// Mails a change of the address to the old one. The thief of a password could otherwise keep a way
+/// to reset it, unnoticed.
+async fn tell_old_address(caller: &Caller, saved: &Viewer, was: UserRecord) -> Result<(), Failure> {
+    let Some(is) = saved.view.user(record_id(&was.id))? else { return Ok(()) };
+    if is.email == was.email || was.email.is_empty() || was.email_unconfirmed {
+        return Ok(());
+    }
+    let text = format!(
+        "The account {} no longer has this email address. If you did not ask for that, change \
+         your password and correct the address, or ask an administrator to.",
+        was.login
+    );
+    let subject = "Your email address was changed".to_owned();
+    let mail = Mail { to: was.email, subject, text, path: "/login".to_owned() };
+    let sender = Some(caller.user()).filter(|_| !saved.is_admin());
+    caller.service().queue_mails(sender, vec![mail], &caller.context().continued().once()).await?;
+    Ok(())
 }
 
 /// Deletes an external user on behalf of its owner, unless that user has signed in.
@@ -110,7 +138,9 @@ impl UserPlan<'_> {
         let roles = self.roles(viewer, &was)?;
         // Anybody can create an external user under the login of a future colleague.
         let is_guessed = !is_new && !was.owner.is_empty() && self.form.id.is_none();
-        if is_guessed && (user.group != was.group || roles.is_some()) {
+        let is_promoted = user.profile != was.profile;
+        let sets_password = viewer.is_admin() && self.form.password.is_some() && !is_promoted;
+        if is_guessed && (user.group != was.group || roles.is_some() || sets_password) {
             let detail = "this login belongs to an external user; send its Uuid too";
             return Err(Failure::new(ErrorCode::Conflict, detail));
         }

@@ -455,3 +455,16 @@ async fn a_mail_about_notices_names_nothing_to_an_unconfirmed_address() {
     worker.stop().await;
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_change_of_the_address_is_mailed_to_the_old_one() {
+    let Some((smtp, node)) = SmtpServer::with_node().await else { return };
+    let ana = with_mailbox(&node, "ana").await;
+    let change = json!({"OldPassword": PASSWORD, "Attributes": {"email": "thief@example.org"}});
+    node.call_as(&ana, "PUT", "/a/user/ana", change).await;
+    let next = node.metadata.system_stale().next_mail().unwrap();
+    assert!(format!("{next:?}").contains("ana@example.org"), "{next:?}");
+    let mails = smtp.receive(&node).await;
+    assert!(text_of(&mails[0]["text"]).contains("no longer has this email address"), "{mails:?}");
+    node.stop().await;
+}

@@ -61,14 +61,10 @@
         GroupPath: form.group,
         Password: form.password || undefined,
         Attributes,
+        Roles: roleIds === storedRoles ? undefined : roleIds.map((Uuid) => ({ Uuid })),
       },
     ];
-    const assignment: Call = [
-      'PUT',
-      `/a/user/roles/${encodeURIComponent(form.login)}`,
-      { Roles: roleIds.map((Uuid) => ({ Uuid })) },
-    ];
-    return roleIds === storedRoles ? [account] : [account, assignment];
+    return [account];
   });
 
   async function check() {
