@@ -75,6 +75,7 @@ impl Service {
             let why = "uploads through a public link cannot be resumed; send the whole file";
             return Err(Failure::new(ErrorCode::Forbidden, why));
         }
+        refuse_unkept_conditions(request, context)?;
         let (version, bytes) = (self.draw_version().0, request.expected_length);
         let mut progress = UploadProgress::new(version, bytes.unwrap_or(0), part_bytes)?;
         self.ensure_home(&mut proof, context).await?;
@@ -293,6 +294,21 @@ impl Service {
             .map_err(upload_failure)?;
         Ok(())
     }
+}
+
+/// Refuses those conditions of an opening request that would not bind its commit.
+fn refuse_unkept_conditions(request: &PutRequest, context: &RequestContext) -> Result<(), Failure> {
+    let sent = request.condition.clone().unwrap_or_default();
+    if sent.must_exist
+        || sent.unmodified_since != 0
+        || !sent.etags_none.is_empty()
+        || sent.fence.max(context.conditions.fence) != 0
+    {
+        let why = "an upload can be opened with `If-Match: \"ETAG\"` or `If-None-Match: *`; send \
+                   any other condition, and X-Skep-Fence, with its commit";
+        return Err(Failure::new(ErrorCode::BadRequest, why));
+    }
+    Ok(())
 }
 
 /// Builds a command that touches no entry. Locks and conditions apply only to the commit.

@@ -212,3 +212,20 @@ async fn the_condition_of_the_opening_request_binds_the_commit() {
     }
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_opening_request_refuses_the_conditions_that_it_would_forget() {
+    let node = Node::start().await;
+    node.write("common-files/file", "old").await;
+    let body = json!({"Path": "common-files/file", "Size": 1, "PartBytes": PART}).to_string();
+    for header in [
+        ("if-match", "*"),
+        ("if-none-match", "\"other\""),
+        ("if-unmodified-since", "Fri, 01 Jan 2100 00:00:00 GMT"),
+        ("x-skep-fence", "1"),
+    ] {
+        let opened = node.dav("POST", "/a/skep/uploads", &[header], body.clone()).await;
+        assert_eq!(opened.status, 400, "{header:?}: {}", opened.text());
+    }
+    node.stop().await;
+}

@@ -103,28 +103,30 @@ pub(super) async fn check_appended(
     datasource: DatasourceId,
     appended: &AppendedChunks,
 ) -> Result<(), StoreError> {
-    let affected = appended.on(&shared.maps.current(), &out_of_service(shared));
-    restore_quorums(shared, datasource, affected).await
-}
-
-/// Restores the write quorum of those recorded chunks that have lost it.
-pub(super) async fn restore_quorums(
-    shared: &Arc<ChunkIoContext>,
-    datasource: DatasourceId,
-    chunks: BTreeSet<ChunkId>,
-) -> Result<(), StoreError> {
     let out = out_of_service(shared);
-    for chunk in chunks {
-        let mut attempts = 1..REPAIR_ATTEMPTS_MAX;
-        while !check_recorded(shared, datasource, chunk, &out).await? {
-            let changing = || format!("chunk {chunk} changes faster than it can be repaired");
-            attempts.next().ok_or_else(|| StoreError::Unavailable(changing()))?;
-        }
+    let affected = appended.on(&shared.maps.current(), &out);
+    for chunk in affected {
+        restore_quorum(shared, datasource, chunk, &out).await?;
     }
     Ok(())
 }
 
-/// Restores the write quorum of a chunk. Returns false if its record has changed meanwhile.
+/// Restores the write quorum of a recorded chunk, if it has none without the devices in `out`.
+pub(super) async fn restore_quorum(
+    shared: &Arc<ChunkIoContext>,
+    datasource: DatasourceId,
+    chunk: ChunkId,
+    out: &BTreeSet<DeviceId>,
+) -> Result<(), StoreError> {
+    let mut attempts = 1..REPAIR_ATTEMPTS_MAX;
+    while !check_recorded(shared, datasource, chunk, out).await? {
+        let changing = || format!("chunk {chunk} changes faster than it can be repaired");
+        attempts.next().ok_or_else(|| StoreError::Unavailable(changing()))?;
+    }
+    Ok(())
+}
+
+/// Makes one attempt to restore a chunk's quorum. Returns false if its record has changed.
 async fn check_recorded(
     shared: &Arc<ChunkIoContext>,
     datasource: DatasourceId,

@@ -4,12 +4,18 @@ use std::fs;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 
-use serde_json::Value;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use reqwest::Method;
+use ring::digest::{SHA256, digest};
+use serde_json::{Value, json};
+use skep_chaos_tests::content::random_bytes;
 use skep_chaos_tests::oracle::Oracle;
 
 use super::{
     FILES, LIMIT, find, flip, node_folder, run, scrub, scrubbed, start, store, wait_for_status,
 };
+use crate::resumable::accepted;
 
 const COUNT: usize = 8;
 const LENGTH: usize = 300_000;
@@ -163,4 +169,25 @@ async fn a_file_beyond_repair_is_named_and_does_not_block_the_removal_of_a_dead_
 fn has_loss(status: &Value) -> bool {
     status["warnings"].to_string().contains("has lost records")
         && status["full_redundancy"] == false
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_resumable_upload_whose_parts_are_lost_is_not_committed() {
+    let mut cluster = start(1, &[]).await;
+    let (client, part) = (cluster.client(0), random_bytes(1, 1 << 20));
+    let file = json!({"Path": "common-files/file", "Size": part.len(), "PartBytes": part.len()});
+    let opened = accepted(client.request(Method::POST, "/a/skep/uploads").json(&file)).await;
+    let url = format!("/a/skep/uploads/{}/common-files/file", opened["Id"].as_str().unwrap());
+    let chained = digest(&SHA256, &[&[0; 32], digest(&SHA256, &part).as_ref()].concat());
+    let request = client.request(Method::PUT, &url).header("x-skep-part", 0).body(part.to_vec());
+    accepted(request.header("x-skep-digest", STANDARD.encode(chained))).await;
+    run(&cluster, &["worker", "pause", "scrub"]).await;
+    cluster.stop(0).await;
+    for segment in find(&node_folder(&cluster, 0), &["/segments/"]) {
+        fs::remove_file(segment).unwrap();
+    }
+    cluster.start_again(0).await;
+    accepted(client.request(Method::GET, &url)).await;
+    let committed = client.request(Method::POST, &url).send().await.unwrap();
+    assert_eq!(committed.status(), 503);
 }
