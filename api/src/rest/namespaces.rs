@@ -63,7 +63,7 @@ pub(crate) async fn update(State(_app): State<App>, request: RestRequest) -> Res
             "" | "PUT" => {
                 let record = caller
                     .service()
-                    .put_namespace(proof, record_of(&caller, &sent)?, &context)
+                    .put_namespace(proof, record_of(&caller, &sent)?, &sent.revision, &context)
                     .await?;
                 done.push(message_of(&SeenNamespace { record, editable: true }));
             }
@@ -169,6 +169,7 @@ fn message_of(seen: &SeenNamespace) -> NamespaceMessage {
         indexable: record.indexable,
         json_definition: record.json_definition.clone(),
         policies: record.policies.iter().map(policy).collect(),
+        revision: seen.record.changed_at.to_string(),
         policies_context_editable: seen.editable,
     }
 }

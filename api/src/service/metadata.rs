@@ -240,12 +240,14 @@ impl Service {
     ///
     /// # Errors
     /// [`ErrorCode::NameInvalid`], [`ErrorCode::Forbidden`] for a built-in namespace,
-    /// [`ErrorCode::BadRequest`] for an invalid definition, [`ErrorCode::LimitReached`];
+    /// [`ErrorCode::BadRequest`] for an invalid definition, [`ErrorCode::LimitReached`],
+    /// [`ErrorCode::PreconditionFailed`] for an outdated `revision`;
     /// [`ErrorCode::Unknown`].
     pub async fn put_namespace(
         &self,
         proof: Authorized<Administer, Cluster>,
         mut record: NamespaceRecord,
+        revision: &str,
         context: &RequestContext,
     ) -> Result<NamespaceRecord, Failure> {
         Definition::parse(&record.json_definition).map_err(|why| {
@@ -265,6 +267,7 @@ impl Service {
             let view = self.metadata().system(context.deadline()).await?;
             let changed_at_was =
                 view.namespace(&record.name)?.map_or(0, |existing| existing.changed_at);
+            super::revision::check_revision(revision, changed_at_was)?;
             let put = PutNamespace {
                 namespace: Some(record.clone()),
                 changed_at_was,
@@ -274,7 +277,10 @@ impl Service {
                 .change_namespaces(&proof, workspace_command::What::PutNamespace(put), context)
                 .await;
             if !is_outdated(&done, context) {
-                return done.map(|()| record);
+                done?;
+                // Only the stored record has the new revision.
+                let view = self.metadata().system(context.continued().deadline()).await?;
+                return Ok(view.namespace(&record.name)?.unwrap_or(record));
             }
         }
     }

@@ -604,3 +604,15 @@ async fn a_request_that_selects_too_much_metadata_is_refused() {
     }
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_outdated_form_of_a_namespace_is_refused() {
+    let (node, path) = (Node::start().await, "/a/user-meta/namespace");
+    let admin = node.admin().await;
+    let new = json!({"Namespaces": [{"Namespace": "usermeta-salary", "Label": "Salary"}]});
+    let first = node.call_as(&admin, "PUT", path, new).await;
+    let second = node.call_as(&admin, "PUT", path, first.clone()).await;
+    assert_eq!(node.rest(&admin.token, "PUT", path, &first).await.status, 412);
+    node.call_as(&admin, "PUT", path, second).await;
+    node.stop().await;
+}

@@ -45,6 +45,9 @@ pub(crate) struct NamespaceMessage {
     pub policies: Vec<PolicyMessage>,
     /// True if the caller may change the namespace.
     pub policies_context_editable: bool,
+    /// The revision that was read. If it is outdated, a change is refused. This is a Skep
+    /// extension.
+    pub revision: String,
 }
 
 /// A list of namespaces.
