@@ -200,7 +200,7 @@ impl Server {
                 () = &mut until => return,
                 Some(_ended) = connections.join_next(), if !connections.is_empty() => {}
                 accepted = listener.accept() => match accepted {
-                    Ok((stream, remote)) => match self.slots.take(remote.ip()) {
+                    Ok((stream, remote)) => match self.slot_for(remote.ip()) {
                         Some(slot) => { connections.spawn(self.connection(stream, remote, slot)); }
                         None => tracing::debug!(%remote, "connection limit reached; closing"),
                     },
@@ -211,6 +211,14 @@ impl Server {
                     }
                 },
             }
+        }
+    }
+
+    fn slot_for(&self, peer: IpAddr) -> Option<Slot> {
+        if self.handler.is_proxy(peer) {
+            self.slots.take_for_proxy(peer)
+        } else {
+            self.slots.take(peer)
         }
     }
 

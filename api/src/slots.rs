@@ -6,10 +6,11 @@
 //!
 //! - A network must have more strangers' connections than the newcomer's network has slots in all.
 //! - An account must have many times as many, and strangers must hold less than half of the slots.
-//! - A trusted proxy's connection counts for the network of its latest request instead. That
-//!   network must have more than a modest number, and more than the newcomer's.
 //!
-//! Invariant: an account with a modest number of direct connections never loses a slot.
+//! A trusted proxy's connection counts for the account or the network of its latest request. Nobody
+//! knows yet whom its new connection is for, so that is treated like a client who has no slot.
+//!
+//! Invariant: an account with a modest number of connections never loses a slot.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -47,23 +48,6 @@ struct Occupant {
 enum SlotHolder {
     Account(RecordId),
     Network(IpAddr),
-    /// A network behind a trusted proxy. The proxy reuses a connection for any of its clients, so
-    /// an earlier sign-in on it says nothing.
-    Forwarded(IpAddr),
-}
-
-impl SlotHolder {
-    fn of(connection: &ClientConnection, network: IpAddr) -> Self {
-        match (*connection.forwarded_for(), connection.account()) {
-            (Some(client), _) => Self::Forwarded(network_of(client)),
-            (None, Some(account)) => Self::Account(account),
-            (None, None) => Self::Network(network),
-        }
-    }
-
-    fn is_forwarded(self) -> bool {
-        matches!(self, Self::Forwarded(_))
-    }
 }
 
 /// One slot, which is freed on drop.
@@ -84,16 +68,27 @@ impl Slots {
     }
 
     /// Takes a free slot, or else evicts a connection of the largest holder and takes its slot.
-    ///
-    /// # Panics
-    /// Never: no holder of the lock panics.
+    #[must_use]
     pub fn take(&self, remote: IpAddr) -> Option<Slot> {
         let network = network_of(remote);
+        self.take_with(network, |occupants| {
+            occupants.networks.get(&network).map_or(0, BTreeMap::len)
+        })
+    }
+
+    /// Like [`Slots::take`], but does not count the slots that the proxy has against it.
+    pub(crate) fn take_for_proxy(&self, proxy: IpAddr) -> Option<Slot> {
+        self.take_with(network_of(proxy), |_| 0)
+    }
+
+    fn take_with(&self, network: IpAddr, held: impl Fn(&Occupants) -> usize) -> Option<Slot> {
         let mut occupants = self.occupants.lock().expect("no holder of this lock panics");
-        let permit = self
-            .budget
-            .try_take(&network, 1)
-            .or_else(|| occupants.evict_for(network, self.modest))?;
+        let permit = self.budget.try_take(&network, 1).or_else(|| {
+            let held = held(&occupants);
+            let mut permit = occupants.evict_above(held, self.modest)?;
+            permit.hand_to(network);
+            Some(permit)
+        })?;
         let connection = ClientConnection::default();
         let occupant = Occupant { permit, connection: connection.clone() };
         occupants.arrivals += 1;
@@ -109,18 +104,24 @@ impl Slots {
 }
 
 impl Occupants {
-    fn evict_for(&mut self, newcomer: IpAddr, modest: usize) -> Option<BudgetPermit<IpAddr>> {
+    /// Evicts a connection for a newcomer who already has `held` slots.
+    fn evict_above(&mut self, held: usize, modest: usize) -> Option<BudgetPermit<IpAddr>> {
+        // A flood from the largest holder must not cost a look at every connection each time.
+        if 2 * held >= self.networks.values().map(BTreeMap::len).sum() {
+            return None;
+        }
         // A holder is ranked by its number of connections, and then by its oldest one.
         let mut ranks = BTreeMap::new();
-        let (mut held, mut strangers, mut users) = (0, 0, 0);
+        let (mut strangers, mut users) = (0, 0);
         for (network, all) in &self.networks {
-            for (arrival, one) in all {
-                let holder = SlotHolder::of(&one.connection, *network);
-                held += usize::from(*network == newcomer && !holder.is_forwarded());
-                match holder {
-                    SlotHolder::Account(_) => users += 1,
-                    SlotHolder::Network(_) | SlotHolder::Forwarded(_) => strangers += 1,
-                }
+            for (arrival, Occupant { connection, .. }) in all {
+                let holder = if let Some(account) = connection.account() {
+                    users += 1;
+                    SlotHolder::Account(account)
+                } else {
+                    strangers += 1;
+                    SlotHolder::Network(connection.forwarded_for().map_or(*network, network_of))
+                };
                 let this = Reverse((*arrival, *network));
                 let (count, oldest) = ranks.entry(holder).or_insert((0, this));
                 (*count, *oldest) = (*count + 1, this.max(*oldest));
@@ -128,13 +129,11 @@ impl Occupants {
         }
         let candidates = ranks.into_iter().filter(|(holder, (count, _))| match holder {
             SlotHolder::Network(_) => *count > held,
-            SlotHolder::Forwarded(_) => *count > held.max(modest),
             SlotHolder::Account(_) => users > strangers && *count > modest * (held + 1),
         });
         let (_, Reverse((oldest, network))) = candidates.map(|(_, rank)| rank).max()?;
-        let Occupant { mut permit, connection } = self.remove(network, oldest)?;
+        let Occupant { permit, connection } = self.remove(network, oldest)?;
         connection.evicted().cancel();
-        permit.hand_to(newcomer);
         Some(permit)
     }
 
@@ -184,6 +183,21 @@ mod tests {
             newcomers.iter().chain(&others).all(|slot| !is_evicted(slot.as_ref().expect("room")))
         );
         assert!(greedy[..2].iter().all(is_evicted) && !greedy[2..].iter().any(is_evicted));
+    }
+
+    #[test]
+    fn a_crowd_behind_a_proxy_neither_shuts_out_nor_evicts_its_users() {
+        let slots = Slots::new(40, 2);
+        let forward = |host| {
+            let slot = slots.take_for_proxy(IpAddr::from([10, 0, 0, 1])).expect("a slot");
+            slot.connection.sign_in(RecordId([9; 16]));
+            slot.connection.forward_for(IpAddr::from([192, 0, 2, host]));
+            slot
+        };
+        let user: Vec<_> = (0..8).map(|_| forward(0)).collect();
+        user.iter().for_each(|slot| slot.connection.sign_in(RecordId([1; 16])));
+        let crowd: Vec<_> = (1..100).map(forward).collect();
+        assert!(crowd.iter().any(is_evicted) && !user.iter().any(is_evicted));
     }
 
     #[test]

@@ -69,12 +69,16 @@ async fn open(
             let _open = protocol.map(ProtocolMeter::open);
             let evicted = greeting.connection.evicted().clone();
             let meter = Meter::new(app.service().metadata().shares());
+            let client = context.remote;
             let mut serving = Socket::new(app, context.0, kind, socket, greeting).run().boxed();
             // The pacer is inside the meter, so the connection pays for all work too. Only that can
             // pause a client whose frames never complete a message.
             let paced = async {
                 match pacer {
-                    Some(Extension(pacer)) => pacer.run(serving.as_mut()).await,
+                    Some(Extension(pacer)) => {
+                        pacer.dedicate_to(client);
+                        pacer.run(serving.as_mut()).await;
+                    }
                     None => serving.await,
                 }
             };

@@ -66,14 +66,18 @@ impl ConnectionHandler {
         Self { builder, router, head_wait, streams, shares, trusted_proxies, ending }
     }
 
-    /// Exempts the connections of these proxies from pacing.
+    /// Counts the connections of these proxies for their clients, and paces only their WebSockets.
     pub(super) fn trusting(self, proxies: &[IpNet]) -> Self {
         Self { trusted_proxies: proxies.into(), ..self }
     }
 
     pub(super) fn pacer(&self, peer: IpAddr, client: &ClientConnection) -> Arc<ReadPacer> {
-        let is_proxy = is_among(peer, &self.trusted_proxies);
-        ReadPacer::new(client.clone(), peer, (!is_proxy).then(|| self.shares.clone()))
+        let peer = Some(peer).filter(|peer| !self.is_proxy(*peer));
+        ReadPacer::new(client.clone(), peer, self.shares.clone())
+    }
+
+    pub(super) fn is_proxy(&self, peer: IpAddr) -> bool {
+        is_among(peer, &self.trusted_proxies)
     }
 
     pub(super) async fn serve<S>(
@@ -94,11 +98,10 @@ impl ConnectionHandler {
         let stream = HeaderGuard::new(stream, streams.clone(), remote.ip(), Arc::clone(&pacer));
         let unsent = stream.unsent_heads();
         let (stream, fragments) = FragmentScanner::new(stream);
-        let counted = Arc::clone(&activity);
         let unread = UnreadBytes::new(streams.clone(), remote.ip(), client.clone());
         let (watcher, paced) = (unread.clone(), Arc::clone(&pacer));
         let first_request = CancellationToken::new();
-        let first = first_request.clone();
+        let (first, counted) = (first_request.clone(), Arc::clone(&activity));
         let service = hyper::service::service_fn(move |mut request: http::Request<Incoming>| {
             first.cancel();
             let sender = note_sender(&client, remote.ip(), request.headers(), &trusted_proxies);
@@ -171,7 +174,9 @@ fn note_sender(
     if !is_among(peer, proxies) {
         return peer;
     }
-    *connection.forwarded_for().insert(client_address(peer, headers, proxies))
+    let client = client_address(peer, headers, proxies);
+    connection.forward_for(client);
+    client
 }
 
 fn is_among(peer: IpAddr, networks: &[IpNet]) -> bool {

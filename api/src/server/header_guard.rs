@@ -181,7 +181,7 @@ mod tests {
     const USER: RecordId = RecordId([2; 16]);
 
     fn guard<S>(stream: S, budget: &Budget<IpAddr>) -> HeaderGuard<S> {
-        let pacer = ReadPacer::new(ClientConnection::default(), PEER, None);
+        let pacer = ReadPacer::new(ClientConnection::default(), None, FairShares::default());
         HeaderGuard::new(stream, budget.clone(), PEER, pacer)
     }
 
@@ -191,7 +191,8 @@ mod tests {
 
     /// Returns true if all of `sent` is passed on without a pause.
     fn passes_at_once(sent: &[u8], user: Option<RecordId>, shares: Option<&FairShares>) -> bool {
-        let pacer = ReadPacer::new(ClientConnection::default(), PEER, shares.cloned());
+        let (peer, shares) = (shares.and(Some(PEER)), shares.cloned().unwrap_or_default());
+        let pacer = ReadPacer::new(ClientConnection::default(), peer, shares);
         user.inspect(|user| pacer.client.sign_in(*user));
         let mut guard = HeaderGuard::new(sent, Budget::new(1, 0), PEER, Arc::clone(&pacer));
         let mut read = Vec::with_capacity(sent.len());

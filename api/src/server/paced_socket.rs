@@ -95,7 +95,7 @@ mod tests {
         let shares = FairShares::default();
         let meter = ConnectionMeter::of_network(&shares, id_of_network(PEER), work);
         meter.charge(Duration::from_secs(3_600));
-        ReadPacer::new(ClientConnection::default(), PEER, Some(shares))
+        ReadPacer::new(ClientConnection::default(), Some(PEER), shares)
     }
 
     /// Polls an endless read a few times, and returns the number of bytes that it got.
@@ -123,6 +123,18 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn the_tunnel_of_a_proxy_is_paced_whoever_has_used_the_connection_before() {
+        let shares = FairShares::default();
+        ConnectionMeter::of_network(&shares, id_of_network(PEER), StrangerWork::Serving)
+            .charge(Duration::from_secs(3_600));
+        let pacer = ReadPacer::new(ClientConnection::default(), None, shares);
+        pacer.client.sign_in(skep_placement::ids::RecordId([2; 16]));
+        pacer.client.forward_for(PEER);
+        pacer.dedicate_to(PEER);
+        assert_eq!(read_at_once(&pacer), limits::BYTES_PER_POLL);
+    }
+
+    #[tokio::test]
     async fn the_visitor_of_a_link_does_not_wait_for_other_strangers() {
         let pacer = pacer_in_debt_for(StrangerWork::Serving);
         pacer.client.visit(skep_placement::ids::RecordId([2; 16]));
@@ -131,7 +143,7 @@ mod tests {
 
     #[tokio::test]
     async fn the_tasks_of_http2_requests_are_charged_and_paused_too() {
-        let pacer = ReadPacer::new(ClientConnection::default(), PEER, Some(FairShares::default()));
+        let pacer = ReadPacer::new(ClientConnection::default(), Some(PEER), FairShares::default());
         pacer.client.sign_in(skep_placement::ids::RecordId([2; 16]));
         let work = || async { std::thread::park_timeout(Duration::from_millis(500)) };
         let threads = 8 * std::thread::available_parallelism().map_or(1, usize::from);

@@ -13,9 +13,9 @@
 use std::future::poll_fn;
 use std::net::IpAddr;
 use std::pin::{Pin, pin};
-use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicUsize};
+use std::sync::{Arc, OnceLock};
 use std::task::Poll;
 
 use skep_placement::ids::RecordId;
@@ -28,9 +28,10 @@ use crate::limits;
 /// The pacing of one connection. Its streams report what they read.
 pub(crate) struct ReadPacer {
     pub(super) client: ClientConnection,
-    peer: IpAddr,
-    /// `None` for a trusted proxy, whose connections carry the requests of many clients.
-    shares: Option<FairShares>,
+    /// The client's address. It is not set, and nothing is paced, while the connection carries the
+    /// requests of a trusted proxy's many clients.
+    peer: OnceLock<IpAddr>,
+    shares: FairShares,
     is_http2: AtomicBool,
     is_past_opening: AtomicBool,
     /// The number of frames that the current poll has read.
@@ -58,12 +59,12 @@ enum Payer {
 impl ReadPacer {
     pub(super) fn new(
         client: ClientConnection,
-        peer: IpAddr,
-        shares: Option<FairShares>,
+        peer: Option<IpAddr>,
+        shares: FairShares,
     ) -> Arc<Self> {
         Arc::new(Self {
             client,
-            peer,
+            peer: peer.map_or_else(OnceLock::new, OnceLock::from),
             shares,
             is_http2: AtomicBool::new(false),
             is_past_opening: AtomicBool::new(false),
@@ -76,13 +77,24 @@ impl ReadPacer {
         })
     }
 
+    /// Starts to pace a proxy's connection, because it now serves this one client until it closes.
+    pub(crate) fn dedicate_to(&self, client: IpAddr) {
+        if self.peer.set(client).is_ok() {
+            self.total_bytes.store(0, Relaxed);
+        }
+    }
+
+    fn is_paced(&self) -> bool {
+        self.peer.get().is_some()
+    }
+
     /// Runs the work that uses the connection's socket. The work must try the socket again whenever
     /// it is polled, because a socket that refuses keeps no waker.
     ///
     /// # Cancel safety
     /// The work can be run again.
     pub(crate) async fn run<F: Future + ?Sized>(&self, mut work: Pin<&mut F>) -> F::Output {
-        let Some(shares) = &self.shares else { return work.await };
+        let Some(&peer) = self.peer.get() else { return work.await };
         let mut charged: Option<(Payer, ConnectionMeter)> = None;
         let mut pause = pin!(None);
         poll_fn(|context| {
@@ -90,7 +102,7 @@ impl ReadPacer {
             if charged.take_if(|(known, _)| *known != payer).is_some() {
                 pause.set(None);
             }
-            let (_, meter) = charged.get_or_insert_with(|| (payer, self.meter(shares, payer)));
+            let (_, meter) = charged.get_or_insert_with(|| (payer, self.meter(peer, payer)));
             let is_whole = self.is_http2.load(Relaxed) && self.is_past_opening.load(Relaxed);
             let mut allowed = limits::BYTES_PER_POLL;
             if pause.is_some() || meter.is_in_debt() {
@@ -121,13 +133,13 @@ impl ReadPacer {
     /// first, and charges the connection for all work that the request's own meter does not see.
     pub(super) async fn run_stream<F: Future>(&self, answer: F) -> F::Output {
         let mut answer = pin!(answer);
-        let Some(shares) = &self.shares else { return answer.await };
+        let Some(&peer) = self.peer.get() else { return answer.await };
         let is_opening = self.streams.fetch_add(1, Relaxed) < limits::HEADS_UNPACED;
         let payer = match self.payer() {
             Payer::Network(_) if is_opening => Payer::Network(StrangerWork::Opening),
             payer => payer,
         };
-        let meter = self.meter(shares, payer);
+        let meter = self.meter(peer, payer);
         self.settle(meter.clone(), payer).await;
         poll_fn(|context| meter.measure(|| answer.as_mut().poll(context))).await
     }
@@ -147,14 +159,13 @@ impl ReadPacer {
         self.client.account().map_or(stranger, Payer::Account)
     }
 
-    fn meter(&self, shares: &FairShares, payer: Payer) -> ConnectionMeter {
+    fn meter(&self, peer: IpAddr, payer: Payer) -> ConnectionMeter {
+        let shares = &self.shares;
         match payer {
             Payer::Account(account) | Payer::Visitors(account) => {
                 ConnectionMeter::of_account(shares, account)
             }
-            Payer::Network(work) => {
-                ConnectionMeter::of_network(shares, id_of_network(self.peer), work)
-            }
+            Payer::Network(work) => ConnectionMeter::of_network(shares, id_of_network(peer), work),
         }
     }
 
@@ -170,7 +181,7 @@ impl ReadPacer {
 
     /// Returns the number of bytes that the socket may read now, or `Pending` if it must wait.
     pub(super) fn poll_readable(&self) -> Poll<usize> {
-        if self.shares.is_none() {
+        if !self.is_paced() {
             return Poll::Ready(usize::MAX);
         }
         let allowed = self.allowed_bytes.load(Relaxed);
@@ -180,7 +191,7 @@ impl ReadPacer {
 
     /// Returns `Pending` if the socket must wait before it writes.
     pub(super) fn poll_writable(&self) -> Poll<()> {
-        let is_stopped = self.shares.is_some() && self.allowed_bytes.load(Relaxed) == 0;
+        let is_stopped = self.is_paced() && self.allowed_bytes.load(Relaxed) == 0;
         if is_stopped { self.refuse() } else { Poll::Ready(()) }
     }
 
@@ -197,7 +208,7 @@ impl ReadPacer {
 
     /// Records that HTTP/2 frames were read.
     pub(super) fn record_frames(&self, frames: usize) {
-        if self.shares.is_some() {
+        if self.is_paced() {
             self.is_http2.store(true, Relaxed);
             self.frames.fetch_add(frames, Relaxed);
         }
