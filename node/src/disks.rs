@@ -98,6 +98,8 @@ impl Disks {
         options.events = Some(self.events.clone());
         options.compaction = self.metadata.worker(WorkerName::Compaction);
         options.reserve_bytes = self.config.limits.device_reserve_bytes;
+        let share = crate::node::open_files::segments_per_device(self.folders().len());
+        options.open_files_max = options.open_files_max.min(share);
         if shares_file_system(&entry.path, &self.config.node.data_dir) {
             options.reserve_bytes = options.reserve_bytes.max(2 * FREE_SPACE_FLOOR_BYTES_MAX);
             options.reserve_thousandths = 2 * 10 * FREE_SPACE_FLOOR_PERCENT;

@@ -19,7 +19,7 @@ mod copy_check;
 mod devices;
 mod errors;
 pub mod metadata;
-mod open_files;
+pub(crate) mod open_files;
 mod port;
 mod shards;
 mod starting;

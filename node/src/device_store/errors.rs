@@ -93,7 +93,9 @@ pub enum OpenError {
     },
     /// The identity file is corrupt.
     #[error(
-        "{IDENTITY_FILE} in {} is damaged: empty the folder, and the cluster will refill it",
+        "{IDENTITY_FILE} in {} is damaged: move the folder's contents aside, and the cluster will \
+         refill it from its other devices. Keep them until `skep status` shows full redundancy, \
+         because they may be the only copy",
         .folder.display()
     )]
     IdentityDamaged {

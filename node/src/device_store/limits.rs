@@ -61,3 +61,5 @@ pub const SEGMENTS_MIN: u64 = 64;
 
 /// The length at which a segment is sealed on the smallest disks.
 pub const SEGMENT_BYTES_SMALLEST: u64 = 8 * 1024 * 1024;
+/// The maximum number of files that a device's index keeps open.
+pub const INDEX_FILES_MAX: u16 = 128;

@@ -20,8 +20,8 @@ impl Reserve {
         space.free_bytes.saturating_sub(self.size(space))
     }
 
-    /// Returns whether compaction may copy `bytes`. It may use half of the reserve, since it frees
-    /// more than it copies.
+    /// Returns whether compaction may copy `bytes`. It may use half of the reserve, since it then
+    /// frees the originals.
     pub(super) fn admits_copies(self, space: Space, bytes: u64) -> bool {
         bytes == 0 || space.free_bytes >= bytes + self.size(space) / 2
     }

@@ -7,10 +7,13 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use skep_api::limits::{ANONYMOUS_SOCKETS, FEEDS_OPEN};
 
 use super::NodeStartError;
+use crate::device_store::limits::INDEX_FILES_MAX;
 use crate::rpc_server::STRANGERS_MAX;
 
 /// The lowest limit with which a node starts.
 const LIMIT_MIN: u64 = 4_096;
+/// The number of segments that a device may keep open, however low the limit is.
+const SEGMENTS_MIN: usize = 16;
 /// The sockets that clients can hold without a connection slot of the API.
 const OTHER_SOCKETS: usize = FEEDS_OPEN + ANONYMOUS_SOCKETS + STRANGERS_MAX;
 
@@ -31,6 +34,14 @@ pub(super) fn make_room_for(wanted: usize) -> Result<usize, NodeStartError> {
         );
     }
     Ok(connections)
+}
+
+/// Returns how many segments each of a node's devices may keep open. Together with their indexes,
+/// they get a quarter of the limit.
+pub(crate) fn segments_per_device(devices: usize) -> usize {
+    let limit = getrlimit(Resource::Nofile).current.and_then(|it| usize::try_from(it).ok());
+    let share = limit.unwrap_or(usize::MAX) / 4 / devices.max(1);
+    share.saturating_sub(INDEX_FILES_MAX.into()).max(SEGMENTS_MIN)
 }
 
 fn connections_within(limit: u64) -> Result<usize, NodeStartError> {

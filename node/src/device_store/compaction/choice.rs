@@ -24,14 +24,27 @@ struct SegmentCandidate {
 }
 
 impl SegmentCandidate {
-    /// Returns whether the segment is entirely dead, or more than half dead with enough space to
-    /// reclaim.
-    fn is_worth_compacting(self, reclaimed_min: u64) -> bool {
+    /// Returns whether the segment is entirely dead, or frees enough space for what it copies.
+    fn is_worth_compacting(self, threshold: CompactionThreshold) -> bool {
         let freed = self.allocated_bytes.saturating_sub(self.kept_bytes);
         let is_dead = self.kept_bytes == 0 && !self.is_newest;
-        is_dead || (freed > self.kept_bytes && freed >= reclaimed_min)
+        is_dead
+            || (freed * threshold.copied_per_freed > self.kept_bytes
+                && freed >= threshold.reclaimed_min)
     }
 }
+
+/// The gain from which a segment is compacted.
+#[derive(Clone, Copy, Debug)]
+struct CompactionThreshold {
+    reclaimed_min: u64,
+    /// The number of bytes that may be copied to free one.
+    copied_per_freed: u64,
+}
+
+/// The value of [`CompactionThreshold::copied_per_freed`] on a full disk. Otherwise up to half of
+/// it could stay dead, while writes fail and the purge gives up deleted files for nothing.
+const COPIED_PER_FREED_WHEN_FULL: u64 = 16;
 
 /// The tombstones in a segment that were still needed at its last scan.
 #[derive(Clone, Copy, Debug)]
@@ -44,7 +57,7 @@ struct Tombstones {
 
 /// Chooses segments to compact, and remembers those to skip for now.
 pub(super) struct SegmentPicker {
-    reclaimed_min: u64,
+    threshold: CompactionThreshold,
     tombstones: BTreeMap<u64, Tombstones>,
     /// The time of each segment's last failed compaction.
     failed: BTreeMap<u64, Instant>,
@@ -55,7 +68,10 @@ pub(super) struct SegmentPicker {
 impl SegmentPicker {
     pub(super) fn new(segment_bytes: u64, queue: QueuePart) -> Self {
         Self {
-            reclaimed_min: RECLAIMED_BYTES_MIN.min(segment_bytes / 8),
+            threshold: CompactionThreshold {
+                reclaimed_min: RECLAIMED_BYTES_MIN.min(segment_bytes / 8),
+                copied_per_freed: 1,
+            },
             tombstones: BTreeMap::new(),
             failed: BTreeMap::new(),
             queue,
@@ -72,9 +88,11 @@ impl SegmentPicker {
     /// disk has room for copies of its live records.
     pub(super) fn next(&mut self, shared: &DeviceContext) -> io::Result<Option<u64>> {
         let space = shared.files.space(&shared.folder)?;
+        let is_full = shared.reserve.is_reached(space);
+        self.threshold.copied_per_freed = if is_full { COPIED_PER_FREED_WHEN_FULL } else { 1 };
         let candidates = self.candidates(shared);
         let worthy =
-            candidates.iter().filter(|candidate| candidate.is_worth_compacting(self.reclaimed_min));
+            candidates.iter().filter(|candidate| candidate.is_worth_compacting(self.threshold));
         self.queue.set(worthy.clone().count());
         self.failed.retain(|_number, at| at.elapsed() < COMPACTION_RETRY_PAUSE);
         let can_begin = |candidate: &&SegmentCandidate| {
@@ -128,7 +146,6 @@ impl SegmentPicker {
         let is_begun = shared.segments.emptying() == Some(number);
         let again =
             self.candidates(shared).into_iter().find(|candidate| candidate.number == number);
-        !is_begun
-            && again.is_some_and(|candidate| !candidate.is_worth_compacting(self.reclaimed_min))
+        !is_begun && again.is_some_and(|candidate| !candidate.is_worth_compacting(self.threshold))
     }
 }

@@ -52,7 +52,7 @@ impl RocksIndexes {
         options.set_block_based_table_factory(&tables);
         options.set_compression_type(DBCompressionType::Lz4);
         options.set_write_buffer_size(self.memtable_bytes);
-        options.set_max_open_files(128);
+        options.set_max_open_files(crate::device_store::limits::INDEX_FILES_MAX.into());
         options.set_keep_log_file_num(2);
         options.set_max_log_file_size(4 * 1024 * 1024);
         options.set_stats_dump_period_sec(0);

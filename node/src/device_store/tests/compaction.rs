@@ -248,3 +248,20 @@ impl DeviceEvent {
         }
     }
 }
+
+#[tokio::test]
+async fn a_full_disk_frees_segments_that_are_less_than_half_dead() {
+    let bench = TestDevice::new();
+    let store = bench.open();
+    put_all(&store, (0..100).map(|number| (number, 20_000))).await;
+    delete_all(&store, (0..100).filter(|number| number % 3 == 0)).await;
+    let live_bytes = store.usage().expect("a usage").live_bytes;
+    store.close().await.expect("closed");
+    bench.files.plan().free_bytes = Some(1 << 20);
+    let store = bench.compacting().expect("opens");
+    wait_until("giving the space back", || {
+        (live_bytes..live_bytes / 5 * 6).contains(&store.usage().expect("a usage").allocated_bytes)
+    })
+    .await;
+    assert_stored(&store, &shard(1, 20_000)).await;
+}
