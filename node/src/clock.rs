@@ -2,6 +2,9 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use skep_api::ports::Clock;
+use skep_raft::handle::Metadata;
+
 /// The system's wall clock and random generator.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct System;
@@ -35,9 +38,15 @@ impl System {
     }
 }
 
-impl skep_api::ports::Clock for System {
+/// The time that the nodes agree on. Tokens, links and shares begin and end by it, so that one
+/// node's wrong clock opens nothing.
+#[derive(Clone, Debug)]
+pub struct ClusterClock(pub Metadata);
+
+impl Clock for ClusterClock {
     fn now_micros(&self) -> u64 {
-        System::now_micros(*self)
+        // The cluster time is unknown only after a start, until the first peer has answered.
+        self.0.cluster_time().unwrap_or_else(|| System.now_micros())
     }
 }
 

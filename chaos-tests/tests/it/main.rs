@@ -38,6 +38,7 @@ mod refusals;
 mod resumable;
 mod search_speed;
 mod self_repair;
+mod surroundings;
 mod tree;
 mod webdav;
 mod working_day;

@@ -143,7 +143,8 @@ impl JoinService {
         if record.used_by == WITHDRAWN {
             return Err(Status::permission_denied("the join token was withdrawn"));
         }
-        if record.expires_at <= System.now_micros() {
+        if record.expires_at <= self.metadata.cluster_time().unwrap_or_else(|| System.now_micros())
+        {
             return Err(Status::permission_denied(
                 "the join token has expired; create a new one with `skep join-token`",
             ));

@@ -23,7 +23,7 @@ use super::{
 };
 use crate::admin_rpc::wire::admin_server::AdminServer;
 use crate::admin_rpc::{AdminParts, AdminService};
-use crate::clock::System;
+use crate::clock::{ClusterClock, System};
 use crate::cluster_actions::ClusterActions;
 use crate::disks::Disks;
 use crate::disks::watch::DiskWatcher;
@@ -152,7 +152,7 @@ impl StartingNode {
             metadata: self.metadata.clone(),
             chunks: Arc::new(storage.chunks.clone()),
             node: port.clone(),
-            clock: Arc::new(System),
+            clock: Arc::new(ClusterClock(self.metadata.clone())),
             random: Arc::new(System),
         };
         let api = &base.config.api;
