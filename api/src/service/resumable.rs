@@ -27,6 +27,7 @@ use uuid::Uuid;
 use super::content::{PutRequest, refuse_early};
 use super::place::Place;
 use super::quota::Growth;
+use super::scan_turns::ScanKind;
 use super::tree::{StatRequest, entry_of};
 use super::upload_pin::UploadPin;
 use super::{Service, command_of, id_bytes};
@@ -226,7 +227,10 @@ impl Service {
             Failure::new(ErrorCode::Conflict, format!("part {} is missing", progress.parts))
         })?;
         let place = proof.subject();
+        // The check asks the devices for every shard, and a refused commit can be repeated at will.
+        let turn = self.scan_turns().wait(ScanKind::UploadCheck).await?;
         self.chunks().check_upload(place.datasource(), id.upload).await?;
+        drop(turn);
         let context = &context.continued();
         let pin = self.pin_of(&progress, place, &request, context).await?;
         let from = Some(new_content::From::Upload(id.upload));

@@ -22,6 +22,7 @@ pub(crate) enum ScanKind {
     Usage,
     JobBacklog,
     Tags,
+    UploadCheck,
     SocketAccount,
     SocketFeed(DatasourceId),
     SocketInbox(DatasourceId),

@@ -84,7 +84,7 @@ pub(crate) struct FakeChunks {
     pub(crate) reads: AtomicU64,
     /// The number of writes that have started.
     pub(crate) writes: AtomicU64,
-    /// While this is true, reads block.
+    /// While this is true, reads and checks of uploads block. Each one holds a receiver.
     pub(crate) held: watch::Sender<bool>,
     /// While this is true, commits wait before they are proposed. Each one holds a receiver.
     pub(crate) held_commits: watch::Sender<bool>,
@@ -235,7 +235,11 @@ impl ChunkIo for FakeChunks {
     }
 
     fn check_upload(&self, _: DatasourceId, _: u64) -> BoxFuture<'_, Result<(), WriteError>> {
-        Box::pin(async { Ok(()) })
+        let mut held = self.held.subscribe();
+        Box::pin(async move {
+            held.wait_for(|held| !held).await.expect("the sender is alive");
+            Ok(())
+        })
     }
 
     fn read(&self, request: ReadRequest) -> ByteStream {

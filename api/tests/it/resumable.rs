@@ -229,3 +229,24 @@ async fn an_opening_request_refuses_the_conditions_that_it_would_forget() {
     }
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_commits_of_one_account_ask_the_devices_one_at_a_time() {
+    let node = Node::start().await;
+    let upload = TestUpload::open(&node, 1).await;
+    upload.send(0).await;
+    node.chunks.held.send_replace(true);
+    let commit = || node.dav("POST", &upload.url, &[("if-match", "\"other\"")], "");
+    let (first, second, checking) = tokio::join!(commit(), commit(), async {
+        node.eventually("a check", async || node.chunks.held.receiver_count() > 0).await;
+        // These requests take longer than the other commit needs to reach its check.
+        for _ in 0..20 {
+            upload.call("GET").await;
+        }
+        let checking = node.chunks.held.receiver_count();
+        node.chunks.held.send_replace(false);
+        checking
+    });
+    assert_eq!((checking, first.status.as_u16(), second.status.as_u16()), (1, 412, 412));
+    node.stop().await;
+}
