@@ -76,11 +76,16 @@ async fn share_to_change(
         return Ok(None);
     }
     let share = Share::named(caller, uuid, Some(scope)).await?;
-    if headers.get(IF_MATCH).is_some_and(|sent| sent != "*" && *sent != etag(&share)) {
+    check_if_match(headers, &share)?;
+    Ok(Some(share))
+}
+
+fn check_if_match(headers: &HeaderMap, share: &Share) -> Result<(), Failure> {
+    if headers.get(IF_MATCH).is_some_and(|sent| sent != "*" && *sent != etag(share)) {
         let why = "the share has changed since you read it; reload it and try again";
         return Err(Failure::new(ErrorCode::PreconditionFailed, why));
     }
-    Ok(Some(share))
+    Ok(())
 }
 
 fn check_sent_revision(sent: &str, was: Option<&Share>) -> Result<(), Failure> {

@@ -68,7 +68,8 @@ impl Subject for Place {
     /// user.
     fn reach_of_past(&self, who: &SignedIn) -> Option<Reach> {
         let root = self.root_id()?;
-        if who.is_operator() || who.identity().admin || self.root_record().folder_per_user {
+        let is_administrator = who.identity().admin && who.identity().scopes.is_empty();
+        if who.is_operator() || is_administrator || self.root_record().folder_per_user {
             return None;
         }
         let (within, rights) = (root.0.to_vec().into(), rights::bits::READING);

@@ -396,6 +396,8 @@ pub(crate) struct SharePoliciesRequest {
     /// The rows that replace all that are not locked.
     #[serde(deserialize_with = "or_empty")]
     pub policies: Vec<PolicyMessage>,
+    /// The revision of the share that was read. If it is outdated, the change is refused.
+    pub revision: String,
 }
 
 /// The visibility of a share.

@@ -13,7 +13,7 @@ use skep_raft::fair_share::pause;
 use super::messages::{
     ListSharesRequest, SharePoliciesRequest, SharePoliciesResponse, SharedResource, SharesResponse,
 };
-use super::{bad, cards, reread};
+use super::{bad, cards, check_if_match, check_sent_revision, reread};
 use crate::app::Caller;
 use crate::error_code::Failure;
 use crate::limits;
@@ -145,6 +145,8 @@ pub(crate) async fn put_share_policies(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let sent: SharePoliciesRequest = request.json()?;
     let share = Share::named(&caller, &sent.uuid, None).await?;
+    check_if_match(&request.headers, &share)?;
+    check_sent_revision(&sent.revision, Some(&share))?;
     let id = share.id();
     share.set_policies(&caller, policies_of(&sent.policies)?).await?;
     let (caller, share) = reread(&caller, id).await?;

@@ -1,10 +1,12 @@
 //! `/a/skep/share/rules`: the limits that administrators put on sharing.
 
+use serde_json::{Map, Value};
 use skep_metadata::wire::meta::v1::SharingRules;
 
 use super::messages::SharingRulesMessage;
+use crate::app::Caller;
 use crate::auth::rights::ReadAccount;
-use crate::error_code::Failure;
+use crate::error_code::{ErrorCode, Failure};
 use crate::rest::messages::RestError;
 use crate::rest::wire::{RestRequest, RestResult, answer};
 
@@ -18,18 +20,24 @@ use crate::rest::wire::{RestRequest, RestResult, answer};
 pub(crate) async fn get_sharing_rules(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let _has_account = caller.own::<ReadAccount>()?;
-    let rules = caller.view().sharing_rules().map_err(Failure::from)?;
-    Ok(answer(SharingRulesMessage {
+    Ok(answer(stored_rules(&caller)?))
+}
+
+fn stored_rules(caller: &Caller) -> Result<SharingRulesMessage, Failure> {
+    let rules = caller.view().sharing_rules()?;
+    Ok(SharingRulesMessage {
         no_cells: rules.no_cells,
         no_links: rules.no_links,
         force_password: rules.force_password,
         link_days_max: rules.link_days_max,
         link_days_default: rules.link_days_default,
         externals_per_user: rules.externals_per_user,
-    }))
+    })
 }
 
-/// Replaces the sharing rules. Existing links keep working and list the rules that they break.
+/// Changes the sharing rules that the body names.
+///
+/// Existing links keep working and list the rules that they break.
 #[utoipa::path(
     put,
     path = "/a/skep/share/rules",
@@ -40,7 +48,14 @@ pub(crate) async fn get_sharing_rules(request: RestRequest) -> RestResult {
 pub(crate) async fn put_sharing_rules(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let proof = caller.administer()?;
-    let sent: SharingRulesMessage = request.json()?;
+    let mut fields = serde_json::json!(stored_rules(&caller)?);
+    for (name, value) in request.json::<Map<String, Value>>()? {
+        if !value.is_null() {
+            fields[name] = value;
+        }
+    }
+    let sent: SharingRulesMessage = serde_json::from_value(fields)
+        .map_err(|error| Failure::new(ErrorCode::BadRequest, format!("the rules: {error}")))?;
     let rules = SharingRules {
         no_cells: sent.no_cells,
         no_links: sent.no_links,

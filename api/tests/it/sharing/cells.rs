@@ -291,3 +291,13 @@ async fn a_cell_hides_its_past_although_the_stamps_of_its_datasource_are_ahead()
     assert_eq!(office.on_plan(&office.bob, "GET", &cell).await, 200);
     office.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_outdated_card_does_not_change_who_sees_it() {
+    let office = Office::open().await;
+    let cell = office.cell(&[]).await;
+    office.show(&cell, &office.bob, &["READ"]).await;
+    let old = json!({"Uuid": cell.uuid, "Policies": [], "Revision": cell.card["Revision"]});
+    assert_eq!(office.node.status_as(&office.ana, "PUT", "/a/share/policies", old).await, 412);
+    office.close().await;
+}

@@ -142,3 +142,15 @@ async fn a_hand_over_does_not_reopen_what_the_heir_gave_away() {
     assert_eq!(office.stranger("GET", &kept, "/download").await.text(), "kept");
     office.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_link_that_its_heir_reopens_keeps_its_start() {
+    let office = Office::open().await;
+    let link = office.link(PLAN, json!({"AccessStart": super::in_days(1).to_string()})).await;
+    office.administer("POST", "/a/skep/user/ana/hand-over", json!({"Heir": "bob"})).await;
+    let card = office.send(&office.bob, "GET", &card_path(&link)).await.json();
+    let card = super::changed(&card, &json!({"AccessEnd": super::in_days(2).to_string()}));
+    office.node.call_as(&office.bob, "PUT", "/a/share/link", json!({"ShareLink": card})).await;
+    assert_eq!(office.stranger("GET", &link, "/download").await.status, 404);
+    office.close().await;
+}

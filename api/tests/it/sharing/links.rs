@@ -109,7 +109,8 @@ async fn sharing_rules_bind_new_links_and_mark_old_ones() {
     }
     let card = office.call("GET", &card_path(&old), Value::Null).await;
     assert_eq!(card["BrokenRules"].as_array().unwrap().len(), 2);
-    office.administer("PUT", "/a/skep/share/rules", json!({"NoCells": true})).await;
+    let all = office.administer("PUT", "/a/skep/share/rules", json!({"NoCells": true})).await;
+    assert_eq!(all["ForcePassword"], true, "an absent field lifts no rule");
     assert_eq!(office.send(&office.ana, "PUT", "/a/share/cell").await.status, 403);
     office.close().await;
 }

@@ -92,10 +92,11 @@ fn close_heir_strayed(
     Ok(command.heir_strayed.len())
 }
 
-/// Sets the end date of a share to `now`, unless it has already ended.
+/// Sets the end date of a share to `now`, unless it has already ended. Its start stays, so that
+/// an heir who reopens it does not publish it early.
 fn close(share: &mut WorkspaceRecord, now: u64) {
     if !(1..now).contains(&share.access_end) {
-        (share.access_start, share.access_end) = (0, now);
+        share.access_end = now;
     }
 }
 

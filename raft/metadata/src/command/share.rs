@@ -36,6 +36,13 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutShare) -> Resu
     let changed_at = was.as_ref().map(|was| was.changed_at);
     compare_and_set::check("share", changed_at, command.changed_at_was)?;
     check(&share)?;
+    // A hand-over can end a share before its start.
+    let period = |share: &WorkspaceRecord| (share.access_start, share.access_end);
+    if (1..=share.access_start).contains(&share.access_end)
+        && was.as_ref().map(period) != Some(period(&share))
+    {
+        return Err(invalid("a share must start before it ends"));
+    }
     if share.link.is_some() && !command.grants.is_empty() {
         return Err(invalid("a link has no members"));
     }
@@ -76,9 +83,6 @@ fn check(share: &WorkspaceRecord) -> Result<(), Stop> {
     }
     if share.default_permission != 0 || share.skip_recycle {
         return Err(invalid("a share has no default permission and always uses a recycle bin"));
-    }
-    if share.access_end != 0 && share.access_end <= share.access_start {
-        return Err(invalid("a share must start before it ends"));
     }
     let (mut names, mut entries) = (BTreeSet::new(), BTreeSet::new());
     for root in &share.roots {
