@@ -47,6 +47,7 @@ mod header_blocks;
 mod header_guard;
 mod log_allowance;
 mod paced_socket;
+mod pooled_request;
 pub(crate) mod read_pacer;
 pub mod receive_buffer;
 mod request_line;

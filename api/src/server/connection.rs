@@ -12,9 +12,9 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::Router;
 use axum::body::Body;
 use axum::response::IntoResponse;
+use axum::{BoxError, Router};
 use http::header::UPGRADE;
 use http::{HeaderMap, StatusCode, Version};
 use hyper::body::{Body as _, Incoming};
@@ -28,6 +28,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::activity::{Activity, CountedBody, ProgressTimeouts};
 use super::header_guard::HeaderGuard;
+use super::pooled_request::PooledRequest;
 use super::read_pacer::ReadPacer;
 use super::request_line::FragmentScanner;
 use super::unread_bytes::UnreadBytes;
@@ -39,6 +40,8 @@ use crate::client_connection::ClientConnection;
 use crate::limits;
 use crate::request_context::Transport;
 use crate::rest::charged_response::hold_until_sent;
+
+const NO_FRAGMENTS: &str = "the URL must not have a fragment: write # in a name as %23\n";
 
 /// The router and HTTP settings that all connections share.
 #[derive(Clone)]
@@ -91,10 +94,8 @@ impl ConnectionHandler {
     {
         let client = pacer.client.clone();
         let Self { builder, router, head_wait, streams, ending, trusted_proxies, .. } = self;
-        let activity = Arc::new(Activity::new(ProgressTimeouts {
-            idle: head_wait,
-            open: limits::REQUEST_SILENCE,
-        }));
+        let timeouts = ProgressTimeouts { idle: head_wait, open: limits::REQUEST_SILENCE };
+        let activity = Arc::new(Activity::new(timeouts));
         let stream = HeaderGuard::new(stream, streams.clone(), remote.ip(), Arc::clone(&pacer));
         let unsent = stream.unsent_heads();
         let (stream, fragments) = FragmentScanner::new(stream);
@@ -117,15 +118,18 @@ impl ConnectionHandler {
             let watch = has_frames.then(|| watcher.watch());
             let open = counted.begin();
             let count = |body| CountedBody::new(body, Arc::clone(&open), watch);
-            let request = request.map(|body| Body::new(count(body)));
+            let mut request = request.map(|body| Body::new(count(body)));
+            let pooled = PooledRequest::watch(&mut request, &client);
             let (router, streams) = (router.clone(), streams.clone());
             async move {
                 let Ok(mut response) = if has_fragment {
-                    let why = "the URL must not have a fragment: write # in a name as %23\n";
-                    Ok((StatusCode::BAD_REQUEST, why).into_response())
+                    Ok((StatusCode::BAD_REQUEST, NO_FRAGMENTS).into_response())
                 } else {
                     stream_budget::answer_within(streams, sender, router, request).await
                 };
+                if let Some(pooled) = pooled {
+                    pooled.finish(&mut response);
+                }
                 if let Some(unsent) = unsent {
                     // The last piece can wait for flow control long after the body has ended.
                     response = hold_until_sent(unsent.admit(response).await, Arc::clone(&open));
@@ -155,11 +159,15 @@ impl ConnectionHandler {
                 () = unread.exceeded(&activity) => return,
             };
         }
-        match ended {
-            Some(Ok(())) => {}
-            Some(Err(error)) => tracing::debug!(%remote, %error, "a connection ended early"),
-            None => tracing::debug!(%remote, "closed an idle or stalled connection"),
-        }
+        log_end(remote, ended);
+    }
+}
+
+fn log_end(remote: SocketAddr, ended: Option<Result<(), BoxError>>) {
+    match ended {
+        Some(Ok(())) => {}
+        Some(Err(error)) => tracing::debug!(%remote, %error, "a connection ended early"),
+        None => tracing::debug!(%remote, "closed an idle or stalled connection"),
     }
 }
 

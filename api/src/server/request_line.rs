@@ -55,6 +55,13 @@ impl<S> FragmentScanner<S> {
         (Self { stream, fragments: fragments.clone(), line: Some(LineScan::default()) }, fragments)
     }
 
+    /// Expects a request line next. An earlier line may have been a body that followed an
+    /// interim response, and must not count against the request of a proxy's next client.
+    fn restart(&mut self) {
+        self.fragments.0.store(0, Ordering::Relaxed);
+        self.line = Some(LineScan::default());
+    }
+
     fn scan(&mut self, bytes: &[u8]) {
         let Some(line) = &mut self.line else { return };
         for byte in bytes {
@@ -99,7 +106,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for FragmentScanner<S> {
         context: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        self.line = Some(LineScan::default());
+        self.restart();
         Pin::new(&mut self.stream).poll_write(context, bytes)
     }
 
@@ -108,7 +115,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for FragmentScanner<S> {
         context: &mut Context<'_>,
         pieces: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        self.line = Some(LineScan::default());
+        self.restart();
         Pin::new(&mut self.stream).poll_write_vectored(context, pieces)
     }
 

@@ -154,3 +154,40 @@ async fn one_client_of_a_proxy_cannot_hold_all_its_connections() {
     server.await.expect("the server stops");
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_request_through_a_proxy_does_not_spoil_the_next_one_on_its_connection() {
+    let trusted_proxies = vec!["127.0.0.0/8".parse().expect("a network")];
+    let node = Node::start_with(AppOptions { trusted_proxies, ..AppOptions::default() }).await;
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback has ports");
+    let address = listener.local_addr().expect("it is bound");
+    let (options, stop) = (ServerOptions::default(), CancellationToken::new());
+    let server = tokio::spawn(serve(options, listener, None, node.app.clone(), stop.clone()));
+    let mut stream = TcpStream::connect(address).await.expect("it listens");
+    let mut exchange = async |text: &str| {
+        stream.write_all(text.as_bytes()).await.expect("sent");
+        let mut head = Vec::new();
+        while !head.ends_with(b"\r\n\r\n") {
+            head.push(stream.read_u8().await.expect("an answer"));
+        }
+        let head = String::from_utf8(head).expect("text");
+        let length = head.lines().find_map(|line| line.strip_prefix("content-length: "));
+        let mut body = vec![0; length.map_or(0, |length| length.parse().expect("a number"))];
+        stream.read_exact(&mut body).await.expect("a body");
+        head
+    };
+    exchange(
+        "POST /a/frontend/session HTTP/1.1\r\nhost: here\r\ncontent-length: 13\r\n\
+         expect: 100-continue\r\n\r\n",
+    )
+    .await;
+    assert!(!exchange("GET /healthz#").await.contains("connection: close"));
+    let next = exchange("GET /healthz HTTP/1.1\r\nhost: here\r\n\r\n").await;
+    assert!(next.starts_with("HTTP/1.1 200"), "{next}");
+    let unread = exchange("GET /healthz HTTP/1.1\r\nhost: here\r\ncontent-length: 9\r\n\r\n").await;
+    assert!(unread.contains("connection: close"), "{unread}");
+    drop(stream);
+    stop.cancel();
+    server.await.expect("the server stops");
+    node.stop().await;
+}
