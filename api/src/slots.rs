@@ -17,10 +17,12 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 
-use skep_placement::ids::RecordId;
-
 use crate::budget::{Budget, BudgetPermit, network_of};
 use crate::client_connection::ClientConnection;
+
+mod ranking;
+
+use ranking::{RankedSlot, SlotHolder, SlotRanking};
 
 /// A fixed number of slots, counted per client network.
 #[derive(Debug)]
@@ -35,19 +37,13 @@ struct Occupants {
     arrivals: u64,
     /// The occupants of each network, in the order of their arrival.
     networks: BTreeMap<IpAddr, BTreeMap<u64, Occupant>>,
+    ranking: Option<SlotRanking>,
 }
 
 #[derive(Debug)]
 struct Occupant {
     permit: BudgetPermit<IpAddr>,
     connection: ClientConnection,
-}
-
-/// The holder that a connection counts for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum SlotHolder {
-    Account(RecordId),
-    Network(IpAddr),
 }
 
 /// One slot, which is freed on drop.
@@ -106,35 +102,21 @@ impl Slots {
 impl Occupants {
     /// Evicts a connection for a newcomer who already has `held` slots.
     fn evict_above(&mut self, held: usize, modest: usize) -> Option<BudgetPermit<IpAddr>> {
-        // A flood from the largest holder must not cost a look at every connection each time.
-        if 2 * held >= self.networks.values().map(BTreeMap::len).sum() {
-            return None;
-        }
-        // A holder is ranked by its number of connections, and then by its oldest one.
-        let mut ranks = BTreeMap::new();
-        let (mut strangers, mut users) = (0, 0);
-        for (network, all) in &self.networks {
-            for (arrival, Occupant { connection, .. }) in all {
-                let holder = if let Some(account) = connection.account() {
-                    users += 1;
-                    SlotHolder::Account(account)
-                } else {
-                    strangers += 1;
-                    SlotHolder::Network(connection.forwarded_for().map_or(*network, network_of))
-                };
-                let this = Reverse((*arrival, *network));
-                let (count, oldest) = ranks.entry(holder).or_insert((0, this));
-                (*count, *oldest) = (*count + 1, this.max(*oldest));
+        loop {
+            let ranking = match &mut self.ranking {
+                Some(ranking) if ranking.is_current() => ranking,
+                outdated => outdated.insert(rank(&self.networks)),
+            };
+            let RankedSlot { arrival: Reverse(arrival), network, holder, .. } =
+                ranking.pop(held, modest)?;
+            // Since the ranking, the connection may have closed or got another holder.
+            let occupant = self.networks.get(&network).and_then(|all| all.get(&arrival));
+            if occupant.is_some_and(|it| SlotHolder::of(&it.connection, network) == holder) {
+                let Occupant { permit, connection } = self.remove(network, arrival)?;
+                connection.evicted().cancel();
+                return Some(permit);
             }
         }
-        let candidates = ranks.into_iter().filter(|(holder, (count, _))| match holder {
-            SlotHolder::Network(_) => *count > held,
-            SlotHolder::Account(_) => users > strangers && *count > modest * (held + 1),
-        });
-        let (_, Reverse((oldest, network))) = candidates.map(|(_, rank)| rank).max()?;
-        let Occupant { permit, connection } = self.remove(network, oldest)?;
-        connection.evicted().cancel();
-        Some(permit)
     }
 
     fn remove(&mut self, network: IpAddr, arrival: u64) -> Option<Occupant> {
@@ -145,6 +127,13 @@ impl Occupants {
         }
         removed
     }
+}
+
+fn rank(networks: &BTreeMap<IpAddr, BTreeMap<u64, Occupant>>) -> SlotRanking {
+    SlotRanking::new(networks.iter().flat_map(|(network, all)| {
+        all.iter()
+            .map(|(arrival, it)| (*arrival, *network, SlotHolder::of(&it.connection, *network)))
+    }))
 }
 
 impl Drop for Slot {
@@ -198,6 +187,20 @@ mod tests {
         user.iter().for_each(|slot| slot.connection.sign_in(RecordId([1; 16])));
         let crowd: Vec<_> = (1..100).map(forward).collect();
         assert!(crowd.iter().any(is_evicted) && !user.iter().any(is_evicted));
+    }
+
+    #[test]
+    fn one_ranking_serves_many_newcomers_and_spares_those_who_have_signed_in_since() {
+        let slots = Slots::new(4_096, 4_096);
+        let proxy = IpAddr::from([10, 0, 0, 1]);
+        let arrive = || slots.take_for_proxy(proxy).expect("a slot");
+        let first: Vec<_> = (0..4_097).map(|_| arrive()).collect();
+        first[1].connection.sign_in(RecordId([1; 16]));
+        let started = std::time::Instant::now();
+        let later: Vec<_> = (0..20_000).map(|_| arrive()).collect();
+        // A look at every connection for each of them takes minutes.
+        assert!(started.elapsed().as_secs() < 10, "{:?}", started.elapsed());
+        assert!(is_evicted(&first[2]) && is_evicted(&later[0]) && !is_evicted(&first[1]));
     }
 
     #[test]
