@@ -29,8 +29,8 @@ use skep_metadata::state::rights::{self, bits};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     ClusterCommand, DeleteShare, GrantRecord, PutShare, PutSharingRules, ResourcePolicy,
-    SharingRules, UserProfile, WorkspaceCommand, WorkspaceRecord, WorkspaceScope, cluster_command,
-    command, workspace_command,
+    UserProfile, WorkspaceCommand, WorkspaceRecord, WorkspaceScope, cluster_command, command,
+    workspace_command,
 };
 use skep_placement::ids::{GroupId, RecordId};
 
@@ -351,14 +351,15 @@ impl Service {
     /// Replaces the cluster's sharing rules. They apply when a share is next created or changed.
     ///
     /// # Errors
-    /// [`ErrorCode::BadRequest`] if the rules contradict each other; [`ErrorCode::Unknown`].
+    /// [`ErrorCode::BadRequest`] if the rules contradict each other; [`ErrorCode::Conflict`] if
+    /// they have changed since they were read; [`ErrorCode::Unknown`].
     pub async fn put_sharing_rules(
         &self,
         proof: Authorized<Administer, Cluster>,
-        rules: SharingRules,
+        change: PutSharingRules,
         context: &RequestContext,
     ) -> Result<(), Failure> {
-        let put = cluster_command::What::PutSharingRules(PutSharingRules { rules: Some(rules) });
+        let put = cluster_command::What::PutSharingRules(change);
         let what = command::What::Cluster(ClusterCommand { what: Some(put) });
         self.propose(&proof, GroupId::SYSTEM, what, context).await.map(|_done| ())
     }

@@ -1,7 +1,7 @@
 //! `/a/skep/share/rules`: the limits that administrators put on sharing.
 
 use serde_json::{Map, Value};
-use skep_metadata::wire::meta::v1::SharingRules;
+use skep_metadata::wire::meta::v1::{PutSharingRules, SharingRules};
 
 use super::messages::SharingRulesMessage;
 use crate::app::Caller;
@@ -64,6 +64,8 @@ pub(crate) async fn put_sharing_rules(request: RestRequest) -> RestResult {
         link_days_default: sent.link_days_default,
         externals_per_user: sent.externals_per_user,
     };
-    caller.service().put_sharing_rules(proof, rules, caller.context()).await?;
+    let was = caller.view().sharing_rules().map_err(Failure::from)?;
+    let change = PutSharingRules { rules: Some(rules), was: Some(was) };
+    caller.service().put_sharing_rules(proof, change, caller.context()).await?;
     Ok(answer(sent))
 }

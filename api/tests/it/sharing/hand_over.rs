@@ -149,6 +149,8 @@ async fn a_link_that_its_heir_reopens_keeps_its_start() {
     let link = office.link(PLAN, json!({"AccessStart": super::in_days(1).to_string()})).await;
     office.administer("POST", "/a/skep/user/ana/hand-over", json!({"Heir": "bob"})).await;
     let card = office.send(&office.bob, "GET", &card_path(&link)).await.json();
+    let renamed = json!({"ShareLink": super::changed(&card, &json!({"Label": "Mine"}))});
+    let card = office.node.call_as(&office.bob, "PUT", "/a/share/link", renamed).await;
     let card = super::changed(&card, &json!({"AccessEnd": super::in_days(2).to_string()}));
     office.node.call_as(&office.bob, "PUT", "/a/share/link", json!({"ShareLink": card})).await;
     assert_eq!(office.stranger("GET", &link, "/download").await.status, 404);

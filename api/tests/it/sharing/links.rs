@@ -161,3 +161,20 @@ async fn the_address_of_a_deleted_link_is_reserved_for_its_owner() {
     }
     office.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn of_two_concurrent_changes_of_the_rules_none_is_lost() {
+    let office = Office::open().await;
+    let (admin, path) = (office.node.admin().await, "/a/skep/share/rules");
+    let set = |name: &str| office.node.status_as(&admin, "PUT", path, json!({name: true}));
+    for _ in 0..5 {
+        office.administer("PUT", path, json!({"NoCells": false, "NoLinks": false})).await;
+        let (cells, links) = tokio::join!(set("NoCells"), set("NoLinks"));
+        let rules = office.administer("GET", path, Value::Null).await;
+        assert_eq!(
+            (rules["NoCells"] == true, rules["NoLinks"] == true),
+            (cells == 200, links == 200)
+        );
+    }
+    office.close().await;
+}

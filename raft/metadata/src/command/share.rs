@@ -36,8 +36,8 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutShare) -> Resu
     let changed_at = was.as_ref().map(|was| was.changed_at);
     compare_and_set::check("share", changed_at, command.changed_at_was)?;
     check(&share)?;
-    // A hand-over can end a share before its start.
-    let period = |share: &WorkspaceRecord| (share.access_start, share.access_end);
+    // A hand-over can end a share before its start. Clients send that end back in whole seconds.
+    let period = |share: &WorkspaceRecord| (share.access_start, share.access_end / 1_000_000);
     if (1..=share.access_start).contains(&share.access_end)
         && was.as_ref().map(period) != Some(period(&share))
     {
@@ -317,6 +317,9 @@ pub(super) fn put_rules(
     }
     cluster::require(transaction)?;
     let mut record = read::expect(transaction.state(), &ClusterKey {})?;
+    if command.was.is_some_and(|was| was != record.sharing.unwrap_or_default()) {
+        return Err(refuse(RejectionCode::Stale, "the sharing rules have just changed; try again"));
+    }
     record.sharing = Some(*rules);
     transaction.put(&ClusterKey {}, &record);
     Ok(Done::default())
