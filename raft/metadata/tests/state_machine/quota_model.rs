@@ -1,7 +1,7 @@
 //! Tests that quotas reject exactly the commands that grow usage beyond a limit, with no effect.
 
 use super::group::{path, tree};
-use super::model::Model;
+use super::model::{BIN, Model};
 use super::pair::{Pair, ask, command_of, text};
 use super::steps::{Place, Step, place, step};
 use proptest::prelude::*;
@@ -48,6 +48,8 @@ fn is_over(is: u64, was: u64, most: u64) -> bool {
 /// Returns true if the step from `before` to `after` grew beyond a limit. If a different entry now
 /// has the limit's path, its usage counts from zero. Implicitly created bins do not count.
 fn goes_over(before: &Model, after: &Model, limits: &[Limit], datasource: (u64, u64)) -> bool {
+    // A batch can delete the bin that it has created.
+    let without_bins = |entries: u64| entries.saturating_sub(after.bins_made);
     let folder = |limit: &Limit| {
         let who = named(after, &limit.root);
         let was =
@@ -55,12 +57,12 @@ fn goes_over(before: &Model, after: &Model, limits: &[Limit], datasource: (u64, 
         let is = after.below(&limit.root);
         who.is_some()
             && (is_over(is.0, was.0, limit.bytes)
-                || is_over(is.1 - after.bins_made.min(is.1), was.1, limit.entries))
+                || is_over(without_bins(is.1), was.1, limit.entries))
     };
     let entries = |model: &Model| model.nodes.len() as u64;
     limits.iter().any(folder)
         || is_over(after.stored(), before.stored(), datasource.0)
-        || is_over(entries(after) - after.bins_made, entries(before), datasource.1)
+        || is_over(without_bins(entries(after)), entries(before), datasource.1)
 }
 
 /// Applies a step to the group and the model. Returns true if a quota rejected it.
@@ -100,6 +102,15 @@ fn take(
     );
     pair.end(before, taken && !over, done)?;
     Ok(over)
+}
+
+#[test]
+fn a_batch_can_delete_the_bin_that_it_has_created() {
+    let (mut pair, [file, bin]) = (Pair::new(), ["a", BIN].map(|name| vec![name.to_owned()]));
+    pair.take(&Step::Put { at: file.clone(), bytes: Vec::new() }).unwrap();
+    let steps = vec![Step::Recycle { at: file }, Step::Delete { at: bin }];
+    assert!(!take(&mut pair, &Step::Batch { steps }, &[], (0, 0)).unwrap());
+    assert!(pair.model.nodes.is_empty());
 }
 
 proptest! {
