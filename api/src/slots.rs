@@ -4,8 +4,9 @@
 //! A connection counts for the account that signed in on it, or else for its client network. If
 //! there is no slot for a new connection, the largest of these holders loses its oldest one:
 //!
-//! - A network must have more strangers' connections than the newcomer's network has slots in all.
-//! - An account must have many times as many, and strangers must hold less than half of the slots.
+//! - A network must have more strangers' connections than the newcomer's network.
+//! - An account must have many times as many connections as the newcomer's network has in all, and
+//!   strangers must hold less than half of the slots.
 //!
 //! A trusted proxy's connection counts for the account or the network of its latest request. Nobody
 //! knows yet whom its new connection is for, so that is treated like a client who has no slot.
@@ -22,7 +23,11 @@ use crate::client_connection::ClientConnection;
 
 mod ranking;
 
-use ranking::{RankedSlot, SlotHolder, SlotRanking};
+use ranking::{HeldSlots, RankedSlot, SlotHolder, SlotRanking};
+
+/// The number of a newcomer's oldest connections that are checked for an account. All others count
+/// as those of strangers, so that a greedy user cannot evict everybody who has yet to sign in.
+const SIGNED_IN_MAX: usize = 64;
 
 /// A fixed number of slots, counted per client network.
 #[derive(Debug)]
@@ -68,16 +73,19 @@ impl Slots {
     pub fn take(&self, remote: IpAddr) -> Option<Slot> {
         let network = network_of(remote);
         self.take_with(network, |occupants| {
-            occupants.networks.get(&network).map_or(0, BTreeMap::len)
+            let Some(held) = occupants.networks.get(&network) else { return HeldSlots::default() };
+            let oldest = held.values().take(SIGNED_IN_MAX);
+            let signed_in = oldest.filter(|it| it.connection.account().is_some()).count();
+            HeldSlots { all: held.len(), of_strangers: held.len() - signed_in }
         })
     }
 
     /// Like [`Slots::take`], but does not count the slots that the proxy has against it.
     pub(crate) fn take_for_proxy(&self, proxy: IpAddr) -> Option<Slot> {
-        self.take_with(network_of(proxy), |_| 0)
+        self.take_with(network_of(proxy), |_| HeldSlots::default())
     }
 
-    fn take_with(&self, network: IpAddr, held: impl Fn(&Occupants) -> usize) -> Option<Slot> {
+    fn take_with(&self, network: IpAddr, held: impl Fn(&Occupants) -> HeldSlots) -> Option<Slot> {
         let mut occupants = self.occupants.lock().expect("no holder of this lock panics");
         let permit = self.budget.try_take(&network, 1).or_else(|| {
             let held = held(&occupants);
@@ -101,7 +109,7 @@ impl Slots {
 
 impl Occupants {
     /// Evicts a connection for a newcomer who already has `held` slots.
-    fn evict_above(&mut self, held: usize, modest: usize) -> Option<BudgetPermit<IpAddr>> {
+    fn evict_above(&mut self, held: HeldSlots, modest: usize) -> Option<BudgetPermit<IpAddr>> {
         loop {
             let ranking = match &mut self.ranking {
                 Some(ranking) if ranking.is_current() => ranking,
@@ -201,6 +209,14 @@ mod tests {
         // A look at every connection for each of them takes minutes.
         assert!(started.elapsed().as_secs() < 10, "{:?}", started.elapsed());
         assert!(is_evicted(&first[2]) && is_evicted(&later[0]) && !is_evicted(&first[1]));
+    }
+
+    #[test]
+    fn a_user_gets_many_connections_while_a_crowd_of_strangers_holds_all() {
+        let slots = Slots::new(200, 2);
+        let _crowd: Vec<_> = (1..=200).filter_map(|host| take(&slots, host, None)).collect();
+        let user: Vec<_> = (0..100).filter_map(|_| take(&slots, 0, Some(1))).collect();
+        assert_eq!(user.len(), super::SIGNED_IN_MAX + 1);
     }
 
     #[test]

@@ -31,6 +31,13 @@ impl SlotHolder {
     }
 }
 
+/// The number of slots that a newcomer's network already has.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct HeldSlots {
+    pub(super) all: usize,
+    pub(super) of_strangers: usize,
+}
+
 /// A connection that may lose its slot. The greatest goes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct RankedSlot {
@@ -76,9 +83,9 @@ impl SlotRanking {
     }
 
     /// Removes the next connection that must give way to a newcomer who has `held` slots.
-    pub(super) fn pop(&mut self, held: usize, modest: usize) -> Option<RankedSlot> {
-        let stranger = self.strangers.last().filter(|slot| slot.count > held);
-        let user = self.users.last().filter(|slot| slot.count > modest * (held + 1));
+    pub(super) fn pop(&mut self, held: HeldSlots, modest: usize) -> Option<RankedSlot> {
+        let stranger = self.strangers.last().filter(|slot| slot.count > held.of_strangers);
+        let user = self.users.last().filter(|slot| slot.count > modest * (held.all + 1));
         let is_user = user > stranger;
         stranger.or(user)?;
         let list = if is_user { &mut self.users } else { &mut self.strangers };
