@@ -46,6 +46,7 @@ mod connection;
 mod header_blocks;
 mod header_guard;
 mod log_allowance;
+mod long_location;
 mod paced_socket;
 mod pooled_request;
 pub(crate) mod read_pacer;
@@ -233,8 +234,9 @@ impl Server {
         let pacer = handler.pacer(remote.ip(), &slot.connection);
         let evicted = slot.connection.evicted().clone();
         let (stream, closer) = ClientSocket::new(stream, &self.buffers, remote.ip());
+        let closer = if handler.is_proxy(remote.ip()) { closer.lingering() } else { closer };
         let ending = self.ending.clone();
-        let serving = Box::pin(async move {
+        let mut serving = Box::pin(async move {
             let stream = PacedSocket::new(stream, Arc::clone(&pacer));
             let Some(acceptor) = tls else {
                 return handler.serve(stream, remote, Transport { secure: false }, pacer).await;
@@ -250,7 +252,13 @@ impl Server {
         });
         async move {
             let _open = (OpenConnection::new(), slot);
-            evicted.run_until_cancelled(serving).await;
+            // An evicted connection is polled once more, so that it can answer a proxy's request.
+            tokio::select! {
+                biased;
+                () = &mut serving => {}
+                () = evicted.cancelled() => {}
+            }
+            drop(serving);
             evicted.run_until_cancelled(closer.close(limits::SEND_WAIT, &ending)).await;
         }
     }
@@ -263,7 +271,10 @@ async fn around_request(
     request: Request,
     next: Next,
 ) -> Response {
-    allow_peers(&app, request, |request| with_context(&app, &allowance, request, next)).await
+    let answer = |request| with_context(&app, &allowance, request, next);
+    let mut response = allow_peers(&app, request, answer).await;
+    long_location::remove(&mut response);
+    response
 }
 
 /// Gives a request a context and a tracing span, and records its metrics.

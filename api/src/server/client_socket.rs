@@ -8,6 +8,8 @@
 //! - Large buffers are charged to a budget ([`SocketBuffer`]).
 //! - A socket keeps its slot and its charge until the client has acknowledged all but a few
 //!   kilobytes. If it is closed earlier, it is reset.
+//!
+//! Source: RFC 9112, section 9.6, for closing in stages.
 
 use std::io::{self, IoSlice};
 use std::net::IpAddr;
@@ -17,7 +19,7 @@ use std::time::Duration;
 
 use rustix::event::{PollFd, PollFlags, Timespec};
 use socket2::SockRef;
-use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, Interest, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
@@ -28,11 +30,14 @@ use super::socket_buffers::{BufferSide, SocketBuffer};
 use crate::budget::Budget;
 use crate::limits;
 
-/// The socket of an open connection. Dropping it passes any queued bytes on to its [`Closer`].
+/// The socket of an open connection. Dropping it passes the socket on to its [`Closer`].
 pub(super) struct ClientSocket(Option<(ChargedStream, oneshot::Sender<ChargedStream>)>);
 
 /// The owner of a socket's last queued bytes. Dropping it discards them.
-pub(super) struct Closer(oneshot::Receiver<ChargedStream>);
+pub(super) struct Closer {
+    dropped: oneshot::Receiver<ChargedStream>,
+    lingers: bool,
+}
 
 struct ChargedStream {
     stream: TcpStream,
@@ -49,8 +54,9 @@ impl ClientSocket {
         }
         let [receiving, sending] = [BufferSide::Receive, BufferSide::Send]
             .map(|side| SocketBuffer::new(side, buffers.clone(), peer));
-        let (sender, receiver) = oneshot::channel();
-        (Self(Some((ChargedStream { stream, receiving, sending }, sender))), Closer(receiver))
+        let (sender, dropped) = oneshot::channel();
+        let socket = Self(Some((ChargedStream { stream, receiving, sending }, sender)));
+        (socket, Closer { dropped, lingers: false })
     }
 
     fn open(&mut self) -> &mut ChargedStream {
@@ -70,24 +76,42 @@ impl ClientSocket {
 
 impl Drop for ClientSocket {
     fn drop(&mut self) {
-        if let Some((open, closer)) = self.0.take().filter(|(open, _)| has_queued(&open.stream)) {
+        let Some((open, closer)) = self.0.take() else { return };
+        if has_queued(&open.stream) {
             let _set_or_gone = SockRef::from(&open.stream).set_linger(Some(Duration::ZERO));
-            let _passed_on_or_reset = closer.send(open);
         }
+        let _passed_on_or_closed = closer.send(open);
     }
 }
 
 impl Closer {
+    /// Keeps reading until the peer has closed too. A socket that is closed with unread bytes is
+    /// reset, and a proxy that is still sending a refused body would never see the response.
+    pub(super) fn lingering(self) -> Self {
+        Self { lingers: true, ..self }
+    }
+
     /// Gives the client up to `wait` to read the rest, if the socket has been dropped. Once
     /// `ending` is cancelled, the rest is left to the kernel, so that the node can stop.
     pub(super) async fn close(mut self, wait: Duration, ending: &CancellationToken) {
-        let Ok(ChargedStream { stream, .. }) = &self.0.try_recv() else { return };
-        let sent = stream.async_io(Interest::WRITABLE, || {
-            if has_queued(stream) { Err(io::ErrorKind::WouldBlock.into()) } else { Ok(()) }
-        });
-        if timeout(wait, ending.run_until_cancelled(sent)).await.is_ok() {
-            let _set_or_gone = SockRef::from(stream).set_linger(None);
+        let Ok(ChargedStream { stream, .. }) = &mut self.dropped.try_recv() else { return };
+        if timeout(wait, ending.run_until_cancelled(wait_until_sent(stream))).await.is_err() {
+            return;
         }
+        let _set_or_gone = SockRef::from(&*stream).set_linger(None);
+        if self.lingers {
+            let _shut_or_gone = stream.shutdown().await;
+            let mut nowhere = tokio::io::sink();
+            let discarded = ending.run_until_cancelled(tokio::io::copy(stream, &mut nowhere));
+            let _closed_or_not = timeout(limits::LINGER_WAIT, discarded).await;
+        }
+    }
+}
+
+async fn wait_until_sent(stream: &TcpStream) {
+    let check = || if has_queued(stream) { Err(io::ErrorKind::WouldBlock.into()) } else { Ok(()) };
+    if check().is_err() {
+        let _sent_or_gone = stream.async_io(Interest::WRITABLE, check).await;
     }
 }
 

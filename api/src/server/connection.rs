@@ -9,6 +9,7 @@
 
 use std::convert::Infallible;
 use std::net::{IpAddr, SocketAddr};
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -122,14 +123,16 @@ impl ConnectionHandler {
             let pooled = PooledRequest::watch(&mut request, &client);
             let (router, streams) = (router.clone(), streams.clone());
             async move {
-                let Ok(mut response) = if has_fragment {
-                    Ok((StatusCode::BAD_REQUEST, NO_FRAGMENTS).into_response())
-                } else {
+                let answer = pin!(async {
+                    if has_fragment {
+                        return (StatusCode::BAD_REQUEST, NO_FRAGMENTS).into_response();
+                    }
                     stream_budget::answer_within(streams, sender, router, request).await
+                });
+                let mut response = match pooled {
+                    Some(pooled) => pooled.answer(answer).await,
+                    None => answer.await,
                 };
-                if let Some(pooled) = pooled {
-                    pooled.finish(&mut response);
-                }
                 if let Some(unsent) = unsent {
                     // The last piece can wait for flow control long after the body has ended.
                     response = hold_until_sent(unsent.admit(response).await, Arc::clone(&open));
@@ -140,7 +143,7 @@ impl ConnectionHandler {
         let stream =
             TokioIo::new(WriteTimeout::new(stream, limits::SEND_WAIT, Arc::clone(&activity)));
         let mut connection =
-            std::pin::pin!(builder.serve_connection_with_upgrades(stream, service).into_owned());
+            pin!(builder.serve_connection_with_upgrades(stream, service).into_owned());
         // Poll the timers first. A busy connection uses up the task's time slice, so they might
         // otherwise never fire.
         let mut ended = tokio::select! {

@@ -1,7 +1,10 @@
 //! Keeps one client of a proxy from spoiling a connection that the proxy then gives to another.
 //!
-//! Invariant: a response offers its HTTP/1 connection for reuse only if the request's body has been
-//! read to its end. Otherwise the node may close the connection just as the next request arrives.
+//! Invariants:
+//! - A response offers its HTTP/1 connection for reuse only if the request's body has been read to
+//!   its end. Otherwise the node may close the connection just as the next request arrives.
+//! - A request that loses its connection still gets a response. A proxy would otherwise conclude
+//!   that the node has failed.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -10,36 +13,56 @@ use std::task::{Context, Poll, ready};
 
 use axum::body::Body;
 use axum::extract::Request;
-use axum::response::Response;
+use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use http::header::CONNECTION;
 use http::{HeaderValue, Version};
 use http_body::{Body as _, Frame, SizeHint};
 
 use crate::client_connection::ClientConnection;
+use crate::error_code::{ErrorCode, Failure};
+use crate::rest::wire::RestFailure;
 
-/// A proxy's HTTP/1 request with a body. The flag is set once that body has ended.
-pub(super) struct PooledRequest(Arc<AtomicBool>);
+const EVICTED: &str = "the request was ended, because the node has too many connections";
+
+/// A proxy's HTTP/1 request.
+pub(super) struct PooledRequest {
+    connection: ClientConnection,
+    /// The flag is set once the request's body has ended.
+    is_read: Arc<AtomicBool>,
+    is_safe: bool,
+}
 
 impl PooledRequest {
-    /// Watches the body of a request, if its connection may later serve another client.
+    /// Watches a request, if its connection may later serve another client.
     pub(super) fn watch(request: &mut Request, connection: &ClientConnection) -> Option<Self> {
-        if request.version() == Version::HTTP_2
-            || request.body().is_end_stream()
-            || connection.forwarded_for().is_none()
-        {
+        if request.version() == Version::HTTP_2 || connection.forwarded_for().is_none() {
             return None;
         }
-        let (body, has_ended) = (std::mem::take(request.body_mut()), Arc::default());
-        *request.body_mut() = Body::new(WatchedBody { body, has_ended: Arc::clone(&has_ended) });
-        Some(Self(has_ended))
+        let is_read = Arc::new(AtomicBool::new(request.body().is_end_stream()));
+        if !request.body().is_end_stream() {
+            let body = std::mem::take(request.body_mut());
+            *request.body_mut() = Body::new(WatchedBody { body, has_ended: Arc::clone(&is_read) });
+        }
+        Some(Self { connection: connection.clone(), is_read, is_safe: request.method().is_safe() })
     }
 
-    /// Announces the end of the connection, unless the body has been read.
-    pub(super) fn finish(self, response: &mut Response) {
-        if !self.0.load(Ordering::Acquire) {
+    /// Waits for the response, or gives up on it when the connection is evicted. The response
+    /// announces the end of the connection, unless that can serve another request.
+    pub(super) async fn answer(
+        self,
+        response: Pin<&mut impl Future<Output = Response>>,
+    ) -> Response {
+        let evicted = self.connection.evicted();
+        let mut response = evicted.run_until_cancelled(response).await.unwrap_or_else(|| {
+            // The request may have changed something, so the client must not simply repeat it.
+            let code = if self.is_safe { ErrorCode::TooBusy } else { ErrorCode::Unknown };
+            RestFailure(Failure::new(code, EVICTED)).into_response()
+        });
+        if evicted.is_cancelled() || !self.is_read.load(Ordering::Acquire) {
             response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
         }
+        response
     }
 }
 

@@ -4,7 +4,6 @@
 //! The limit on connections is not enough for that: each connection carries many requests, and
 //! compression lets a few bytes stand for thousands of headers.
 
-use std::convert::Infallible;
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -37,23 +36,24 @@ pub(super) async fn answer_within(
     peer: IpAddr,
     router: Router,
     request: Request,
-) -> Result<Response, Infallible> {
+) -> Response {
     let bytes = estimated_bytes(&request);
     if request.version() != Version::HTTP_2 && bytes <= HTTP1_BYTES_FREE {
-        return router.oneshot(request).await;
+        let Ok(response) = router.oneshot(request).await;
+        return response;
     }
     let Some(permit) = budget.try_take_or_reclaim(&network_of(peer), bytes) else {
         // The refusal has no body, because a body would stay in memory for as long as the client
         // does not read it.
-        return Ok((StatusCode::SERVICE_UNAVAILABLE, [(RETRY_AFTER, "1")]).into_response());
+        return (StatusCode::SERVICE_UNAVAILABLE, [(RETRY_AFTER, "1")]).into_response();
     };
     let permit = permit.lent_to(request.extensions().get());
     let pacer = request.extensions().get::<Arc<ReadPacer>>().cloned();
-    let answered = match pacer.filter(|_| request.version() == Version::HTTP_2) {
+    let Ok(response) = match pacer.filter(|_| request.version() == Version::HTTP_2) {
         Some(pacer) => Box::pin(pacer.run_stream(router.oneshot(request))).await,
         None => router.oneshot(request).await,
     };
-    answered.map(|response| hold_until_sent(response, permit))
+    hold_until_sent(response, permit)
 }
 
 fn estimated_bytes(request: &Request) -> usize {
@@ -88,8 +88,7 @@ mod tests {
             request.headers_mut().append("a", http::HeaderValue::from_static(""));
         }
         let peer = IpAddr::from([192, 0, 2, host]);
-        let Ok(response) = answer_within(budget.clone(), peer, Router::new(), request).await;
-        response
+        answer_within(budget.clone(), peer, Router::new(), request).await
     }
 
     #[tokio::test]
@@ -98,7 +97,7 @@ mod tests {
             let request = Request::builder().header("host", "h".repeat(length));
             let request = request.body(Body::empty()).expect("a request");
             let (budget, peer) = (Budget::new(1, 0), IpAddr::from([192, 0, 2, 1]));
-            let Ok(response) = answer_within(budget, peer, Router::new(), request).await;
+            let response = answer_within(budget, peer, Router::new(), request).await;
             assert_eq!(response.status(), status);
         }
     }

@@ -35,6 +35,7 @@ mod people;
 mod people_fixtures;
 mod privacy;
 mod properties;
+mod proxy;
 mod pruning;
 mod recycle;
 mod rest;

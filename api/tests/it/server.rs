@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use skep_api::app::AppOptions;
 use skep_api::server::{Drained, ServerOptions, serve};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -123,71 +122,5 @@ async fn client_that_connects_just_before_shutdown_is_served() {
     clients[0].read_to_string(&mut answer).await.expect("answered and closed");
     assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
     assert_eq!(server.await.expect("the server stops"), Drained::All);
-    node.stop().await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn one_client_of_a_proxy_cannot_hold_all_its_connections() {
-    let trusted_proxies = vec!["127.0.0.0/8".parse().expect("a network")];
-    let node = Node::start_with(AppOptions { trusted_proxies, ..AppOptions::default() }).await;
-    let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback has ports");
-    let address = listener.local_addr().expect("it is bound");
-    let (options, stop) =
-        (ServerOptions { connections: 64, ..ServerOptions::default() }, CancellationToken::new());
-    let server = tokio::spawn(serve(options, listener, None, node.app.clone(), stop.clone()));
-    let send = async |client: &str, request: &str, headers: &str| {
-        let mut stream = TcpStream::connect(address).await.ok()?;
-        let head = format!(
-            "{request} HTTP/1.1\r\nhost: here\r\nx-forwarded-for: {client}\r\n{headers}\r\n"
-        );
-        stream.write_all(head.as_bytes()).await.ok()?;
-        stream.read_exact(&mut [0; 12]).await.ok()?;
-        Some(stream)
-    };
-    let (mut stalled, no_body) = (Vec::new(), "content-length: 9\r\nexpect: 100-continue\r\n");
-    for _ in 0..80 {
-        stalled.push(send("192.0.2.66", "POST /a/frontend/session", no_body).await);
-    }
-    assert!(send("192.0.2.77", "GET /readyz", "").await.is_some(), "another client is refused");
-    drop(stalled);
-    stop.cancel();
-    server.await.expect("the server stops");
-    node.stop().await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_request_through_a_proxy_does_not_spoil_the_next_one_on_its_connection() {
-    let trusted_proxies = vec!["127.0.0.0/8".parse().expect("a network")];
-    let node = Node::start_with(AppOptions { trusted_proxies, ..AppOptions::default() }).await;
-    let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback has ports");
-    let address = listener.local_addr().expect("it is bound");
-    let (options, stop) = (ServerOptions::default(), CancellationToken::new());
-    let server = tokio::spawn(serve(options, listener, None, node.app.clone(), stop.clone()));
-    let mut stream = TcpStream::connect(address).await.expect("it listens");
-    let mut exchange = async |text: &str| {
-        stream.write_all(text.as_bytes()).await.expect("sent");
-        let mut head = Vec::new();
-        while !head.ends_with(b"\r\n\r\n") {
-            head.push(stream.read_u8().await.expect("an answer"));
-        }
-        let head = String::from_utf8(head).expect("text");
-        let length = head.lines().find_map(|line| line.strip_prefix("content-length: "));
-        let mut body = vec![0; length.map_or(0, |length| length.parse().expect("a number"))];
-        stream.read_exact(&mut body).await.expect("a body");
-        head
-    };
-    exchange(
-        "POST /a/frontend/session HTTP/1.1\r\nhost: here\r\ncontent-length: 13\r\n\
-         expect: 100-continue\r\n\r\n",
-    )
-    .await;
-    assert!(!exchange("GET /healthz#").await.contains("connection: close"));
-    let next = exchange("GET /healthz HTTP/1.1\r\nhost: here\r\n\r\n").await;
-    assert!(next.starts_with("HTTP/1.1 200"), "{next}");
-    let unread = exchange("GET /healthz HTTP/1.1\r\nhost: here\r\ncontent-length: 9\r\n\r\n").await;
-    assert!(unread.contains("connection: close"), "{unread}");
-    drop(stream);
-    stop.cancel();
-    server.await.expect("the server stops");
     node.stop().await;
 }
