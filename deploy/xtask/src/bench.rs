@@ -90,10 +90,13 @@ fn build_commit(root: &Path, commit: &str, folder: &Path) -> Result<PathBuf, Fau
     output::line(&format!("building {commit} ({}) in {tree_text}", id.get(..12).unwrap_or(&id)));
     let mut command = target::cargo()?;
     command.current_dir(&tree).args(["build", "--release", "--quiet", "--package", "skep"]);
+    // In a shared folder, cargo would later take this commit's crates for up-to-date builds of the
+    // working tree, whose files are older.
+    let separate = target::target_dir()?.join("compared");
+    command.env("CARGO_TARGET_DIR", &separate);
     let built = succeed(&mut command, &format!("{commit} cannot be built"));
-    let copied = built.and_then(|()| {
-        copy(&target::target_dir()?.join("release/skep"), &folder.join("skep-compared"))
-    });
+    let copied =
+        built.and_then(|()| copy(&separate.join("release/skep"), &folder.join("skep-compared")));
     git(root, &["worktree", "remove", "--force", &tree_text])?;
     copied
 }
