@@ -156,6 +156,33 @@ async fn renaming_a_folder_lifts_no_rule_on_the_paths_of_its_former_files() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_past_of_a_cell_keeps_the_rules_of_the_place_that_its_folder_has_left() {
+    let names = ["pay.txt", "list.csv", "plan.odt"];
+    let paths = names.map(|name| format!("common-files/hr/f/{name}"));
+    let office = Office::with(&paths.each_ref().map(String::as_str)).await;
+    let Office { ana, bob, .. } = &office;
+    let cell = office.share(&["common-files/hr/f"], "rw").await;
+    let hr = format!("acl:{}", office.id("common-files/hr").await);
+    office.rule("read", "NodeMetaPath", "/hr/.*txt").await;
+    office.rule_on(&hr, "read", matching("NodeMetaExtension", "csv")).await;
+    office.rule_on(&hr, "download", matching("NodeMetaExtension", "odt")).await;
+    let then = now();
+    for path in &paths {
+        office.destroy(path).await;
+    }
+    office.play(ana, "MOVE ~/hr/f ~/f 201\nPUT ~/f/new.txt text 201").await;
+    for name in names {
+        office.play(ana, &format!("GET {cell}@{then}/{name} 200")).await;
+        office.play(bob, &format!("GET {cell}@{then}/{name} 404")).await;
+    }
+    office.play(bob, &format!("PROPFIND {cell}@{then} 207")).await;
+    office.rule_on(&hr, "download", json!({})).await;
+    office.play(bob, &format!("PROPFIND {cell}@{then} 404")).await;
+    office.play(bob, &format!("GET {cell}@{}/new.txt 200", now())).await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn only_an_administrator_sees_the_past_of_what_has_left_a_workspace() {
     let office = Office::with(&["common-files/pay.txt", "common-files/open.txt"]).await;
     let (_jobs, then) = (office.node.start_worker(), now());

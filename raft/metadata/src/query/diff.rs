@@ -291,8 +291,7 @@ impl DiffWalk<'_> {
         Ok(())
     }
 
-    /// Returns a member's record unless it is hidden. The walk enters only visible folders, so
-    /// their former locations need not be checked again.
+    /// Returns a member's record unless it is hidden.
     fn visible(
         &self,
         name: &str,
@@ -300,7 +299,7 @@ impl DiffWalk<'_> {
         at: u64,
     ) -> Result<Option<CurrentRecord>, StateError> {
         let Some(record) = record else { return Ok(None) };
-        let trail = self.sight.member_at(&self.sight.last_trail(folder)?, name, &record, at)?;
+        let trail = self.sight.member_at(&self.sight.base_trail(folder, at)?, name, &record, at)?;
         Ok(trail.allows(self.sight.listing_needs()).then_some(record))
     }
 

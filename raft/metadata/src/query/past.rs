@@ -176,8 +176,8 @@ pub(super) fn names<'a>(
     })
 }
 
-/// Resolves a path at a past instant. The base, such as a workspace root, is identified by id
-/// regardless of where it was then.
+/// Resolves a path at a past instant. The base, such as a workspace root, is identified by id,
+/// but keeps the restrictions of the place where it was then.
 pub(super) fn look_up(
     sight: &Sight<'_>,
     path: Option<&EntryPath>,
@@ -189,7 +189,7 @@ pub(super) fn look_up(
     let Some(path) = path else { return Ok(Err(absence(0))) };
     let Ok(base) = EntryId::try_from(path.base.as_ref()) else { return Ok(Err(absence(0))) };
     let Some(mut here) = base_at(sight.state, base, at)? else { return Ok(Err(absence(0))) };
-    let mut trail = sight.last_trail(base)?;
+    let mut trail = sight.base_trail(base, at)?;
     if let Some((_, name)) = &here.place {
         trail = sight.with_record(trail, name, &here.current)?;
     }

@@ -68,7 +68,7 @@ pub(crate) const ORIGINS_MERGED_MAX: usize = 256;
 pub(crate) const ORIGIN_PATH_BYTES_MAX: usize = 16 << 10;
 /// The number of bytes of a recycled entry's origin that count as one read when it is copied.
 pub(crate) const ORIGIN_BYTES_PER_READ: usize = 64;
-/// The maximum number of former places that are checked for a recycled entry.
+/// The maximum number of former places that are checked for a recycled or past entry.
 pub(crate) const JUDGED_PLACES_MAX: usize = 64;
 /// The memory that the paths in one answer may take.
 pub(crate) const PAGE_PATHS_BYTES: usize = 8 << 20;

@@ -17,6 +17,7 @@ mod file_checks;
 mod file_rules;
 pub(crate) mod former_places;
 pub(crate) mod origin;
+mod past_base;
 mod sight;
 mod tested_path;
 mod trail;

@@ -22,8 +22,7 @@ pub(super) fn returned_at(state: &dyn ReadState, reach: &Reach) -> Result<Option
     let Some(root) = root.filter(|_| reach.since != PRESENT_ONLY) else { return Ok(None) };
     let Some(located) = path::locate(state, root)? else { return Ok(None) };
     let is_out_of_reach = |place: &FormerPlace| {
-        let ancestors = place.ancestors.as_chunks().0.iter().copied().map(EntryId);
-        rights_at(reach, &ancestors.chain([root]).collect::<Vec<_>>()) & bits::READ == 0
+        rights_at(reach, &ancestors(place).chain([root]).collect::<Vec<_>>()) & bits::READ == 0
     };
     let places = collect(state, root, &located.chain)?.into_iter();
     let mut later = places.filter(|place| place.left_at > reach.since);
@@ -69,7 +68,7 @@ pub(crate) fn after_move(
 
 /// Returns an entry's former places, oldest first. They include those that it left because an
 /// ancestor was moved.
-fn collect(
+pub(super) fn collect(
     state: &dyn ReadState,
     entry: EntryId,
     chain: &[EntryId],
@@ -89,6 +88,11 @@ fn collect(
         }
     }
     Ok(places)
+}
+
+/// Returns the folders that led to a place, from the top. The first ones may be missing.
+pub(super) fn ancestors(place: &FormerPlace) -> impl Iterator<Item = EntryId> {
+    place.ancestors.as_chunks().0.iter().copied().map(EntryId)
 }
 
 fn concatenated(entries: &[EntryId]) -> impl Iterator<Item = u8> {

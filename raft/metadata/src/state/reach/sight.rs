@@ -7,6 +7,7 @@
 
 use skep_placement::ids::EntryId;
 
+use super::past_base::left_by;
 use super::{BIN, CLOSED, PRESENT_ONLY, Trail, charged_rights_at, former_places, judge};
 use crate::keys::{ByIdKey, CurrentKey, Descending, HistoryKey, TerminatedName, VersionKey};
 use crate::state::path::{self, Located, Lookup};
@@ -213,10 +214,22 @@ impl<'a> Sight<'a> {
         if folder.chain.is_empty() {
             return Ok(Trail::UNRESTRICTED);
         }
-        self.state.charge(folder.origin_reads());
-        let mut trail = Trail { at, ..folder.clone() };
-        self.extend(&mut trail, read::stored_id(&current.entry, "an entry id")?, name, at)?;
-        self.with_record(self.judged(trail), name, current)
+        let entry = read::stored_id(&current.entry, "an entry id")?;
+        self.with_record(self.descend(folder.clone(), entry, name, at)?, name, current)
+    }
+
+    /// Turns a folder's trail into its member's, without the rules on the properties of files.
+    fn descend(
+        &self,
+        mut trail: Trail,
+        entry: EntryId,
+        name: &str,
+        at: u64,
+    ) -> Result<Trail, StateError> {
+        self.state.charge(trail.origin_reads() + trail.former.len());
+        self.extend(&mut trail, entry, name, at)?;
+        let former = trail.former.into_iter().map(|former| self.descend(former, entry, name, at));
+        Ok(self.judged(Trail { at, former: former.collect::<Result<_, _>>()?, ..trail }))
     }
 
     /// Computes the rights on a member that a folder had at the instant `at`, which is 0 for the
@@ -250,6 +263,9 @@ impl<'a> Sight<'a> {
         current: &CurrentRecord,
     ) -> Result<Trail, StateError> {
         let mut denied = self.denied_by_rules(&trail, name, current)?;
+        for place in &trail.former {
+            denied |= !left_by(!self.denied_by_rules(place, name, current)?);
+        }
         if current.kind() == EntryKind::Folder {
             // A rule that forbids creating this folder does not forbid adding files to it.
             denied &= !bits::ADD;
@@ -312,8 +328,9 @@ impl<'a> Sight<'a> {
         })
     }
 
-    fn judged(&self, trail: Trail) -> Trail {
+    pub(super) fn judged(&self, trail: Trail) -> Trail {
         let rights = trail.in_all_places(|chain| charged_rights_at(self.state, self.reach, chain));
+        let rights = trail.former.iter().fold(rights, |all, former| all & left_by(former.rights));
         Trail { rights: if trail.is_too_old { 0 } else { rights }, ..trail }
     }
 

@@ -24,6 +24,8 @@ pub(crate) struct Trail {
     pub(super) is_bin: bool,
     /// True if the entry was deleted before the earliest time that the caller may see.
     pub(super) is_too_old: bool,
+    /// For a past entry, its trails in the places that the base of its path has left since `at`.
+    pub(super) former: Vec<Trail>,
 }
 
 /// The end of one of the former places in a [`Trail`].
@@ -45,6 +47,7 @@ impl Trail {
         at: 0,
         is_bin: false,
         is_too_old: false,
+        former: Vec::new(),
     };
 
     /// Returns true if the caller has all of these rights.
