@@ -372,9 +372,12 @@ fn count_response(protocol: &ProtocolMeter, response: &Response) {
 async fn run_metered(app: &App, remote: IpAddr, request: Request, next: Next) -> Response {
     let (shares, method) = (app.service().metadata().shares(), request.method().clone());
     let meter = Meter::of_network(shares, id_of_network(remote));
+    let is_probe = health::is_probe(&request, remote);
     let response = meter.clone().run(std::pin::pin!(next.run(request))).await;
     let Some(account) = meter.account() else {
-        meter.settle_as_stranger().await;
+        if !is_probe {
+            meter.settle_as_stranger().await;
+        }
         return response;
     };
     response_budget::charge(app.responses(), (shares, account), &method, response)

@@ -1,9 +1,12 @@
 //! Tests the server over the connections of a trusted proxy, which its clients use in turn.
 
 use std::net::SocketAddr;
+use std::time::{Duration, Instant};
 
 use skep_api::app::AppOptions;
+use skep_api::budget::id_of_network;
 use skep_api::server::{Drained, ServerOptions, serve};
+use skep_raft::fair_share::{ConnectionMeter, StrangerWork};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
@@ -102,5 +105,24 @@ async fn a_large_refused_upload_gets_its_response() {
     );
     let refused = exchange(&mut proxied.connect().await, &upload).await;
     assert!(refused.starts_with("HTTP/1.1 401"), "{refused}");
+    proxied.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_health_check_does_not_wait_for_the_debts_of_strangers() {
+    let proxied = ProxiedNode::start().await;
+    let (shares, network) = (proxied.node.metadata.shares(), id_of_network(proxied.address.ip()));
+    let (meter, mut stream) = (
+        ConnectionMeter::of_network(shares, network, StrangerWork::Serving),
+        proxied.connect().await,
+    );
+    let mut time_of = async |path: &str| {
+        meter.charge(Duration::from_secs(3_600));
+        let started = Instant::now();
+        exchange(&mut stream, &format!("GET {path} HTTP/1.1\r\nhost: here\r\n\r\n")).await;
+        started.elapsed()
+    };
+    let (probe, other) = (time_of("/readyz").await, time_of("/a/missing").await);
+    assert!(probe < other / 2, "{probe:?} against {other:?}");
     proxied.stop().await;
 }

@@ -67,6 +67,7 @@ spec:
           readinessProbe:
             httpGet: { path: /readyz, port: http }
             periodSeconds: 5
+            timeoutSeconds: 4
           resources: {{ toJson .Values.resources }}
           securityContext:
             allowPrivilegeEscalation: false
