@@ -103,8 +103,9 @@ fn check_selects_no_version(parameters: &str) -> Result<(), Failure> {
     Err(Failure::new(ErrorCode::BadRequest, why))
 }
 
-/// The JSON parameters of a `restore-instant` job.
+/// The JSON parameters of a `restore-instant` job. An unknown one, such as `dryRun`, is refused.
 #[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
 struct RestoreJobRequest {
     node: String,
     at: String,
