@@ -146,6 +146,10 @@ pub const JOB_MESSAGE_BYTES: usize = 4 << 10;
 pub const JOBS_LISTED: usize = 500;
 /// The duration of a job's lease.
 pub const JOB_LEASE: Duration = Duration::from_secs(12);
+/// The maximum time for which the move of one item waits for a backup's snapshots.
+pub const BACKUP_WAIT: Duration = Duration::from_secs(30);
+/// The interval at which such a move checks whether it may continue.
+pub const BACKUP_POLL: Duration = Duration::from_millis(250);
 /// The interval at which a job saves its progress.
 pub const JOB_REPORT: Duration = Duration::from_secs(3);
 /// The interval at which a node looks for jobs with expired leases.

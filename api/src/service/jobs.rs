@@ -45,16 +45,17 @@ mod schedule;
 mod staged_copy;
 mod steps;
 mod submitted;
+mod switch_over;
 mod transfer_job;
 mod work;
 pub mod worker;
 
 pub(crate) use plan::{StepState, plan_of};
-pub use position::is_switching_over;
 
 use submitted::StoredConditions;
 
 pub use record::{JobKind, RestoreParameters, TransferParameters, job_name, parse_job_name};
+pub use switch_over::switch_overs;
 
 /// The sources of a copy or move, each with its proof.
 #[derive(Debug)]

@@ -1,19 +1,20 @@
 //! The node's side of `skep backup`: says where the groups are, and streams a snapshot of each.
 //!
 //! Groups have separate logs, so their snapshots are taken moments apart. That matters only for
-//! operations that span several groups: changes of rights, new datasources and jobs. Their progress
-//! changes the system group's *fingerprint*. Invariant: if the fingerprint is the same before and
-//! after all snapshots, none of these operations advanced in between, so the snapshots are
-//! consistent with each other.
+//! operations that span several groups: changes of rights, new datasources, and moves between
+//! datasources. They change the system group's *fingerprint*. Invariant: if the fingerprint is the
+//! same before and after all snapshots, none of these operations took effect in between, so the
+//! snapshots are consistent with each other.
 
 use std::ops::Bound;
 
 use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::stream::{self, BoxStream};
+use skep_api::service::jobs::switch_overs;
 use skep_metadata::store::{Direction, Family, ReadState, StateError};
-use skep_metadata::system_view::{JobFilter, SystemView};
-use skep_metadata::wire::meta::v1::JobState;
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::{HoldMoves, operator_command};
 use skep_placement::ids::{DatasourceId, GroupId, NodeId};
 use skep_raft::handle::Metadata;
 use tokio::task::spawn_blocking;
@@ -23,11 +24,13 @@ use tonic::{Request, Status};
 use super::wire::{
     BackupPage, BackupRow, BackupSource, ExportGroupRequest, PlanBackupReply, PlanBackupRequest,
 };
-use super::{AdminCall, AdminParts, admit};
+use super::{AdminCall, AdminParts, admit, status};
 
 /// The size at which a page of rows is full.
 const PAGE_BYTES: usize = 256 << 10;
 const SNAPSHOT_DEADLINE: Duration = Duration::from_secs(4);
+/// The time for which moves wait after an attempt at a backup has been disturbed.
+const HOLD_SECONDS: u64 = 10;
 
 pub(super) type Pages = BoxStream<'static, Result<BackupPage, Status>>;
 
@@ -35,11 +38,17 @@ impl AdminParts {
     pub(super) async fn plan_backup(
         &self,
         call: AdminCall,
-        _request: PlanBackupRequest,
+        request: PlanBackupRequest,
     ) -> Result<PlanBackupReply, Status> {
+        if request.hold_moves {
+            let hold = operator_command::What::HoldMoves(HoldMoves { seconds: HOLD_SECONDS });
+            self.actions.propose(hold.into()).await.map_err(status)?;
+        }
+        let now_micros = self.metadata.cluster_time().unwrap_or(0);
         let (node, cluster) = (self.node, self.actions.cluster.to_string());
         let plan = move || -> Result<_, StateError> {
-            let (groups, fingerprint) = (sources(&call.view, node)?, fingerprint(&call.view)?);
+            let groups = sources(&call.view, node)?;
+            let fingerprint = fingerprint(&call.view, now_micros)?;
             Ok(PlanBackupReply { cluster, groups, fingerprint })
         };
         spawn_blocking(plan).await.map_err(internal)?.map_err(internal)
@@ -60,22 +69,17 @@ fn sources(view: &SystemView, own: NodeId) -> Result<Vec<BackupSource>, StateErr
     Ok(sources)
 }
 
-/// Returns the system group's fingerprint, or `None` if a move between datasources is in its last
-/// phase. There the move makes its copy visible and then removes its source, without saving
-/// progress in between. A backup could catch it halfway, and the fingerprint would not change.
-fn fingerprint(view: &SystemView) -> Result<Option<Bytes>, StateError> {
+/// Returns the system group's fingerprint, or `None` while a move switches to another datasource.
+fn fingerprint(view: &SystemView, now_micros: u64) -> Result<Option<Bytes>, StateError> {
+    let Some(switch_overs) = switch_overs(view, now_micros)? else { return Ok(None) };
     let mut digest = ring::digest::Context::new(&ring::digest::SHA256);
     digest.update(&view.rights_revision()?.to_be_bytes());
     for group in view.groups()? {
         digest.update(&group.generation.to_be_bytes());
     }
-    for job in view.jobs(&JobFilter::default())? {
-        if job.state() == JobState::Running && skep_api::service::jobs::is_switching_over(&job) {
-            return Ok(None);
-        }
-        digest.update(&job.id);
-        digest.update(&job.state.to_be_bytes());
-        digest.update(job.position_json.as_bytes());
+    for (job, count) in switch_overs {
+        digest.update(&job.0);
+        digest.update(&count.to_be_bytes());
     }
     Ok(Some(Bytes::copy_from_slice(digest.finish().as_ref())))
 }

@@ -69,21 +69,23 @@ pub(super) fn run(arguments: &BackupArguments) -> Result<(), CliError> {
 /// Takes a snapshot of every group, and repeats that until they are mutually consistent.
 async fn take_snapshots(config: &Config) -> Result<(PlanBackupReply, Vec<HeldSnapshot>), CliError> {
     let admin = Admin::of(config, None)?;
-    let plan =
-        async || admin.ask(async |calls| calls.plan_backup(PlanBackupRequest {}).await).await;
-    let started = Instant::now();
+    let plan = async |request: PlanBackupRequest| {
+        admin.ask(async |calls| calls.plan_backup(request).await).await
+    };
+    let (started, mut hold_moves) = (Instant::now(), false);
     while started.elapsed() < SNAPSHOTS_WAIT_MAX {
-        let before = plan().await?;
+        let before = plan(PlanBackupRequest { hold_moves }).await?;
         if before.fingerprint.is_some() {
             let taken = try_join_all(before.groups.iter().map(|group| hold(config, group))).await?;
-            if plan().await?.fingerprint == before.fingerprint {
+            if plan(PlanBackupRequest::default()).await?.fingerprint == before.fingerprint {
                 return Ok((before, taken));
             }
         }
+        hold_moves = true;
         tokio::time::sleep(RETRY_PAUSE).await;
     }
     Err(CliError::failed(
-        "jobs or changes of rights left no quiet moment for a consistent backup; try again when \
+        "moves or changes of rights left no quiet moment for a consistent backup; try again when \
          the jobs in `skep status` have finished",
     ))
 }

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use skep_metadata::wire::meta::v1::JobRecord;
 use skep_placement::ids::EntryId;
 
 use crate::service::id_bytes;
@@ -53,15 +52,8 @@ pub(crate) struct JobPosition {
     pub keeps_restriction: bool,
     /// The generation that each group had when the job first used it, for any item.
     pub generations: BTreeMap<u64, u64>,
-}
-
-/// Returns true if a move to another datasource may have reached the phase in which it makes its
-/// copy visible and removes its source.
-///
-/// Public: it only interprets a record that the caller already has.
-#[must_use]
-pub fn is_switching_over(job: &JobRecord) -> bool {
-    JobPosition::parse(&job.position_json).is_ok_and(|at| at.copy_etag.is_some() && !at.taken)
+    /// The number of times that a move has begun to link a copy, for any item.
+    pub switch_overs: u64,
 }
 
 impl JobPosition {
@@ -77,7 +69,8 @@ impl JobPosition {
 
     /// Returns the position at the start of the next item.
     pub(crate) fn next_item(&self) -> Self {
-        Self { item: self.item + 1, generations: self.generations.clone(), ..Self::default() }
+        let (generations, switch_overs) = (self.generations.clone(), self.switch_overs);
+        Self { item: self.item + 1, generations, switch_overs, ..Self::default() }
     }
 
     /// The id of the item's source entry.

@@ -21,12 +21,12 @@ use skep_metadata::wire::meta::v1::{
 };
 use skep_placement::ids::{EntryId, RecordId};
 
-use super::carried_notes;
 use super::claimed_job::ClaimedJob;
 use super::endpoints::TransferEndpoints;
 use super::position::JobPosition;
 use super::record::{JobKind, derived_id};
 use super::steps::{step, transfer_step};
+use super::{carried_notes, switch_over};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::id_bytes;
@@ -148,6 +148,10 @@ impl<'a> StagedCopy<'a> {
             if self.endpoints.removal.is_none() {
                 self.notes([(&[][..], self.source)]).await?;
             }
+        }
+        // Once a move has begun to switch over, it is the backup that waits.
+        if self.endpoints.removal.is_some() && position.copy_etag.is_none() {
+            switch_over::wait_for_backup(self.running).await?;
         }
         self.renew().await?;
         // Read the target before the source. If a concurrent move of the same source has put its

@@ -4,11 +4,13 @@ use std::sync::atomic::Ordering;
 
 use serde_json::{Value, json};
 use skep_api::limits;
+use skep_api::service::jobs::switch_overs;
 use skep_metadata::system_view::JobFilter;
 use skep_metadata::wire::meta::v1::{
-    EntryPath, JobState, MoveEntry, Query, StatQuery, answer, query, tree_command,
+    ClusterCommand, Command, EntryPath, HoldMoves, JobState, MoveEntry, Query, StatQuery, answer,
+    command, operator_command, query, tree_command,
 };
-use skep_placement::ids::EntryId;
+use skep_placement::ids::{EntryId, GroupId};
 
 use super::{begin, end_of, exists, has_staged_copy, move_to, run, staged_path, stop_job};
 use crate::harness::Node;
@@ -342,5 +344,41 @@ async fn a_moved_file_has_the_last_note_that_was_acknowledged() {
         assert_eq!(tag_of(&node, &token, if is_moved { &to } else { &from }).await, last);
     }
     worker.stop().await;
+    node.stop().await;
+}
+
+async fn hold_moves(node: &Node, seconds: u64) {
+    let what = Some(operator_command::What::HoldMoves(HoldMoves { seconds }).into());
+    let what = Some(command::What::Cluster(ClusterCommand { what }));
+    let deadline = tokio::time::Instant::now() + limits::JOB_STEP_WAIT;
+    let held =
+        node.metadata.propose(GroupId::SYSTEM, Command { what, ..Command::default() }, deadline);
+    held.await.expect("the hold is recorded");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_backup_sees_every_switch_over_and_can_make_moves_wait() {
+    let node = Node::start().await;
+    let (_worker, token) = (node.start_worker(), node.token().await);
+    let counts = || {
+        let all = switch_overs(&node.metadata.system_stale(), 0).expect("the jobs are read");
+        all.map(|all| all.into_iter().map(|(_, count)| count).collect::<Vec<_>>())
+    };
+    let nodes = ["personal-files/a", "personal-files/b"];
+    for path in nodes {
+        node.write(path, "text").await;
+    }
+    hold_moves(&node, 600).await;
+    let parameters = json!({"nodes": nodes, "target": "common-files", "targetParent": true});
+    let job = begin(&node, &token, "move", &parameters).await;
+    // This copy has more to do than the move's first item, but it does not wait.
+    run(&node, &token, "copy", &source_folder(&node).await).await;
+    assert_eq!(counts(), Some(Vec::new()));
+    assert!(!exists(&node, "common-files/a").await);
+
+    hold_moves(&node, 0).await;
+    end_of(&node, &token, &job).await;
+    assert!(exists(&node, "common-files/b").await);
+    assert_eq!(counts(), Some(vec![2]));
     node.stop().await;
 }

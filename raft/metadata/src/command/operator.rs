@@ -67,6 +67,7 @@ pub(super) fn apply(
             change_group(transaction, command, |group| group.avoided_voter = command.node)
         }
         What::Scrub(request) => scrub::request(transaction, *request),
+        What::HoldMoves(command) => hold_moves(transaction, command.seconds),
         What::PauseWorker(command) => {
             change_worker(transaction, &command.worker, |worker| worker.paused = command.paused)
         }
@@ -102,6 +103,7 @@ pub(super) fn about(command: &OperatorCommand) -> Option<AuditDescription<'stati
         What::PreferLeader(set) => ("set-leader", format!("{} to {}", set.group, set.node)),
         What::AvoidVoter(set) => ("replace-voter", format!("{} in {}", set.node, set.group)),
         What::Scrub(_) => ("scrub", String::new()),
+        What::HoldMoves(_) => return None,
         What::PauseWorker(pause) if pause.paused => ("pause-worker", pause.worker.clone()),
         What::PauseWorker(pause) => ("resume-worker", pause.worker.clone()),
         What::ThrottleWorker(throttle) => ("throttle-worker", throttle.worker.clone()),
@@ -188,6 +190,13 @@ fn change_group(
     }
     change(&mut record);
     transaction.put(&key, &record);
+    Ok(())
+}
+
+fn hold_moves(transaction: &mut Transaction<'_>, seconds: u64) -> Result<(), Stop> {
+    let mut record = cluster::require(transaction)?;
+    record.moves_held_until = transaction.stamp_in(seconds);
+    transaction.put(&ClusterKey {}, &record);
     Ok(())
 }
 

@@ -59,6 +59,7 @@ impl StagedCopy<'_> {
             // Save the ETag first. The copy may be hidden again only if no one has changed it
             // since.
             (position.copy_etag, position.copy_notes_at) = (Some(etag), stamp);
+            position.switch_overs += 1;
             self.running.set_position(position.clone());
         }
         // Saving also fails if the job was stopped, so a stopped job never changes its target.
