@@ -8,7 +8,7 @@ use crate::jobs::run;
 
 impl Office {
     /// Shows a folder of `pydiods1` to everybody as a workspace, and returns the status.
-    async fn show_folder(&self, slug: &str, folder: &str) -> u16 {
+    pub(super) async fn show_folder(&self, slug: &str, folder: &str) -> u16 {
         let body = json!({
             "RootNodes": {"1": {"Path": format!("pydiods1/{folder}")}},
             "Attributes": json!({"DEFAULT_RIGHTS": "rw"}).to_string(),

@@ -156,12 +156,12 @@ async fn renaming_a_folder_lifts_no_rule_on_the_paths_of_its_former_files() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_past_of_a_cell_keeps_the_rules_of_the_place_that_its_folder_has_left() {
+async fn the_past_of_a_workspace_keeps_the_rules_of_the_place_that_its_root_has_left() {
     let names = ["pay.txt", "list.csv", "plan.odt"];
     let paths = names.map(|name| format!("common-files/hr/f/{name}"));
     let office = Office::with(&paths.each_ref().map(String::as_str)).await;
     let Office { ana, bob, .. } = &office;
-    let cell = office.share(&["common-files/hr/f"], "rw").await;
+    assert_eq!(office.show_folder("inner", "common-files/hr/f").await, 200);
     let hr = format!("acl:{}", office.id("common-files/hr").await);
     office.rule("read", "NodeMetaPath", "/hr/.*txt").await;
     office.rule_on(&hr, "read", matching("NodeMetaExtension", "csv")).await;
@@ -172,13 +172,51 @@ async fn the_past_of_a_cell_keeps_the_rules_of_the_place_that_its_folder_has_lef
     }
     office.play(ana, "MOVE ~/hr/f ~/f 201\nPUT ~/f/new.txt text 201").await;
     for name in names {
-        office.play(ana, &format!("GET {cell}@{then}/{name} 200")).await;
-        office.play(bob, &format!("GET {cell}@{then}/{name} 404")).await;
+        office.play(ana, &format!("GET inner@{then}/{name} 200")).await;
+        office.play(bob, &format!("GET inner@{then}/{name} 404")).await;
     }
-    office.play(bob, &format!("PROPFIND {cell}@{then} 207")).await;
+    office.play(bob, &format!("PROPFIND inner@{then} 207")).await;
     office.rule_on(&hr, "download", json!({})).await;
-    office.play(bob, &format!("PROPFIND {cell}@{then} 404")).await;
-    office.play(bob, &format!("GET {cell}@{}/new.txt 200", now())).await;
+    office.play(bob, &format!("PROPFIND inner@{then} 404")).await;
+    office.play(bob, &format!("GET inner@{}/new.txt 200", now())).await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_cell_hides_the_versions_from_a_place_with_stricter_rules() {
+    for (action, key) in [("read", "Path"), ("read", "Extension"), ("download", "")] {
+        let office = Office::with(&["common-files/f/pay.txt", "common-files/hr"]).await;
+        let cell = office.share(&["common-files/f"], "rw").await;
+        let hr = format!("acl:{}", office.id("common-files/hr").await);
+        match key {
+            "Path" => office.rule(action, "NodeMetaPath", "/hr/").await,
+            "Extension" => office.rule_on(&hr, action, matching("NodeMetaExtension", "txt")).await,
+            _ => office.rule_on(&hr, action, json!({})).await,
+        }
+        let script = "MOVE ~/f ~/hr/f 201
+            PUT ~/hr/f/pay.txt secret 204
+            PUT ~/hr/f/pay.txt clean 204
+            MOVE ~/hr/f ~/f 201";
+        office.play(&office.ana, script).await;
+        assert_eq!(office.versions(&format!("{cell}/pay.txt")).await.len(), 1, "{action} {key}");
+        office.node.stop().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_second_stay_in_the_bin_does_not_uncover_the_first() {
+    let office = Office::with(&["common-files/hr/f/pay.txt"]).await;
+    let (cell, Office { ana, bob, .. }) =
+        (office.share(&["common-files/hr/f"], "r").await, &office);
+    office.set(&bob.id, "deny", "common-files/hr").await;
+    office.play(ana, "DELETE ~/hr/f 204").await;
+    let then = now();
+    let script = "DELETE ~/recycle_bin/f/pay.txt 204
+        MOVE ~/recycle_bin/f ~/f 201
+        DELETE ~/f 204
+        MOVE ~/recycle_bin/f ~/f 201";
+    office.play(ana, script).await;
+    office.play(bob, &format!("PROPFIND {cell} 207\nGET {cell}@{then}/pay.txt 410")).await;
     office.node.stop().await;
 }
 

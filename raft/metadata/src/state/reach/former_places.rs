@@ -1,32 +1,64 @@
 //! Remembers where entries were before they were moved.
 //!
-//! Invariant: a share hides the history of any period in which its root was in a location that its
-//! members may not access. It also hides an entry's history from before the entry was moved into
-//! the share. An entry's record has room for only a limited number of former locations, and those
-//! that were dropped are treated as inaccessible.
+//! Invariant: a share hides the history of any period in which its root was in a location where its
+//! members could read or download less. It also hides an entry's history from before the entry was
+//! moved into the share. An entry's record has room for only a limited number of former locations,
+//! and those that were dropped are treated as inaccessible.
 
 use skep_placement::ids::EntryId;
 
-use super::{PRESENT_ONLY, rights_at};
+use super::trail::is_within;
+use super::{PRESENT_ONLY, judge, origin, rights_at};
 use crate::keys::ByIdKey;
 use crate::state::path::{self, Located};
 use crate::state::rights::bits;
 use crate::state::{limits, read};
 use crate::store::{ReadState, StateError};
-use crate::wire::meta::v1::{FormerPlace, Reach};
+use crate::wire::meta::v1::{EntryProperty, EntryRule, FormerPlace, Layer, Reach};
 
-/// Returns the stamp at which a share's root last returned to a location that the caller may
-/// access, if it was ever outside one.
+/// Returns the stamp at which a share's root last left a location that is more restricted for the
+/// caller than its present one, if it was ever in one.
 pub(super) fn returned_at(state: &dyn ReadState, reach: &Reach) -> Result<Option<u64>, StateError> {
     let root = EntryId::try_from(reach.share_root.as_ref()).ok();
     let Some(root) = root.filter(|_| reach.since != PRESENT_ONLY) else { return Ok(None) };
     let Some(located) = path::locate(state, root)? else { return Ok(None) };
-    let is_out_of_reach = |place: &FormerPlace| {
-        rights_at(reach, &ancestors(place).chain([root]).collect::<Vec<_>>()) & bits::READ == 0
+    let (present, mut returned_at, mut was_closed) = (located.chain_with_self(), None, false);
+    for place in collect(state, root, &located.chain)? {
+        let former: Vec<EntryId> = ancestors(&place).chain([root]).collect();
+        // In a recycle bin, the restrictions of the place before it still applied.
+        was_closed =
+            is_stricter(reach, &former, &present) || (was_closed && is_in_bin(state, &place)?);
+        if was_closed && place.left_at > reach.since {
+            returned_at = Some(place.left_at);
+        }
+    }
+    Ok(returned_at)
+}
+
+/// Returns true if the caller may not read at the end of the chain `former`, or if a restriction on
+/// reading or downloading may apply there that does not apply at `present`.
+fn is_stricter(reach: &Reach, former: &[EntryId], present: &[EntryId]) -> bool {
+    let is_lifted_layer =
+        |layer: &Layer| judge(layer, present).0 & !judge(layer, former).0 & bits::READING != 0;
+    let is_lifted_rule = |rule: &EntryRule| {
+        let tests_path = rule.tests.iter().any(|test| test.property() == EntryProperty::Path);
+        rule.denied & bits::READING != 0
+            && is_within(former, &rule.within)
+            && (tests_path || !is_within(present, &rule.within))
     };
-    let places = collect(state, root, &located.chain)?.into_iter();
-    let mut later = places.filter(|place| place.left_at > reach.since);
-    Ok(later.rfind(is_out_of_reach).map(|place| place.left_at))
+    rights_at(reach, former) & bits::READ == 0
+        || reach.layers.iter().any(is_lifted_layer)
+        || reach.entry_rules.iter().any(is_lifted_rule)
+}
+
+/// Returns true if a place is a recycle bin or lies in one.
+pub(super) fn is_in_bin(state: &dyn ReadState, place: &FormerPlace) -> Result<bool, StateError> {
+    for entry in ancestors(place) {
+        if read::get(state, &ByIdKey { entry })?.is_some_and(|it| origin::is_bin_name(&it.name)) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// Returns the stamp at which an entry last came into the shared folder `root`, or 0 if it was
@@ -51,7 +83,10 @@ pub(crate) fn after_move(
 ) -> Result<Vec<FormerPlace>, StateError> {
     let mut places = collect(state, located.entry, &located.chain)?;
     let left = FormerPlace { ancestors: concatenated(&located.chain).collect(), left_at: stamp };
-    places.retain(|place| place.ancestors != left.ancestors);
+    // Each stay in a recycle bin is kept, because it has the restrictions of the place before it.
+    if places.iter().any(|place| place.ancestors == left.ancestors) && !is_in_bin(state, &left)? {
+        places.retain(|place| place.ancestors != left.ancestors);
+    }
     places.push(left);
     let (mut kept, mut bytes) = (Vec::new(), 0);
     for place in places.into_iter().rev() {

@@ -6,12 +6,10 @@
 
 use skep_placement::ids::EntryId;
 
-use super::{Sight, Trail, former_places, origin};
-use crate::keys::ByIdKey;
+use super::{Sight, Trail, former_places};
+use crate::state::limits;
 use crate::state::rights::bits;
-use crate::state::{limits, read};
 use crate::store::StateError;
-use crate::wire::meta::v1::FormerPlace;
 
 impl Sight<'_> {
     /// Computes the rights on a folder or file for a read at the instant `at`, which is 0 for the
@@ -34,22 +32,12 @@ impl Sight<'_> {
             {
                 return Ok(Trail { rights: 0, is_too_old: true, former: Vec::new(), ..trail });
             }
-            was_recycled = self.is_in_bin(place)?;
+            was_recycled = former_places::is_in_bin(self.state, place)?;
             let former = self.judged(Trail { chain, at, ..Trail::UNRESTRICTED });
             trail.rights &= left_by(former.rights);
             trail.former.push(former);
         }
         Ok(Trail { at, ..trail })
-    }
-
-    fn is_in_bin(&self, place: &FormerPlace) -> Result<bool, StateError> {
-        for entry in former_places::ancestors(place) {
-            let record = read::get(self.state, &ByIdKey { entry })?;
-            if record.is_some_and(|record| origin::is_bin_name(&record.name)) {
-                return Ok(true);
-            }
-        }
-        Ok(false)
     }
 }
 

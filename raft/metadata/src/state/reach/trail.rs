@@ -55,11 +55,9 @@ impl Trail {
         self.rights & needs == needs
     }
 
-    /// Returns true if the entry is `folder` or lies below it, or did so before it was recycled. An
-    /// empty id stands for the root of the tree.
+    /// Returns true if the entry is `folder` or lies below it, or did so before it was recycled.
     pub(super) fn is_within(&self, folder: &[u8]) -> bool {
-        let mut chain = self.judged_chain().iter();
-        chain.any(|entry| folder.is_empty() || lineage::are_related(&entry.0, folder))
+        is_within(self.judged_chain(), folder)
     }
 
     pub(super) fn judged_chain(&self) -> &[EntryId] {
@@ -120,4 +118,10 @@ impl Trail {
     pub(crate) fn is_recycled(&self) -> bool {
         self.with_origin.is_some()
     }
+}
+
+/// Returns true if a chain passes through the lineage of `folder`. An empty id stands for the root
+/// of the tree.
+pub(super) fn is_within(chain: &[EntryId], folder: &[u8]) -> bool {
+    chain.iter().any(|entry| folder.is_empty() || lineage::are_related(&entry.0, folder))
 }
