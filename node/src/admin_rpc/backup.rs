@@ -2,9 +2,9 @@
 //!
 //! Groups have separate logs, so their snapshots are taken moments apart. That matters only for
 //! operations that span several groups: changes of rights, new datasources, and moves between
-//! datasources. They change the system group's *fingerprint*. Invariant: if the fingerprint is the
-//! same before and after all snapshots, none of these operations took effect in between, so the
-//! snapshots are consistent with each other.
+//! datasources. Invariant: the snapshots are consistent with each other if the system group's is
+//! the oldest, and its *fingerprint* is the same before and after all of them. The order keeps out
+//! newer shares and workspaces. The fingerprint changes with the other operations.
 
 use std::ops::Bound;
 

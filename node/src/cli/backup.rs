@@ -76,7 +76,7 @@ async fn take_snapshots(config: &Config) -> Result<(PlanBackupReply, Vec<HeldSna
     while started.elapsed() < SNAPSHOTS_WAIT_MAX {
         let before = plan(PlanBackupRequest { hold_moves }).await?;
         if before.fingerprint.is_some() {
-            let taken = try_join_all(before.groups.iter().map(|group| hold(config, group))).await?;
+            let taken = hold_all(config, &before.groups).await?;
             if plan(PlanBackupRequest::default()).await?.fingerprint == before.fingerprint {
                 return Ok((before, taken));
             }
@@ -88,6 +88,18 @@ async fn take_snapshots(config: &Config) -> Result<(PlanBackupReply, Vec<HeldSna
         "moves or changes of rights left no quiet moment for a consistent backup; try again when \
          the jobs in `skep status` have finished",
     ))
+}
+
+/// Takes the snapshots in the order of `groups`, which begins with the system group. Its snapshot
+/// must be the oldest: a newer one could share a folder that still had private files in the backup.
+async fn hold_all(config: &Config, groups: &[BackupSource]) -> Result<Vec<HeldSnapshot>, CliError> {
+    let (system, datasources) = groups
+        .split_first()
+        .filter(|(first, _)| GroupId(first.group) == GroupId::SYSTEM)
+        .ok_or_else(|| CliError::failed("the node has not listed the system group first"))?;
+    let mut held = vec![hold(config, system).await?];
+    held.extend(try_join_all(datasources.iter().map(|group| hold(config, group))).await?);
+    Ok(held)
 }
 
 /// Asks the configured node for a snapshot, and then the other nodes with a replica.
