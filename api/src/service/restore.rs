@@ -290,6 +290,10 @@ impl Service {
         page: &DiffPage,
         context: &RequestContext,
     ) -> Result<(Vec<BatchStep>, Restored), Failure> {
+        if page.has_withheld {
+            let why = "it would bring back a file that you may not download";
+            return Err(Failure::new(ErrorCode::Forbidden, why).at(&place.path().to_string()));
+        }
         if let Some(difference) = &page.first_pruned {
             let mut failure = self.pruned(place);
             failure.detail =

@@ -232,7 +232,7 @@ impl Service {
         let answer = self.query_creating_home(proof, query::What::Stat(question), context).await?;
         match answer.what {
             Some(answer::What::Entry(entry)) => Ok(Ok(entry)),
-            Some(answer::What::Absence(absence)) => Ok(Err(absence)),
+            Some(answer::What::Absence(absence)) if !absence.forbidden => Ok(Err(absence)),
             other => Err(absent_or_fault(proof.subject(), other)),
         }
     }

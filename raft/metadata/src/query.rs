@@ -122,6 +122,10 @@ fn stat(sight: &Sight<'_>, query: &StatQuery) -> Result<Found, StateError> {
     let state = sight.state;
     if query.at != 0 {
         return Ok(match past::look_up(sight, query.path.as_ref(), query.at)? {
+            // A copy reuses this version by its id, and cannot judge where the file was then.
+            Ok((file, trail)) if !file.is_folder() && !trail.allows(sight.listing_needs()) => {
+                Found::Absence(Absence { forbidden: true, ..absence(file.chain.len()) })
+            }
             Ok((located, trail)) => Found::Entry(sight.present(
                 past::show(
                     located.place.as_ref().map(|(parent, name)| (*parent, name.as_str())),

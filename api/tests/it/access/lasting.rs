@@ -32,7 +32,7 @@ impl Office {
         self.expect(who, &script.replace('~', "common-files")).await;
     }
 
-    async fn destroy(&self, path: &str) {
+    pub(super) async fn destroy(&self, path: &str) {
         let body = json!({"Nodes": [{"Path": path}], "RemovePermanently": true});
         self.node.call_as(&self.ana, "POST", "/a/tree/delete", body).await;
     }

@@ -9,6 +9,7 @@ use super::{DiffWalk, LISTED_MAX, is_folder};
 use crate::keys::{ByIdKey, VersionByIdKey};
 use crate::query::path_bytes;
 use crate::state::path::Located;
+use crate::state::rights::bits;
 use crate::state::tree::bytes_of;
 use crate::state::{limits, lineage, read};
 use crate::store::StateError;
@@ -30,6 +31,9 @@ impl DiffWalk<'_> {
         }
         if is_restore && let Some(was) = &was {
             self.note_receivers(was, is.as_ref(), moved.as_ref())?;
+            // The step that reuses a content judges only its present path, which may be more open.
+            self.page.has_withheld |=
+                !is_folder(was) && moved.is_none() && !self.former_trail.allows(bits::DOWNLOAD);
         }
         let pruned = match &was {
             Some(was) if !is_folder(was) => {

@@ -25,6 +25,8 @@ pub(super) fn returned_at(state: &dyn ReadState, reach: &Reach) -> Result<Option
     let (present, mut returned_at, mut was_closed) = (located.chain_with_self(), None, false);
     for place in collect(state, root, &located.chain)? {
         let former: Vec<EntryId> = ancestors(&place).chain([root]).collect();
+        let tests = reach.layers.len() + reach.entry_rules.len();
+        state.charge(tests * (former.len() + present.len()) / limits::COMPARISONS_PER_READ);
         // In a recycle bin, the restrictions of the place before it still applied.
         was_closed =
             is_stricter(reach, &former, &present) || (was_closed && is_in_bin(state, &place)?);

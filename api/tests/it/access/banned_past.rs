@@ -1,0 +1,37 @@
+//! Tests that no past content is reused by a user who may not download it at that instant.
+
+use serde_json::json;
+
+use super::{Office, now};
+use crate::jobs::run;
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_file_is_not_copied_from_a_time_when_its_folder_was_under_a_ban() {
+    let office = Office::with(&["common-files/hr/f/pay.txt"]).await;
+    let (_jobs, bob, then) = (office.node.start_worker(), &office.bob, now());
+    office.rule("download", "NodeMetaPath", "/hr/").await;
+    office.destroy("common-files/hr/f/pay.txt").await;
+    let past = format!("common-files@{then}/hr/f/pay.txt");
+    office.play(bob, &format!("MOVE ~/hr/f ~/f 201\nCOPY {past} ~/copy.txt 403")).await;
+    let copy = json!({"nodes": [past], "target": "common-files/copy.txt"});
+    let task = run(&office.node, &bob.token, "copy", &copy).await;
+    assert_eq!(task["ErrorCode"], "forbidden", "{task}");
+    office.play(&office.ana, &format!("COPY {past} ~/copy.txt 201")).await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_restore_lifts_no_ban_on_a_path_that_has_been_renamed() {
+    let office = Office::with(&["common-files/hr/f/pay.txt"]).await;
+    let cell = office.share(&["common-files/hr/f"], "rw").await;
+    let (_jobs, bob, then) = (office.node.start_worker(), &office.bob, now());
+    office.rule("download", "NodeMetaPath", "/hr/").await;
+    office.destroy("common-files/hr/f/pay.txt").await;
+    office.play(bob, "MOVE ~/hr ~/open 201").await;
+    let restore = json!({"node": cell, "at": then});
+    let task = run(&office.node, &bob.token, "restore-instant", &restore).await;
+    assert_eq!(task["ErrorCode"], "forbidden", "{task}");
+    office.play(bob, "GET ~/open/f/pay.txt 404").await;
+    office.restore(&cell, &then, "Finished").await;
+    office.node.stop().await;
+}
