@@ -49,6 +49,7 @@ mod log_allowance;
 mod long_location;
 mod paced_socket;
 mod pooled_request;
+mod queue_tables;
 pub(crate) mod read_pacer;
 pub mod receive_buffer;
 mod request_line;

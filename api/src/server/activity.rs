@@ -14,6 +14,7 @@ use bytes::Buf;
 use http_body::{Body, Frame, SizeHint};
 use tokio::time::{Instant, sleep_until};
 
+use super::queue_tables::TableEntries;
 use super::unread_bytes::BodyWatch;
 use crate::limits;
 
@@ -36,6 +37,9 @@ pub(super) struct Activity {
     open: AtomicUsize,
     unclaimed_bytes: AtomicUsize,
     sent_bytes: AtomicUsize,
+    /// The number of frames with data that HTTP/2 requests have read.
+    read_frames: AtomicUsize,
+    ended_requests: AtomicUsize,
 }
 
 /// A guard for an in-flight request, held by its body, its handler and its response.
@@ -51,6 +55,8 @@ impl Activity {
             open: AtomicUsize::new(0),
             unclaimed_bytes: AtomicUsize::new(0),
             sent_bytes: AtomicUsize::new(0),
+            read_frames: AtomicUsize::new(0),
+            ended_requests: AtomicUsize::new(0),
         }
     }
 
@@ -89,6 +95,14 @@ impl Activity {
         self.unclaimed_bytes.load(Ordering::Acquire)
     }
 
+    /// Returns the entries that are known to have left the tables of the HTTP/2 library.
+    pub(super) fn left_tables(&self) -> TableEntries {
+        TableEntries {
+            frames: self.read_frames.load(Ordering::Relaxed),
+            streams: self.ended_requests.load(Ordering::Relaxed),
+        }
+    }
+
     /// Returns true if a request is in flight and its timeout has expired.
     pub(super) fn is_stuck(&self) -> bool {
         self.open.load(Ordering::Acquire) > 0
@@ -125,6 +139,7 @@ impl Drop for RequestInFlight {
     fn drop(&mut self) {
         self.0.record_progress();
         self.0.open.fetch_sub(1, Ordering::AcqRel);
+        self.0.ended_requests.fetch_add(1, Ordering::Relaxed);
     }
 }
 
@@ -161,6 +176,7 @@ impl<B: Body<Error: Into<BoxError>> + Unpin> Body for CountedBody<B> {
             (Poll::Ready(Some(Ok(piece))), Some(watch)) => {
                 let bytes = piece.data_ref().map_or(0, Buf::remaining);
                 request.0.unclaimed_bytes.fetch_sub(bytes, Ordering::AcqRel);
+                request.0.read_frames.fetch_add(usize::from(bytes > 0), Ordering::Relaxed);
                 watch.read(bytes, request.0.unclaimed_bytes());
             }
             // After an error, keep the watch. A reset stream still holds the frames that it had

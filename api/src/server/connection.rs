@@ -97,7 +97,13 @@ impl ConnectionHandler {
         let Self { builder, router, head_wait, streams, ending, trusted_proxies, .. } = self;
         let timeouts = ProgressTimeouts { idle: head_wait, open: limits::REQUEST_SILENCE };
         let activity = Arc::new(Activity::new(timeouts));
-        let stream = HeaderGuard::new(stream, streams.clone(), remote.ip(), Arc::clone(&pacer));
+        let stream = HeaderGuard::new(
+            stream,
+            streams.clone(),
+            remote.ip(),
+            Arc::clone(&pacer),
+            Arc::clone(&activity),
+        );
         let unsent = stream.unsent_heads();
         let (stream, fragments) = FragmentScanner::new(stream);
         let unread = UnreadBytes::new(streams.clone(), remote.ip(), client.clone());
@@ -340,6 +346,32 @@ mod tests {
             let (mut client, _) = connect(Router::new(), &[head]).await;
             assert_eq!(next_frame(&mut client, HEADERS).await.is_some(), is_answered);
         }
+    }
+
+    #[tokio::test]
+    async fn the_tables_for_many_small_frames_stay_charged_until_the_connection_closes() {
+        let router = Router::new().route("/", get(async |_body: String| ()));
+        let mut frames = vec![frame(HEADERS, 4, 1, GET)];
+        frames.extend(std::iter::repeat_n(frame(DATA, 0, 1, b" "), 1_500));
+        frames.push(frame(DATA, 1, 1, b""));
+        let (mut client, budget) = connect_with(router, &opening(&frames), 1 << 20).await;
+        next_frame(&mut client, HEADERS).await.expect("the response");
+        assert!(budget.held_by(&IpAddr::from([192, 0, 2, 1])) >= 128 * 1024);
+        drop(client);
+        budget.emptied().await;
+    }
+
+    #[tokio::test]
+    async fn requests_in_a_row_leave_no_charge() {
+        let router = Router::new().route("/", get(async |_body: String| ()));
+        let (mut client, budget) = connect_with(router, &opening(&[]), 1 << 20).await;
+        for stream in (1..250).step_by(2) {
+            let data = |flags| frame(DATA, flags, stream, b" ");
+            let request = [frame(HEADERS, 4, stream, GET), data(0), data(1)];
+            client.write_all(&request.concat()).await.expect("it is open");
+            next_frame(&mut client, HEADERS).await.expect("the response");
+        }
+        assert!(budget.emptied().now_or_never().is_some());
     }
 
     #[tokio::test]

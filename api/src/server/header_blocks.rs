@@ -5,12 +5,14 @@
 //!
 //! Source: RFC 9113, sections 4.1 and 6.2, and RFC 7541, sections 5 and 6.
 
+use super::queue_tables::TableEntries;
 use crate::limits;
 
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 const FRAME_HEADER_BYTES: usize = 9;
 const PRIORITY_BYTES: usize = 5;
 
+const KIND_DATA: u8 = 0;
 const KIND_HEADERS: u8 = 1;
 const KIND_PUSH_PROMISE: u8 = 5;
 const KIND_CONTINUATION: u8 = 9;
@@ -42,6 +44,7 @@ pub(super) struct HeaderBlocks {
     last_stream: u32,
     begun: usize,
     frames: usize,
+    arrived: TableEntries,
     is_continued: bool,
     fields: FieldCounter,
 }
@@ -60,6 +63,11 @@ impl HeaderBlocks {
     /// Returns the number of blocks that the client has begun.
     pub(super) fn begun(&self) -> usize {
         self.begun
+    }
+
+    /// Returns all entries that the client has caused in the tables of the HTTP/2 library.
+    pub(super) fn arrived(&self) -> TableEntries {
+        self.arrived
     }
 
     /// Returns true once the client has sent the preface of HTTP/2.
@@ -121,6 +129,7 @@ impl HeaderBlocks {
                 self.fields = FieldCounter { left, ..FieldCounter::default() };
                 self.last_stream = self.last_stream.max(stream);
                 self.begun = self.begun.saturating_add(1);
+                self.arrived.streams += usize::from(!is_trailers);
                 self.is_continued = !ends_block;
                 payload.has_pad_length = flags & FLAG_PADDED != 0;
                 if flags & FLAG_PRIORITY != 0 {
@@ -130,6 +139,10 @@ impl HeaderBlocks {
                 payload.block_bytes = length.checked_sub(prefix).ok_or(BlockRefused::Malformed)?;
             }
             KIND_CONTINUATION => (payload.block_bytes, payload.ends_block) = (length, ends_block),
+            KIND_DATA => {
+                self.arrived.frames += usize::from(length > 0);
+                payload.ignored_bytes = length;
+            }
             _ => payload.ignored_bytes = length,
         }
         self.payload = payload;

@@ -2,6 +2,7 @@
 //!
 //! - A block that [`HeaderBlocks`] refuses never reaches the decoder. The connection is closed.
 //! - An unfinished block is charged to the peer, because the decoder keeps its fields in memory.
+//! - So are the tables in which the decoder queues frames and streams ([`QueueTables`]).
 //! - The time to decode the frames is charged to the peer or its user ([`ReadPacer`]).
 
 use std::io::{self, IoSlice};
@@ -13,7 +14,9 @@ use std::task::{Context, Poll, ready};
 use bytes::Bytes;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
+use super::activity::Activity;
 use super::header_blocks::HeaderBlocks;
+use super::queue_tables::QueueTables;
 use super::read_pacer::ReadPacer;
 use super::unsent_heads::UnsentHeads;
 use crate::budget::{Budget, BudgetPermit, network_of};
@@ -29,6 +32,7 @@ pub(super) struct HeaderGuard<S> {
     budget: Budget<IpAddr>,
     network: IpAddr,
     unfinished: Option<BudgetPermit<IpAddr>>,
+    tables: QueueTables,
     pacer: Arc<ReadPacer>,
     unsent: Arc<UnsentHeads>,
     /// The number of bytes that were read from an HTTP/2 client.
@@ -44,11 +48,13 @@ impl<S> HeaderGuard<S> {
         budget: Budget<IpAddr>,
         peer: IpAddr,
         pacer: Arc<ReadPacer>,
+        activity: Arc<Activity>,
     ) -> Self {
         let (blocks, network) = (HeaderBlocks::default(), network_of(peer));
         Self {
             stream,
             blocks,
+            tables: QueueTables::new(budget.clone(), peer, pacer.client.clone(), activity),
             budget,
             network,
             unfinished: None,
@@ -66,6 +72,7 @@ impl<S> HeaderGuard<S> {
 
     fn check(&mut self, bytes: &[u8]) -> io::Result<()> {
         self.blocks.scan(bytes).map_err(io::Error::other)?;
+        self.tables.charge(self.blocks.arrived())?;
         if !self.blocks.is_continued() {
             self.unfinished = None;
         } else if self.unfinished.is_none() {
@@ -172,6 +179,7 @@ mod tests {
     use skep_raft::fair_share::{ConnectionMeter, FairShares, StrangerWork};
     use tokio::io::AsyncReadExt;
 
+    use super::super::activity::{Activity, ProgressTimeouts};
     use super::super::header_blocks::tests::{frame, opening};
     use super::{Arc, Budget, HeaderGuard, IpAddr, ReadPacer, UNFINISHED_BLOCK_BYTES, limits};
     use crate::budget::id_of_network;
@@ -180,9 +188,13 @@ mod tests {
     const PEER: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 1));
     const USER: RecordId = RecordId([2; 16]);
 
+    fn activity() -> Arc<Activity> {
+        Arc::new(Activity::new(ProgressTimeouts { idle: Duration::MAX, open: Duration::MAX }))
+    }
+
     fn guard<S>(stream: S, budget: &Budget<IpAddr>) -> HeaderGuard<S> {
         let pacer = ReadPacer::new(ClientConnection::default(), None, FairShares::default());
-        HeaderGuard::new(stream, budget.clone(), PEER, pacer)
+        HeaderGuard::new(stream, budget.clone(), PEER, pacer, activity())
     }
 
     fn heads(count: usize) -> Vec<u8> {
@@ -194,7 +206,8 @@ mod tests {
         let (peer, shares) = (shares.and(Some(PEER)), shares.cloned().unwrap_or_default());
         let pacer = ReadPacer::new(ClientConnection::default(), peer, shares);
         user.inspect(|user| pacer.client.sign_in(*user));
-        let mut guard = HeaderGuard::new(sent, Budget::new(1, 0), PEER, Arc::clone(&pacer));
+        let mut guard =
+            HeaderGuard::new(sent, Budget::new(1 << 30, 0), PEER, Arc::clone(&pacer), activity());
         let mut read = Vec::with_capacity(sent.len());
         let has_ended = {
             let mut reading = pin!(guard.read_to_end(&mut read));
