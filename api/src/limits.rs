@@ -37,6 +37,10 @@ pub const BODY_WAIT: Duration = Duration::from_secs(120);
 pub const BODY_MEMORY_WAIT: Duration = Duration::from_secs(4);
 /// The maximum number of body bytes buffered before the sender has authenticated.
 pub const ANONYMOUS_BODY_BYTES: usize = 8 * 1024;
+/// The number of pieces in which a buffered or drained body may arrive, however small they are.
+pub const BODY_PIECES_FREE: usize = 128;
+/// The number of bytes that such a body must have for each further piece.
+pub const BODY_PIECE_BYTES_MIN: usize = 256;
 /// The default limit on the total size of all buffered bodies.
 pub const BODIES_BYTES: usize = 32 * 1024 * 1024;
 /// The size of buffered bodies that an account gets even if others have used up that limit.

@@ -61,14 +61,14 @@ impl Leftover {
 
     /// Reads and discards the rest of the body, within a size and a time limit.
     pub(crate) async fn discard(self) {
-        let mut left = limits::LEFTOVER_BYTES;
+        let mut drained = Arrived::default();
         let mut rest = stream::poll_fn(|context| {
             self.0.lock().expect("no holder of this lock panics").poll_next_unpin(context)
         });
         let reading = async {
             while let Some(Ok(piece)) = rest.next().await {
-                left = left.saturating_sub(piece.len());
-                if left == 0 {
+                drained.add(&piece);
+                if drained.bytes >= limits::LEFTOVER_BYTES || drained.is_fragmented() {
                     return;
                 }
             }
@@ -79,12 +79,35 @@ impl Leftover {
     }
 }
 
+/// The part of a body that has arrived.
+#[derive(Default)]
+struct Arrived {
+    pieces: usize,
+    bytes: usize,
+}
+
+impl Arrived {
+    fn add(&mut self, piece: &[u8]) {
+        self.pieces += 1;
+        self.bytes += piece.len();
+    }
+
+    /// Returns true if the pieces are so small that they cost far more work than their bytes.
+    fn is_fragmented(&self) -> bool {
+        self.pieces > limits::BODY_PIECES_FREE + self.bytes / limits::BODY_PIECE_BYTES_MIN
+    }
+}
+
 /// Reads a small body of at most `bytes_max` bytes into memory.
 pub(crate) async fn read_whole(body: Body, bytes_max: usize) -> Result<Bytes, Failure> {
     let mut buffer = BodyBuffer::new(streamed(body));
     match buffer.read(bytes_max).await? {
         BodyProgress::Complete => Ok(buffer.bytes()),
-        BodyProgress::More => Err(too_large(bytes_max)),
+        BodyProgress::More if buffer.whole.len() > bytes_max => Err(too_large(bytes_max)),
+        BodyProgress::More => {
+            let why = "the request body arrives in too many small chunks; send it in one piece";
+            Err(Failure::new(ErrorCode::BadRequest, why))
+        }
     }
 }
 
@@ -100,7 +123,7 @@ fn too_large(bytes_max: usize) -> Failure {
 pub(crate) enum BodyProgress {
     /// The whole body has been read.
     Complete,
-    /// The body is longer than the limit.
+    /// The body is longer than the limit, or arrives in tiny pieces.
     More,
 }
 
@@ -115,14 +138,17 @@ impl BodyBuffer {
         Self { pieces, whole: BytesMut::new() }
     }
 
-    /// Reads until the body ends or exceeds `bytes_max` bytes. It may overshoot by one piece.
+    /// Reads until the body ends, exceeds `bytes_max` bytes, or has come in too many tiny pieces.
+    /// It may overshoot by one piece.
     pub(crate) async fn read(&mut self, bytes_max: usize) -> Result<BodyProgress, Failure> {
         let ends_at = Instant::now() + limits::SMALL_BODY_WAIT;
-        while self.whole.len() <= bytes_max {
-            match self.next(ends_at, limits::SMALL_BODY_WAIT).await? {
-                Some(piece) => self.whole.extend_from_slice(&piece),
-                None => return Ok(BodyProgress::Complete),
-            }
+        let mut arrived = Arrived::default();
+        while self.whole.len() <= bytes_max && !arrived.is_fragmented() {
+            let Some(piece) = self.next(ends_at, limits::SMALL_BODY_WAIT).await? else {
+                return Ok(BodyProgress::Complete);
+            };
+            arrived.add(&piece);
+            self.whole.extend_from_slice(&piece);
         }
         Ok(BodyProgress::More)
     }
@@ -186,7 +212,7 @@ mod tests {
     use futures_util::{StreamExt, stream};
     use tokio::time::{Instant, sleep};
 
-    use super::{BodyBuffer, Leftover, read_whole, with_idle_timeout};
+    use super::{BodyBuffer, Leftover, read_whole, streamed, with_idle_timeout};
     use crate::error_code::ErrorCode;
     use crate::ports::BodyError;
 
@@ -197,6 +223,22 @@ mod tests {
             read_whole(Body::from("123456"), 5).await.expect_err("too long").code,
             ErrorCode::TooLarge
         );
+    }
+
+    fn in_pieces(piece: &'static [u8], count: usize) -> Body {
+        Body::from_stream(stream::repeat(Ok::<_, String>(Bytes::from_static(piece))).take(count))
+    }
+
+    #[tokio::test]
+    async fn a_body_in_tiny_pieces_is_neither_buffered_nor_drained() {
+        assert!(read_whole(in_pieces(b"a", 100), 1 << 20).await.is_ok());
+        assert!(read_whole(in_pieces(&[0; 1_000], 1_000), 1 << 20).await.is_ok());
+        let refused = read_whole(in_pieces(b"a", 1_000), 1 << 20).await.expect_err("tiny pieces");
+        assert_eq!(refused.code, ErrorCode::BadRequest);
+
+        let (unread, leftover) = Leftover::split(streamed(in_pieces(b"a", 1_000)));
+        leftover.discard().await;
+        assert!(unread.count().await > 800);
     }
 
     #[tokio::test]

@@ -68,8 +68,8 @@ impl FromRequest<App> for RestRequest {
     }
 }
 
-/// Reads a whole body. Only authenticated users may send more than a few KiB. Authorization is left
-/// to the handler.
+/// Reads a whole body. Only authenticated users may send more than a few KiB, or many tiny pieces.
+/// Authorization is left to the handler.
 async fn read(
     app: &App,
     context: &RequestContext,
