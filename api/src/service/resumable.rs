@@ -18,9 +18,10 @@ use bytes::Bytes;
 use futures_util::TryStreamExt;
 use skep_metadata::wire::meta::v1::{
     AbortUpload, AppendUpload, ClaimedQuota, Command, ContentCommand, Entry, NewContent,
-    OpenUpload, PutFile, RejectionCode, RenewUpload, TreeCommand, UploadClaim, command,
-    content_command, new_content, tree_command,
+    OpenUpload, PutFile, RejectionCode, RenewUpload, TreeCommand, UploadClaim, VersionsQuery,
+    answer, command, content_command, new_content, query, tree_command,
 };
+use skep_placement::ids::VersionId;
 use skep_raft::errors::ProposeError;
 use uuid::Uuid;
 
@@ -195,21 +196,29 @@ impl Service {
     }
 
     /// Makes a complete upload a version of the file at the proof's place, which may differ from
-    /// the one that it was opened for. A repeated commit succeeds as long as that version is the
-    /// current one.
+    /// the one that it was opened for. Returns that version's ETag. A repeated commit succeeds as
+    /// long as the version is among the file's latest ones.
     pub(crate) async fn commit_resumable(
         &self,
         mut proof: Authorized<WriteContent, Place>,
         id: ResumableId,
         request: PutRequest,
         context: &RequestContext,
-    ) -> Result<Entry, Failure> {
+    ) -> Result<String, Failure> {
         let failure = match self.commit_open_upload(&proof, id, request, &context.once()).await {
-            Ok(entry) => return Ok(entry),
+            Ok(entry) => return Ok(entry.etag),
             Err(failure) => failure,
         };
-        match self.stat_if_exists(&mut proof, StatRequest::default(), &context.continued()).await {
-            Ok(Some(entry)) if entry.version.as_ref() == id.version => Ok(entry),
+        let path = Some(proof.subject().entry());
+        let question =
+            query::What::Versions(VersionsQuery { path, before: 0, limit: limits::PAGE_ENTRIES });
+        let answer = self.query_creating_home(&mut proof, question, &context.continued()).await;
+        match answer.map(|answer| answer.what) {
+            Ok(Some(answer::What::Versions(page)))
+                if page.versions.iter().any(|it| it.version.as_ref() == id.version) =>
+            {
+                Ok(VersionId(id.version).to_string())
+            }
             Err(unread) if failure.code != ErrorCode::Unknown => Err(unread),
             Ok(_) | Err(_) => Err(failure),
         }

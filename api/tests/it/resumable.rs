@@ -89,6 +89,22 @@ async fn repeated_and_racing_requests_take_effect_once() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_repeated_commit_succeeds_after_the_file_has_got_a_newer_version() {
+    let node = Node::start().await;
+    let upload = TestUpload::open(&node, 1).await;
+    upload.send(0).await;
+    let first = upload.call("POST").await;
+    node.write("common-files/new/file", "newer").await;
+    let repeated = upload.call("POST").await;
+    assert_eq!(
+        (repeated.status, &repeated.headers["etag"]),
+        (first.status, &first.headers["etag"])
+    );
+    assert_eq!(node.read("common-files/new/file").await.as_deref(), Ok("newer"));
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn wrong_parts_change_nothing() {
     let node = Node::start().await;
     let mut upload = TestUpload::open(&node, 2 * PART).await;

@@ -9,7 +9,6 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use http::{HeaderMap, StatusCode};
 use serde::{Deserialize, Serialize};
-use skep_metadata::wire::meta::v1::Entry;
 use utoipa::ToSchema;
 
 use crate::app::App;
@@ -69,7 +68,7 @@ pub(crate) async fn put_whole(
         app.upload_buffers().open(body, context.remote, limits::UPLOAD_BUFFER_BYTES).await?;
     let put = caller.service().put_file(proof, wanted, body, &caller.context().continued()).await;
     leftover.discard().await;
-    Ok(stored(&put?.entry))
+    Ok(stored(&put?.entry.etag))
 }
 
 /// Opens a resumable upload. It expires a day after its last use.
@@ -185,8 +184,8 @@ fn part_request(id: ResumableId, headers: &HeaderMap) -> Option<PartRequest> {
     Some(PartRequest { id, part, digest })
 }
 
-fn stored(entry: &Entry) -> Response {
-    (StatusCode::NO_CONTENT, [("etag", format!("\"{}\"", entry.etag))]).into_response()
+fn stored(etag: &str) -> Response {
+    (StatusCode::NO_CONTENT, [("etag", format!("\"{etag}\""))]).into_response()
 }
 
 fn progress_response(id: ResumableId, progress: &UploadProgress) -> Response {
