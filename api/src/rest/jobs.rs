@@ -46,6 +46,7 @@ pub(crate) async fn start(
 ) -> RestResult {
     let message: StartJobRequest = request.json()?;
     let caller = request.caller().await?;
+    super::tree::refuse_conditional_headers(&request)?;
     if name == "restore-instant" {
         return restore(&caller, &message.json_parameters).await;
     }

@@ -272,6 +272,15 @@ async fn create_file(
     Ok(entry_node(&put.entry, &place, true))
 }
 
+/// Refuses `If-Match` and similar headers in a request that can name several entries.
+pub(super) fn refuse_conditional_headers(request: &RestRequest) -> Result<(), Failure> {
+    if crate::dav::conditions::for_change(&request.headers)?.is_some() {
+        let why = "conditional headers do not apply here; use IfMatch in /a/tree/batch";
+        return Err(Failure::new(ErrorCode::BadRequest, why));
+    }
+    Ok(())
+}
+
 /// Deletes nodes, by default to the recycle bin. The change is visible before the response is sent.
 #[utoipa::path(
     post, path = "/a/tree/delete", tag = "tree", request_body = DeleteNodesRequest,
@@ -281,10 +290,7 @@ pub(crate) async fn delete(State(_app): State<App>, request: RestRequest) -> Res
     let message: DeleteNodesRequest = request.json()?;
     let caller = request.caller().await?;
     check_count(message.nodes.len())?;
-    if crate::dav::conditions::for_change(&request.headers)?.is_some() {
-        let why = "conditional headers do not apply here; use IfMatch in /a/tree/batch";
-        return Err(Failure::new(ErrorCode::BadRequest, why).into());
-    }
+    refuse_conditional_headers(&request)?;
     // Authorize all paths first, so that nothing is deleted if one of them is forbidden.
     let proofs = message
         .nodes
