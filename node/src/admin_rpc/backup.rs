@@ -24,7 +24,7 @@ use tonic::{Request, Status};
 use super::wire::{
     BackupPage, BackupRow, BackupSource, ExportGroupRequest, PlanBackupReply, PlanBackupRequest,
 };
-use super::{AdminCall, AdminParts, admit, status};
+use super::{AdminCall, AdminParts, admit};
 
 /// The size at which a page of rows is full.
 const PAGE_BYTES: usize = 256 << 10;
@@ -42,7 +42,10 @@ impl AdminParts {
     ) -> Result<PlanBackupReply, Status> {
         if request.hold_moves {
             let hold = operator_command::What::HoldMoves(HoldMoves { seconds: HOLD_SECONDS });
-            self.actions.propose(hold.into()).await.map_err(status)?;
+            // The hold only shortens the wait: the fingerprint detects every move without it.
+            if let Err(error) = self.actions.propose(hold.into()).await {
+                tracing::info!(%error, "could not ask moves to wait for a backup");
+            }
         }
         let now_micros = self.metadata.cluster_time().unwrap_or(0);
         let (node, cluster) = (self.node, self.actions.cluster.to_string());

@@ -216,7 +216,11 @@ impl ClaimedJob {
     }
 
     fn report_of(&self, state: JobState, message: Option<String>) -> ReportJob {
-        let progress = self.progress.lock().expect("no holder of this lock panics").clone();
+        let mut progress = self.progress.lock().expect("no holder of this lock panics").clone();
+        if matches!(state, JobState::Finished | JobState::Failed) {
+            // Only resuming needs this path. It can be long, and every listing reads the record.
+            progress.position.after.clear();
+        }
         let mut message = message.unwrap_or(progress.message);
         message.truncate(message.floor_char_boundary(limits::JOB_MESSAGE_BYTES));
         ReportJob {

@@ -54,6 +54,8 @@ pub(crate) struct JobPosition {
     pub generations: BTreeMap<u64, u64>,
     /// The number of times that a move has begun to link a copy, for any item.
     pub switch_overs: u64,
+    /// True while a move's copy is hidden again, until it begins to link the copy once more.
+    pub is_withdrawn: bool,
 }
 
 impl JobPosition {
@@ -78,6 +80,11 @@ impl JobPosition {
         id_bytes(
             self.source.as_deref().unwrap_or_default().parse::<EntryId>().unwrap_or_default().0,
         )
+    }
+
+    /// Returns true if a move may have made its copy visible without having removed its source.
+    pub(crate) fn is_switching_over(&self) -> bool {
+        self.copy_etag.is_some() && !self.is_withdrawn && !self.taken
     }
 
     /// Returns true if work on this item has already started, possibly on another node.

@@ -150,7 +150,7 @@ impl<'a> StagedCopy<'a> {
             }
         }
         // Once a move has begun to switch over, it is the backup that waits.
-        if self.endpoints.removal.is_some() && position.copy_etag.is_none() {
+        if self.endpoints.removal.is_some() && !position.is_switching_over() {
             switch_over::wait_for_backup(self.running).await?;
         }
         self.renew().await?;

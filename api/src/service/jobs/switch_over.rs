@@ -37,11 +37,13 @@ pub fn switch_overs(
         }
         // A listed job lacks its position.
         let Some(job) = view.job(job_id(&listed))? else { continue };
-        let position = JobPosition::parse(&job.position_json).unwrap_or_default();
-        if position.copy_etag.is_some() && !position.taken && may_be_at_work(&job, now) {
+        // A position that only a later version can read may describe a switch-over.
+        let position = JobPosition::parse(&job.position_json).ok();
+        let may_switch = position.as_ref().is_none_or(JobPosition::is_switching_over);
+        if may_switch && may_be_at_work(&job, now) {
             return Ok(None);
         }
-        if position.switch_overs > 0 {
+        if let Some(position) = position.filter(|it| it.switch_overs > 0) {
             counts.push((job_id(&job), position.switch_overs));
         }
     }

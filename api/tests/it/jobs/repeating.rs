@@ -1,7 +1,7 @@
 //! Tests the steps and the log of a job, and running it again.
 
 use serde_json::{Value, json};
-use skep_api::service::jobs::parse_job_name;
+use skep_api::service::jobs::{parse_job_name, switch_overs};
 use skep_metadata::wire::meta::v1::{
     ClaimJob, CreateJob, JobCommand, PruneJobs, ReportJob, command, job_command,
 };
@@ -242,6 +242,9 @@ async fn a_copy_fails_if_entries_that_it_had_staged_are_gone() {
     let worker = node.start_worker();
     let task = end_of(&node, &token, &name).await;
     assert!(task["StatusMessage"].to_string().contains("was lost"), "{task}");
+    let id = parse_job_name(&name).expect("it names a job");
+    let failed = node.metadata.system_stale().job(id).expect("it is read").expect("it is kept");
+    assert!(failed.position_json.contains(r#""after":[]"#), "{}", failed.position_json);
     worker.stop().await;
     node.stop().await;
 }
@@ -260,6 +263,41 @@ async fn a_move_keeps_its_source_if_a_datasource_was_recovered_meanwhile() {
     assert!(task["StatusMessage"].to_string().contains("was recovered"), "{task}");
     assert_eq!(node.read("common-files/a").await.as_deref(), Ok("alpha"));
     worker.stop().await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_backup_waits_for_a_move_that_may_be_switching_over() {
+    for (position, must_wait) in [
+        (json!({"copy_etag": "1"}), true),
+        (json!({"item": "of a later version"}), true),
+        (json!({"copy_etag": "1", "taken": true}), false),
+        (json!({"copy_etag": "1", "is_withdrawn": true}), false),
+    ] {
+        let node = Node::start().await;
+        let parameters = json!({"nodes": ["common-files/a"], "target": "personal-files/a"});
+        let name = begin(&node, &node.token().await, "move", &parameters).await;
+        resume_at(&node, &name, &position).await;
+        let counts = switch_overs(&node.metadata.system_stale(), 0).expect("the jobs are read");
+        assert_eq!(counts.is_none(), must_wait, "{position}");
+        node.stop().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_job_refuses_what_it_would_ignore() {
+    let node = Node::start().await;
+    node.write("common-files/a", "alpha").await;
+    let start = async |name: &str, headers: &[(&str, &str)], parameters: Value| {
+        let body = json!({"JsonParameters": parameters.to_string()}).to_string();
+        node.dav("PUT", &format!("/a/jobs/user/{name}"), headers, body).await.text()
+    };
+    let parameters = json!({"nodes": ["common-files/a"], "target": "common-files/b"});
+    let refused = start("move", &[("if-match", "\"other\"")], parameters).await;
+    assert!(refused.contains("conditional headers"), "{refused}");
+    let parameters = json!({"node": "common-files", "at": "2026-01-01T00:00:00Z", "dryRun": true});
+    let refused = start("restore-instant", &[], parameters).await;
+    assert!(refused.contains("dryRun"), "{refused}");
     node.stop().await;
 }
 

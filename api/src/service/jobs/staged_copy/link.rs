@@ -59,7 +59,7 @@ impl StagedCopy<'_> {
             // Save the ETag first. The copy may be hidden again only if no one has changed it
             // since.
             (position.copy_etag, position.copy_notes_at) = (Some(etag), stamp);
-            position.switch_overs += 1;
+            (position.switch_overs, position.is_withdrawn) = (position.switch_overs + 1, false);
             self.running.set_position(position.clone());
         }
         // Saving also fails if the job was stopped, so a stopped job never changes its target.
@@ -199,7 +199,7 @@ impl StagedCopy<'_> {
         }
         // The original target is now in the recycle bin, so its precondition no longer applies.
         self.endpoints.target_condition = None;
-        position.linked = false;
+        (position.linked, position.is_withdrawn) = (false, true);
         self.running.set_position(position.clone());
         Ok(())
     }
