@@ -8,14 +8,14 @@ use crate::jobs::run;
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_file_is_not_copied_from_a_time_when_its_folder_was_under_a_ban() {
     let office = Office::with(&["common-files/hr/f/pay.txt"]).await;
-    let (_jobs, bob, then) = (office.node.start_worker(), &office.bob, now());
+    let (bob, then) = (&office.bob, now());
     office.rule("download", "NodeMetaPath", "/hr/").await;
     office.destroy("common-files/hr/f/pay.txt").await;
     let past = format!("common-files@{then}/hr/f/pay.txt");
     office.play(bob, &format!("MOVE ~/hr/f ~/f 201\nCOPY {past} ~/copy.txt 403")).await;
     let copy = json!({"nodes": [past], "target": "common-files/copy.txt"});
-    let task = run(&office.node, &bob.token, "copy", &copy).await;
-    assert_eq!(task["ErrorCode"], "forbidden", "{task}");
+    let job = json!({"JsonParameters": copy.to_string()});
+    assert_eq!(office.node.rest(&bob.token, "PUT", "/a/jobs/user/copy", &job).await.status, 403);
     office.play(&office.ana, &format!("COPY {past} ~/copy.txt 201")).await;
     office.node.stop().await;
 }
