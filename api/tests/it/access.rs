@@ -13,6 +13,7 @@ mod banned_past;
 mod bins;
 mod browsing;
 mod canary;
+mod copied_notes;
 mod deleted;
 mod explanations;
 mod lasting;

@@ -1,9 +1,13 @@
 //! Copies notes (tags and other values attached to entries) to the entries that a job stages. It
 //! copies all shared notes and, for a move, the job owner's bookmarks. Other users' bookmarks stay
 //! on the source and are deleted with it.
+//!
+//! Invariant: a staged entry gets the notes that security policies test, wherever its source is by
+//! then. If they cannot be read, the job fails.
 
 use bytes::Bytes;
 use skep_metadata::state::namespace::{BOOKMARK, is_reserved};
+use skep_metadata::state::rights;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     EntryPath, FoundMeta, MetaQuery, SetMeta, answer, query, tree_command,
@@ -13,7 +17,7 @@ use skep_placement::ids::EntryId;
 use super::claimed_job::ClaimedJob;
 use super::endpoints::TransferEndpoints;
 use super::steps::step;
-use crate::error_code::Failure;
+use crate::error_code::{ErrorCode, Failure};
 use crate::service::id_bytes;
 
 /// The number of entries per query. It is small because each entry may have large notes.
@@ -26,11 +30,12 @@ pub(super) async fn carry(
     entries: Vec<(EntryId, EntryPath)>,
 ) -> Result<(), Failure> {
     let view = running.service().metadata().system(running.context().deadline()).await?;
+    let tested = rights::restrictions(&view)?.namespaces;
     for some in entries.chunks(ENTRIES_PER_QUERY) {
         let ids: Vec<Bytes> = some.iter().map(|(entry, _)| id_bytes(entry.0)).collect();
-        let mut found =
-            ask(running, endpoints, MetaQuery { entries: ids.clone(), ..MetaQuery::default() })
-                .await?;
+        let shared =
+            MetaQuery { entries: ids.clone(), tested: tested.clone(), ..MetaQuery::default() };
+        let mut found = ask(running, endpoints, shared).await?;
         if endpoints.removal.is_some() {
             let own = MetaQuery {
                 entries: ids,
@@ -80,6 +85,9 @@ async fn ask(
         .what
     {
         Some(answer::What::Meta(page)) => Ok(page.found),
-        _ => Ok(Vec::new()),
+        _ => {
+            let why = "its tags can no longer be read, so nothing was copied; try again";
+            Err(Failure::new(ErrorCode::Conflict, why))
+        }
     }
 }

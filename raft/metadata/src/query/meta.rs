@@ -9,7 +9,7 @@ use crate::state::path::{self, Located};
 use crate::state::reach::Sight;
 use crate::state::{entry, limits, read};
 use crate::store::{Direction, StateError};
-use crate::wire::meta::v1::{EntryMetaRecord, FoundMeta, MetaPage, MetaQuery};
+use crate::wire::meta::v1::{Absence, EntryMetaRecord, FoundMeta, MetaPage, MetaQuery};
 
 pub(super) fn meta(sight: &Sight<'_>, query: &MetaQuery) -> Result<Found, StateError> {
     let within = match &query.within {
@@ -25,6 +25,9 @@ pub(super) fn meta(sight: &Sight<'_>, query: &MetaQuery) -> Result<Found, StateE
     }
     let mut search = NoteSearch { sight: *sight, within, page: MetaPage::default(), page_bytes: 0 };
     if !query.entries.is_empty() {
+        if !query.tested.is_empty() && is_any_forgotten(sight, query)? {
+            return Ok(Found::Absence(Absence { pruned: true, ..Absence::default() }));
+        }
         search.of_entries(query)?;
     } else if let Ok(user) = RecordId::try_from(query.user.as_ref()) {
         search.of_user(query, user)?;
@@ -36,6 +39,16 @@ pub(super) fn meta(sight: &Sight<'_>, query: &MetaQuery) -> Result<Found, StateE
         search.by_value(query)?;
     }
     Ok(Found::Meta(search.page))
+}
+
+/// Returns true if one of the query's entries has been removed for good, together with its notes.
+fn is_any_forgotten(sight: &Sight<'_>, query: &MetaQuery) -> Result<bool, StateError> {
+    for entry in query.entries.iter().filter_map(|id| EntryId::try_from(id.as_ref()).ok()) {
+        if entry != EntryId::ROOT && read::get(sight.state, &ByIdKey { entry })?.is_none() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 struct NoteSearch<'a> {
@@ -79,7 +92,16 @@ impl NoteSearch<'_> {
             if notes.is_empty() {
                 continue;
             }
-            let Some(located) = self.locate_within(entry)? else { continue };
+            let Some(located) = self.locate_within(entry)? else {
+                notes.retain(|(namespace, ..)| query.tested.contains(namespace));
+                self.page.found.extend(notes.into_iter().map(|(namespace, record, _)| FoundMeta {
+                    entry: wanted.clone(),
+                    namespace,
+                    record: Some(record),
+                    ..FoundMeta::default()
+                }));
+                continue;
+            };
             notes.retain(|(_, record, _)| query.json.is_empty() || record.json == query.json);
             for (number, (namespace, record, user)) in notes.into_iter().enumerate() {
                 self.found(&located, namespace, record, user)?;
