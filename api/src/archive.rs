@@ -96,8 +96,17 @@ impl Archive {
         archive.memory.add(limits::COLLECTED_BYTES_FREE)?;
         let mut names = BTreeSet::new();
         for path in paths {
-            for proof in proofs_at(caller, path)? {
-                let place = proof.subject();
+            for mut proof in proofs_at(caller, path)? {
+                let (service, context) = (&archive.service, archive.context.continued());
+                let top = service.stat_if_exists(&mut proof, StatRequest::default(), &context);
+                let (top, place) = (top.await?, proof.subject());
+                let Some(top) = top else {
+                    // Like a listing, leave out a hidden root that the caller has not named.
+                    if place.path().below().len() > path.below().len() {
+                        continue;
+                    }
+                    return Err(Failure::not_found(&path.to_string()));
+                };
                 let root = Some(place.root_record().name.as_str()).filter(|_| place.is_share());
                 let name = place.path().below().last().map(String::as_str).or(root);
                 let name = name.unwrap_or(&place.workspace().slug).to_owned();
@@ -105,7 +114,7 @@ impl Archive {
                     let why = format!("path: two of the selected items are named {name:?}");
                     return Err(Failure::new(ErrorCode::BadRequest, why));
                 }
-                archive.select(proof, name).await?;
+                archive.select(proof, name, &top).await?;
             }
         }
         archive.check_names_differ()?;
@@ -130,13 +139,16 @@ impl Archive {
         Ok(())
     }
 
-    async fn select(&mut self, mut proof: DownloadProof, name: String) -> Result<(), Failure> {
+    async fn select(
+        &mut self,
+        mut proof: DownloadProof,
+        name: String,
+        top: &Entry,
+    ) -> Result<(), Failure> {
         let (place, context) = (proof.subject().clone(), self.context.continued());
-        let top = self.service.stat_if_exists(&mut proof, StatRequest::default(), &context).await?;
-        let top = top.ok_or_else(|| Failure::not_found(&place.path().to_string()))?;
         self.memory.add(2 * path_bytes(place.path().names()))?;
-        self.add(Vec::new(), &top)?;
-        let (mut after, mut has_more) = (Vec::new(), is_folder(&top));
+        self.add(Vec::new(), top)?;
+        let (mut after, mut has_more) = (Vec::new(), is_folder(top));
         while has_more {
             let (path, at) = (Some(place.entry()), place.instant());
             let walk = query::What::Walk(WalkQuery { path, after, at, ..WalkQuery::default() });
@@ -228,14 +240,15 @@ impl Archive {
     }
 }
 
-/// Authorizes a path. The top level of a workspace stands for all its roots.
+/// Authorizes a path. The top level of a workspace stands for all roots that the caller may see.
 fn proofs_at(caller: &Caller, path: &UserPath) -> Result<Vec<DownloadProof>, Failure> {
     let proof = caller.at::<ReadContent>(path)?;
     if !proof.subject().is_top_level() {
         return Ok(vec![proof]);
     }
     let roots = proof.subject().workspace().roots.iter();
-    roots.map(|root| caller.at(&path.child(&root.name)?)).collect()
+    let proofs = roots.map(|root| caller.at(&path.child(&root.name)?));
+    proofs.filter(|proof| !proof.as_ref().is_err_and(|it| it.code == ErrorCode::NotFound)).collect()
 }
 
 /// An archive that is being sent.

@@ -230,3 +230,16 @@ async fn a_member_cannot_put_a_cells_entries_under_a_grant_of_their_own() {
     office.expect(&office.bob, &script).await;
     office.node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_archive_of_a_cell_leaves_out_its_hidden_items() {
+    let items = ["common-files/hidden.txt", "common-files/open.txt"];
+    let office = Office::with(&items).await;
+    let (cell, bob) = (office.share(&items, "r").await, &office.bob);
+    office.set(&bob.id, "deny", items[0]).await;
+    let url = format!("/a/skep/archive?path={cell}");
+    let archive = office.node.send(super::request(&bob.token, "GET", &url, "")).await;
+    let text = String::from_utf8_lossy(&archive.body);
+    assert!(text.contains("open.txt") && !text.contains("hidden"), "{text}");
+    office.node.stop().await;
+}
