@@ -49,6 +49,7 @@ mod log_allowance;
 mod long_location;
 mod paced_socket;
 mod pooled_request;
+mod protocols;
 mod queue_tables;
 pub(crate) mod read_pacer;
 pub mod receive_buffer;
@@ -58,6 +59,7 @@ mod socket_buffers;
 mod stream_budget;
 mod unread_bytes;
 mod unsent_heads;
+mod unsent_pieces;
 mod write_timeout;
 
 use client_socket::ClientSocket;

@@ -39,7 +39,7 @@ pub(super) struct Activity {
     sent_bytes: AtomicUsize,
     /// The number of frames with data that HTTP/2 requests have read.
     read_frames: AtomicUsize,
-    ended_requests: AtomicUsize,
+    begun_requests: AtomicUsize,
 }
 
 /// A guard for an in-flight request, held by its body, its handler and its response.
@@ -56,7 +56,7 @@ impl Activity {
             unclaimed_bytes: AtomicUsize::new(0),
             sent_bytes: AtomicUsize::new(0),
             read_frames: AtomicUsize::new(0),
-            ended_requests: AtomicUsize::new(0),
+            begun_requests: AtomicUsize::new(0),
         }
     }
 
@@ -65,6 +65,13 @@ impl Activity {
         self.open.fetch_add(1, Ordering::AcqRel);
         self.record_progress();
         Arc::new(RequestInFlight(Arc::clone(self)))
+    }
+
+    /// Like [`Self::begin`], for a request of the client rather than for a write that is blocked.
+    pub(super) fn begin_request(self: &Arc<Self>) -> Arc<RequestInFlight> {
+        let request = self.begin();
+        self.begun_requests.fetch_add(1, Ordering::AcqRel);
+        request
     }
 
     /// Records that the connection has made progress.
@@ -97,10 +104,9 @@ impl Activity {
 
     /// Returns the entries that are known to have left the tables of the HTTP/2 library.
     pub(super) fn left_tables(&self) -> TableEntries {
-        TableEntries {
-            frames: self.read_frames.load(Ordering::Relaxed),
-            streams: self.ended_requests.load(Ordering::Relaxed),
-        }
+        let begun = self.begun_requests.load(Ordering::Acquire);
+        let streams = begun.saturating_sub(self.open.load(Ordering::Acquire));
+        TableEntries { frames: self.read_frames.load(Ordering::Relaxed), streams }
     }
 
     /// Returns true if a request is in flight and its timeout has expired.
@@ -139,7 +145,6 @@ impl Drop for RequestInFlight {
     fn drop(&mut self) {
         self.0.record_progress();
         self.0.open.fetch_sub(1, Ordering::AcqRel);
-        self.0.ended_requests.fetch_add(1, Ordering::Relaxed);
     }
 }
 

@@ -19,8 +19,6 @@ use axum::{BoxError, Router};
 use http::header::UPGRADE;
 use http::{HeaderMap, StatusCode, Version};
 use hyper::body::{Body as _, Incoming};
-use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
-use hyper_util::server::conn::auto;
 use ipnet::IpNet;
 use skep_raft::fair_share::FairShares;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -30,6 +28,7 @@ use tokio_util::sync::CancellationToken;
 use super::activity::{Activity, CountedBody, ProgressTimeouts};
 use super::header_guard::HeaderGuard;
 use super::pooled_request::PooledRequest;
+use super::protocols::Protocols;
 use super::read_pacer::ReadPacer;
 use super::request_line::FragmentScanner;
 use super::unread_bytes::UnreadBytes;
@@ -47,7 +46,7 @@ const NO_FRAGMENTS: &str = "the URL must not have a fragment: write # in a name 
 /// The router and HTTP settings that all connections share.
 #[derive(Clone)]
 pub(super) struct ConnectionHandler {
-    builder: auto::Builder<TokioExecutor>,
+    protocols: Protocols,
     router: Router,
     head_wait: Duration,
     /// The memory of open HTTP/2 requests, counted per client network.
@@ -65,9 +64,9 @@ impl ConnectionHandler {
         shares: FairShares,
         ending: CancellationToken,
     ) -> Self {
-        let (builder, streams) = (builder(options), stream_budget::for_node());
+        let (protocols, streams) = (Protocols::new(options.head_wait), stream_budget::for_node());
         let (head_wait, trusted_proxies) = (options.head_wait, Arc::default());
-        Self { builder, router, head_wait, streams, shares, trusted_proxies, ending }
+        Self { protocols, router, head_wait, streams, shares, trusted_proxies, ending }
     }
 
     /// Counts the connections of these proxies for their clients, and paces only their WebSockets.
@@ -94,7 +93,7 @@ impl ConnectionHandler {
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
         let client = pacer.client.clone();
-        let Self { builder, router, head_wait, streams, ending, trusted_proxies, .. } = self;
+        let Self { protocols, router, head_wait, streams, ending, trusted_proxies, .. } = self;
         let timeouts = ProgressTimeouts { idle: head_wait, open: limits::REQUEST_SILENCE };
         let activity = Arc::new(Activity::new(timeouts));
         let stream = HeaderGuard::new(
@@ -123,7 +122,7 @@ impl ConnectionHandler {
             let unsent = (request.version() == Version::HTTP_2).then(|| Arc::clone(&unsent));
             let has_frames = unsent.is_some() && !request.body().is_end_stream();
             let watch = has_frames.then(|| watcher.watch());
-            let open = counted.begin();
+            let open = counted.begin_request();
             let count = |body| CountedBody::new(body, Arc::clone(&open), watch);
             let mut request = request.map(|body| Body::new(count(body)));
             let pooled = PooledRequest::watch(&mut request, &client);
@@ -146,10 +145,9 @@ impl ConnectionHandler {
                 Ok::<_, Infallible>(response.map(|body| CountedBody::new(body, open, None)))
             }
         });
-        let stream =
-            TokioIo::new(WriteTimeout::new(stream, limits::SEND_WAIT, Arc::clone(&activity)));
-        let mut connection =
-            pin!(builder.serve_connection_with_upgrades(stream, service).into_owned());
+        let stream = WriteTimeout::new(stream, limits::SEND_WAIT, Arc::clone(&activity));
+        let closing = CancellationToken::new();
+        let mut connection = pin!(protocols.serve(stream, service, &closing));
         // Poll the timers first. A busy connection uses up the task's time slice, so they might
         // otherwise never fire.
         let mut ended = tokio::select! {
@@ -160,7 +158,7 @@ impl ConnectionHandler {
             () = unread.exceeded(&activity) => return,
         };
         if ended.is_none() && !activity.is_stuck() {
-            connection.as_mut().graceful_shutdown();
+            closing.cancel();
             ended = tokio::select! {
                 biased;
                 () = wait_for_close(&activity, &ending) => None,
@@ -221,26 +219,6 @@ async fn wait_for_close(activity: &Activity, ending: &CancellationToken) {
     if ending.run_until_cancelled(activity.timed_out_since(since, wait)).await.is_none() {
         activity.timed_out_since(since, limits::CLOSE_WAIT).await;
     }
-}
-
-fn builder(options: &ServerOptions) -> auto::Builder<TokioExecutor> {
-    let mut builder = auto::Builder::new(TokioExecutor::new());
-    builder
-        .http1()
-        .timer(TokioTimer::new())
-        .header_read_timeout(options.head_wait)
-        .max_buf_size(limits::HEAD_BYTES)
-        .keep_alive(true);
-    // The server sends no keep-alive pings. A ping waits behind the data that a slow client has
-    // yet to read, so a late answer does not mean that the client is gone.
-    builder
-        .http2()
-        .timer(TokioTimer::new())
-        .max_concurrent_streams(limits::STREAMS_PER_CONNECTION)
-        .max_header_list_size(u32::try_from(limits::HEAD_BYTES).expect("a constant below 4 GiB"))
-        .initial_stream_window_size(limits::STREAM_WINDOW_BYTES)
-        .initial_connection_window_size(limits::CONNECTION_WINDOW_BYTES);
-    builder
 }
 
 #[cfg(test)]
@@ -359,6 +337,20 @@ mod tests {
         assert!(budget.held_by(&IpAddr::from([192, 0, 2, 1])) >= 128 * 1024);
         drop(client);
         budget.emptied().await;
+    }
+
+    #[tokio::test]
+    async fn the_buffers_that_the_compression_table_may_keep_stay_charged() {
+        for (first, is_charged) in [(&b""[..], true), (b"\x20", false)] {
+            let (mut client, budget) = connect_with(Router::new(), &opening(&[]), 1 << 20).await;
+            for stream in (1..40).step_by(2) {
+                let filler = [b"\0\x01a\x7f\x81\x1f", &[b'a'; 4_096][..]].concat();
+                let block = [first, b"\x82\x86\x84\x41\x01x", &filler].concat();
+                client.write_all(&frame(HEADERS, 5, stream, &block)).await.expect("it is open");
+                next_frame(&mut client, HEADERS).await.expect("the response");
+            }
+            assert_eq!(budget.held_by(&IpAddr::from([192, 0, 2, 1])) > 160_000, is_charged);
+        }
     }
 
     #[tokio::test]

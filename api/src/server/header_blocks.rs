@@ -5,10 +5,10 @@
 //!
 //! Source: RFC 9113, sections 4.1 and 6.2, and RFC 7541, sections 5 and 6.
 
-use super::queue_tables::TableEntries;
+use super::queue_tables::Arrivals;
 use crate::limits;
 
-const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
+pub(super) const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 const FRAME_HEADER_BYTES: usize = 9;
 const PRIORITY_BYTES: usize = 5;
 
@@ -44,7 +44,10 @@ pub(super) struct HeaderBlocks {
     last_stream: u32,
     begun: usize,
     frames: usize,
-    arrived: TableEntries,
+    arrived: Arrivals,
+    /// The bytes of all frames that have begun, and of those of the latest block.
+    total_bytes: usize,
+    block_bytes: usize,
     is_continued: bool,
     fields: FieldCounter,
 }
@@ -65,8 +68,8 @@ impl HeaderBlocks {
         self.begun
     }
 
-    /// Returns all entries that the client has caused in the tables of the HTTP/2 library.
-    pub(super) fn arrived(&self) -> TableEntries {
+    /// Returns everything that the HTTP/2 library may have kept of the client's frames.
+    pub(super) fn arrived(&self) -> Arrivals {
         self.arrived
     }
 
@@ -105,6 +108,9 @@ impl HeaderBlocks {
             if self.frame_header_bytes == FRAME_HEADER_BYTES && self.payload.is_complete() {
                 self.frame_header_bytes = 0;
                 self.is_continued &= !self.payload.ends_block;
+                if self.payload.ends_block && self.fields.has_indexed {
+                    self.arrived.indexed_bytes = self.total_bytes;
+                }
             }
         }
         Ok(())
@@ -114,6 +120,11 @@ impl HeaderBlocks {
         self.frames += 1;
         let [high, middle, low, kind, flags, stream @ ..] = self.frame_header;
         let length = usize::from(high) << 16 | usize::from(middle) << 8 | usize::from(low);
+        self.total_bytes = self.total_bytes.saturating_add(FRAME_HEADER_BYTES + length);
+        if matches!(kind, KIND_HEADERS | KIND_CONTINUATION) {
+            self.block_bytes = length + if kind == KIND_HEADERS { 0 } else { self.block_bytes };
+            self.arrived.block_bytes_max = self.arrived.block_bytes_max.max(self.block_bytes);
+        }
         if kind == KIND_PUSH_PROMISE || (kind == KIND_CONTINUATION) != self.is_continued {
             return Err(BlockRefused::Malformed);
         }
@@ -126,11 +137,12 @@ impl HeaderBlocks {
                     return Err(BlockRefused::LargeTrailers);
                 }
                 let left = if is_trailers { limits::TRAILER_FIELDS } else { limits::HEAD_FIELDS };
-                self.fields = FieldCounter { left, ..FieldCounter::default() };
+                let is_table_off = self.fields.is_table_off;
+                self.fields = FieldCounter { left, is_table_off, ..FieldCounter::default() };
                 self.last_stream = self.last_stream.max(stream);
                 self.begun = self.begun.saturating_add(1);
-                self.arrived.streams += usize::from(!is_trailers);
-                self.is_continued = !ends_block;
+                self.arrived.entries.streams += usize::from(!is_trailers);
+                (self.is_continued, payload.ends_block) = (!ends_block, ends_block);
                 payload.has_pad_length = flags & FLAG_PADDED != 0;
                 if flags & FLAG_PRIORITY != 0 {
                     payload.priority_bytes = PRIORITY_BYTES;
@@ -140,7 +152,7 @@ impl HeaderBlocks {
             }
             KIND_CONTINUATION => (payload.block_bytes, payload.ends_block) = (length, ends_block),
             KIND_DATA => {
-                self.arrived.frames += usize::from(length > 0);
+                self.arrived.entries.frames += usize::from(length > 0);
                 payload.ignored_bytes = length;
             }
             _ => payload.ignored_bytes = length,
@@ -185,6 +197,11 @@ struct FieldCounter {
     string_bytes: usize,
     /// The position of the next bits, while an integer is unfinished.
     shift: Option<u32>,
+    has_begun: bool,
+    /// True if the client has set the size of the compression table to 0, in any block so far.
+    is_table_off: bool,
+    /// True if this block has added a field to that table.
+    has_indexed: bool,
 }
 
 impl FieldCounter {
@@ -226,6 +243,14 @@ impl FieldCounter {
             0x20..0x40 => (0x1f, false),
             0..0x20 => (0x0f, true),
         };
+        match byte {
+            // The decoder is certain to obey only a change of size that comes first in its block.
+            0x20 => self.is_table_off |= !self.has_begun,
+            0x21..0x40 => self.is_table_off = false,
+            0x40..0x80 => self.has_indexed |= !self.is_table_off,
+            _ => {}
+        }
+        self.has_begun = true;
         if is_literal {
             self.strings = if byte & mask == 0 { 2 } else { 1 };
         }

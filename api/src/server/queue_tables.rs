@@ -1,5 +1,6 @@
 //! Charges a peer for the tables in which the HTTP/2 library queues a connection's frames and
-//! streams. An entry is far larger than a small frame, and the tables never shrink.
+//! streams. An entry is far larger than a small frame, and the tables never shrink. An open request
+//! or a field in the compression table can also keep the buffers of earlier heads alive.
 //!
 //! Invariant: the largest size that the tables may have reached stays charged until the connection
 //! closes. It is charged before the library sees the frames. A frame that no request reads counts
@@ -16,11 +17,17 @@ use crate::client_connection::ClientConnection;
 /// The estimated memory for one queued DATA frame.
 const FRAME_BYTES: usize = 288;
 /// The estimated memory for one open stream, with its entries for the heads and the response.
-const STREAM_BYTES: usize = 1_280;
+const STREAM_BYTES: usize = 2_048;
+/// The size of the buffers for each byte that the decoder of heads has read.
+const BUFFER_FACTOR: usize = 3;
+/// The size of a head whose buffers are covered by the charge for its request.
+const BLOCK_BYTES_FREE: usize = 8 * 1024;
 /// The size that is not charged, because the limit on connections already bounds it.
 const BYTES_FREE: usize = 32 * 1024;
-/// The size that flow control and the library's own limit on small frames keep the tables below.
-const BYTES_MAX: usize = 4 << 20;
+/// The numbers of entries that flow control and the library's own limits keep the tables below.
+const ENTRIES_MAX: TableEntries = TableEntries { frames: 8_192, streams: 256 };
+/// The size of the buffers that a full compression table can keep.
+const INDEXED_BYTES_MAX: usize = 48 << 20;
 
 /// A number of entries in the tables.
 #[derive(Clone, Copy, Debug, Default)]
@@ -28,6 +35,17 @@ pub(super) struct TableEntries {
     /// The DATA frames that are not empty.
     pub(super) frames: usize,
     pub(super) streams: usize,
+}
+
+/// Everything that a client has ever sent on a connection, as far as the library may keep it.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Arrivals {
+    pub(super) entries: TableEntries,
+    /// The size of the largest header block.
+    pub(super) block_bytes_max: usize,
+    /// The bytes up to the last block that added to the compression table. The server asks clients
+    /// to turn that table off, so normally these are only their first requests.
+    pub(super) indexed_bytes: usize,
 }
 
 /// The charge of one connection.
@@ -52,13 +70,17 @@ impl QueueTables {
         Self { budget, network, client, activity, peak_bytes: BYTES_FREE, permit: None }
     }
 
-    /// Raises the charge if necessary, given all entries that have ever arrived.
-    pub(super) fn charge(&mut self, arrived: TableEntries) -> io::Result<()> {
-        let left = self.activity.left_tables();
-        let bytes = arrived.frames.saturating_sub(left.frames) * FRAME_BYTES
-            + arrived.streams.saturating_sub(left.streams) * STREAM_BYTES;
-        if bytes.min(BYTES_MAX) > self.peak_bytes {
-            (self.peak_bytes, self.permit) = (bytes.next_power_of_two().min(BYTES_MAX), None);
+    /// Raises the charge if necessary.
+    pub(super) fn charge(&mut self, arrived: Arrivals) -> io::Result<()> {
+        let (entries, left) = (arrived.entries, self.activity.left_tables());
+        let frames = entries.frames.saturating_sub(left.frames).min(ENTRIES_MAX.frames);
+        let streams = entries.streams.saturating_sub(left.streams).min(ENTRIES_MAX.streams);
+        let head_bytes = BUFFER_FACTOR * arrived.block_bytes_max.saturating_sub(BLOCK_BYTES_FREE);
+        let bytes = frames * FRAME_BYTES
+            + streams * (STREAM_BYTES + head_bytes)
+            + arrived.indexed_bytes.saturating_mul(BUFFER_FACTOR).min(INDEXED_BYTES_MAX);
+        if bytes > self.peak_bytes {
+            (self.peak_bytes, self.permit) = (bytes.next_power_of_two(), None);
             let permit = self.budget.try_take_or_reclaim(&self.network, self.peak_bytes);
             let permit = permit.ok_or(io::ErrorKind::OutOfMemory)?;
             self.permit = Some(permit.lent_to(Some(&self.client)));

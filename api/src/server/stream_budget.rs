@@ -15,6 +15,7 @@ use http::{StatusCode, Version};
 use tower::ServiceExt;
 
 use super::read_pacer::ReadPacer;
+use super::unsent_pieces;
 use crate::budget::{Budget, network_of};
 use crate::limits;
 use crate::rest::charged_response::hold_until_sent;
@@ -50,7 +51,9 @@ pub(super) async fn answer_within(
     let permit = permit.lent_to(request.extensions().get());
     let pacer = request.extensions().get::<Arc<ReadPacer>>().cloned();
     let Ok(response) = match pacer.filter(|_| request.version() == Version::HTTP_2) {
-        Some(pacer) => Box::pin(pacer.run_stream(router.oneshot(request))).await,
+        Some(pacer) => {
+            Box::pin(pacer.run_stream(router.oneshot(request))).await.map(unsent_pieces::limit)
+        }
         None => router.oneshot(request).await,
     };
     hold_until_sent(response, permit)
