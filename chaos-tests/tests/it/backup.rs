@@ -4,13 +4,16 @@
 use std::fs;
 use std::time::Duration;
 
-use serde_json::Value;
+use reqwest::Method;
+use serde_json::{Value, json};
 use skep_chaos_tests::client::Outcome;
 use skep_chaos_tests::content::random_bytes;
 use skep_chaos_tests::manual_cluster::ManualCluster;
 use skep_chaos_tests::oracle::Oracle;
 use skep_chaos_tests::processes::{CommandOutput, skep_for};
 use skep_chaos_tests::wait::wait_for;
+
+use crate::resumable::accepted;
 
 const LIMIT: Duration = Duration::from_secs(180);
 const DELETED: &str = "/common-files/deleted";
@@ -92,6 +95,7 @@ async fn a_cluster_is_restored_from_its_disks_and_an_old_backup() {
     }
     store(&mut Oracle::default(), &cluster, DELETED, 300_000).await;
     fs::write(cluster.root().join("sheet"), succeeds(&cluster, 0, "key export").await).unwrap();
+    let job = queue_copy(&cluster).await;
     back_up_during_writes(&cluster).await;
     refused(&cluster, 0, "backup @backup", "is not empty");
     refused(&cluster, 0, "restore-cluster @backup --prepare", "in use");
@@ -124,8 +128,28 @@ async fn a_cluster_is_restored_from_its_disks_and_an_old_backup() {
         let is_paused = workers.lines().any(|row| row.contains(name) && row.contains("paused"));
         assert!(is_paused, "{name}: {workers}");
     }
+    assert_job_fails(&cluster, &job).await;
     cluster.kill(2);
     oracle.check(&cluster.client(1)).await;
+}
+
+/// Queues a job that does not start before the backup, and returns its id.
+async fn queue_copy(cluster: &ManualCluster) -> Value {
+    succeeds(cluster, 0, "worker pause jobs").await;
+    let copy = json!({"nodes": ["common-files/4000-0"], "target": "personal-files/copy"});
+    let request = cluster.client(0).request(Method::PUT, "/a/jobs/user/copy");
+    accepted(request.json(&json!({"JsonParameters": copy.to_string()}))).await["JobUuid"].take()
+}
+
+/// Checks that the job does not run, because a later snapshot could hold a part of its work.
+async fn assert_job_fails(cluster: &ManualCluster, job: &Value) {
+    succeeds(cluster, 0, "worker resume jobs").await;
+    wait_for("the job to fail", LIMIT, async || {
+        let request = cluster.client(0).request(Method::POST, "/a/jobs/user");
+        let jobs = accepted(request.json(&json!({"JobIDs": [job]}))).await.to_string();
+        if jobs.contains("was recovered") { Ok(()) } else { Err(jobs) }
+    })
+    .await;
 }
 
 async fn back_up_during_writes(cluster: &ManualCluster) {

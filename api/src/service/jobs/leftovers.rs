@@ -46,9 +46,11 @@ pub(super) async fn delete(service: &Service, id: RecordId) -> Result<(), Failur
         return Ok(());
     };
     // A job saves its position before it creates any hidden entry, so the position tells whether
-    // there can be leftovers.
+    // there can be leftovers, unless a recovery has lost it.
     let position = JobPosition::parse(&job.position_json).unwrap_or_default();
-    if !position.is_started() {
+    let is_recovered =
+        view.group(GroupId::SYSTEM)?.is_some_and(|it| it.generation > job.generation);
+    if !position.is_started() && !is_recovered {
         return Ok(());
     }
     let item = position.item;

@@ -3,6 +3,9 @@
 //! A recovery can lose acknowledged steps, but the job's position is stored in the system group and
 //! still counts them. Invariant: a job neither removes a source nor ends as done if one of its
 //! groups has a newer generation than when the job first used it.
+//!
+//! A recovery of the system group, or the restore of a backup, can instead lose the position of a
+//! job whose staged entries survive. So the job also fails if it is older than that.
 
 use skep_placement::ids::GroupId;
 
@@ -21,9 +24,10 @@ pub(super) async fn note(
     for group in groups {
         position.generations.entry(group.0).or_insert(generation(*group)?);
     }
-    for (group, first) in &position.generations {
+    let created = (&GroupId::SYSTEM.0, &running.job.generation);
+    for (group, first) in position.generations.iter().chain([created]) {
         if generation(GroupId(*group))? > *first {
-            let why = "a datasource was recovered during this job, so items may be missing or \
+            let why = "the metadata was recovered during this job, so items may be missing or \
                        outdated at the target; compare it with the source";
             return Err(Failure::new(ErrorCode::Conflict, why));
         }

@@ -171,6 +171,7 @@ impl<'a> StagedCopy<'a> {
         }
         // The folders above the target may have been replaced while the copy was staged.
         self.endpoints.check_return(self.running).await?;
+        super::recoveries::check(self.running).await?;
         self.link(position, seen).await
     }
 

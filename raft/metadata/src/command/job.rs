@@ -3,9 +3,9 @@
 //! Invariant: each claim increments the lease number, and only the holder of the highest number can
 //! update the job. If two nodes believe that they own a job, one is rejected.
 
-use skep_placement::ids::Stamp;
+use skep_placement::ids::{GroupId, Stamp};
 
-use crate::keys::{JobByStateKey, JobKey};
+use crate::keys::{GroupKey, JobByStateKey, JobKey};
 use crate::state::rejection::{Stop, id, invalid, refuse, required, text};
 use crate::state::transaction::Transaction;
 use crate::state::{limits, read};
@@ -53,6 +53,7 @@ pub(super) fn create(transaction: &mut Transaction<'_>, command: &CreateJob) -> 
         mark_repeated(transaction, &given.repeats)?;
     }
     let stamp = transaction.stamp();
+    let system = transaction.get(&GroupKey { group: GroupId::SYSTEM })?;
     let mut job = JobRecord {
         id: given.id.clone(),
         name: given.name.clone(),
@@ -71,6 +72,7 @@ pub(super) fn create(transaction: &mut Transaction<'_>, command: &CreateJob) -> 
         user_revision: given.user_revision,
         account: transaction.account_bytes(),
         repeats: given.repeats.clone(),
+        generation: system.map_or(0, |system| system.generation),
         ..JobRecord::default()
     };
     log(transaction, &mut job, JobEventKind::Queued);
