@@ -3,8 +3,8 @@
 //! Groups have separate logs, so their snapshots are taken moments apart. That matters only for
 //! operations that span several groups: changes of rights, new datasources, and moves between
 //! datasources. Invariant: the snapshots are consistent with each other if the system group's is
-//! the oldest, and its *fingerprint* is the same before and after all of them. The order keeps out
-//! newer shares and workspaces. The fingerprint changes with the other operations.
+//! the oldest, and its revision of rights and its *fingerprint* are the same before and after all
+//! of them. The order keeps out newer shares and workspaces. The fingerprint covers the moves.
 
 use std::ops::Bound;
 
@@ -52,7 +52,8 @@ impl AdminParts {
         let plan = move || -> Result<_, StateError> {
             let groups = sources(&call.view, node)?;
             let fingerprint = fingerprint(&call.view, now_micros)?;
-            Ok(PlanBackupReply { cluster, groups, fingerprint })
+            let rights_revision = call.view.rights_revision()?;
+            Ok(PlanBackupReply { cluster, groups, fingerprint, rights_revision })
         };
         spawn_blocking(plan).await.map_err(internal)?.map_err(internal)
     }
@@ -76,7 +77,6 @@ fn sources(view: &SystemView, own: NodeId) -> Result<Vec<BackupSource>, StateErr
 fn fingerprint(view: &SystemView, now_micros: u64) -> Result<Option<Bytes>, StateError> {
     let Some(switch_overs) = switch_overs(view, now_micros)? else { return Ok(None) };
     let mut digest = ring::digest::Context::new(&ring::digest::SHA256);
-    digest.update(&view.rights_revision()?.to_be_bytes());
     for group in view.groups()? {
         digest.update(&group.generation.to_be_bytes());
     }

@@ -75,13 +75,15 @@ async fn take_snapshots(config: &Config) -> Result<(PlanBackupReply, Vec<HeldSna
     let (started, mut hold_moves) = (Instant::now(), false);
     while started.elapsed() < SNAPSHOTS_WAIT_MAX {
         let before = plan(PlanBackupRequest { hold_moves }).await?;
-        if before.fingerprint.is_some() {
+        hold_moves = before.fingerprint.is_none();
+        if !hold_moves {
             let taken = hold_all(config, &before.groups).await?;
-            if plan(PlanBackupRequest::default()).await?.fingerprint == before.fingerprint {
+            let after = plan(PlanBackupRequest::default()).await?;
+            hold_moves = after.fingerprint != before.fingerprint;
+            if !hold_moves && after.rights_revision == before.rights_revision {
                 return Ok((before, taken));
             }
         }
-        hold_moves = true;
         tokio::time::sleep(RETRY_PAUSE).await;
     }
     Err(CliError::failed(
