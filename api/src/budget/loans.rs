@@ -19,6 +19,8 @@ use crate::client_connection::ClientConnection;
 /// The number of grace periods after which a loan is overdue even though its connection repays
 /// others. One busy HTTP/2 stream could otherwise protect many stalled ones forever.
 const GRACE_PERIODS_MAX: u32 = 12;
+/// A newcomer can reclaim the budget's total divided by this number, if that is more than modest.
+const NEWCOMER_DIVISOR: usize = 16;
 
 #[derive(Clone)]
 pub(super) struct Loan<K> {
@@ -109,12 +111,13 @@ impl<K: Clone + Eq + Hash> Ledger<K> {
 
     /// Closes connections until the request is admitted. Returns false if that is not possible.
     ///
-    /// A newcomer takes from anybody who has more. Others take only from much larger holders, so
-    /// that equals do not cut each other off.
+    /// A newcomer that asks for little takes from anybody who has more. Others take only from much
+    /// larger holders, so that equals do not cut each other off.
     pub(super) fn reclaim(&mut self, part: usize, holder: &K, units: usize, age: Duration) -> bool {
         let held = self.held_by(part, holder);
-        let floor =
-            if self.is_newcomer(part, holder, units) { held } else { GREED * (held + units) };
+        let is_little = units <= self.modest.max(self.total / NEWCOMER_DIVISOR);
+        let is_favoured = is_little && self.is_newcomer(part, holder, units);
+        let floor = if is_favoured { held } else { GREED.saturating_mul(held + units) };
         while !self.admits(part, holder, units) {
             let Some(victim) = self.victim(part, floor, age) else { return false };
             let loans = self.parts[part].loans.extract_if(.., |_, loan| loan.connection == victim);
@@ -158,6 +161,16 @@ mod tests {
         let connection = ClientConnection::default();
         let permit = budget.try_take(&holder, units).expect("free").lent_to(Some(&connection));
         (connection, permit)
+    }
+
+    #[test]
+    fn a_huge_request_closes_no_connection() {
+        let budget = Budget::new(1_000, 10);
+        let loans = [1, 2].map(|holder| lend(&budget, holder, 100));
+        for units in [700, 2_000] {
+            assert!(budget.try_take_or_reclaim(&3, units).is_none());
+        }
+        assert!(loans.iter().all(|loan| !loan.0.evicted().is_cancelled()));
     }
 
     #[test]

@@ -96,18 +96,13 @@ impl ConnectionHandler {
         let Self { protocols, router, head_wait, streams, ending, trusted_proxies, .. } = self;
         let timeouts = ProgressTimeouts { idle: head_wait, open: limits::REQUEST_SILENCE };
         let activity = Arc::new(Activity::new(timeouts));
-        let stream = HeaderGuard::new(
-            stream,
-            streams.clone(),
-            remote.ip(),
-            Arc::clone(&pacer),
-            Arc::clone(&activity),
-        );
+        let (paced, counted) = (Arc::clone(&pacer), Arc::clone(&activity));
+        let stream = HeaderGuard::new(stream, streams.clone(), remote.ip(), paced, counted);
         let unsent = stream.unsent_heads();
         let (stream, fragments) = FragmentScanner::new(stream);
         let unread = UnreadBytes::new(streams.clone(), remote.ip(), client.clone());
         let (watcher, paced) = (unread.clone(), Arc::clone(&pacer));
-        let first_request = CancellationToken::new();
+        let (first_request, closing) = (CancellationToken::new(), CancellationToken::new());
         let (first, counted) = (first_request.clone(), Arc::clone(&activity));
         let service = hyper::service::service_fn(move |mut request: http::Request<Incoming>| {
             first.cancel();
@@ -146,7 +141,6 @@ impl ConnectionHandler {
             }
         });
         let stream = WriteTimeout::new(stream, limits::SEND_WAIT, Arc::clone(&activity));
-        let closing = CancellationToken::new();
         let mut connection = pin!(protocols.serve(stream, service, &closing));
         // Poll the timers first. A busy connection uses up the task's time slice, so they might
         // otherwise never fire.

@@ -26,8 +26,8 @@ const BLOCK_BYTES_FREE: usize = 8 * 1024;
 const BYTES_FREE: usize = 32 * 1024;
 /// The numbers of entries that flow control and the library's own limits keep the tables below.
 const ENTRIES_MAX: TableEntries = TableEntries { frames: 8_192, streams: 256 };
-/// The size of the buffers that a full compression table can keep.
-const INDEXED_BYTES_MAX: usize = 48 << 20;
+/// The estimate beyond which the connection is closed. No ordinary client gets there.
+const BYTES_MAX: usize = 4 << 20;
 
 /// A number of entries in the tables.
 #[derive(Clone, Copy, Debug, Default)]
@@ -54,9 +54,9 @@ pub(super) struct QueueTables {
     network: IpAddr,
     client: ClientConnection,
     activity: Arc<Activity>,
-    /// The largest estimate so far, rounded up as the tables grow.
+    /// The largest estimate so far, rounded up as the tables grow. It doubles with each permit.
     peak_bytes: usize,
-    permit: Option<BudgetPermit<IpAddr>>,
+    permits: Vec<BudgetPermit<IpAddr>>,
 }
 
 impl QueueTables {
@@ -67,7 +67,7 @@ impl QueueTables {
         activity: Arc<Activity>,
     ) -> Self {
         let network = network_of(peer);
-        Self { budget, network, client, activity, peak_bytes: BYTES_FREE, permit: None }
+        Self { budget, network, client, activity, peak_bytes: BYTES_FREE, permits: Vec::new() }
     }
 
     /// Raises the charge if necessary.
@@ -76,14 +76,16 @@ impl QueueTables {
         let frames = entries.frames.saturating_sub(left.frames).min(ENTRIES_MAX.frames);
         let streams = entries.streams.saturating_sub(left.streams).min(ENTRIES_MAX.streams);
         let head_bytes = BUFFER_FACTOR * arrived.block_bytes_max.saturating_sub(BLOCK_BYTES_FREE);
-        let bytes = frames * FRAME_BYTES
-            + streams * (STREAM_BYTES + head_bytes)
-            + arrived.indexed_bytes.saturating_mul(BUFFER_FACTOR).min(INDEXED_BYTES_MAX);
-        if bytes > self.peak_bytes {
-            (self.peak_bytes, self.permit) = (bytes.next_power_of_two(), None);
+        let bytes = (frames * FRAME_BYTES + streams * (STREAM_BYTES + head_bytes))
+            .saturating_add(arrived.indexed_bytes.saturating_mul(BUFFER_FACTOR));
+        if bytes > BYTES_MAX {
+            return Err(io::ErrorKind::OutOfMemory.into());
+        }
+        while bytes > self.peak_bytes {
             let permit = self.budget.try_take_or_reclaim(&self.network, self.peak_bytes);
             let permit = permit.ok_or(io::ErrorKind::OutOfMemory)?;
-            self.permit = Some(permit.lent_to(Some(&self.client)));
+            self.permits.push(permit.lent_to(Some(&self.client)));
+            self.peak_bytes *= 2;
         }
         Ok(())
     }
