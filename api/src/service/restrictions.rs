@@ -178,7 +178,8 @@ pub(super) fn confine_notes(
 ) -> Result<(), Failure> {
     if source.home().is_some() {
         let restrictions = command.restrictions.get_or_insert_default();
-        restrictions.namespaces = rights::restrictions(view)?.namespaces;
+        let all = rights::restrictions(view)?;
+        (restrictions.namespaces, restrictions.opening) = (all.namespaces, all.opening);
         restrictions.source_home = Some(source.root());
     }
     Ok(())

@@ -154,7 +154,7 @@ fn save_into(
     }
     // The source file stays in the history or in a bin, with the same content as the target. Give
     // it the target's notes that policies test, so that the same policies protect it.
-    replacement::carry_notes(transaction, saved.entry, source.entry)?;
+    replacement::add_restricting_notes(transaction, saved.entry, source.entry)?;
     transaction.as_source(|transaction| remove_saved(transaction, source, bin_of(command)))?;
     origin::add(transaction, source, &saved)?;
     let shown = entry::show(transaction.state(), &saved, false)?;

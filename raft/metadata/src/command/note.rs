@@ -151,7 +151,26 @@ pub(super) fn copy(
     source: EntryId,
     copy: EntryId,
 ) -> Result<(), StateError> {
-    let notes = of_entry(transaction, source)?;
+    copy_except(transaction, (source, copy), &[])
+}
+
+/// Like [`copy`], for a file with contents of its own. It gets no note that could open those.
+pub(super) fn copy_into_existing(
+    transaction: &mut Transaction<'_>,
+    source: EntryId,
+    file: EntryId,
+) -> Result<(), StateError> {
+    let opening = transaction.restrictions().opening.clone();
+    copy_except(transaction, (source, file), &opening)
+}
+
+fn copy_except(
+    transaction: &mut Transaction<'_>,
+    (source, copy): (EntryId, EntryId),
+    left_out: &[String],
+) -> Result<(), StateError> {
+    let mut notes = of_entry(transaction, source)?;
+    notes.retain(|(key, _)| !left_out.contains(&key.namespace.0));
     let has_left = !notes.is_empty() && has_left_home(transaction, source)?;
     for (key, mut note) in notes {
         if has_left && !transaction.restrictions().namespaces.contains(&key.namespace.0) {

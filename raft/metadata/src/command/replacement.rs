@@ -183,16 +183,42 @@ pub(super) fn add_as_version(
 
 /// Copies notes when a content moves from one file into another, so that the security policies that
 /// test those notes still apply. Rejects the command if `into` has a different value for such a
-/// note.
+/// note, or lacks one that could open its other versions.
 pub(super) fn carry_notes(
     transaction: &mut Transaction<'_>,
     from: EntryId,
     into: EntryId,
 ) -> Result<(), Stop> {
-    if Replacement::Copy(into).lacks_note(transaction, from)? {
-        note::copy(transaction, from, into)?;
-    }
+    add_restricting_notes(transaction, from, into)?;
     if Replacement::Copy(into).lacks_note(transaction, from)? { Err(refusal()) } else { Ok(()) }
+}
+
+/// Gives `into` the notes of `from` if it lacks a tested one, except for those that could open it.
+pub(super) fn add_restricting_notes(
+    transaction: &mut Transaction<'_>,
+    from: EntryId,
+    into: EntryId,
+) -> Result<(), StateError> {
+    if Replacement::Copy(into).lacks_note(transaction, from)? {
+        note::copy_into_existing(transaction, from, into)?;
+    }
+    Ok(())
+}
+
+/// Like [`carry_notes`], for a restore. Nobody has chosen `into` for this content, so the command
+/// is also rejected if a note of `into` could open it.
+pub(super) fn carry_restored_notes(
+    transaction: &mut Transaction<'_>,
+    from: EntryId,
+    into: EntryId,
+) -> Result<(), Stop> {
+    for namespace in &transaction.restrictions().opening {
+        let key = |entry| EntryMetaKey { entry, namespace: TrailingName(namespace.clone()) };
+        if transaction.get(&key(into))?.is_some() && transaction.get(&key(from))?.is_none() {
+            return Err(refusal());
+        }
+    }
+    carry_notes(transaction, from, into)
 }
 
 /// Returns the rejection of an overwrite that would lift a restriction.

@@ -14,7 +14,7 @@ use crate::state::rejection::{Stop, id, refuse, text};
 use crate::state::rights::bits;
 use crate::state::transaction::{Transaction, take, take_saturating};
 use crate::state::tree::{self, Parents};
-use crate::state::{content, entry, history, limits, lineage, lock, precondition, read};
+use crate::state::{content, entry, history, limits, lock, precondition, read};
 use crate::store::StateError;
 use crate::wire::meta::v1::{
     ChangeKind, CurrentRecord, DeleteVersion, DescribeVersion, Done, RejectionCode, UseVersion,
@@ -71,8 +71,8 @@ pub(super) fn use_again(
         if created {
             note::copy(transaction, source, located.entry)?;
             reach::origin::inherit_from(transaction, &target.folder, &located, source)?;
-        } else if !lineage::are_related(&source.0, &located.entry.0) {
-            replacement::carry_notes(transaction, source, located.entry)?;
+        } else if source != located.entry {
+            replacement::carry_restored_notes(transaction, source, located.entry)?;
         }
     }
     let shown = entry::show(transaction.state(), &located, false)?;

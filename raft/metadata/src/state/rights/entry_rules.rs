@@ -87,6 +87,11 @@ pub(crate) fn record_passes(
     Ok(true)
 }
 
+/// Returns true if a file without any note passes a test on notes.
+pub(super) fn passes_without_note(test: &EntryTest) -> bool {
+    TestedFile::default().passes(test)
+}
+
 /// Returns true if one of the tests is about the kind of entry, and folders pass it.
 pub(super) fn covers_folders(tests: &[EntryTest]) -> bool {
     let folder = TestedFile { kind: EntryKind::Folder, ..TestedFile::default() };

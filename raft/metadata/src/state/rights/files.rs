@@ -302,7 +302,8 @@ pub fn restrictions(view: &SystemView) -> Result<Restrictions, StateError> {
     let rules = Rules::of(view)?;
     let mut entries = cache::restricted_by_grants(view)?.to_vec();
     entries.extend(rules.folders().map(bytes_of));
-    Ok(Restrictions { entries, namespaces: rules.tested_namespaces(), ..Restrictions::default() })
+    let (namespaces, opening) = (rules.tested_namespaces(), rules.opening_namespaces());
+    Ok(Restrictions { entries, namespaces, opening, ..Restrictions::default() })
 }
 
 /// Returns the entries on which a row of a grant gives a right to a user, or to the owner of an

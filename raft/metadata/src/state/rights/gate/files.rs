@@ -9,6 +9,7 @@ use skep_placement::ids::EntryId;
 use super::rule::Rule;
 use super::{Asking, Person, Rules};
 use crate::state::rights::bits::{ADD, CHANGE, DOWNLOAD, READ, REMOVE};
+use crate::state::rights::entry_rules::passes_without_note;
 use crate::wire::meta::v1::{EntryProperty, EntryRule, EntryTest};
 
 /// The actions that rules can name, and the rights that they stand for.
@@ -77,6 +78,17 @@ impl Rules {
         let tests = self.files.iter().flat_map(|rule| &rule.entry_tests);
         let tests = tests.filter(|test| test.property() == EntryProperty::Note);
         tests.map(|test| test.namespace.clone()).collect::<BTreeSet<_>>().into_iter().collect()
+    }
+
+    /// Returns the namespaces in which a note can open a file, as in "only files tagged public".
+    pub(crate) fn opening_namespaces(&self) -> Vec<String> {
+        let mut opening = BTreeSet::new();
+        for rule in &self.files {
+            let tests = rule.entry_tests.iter().filter(|it| it.property() == EntryProperty::Note);
+            let tests = tests.filter(|test| passes_without_note(test) != rule.allows);
+            opening.extend(tests.map(|test| test.namespace.clone()));
+        }
+        opening.into_iter().collect()
     }
 
     /// Returns true if a rule that can deny access to files names `one`, but not `other`.
