@@ -5,8 +5,8 @@
 //!
 //! - Every acknowledged write survives a crash or power cut.
 //! - Corruption is reported as an error and never skipped. There is one exception: until a later
-//!   batch is durable, corruption of the newest batch looks like a torn tail. Batches that contain
-//!   a vote are therefore written twice.
+//!   batch is durable, corruption of the newest batch looks like a torn tail. So does the loss of
+//!   the newest segment's whole end. Batches that contain a vote are written twice.
 //!
 //! The [`writer`] makes one batch durable at a time, and [`recovery`] decides which batches are
 //! valid. Every startup creates a new [`segment`] that repeats the last valid batch. These rules

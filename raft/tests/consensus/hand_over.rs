@@ -1,6 +1,8 @@
-//! Tests the requests that are in flight while the leadership of a group is transferred.
+//! Tests transfers of leadership: the requests in flight, and a successor that has lost entries.
 
 use std::cell::Cell;
+use std::path::Path;
+use std::process::Command;
 
 use futures_util::future::{join, join_all};
 use skep_placement::ids::NodeId;
@@ -11,7 +13,7 @@ use skep_raft::wire::raft::v1::metadata_client::MetadataClient;
 use tokio::time::Instant;
 
 use crate::envelope;
-use crate::harness::{Cluster, DATA, Node, Settings, has_folder, later};
+use crate::harness::{Cluster, DATA, Node, Settings, has_folder, later, make_folder, until};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn reads_do_not_wait_for_a_timeout_during_a_transfer() {
@@ -40,5 +42,38 @@ async fn reads_do_not_wait_for_a_timeout_during_a_transfer() {
     join(join_all(cluster.nodes.values().map(read)), transfer).await;
     // A busy machine can hold up the read of each node once.
     assert!(stalled.get() <= 3, "{} reads stalled", stalled.get());
+    cluster.close().await;
+}
+
+/// Makes a folder an exact copy of another.
+fn replace_folder(folder: &Path, by: &Path) {
+    std::fs::remove_dir_all(folder).unwrap();
+    assert!(Command::new("cp").arg("-a").arg(by).arg(folder).status().unwrap().success());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_follower_that_has_lost_the_end_of_its_log_catches_up() {
+    let mut cluster = Cluster::grown(3, Settings::default()).await;
+    let (leader, older) = (cluster.leader(DATA).await, tempfile::tempdir().unwrap());
+    let follower = NodeId(leader.0 % 3 + 1);
+    let stopped = cluster.kill(follower).await;
+    replace_folder(older.path(), stopped.folder());
+    cluster.restart(stopped).await;
+    for number in 1..10 {
+        let name = format!("folder-{number}");
+        make_folder(cluster.node(leader.0), &name, number, later()).await.expect("a write");
+    }
+    let has_caught_up = async |cluster: &Cluster| {
+        let applied =
+            async |node: NodeId| Some(cluster.node(node.0).replica(DATA).await?.applied_index);
+        let wanted = applied(leader).await;
+        until("the follower catches up", || async { applied(follower).await >= wanted }).await;
+    };
+    has_caught_up(&cluster).await;
+
+    let stopped = cluster.kill(follower).await;
+    replace_folder(stopped.folder(), older.path());
+    cluster.restart(stopped).await;
+    has_caught_up(&cluster).await;
     cluster.close().await;
 }

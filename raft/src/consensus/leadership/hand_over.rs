@@ -1,6 +1,7 @@
 //! Transfers a group's leadership to another voter, when a node is drained, its clock is off or its
 //! disk is nearly full.
 
+use openraft::async_runtime::watch::WatchReceiver;
 use skep_placement::ids::NodeId;
 
 use crate::consensus::limits;
@@ -47,17 +48,31 @@ pub(crate) async fn hand_over(
     else {
         return HandOver::NoSuccessor;
     };
+    let vote = || replica.raft.metrics().borrow_watched().vote;
+    let before = vote();
     replica.timeline.begin_hand_over(reason);
-    if replica.raft.trigger().transfer_leader(chosen).await.is_err() {
-        return HandOver::NotTaken;
+    if transfer(replica, chosen).await {
+        return HandOver::Done;
+    }
+    // A transfer cannot be undone, and the group serves nobody until it has another leader. If no
+    // election has begun, even a voter that is not fit is better than that.
+    let others = seen.membership.voter_ids().filter(|it| ![replica.id.0, chosen].contains(it));
+    let other = others.min_by_key(|voter| successor(*voter).behind.unwrap_or(u64::MAX));
+    if let Some(other) = other.filter(|_| vote() == before) {
+        tracing::warn!(group = %replica.group, "a voter did not take over, so another is asked");
+        transfer(replica, other).await;
+    }
+    HandOver::NotTaken
+}
+
+/// Asks a voter to take over. Returns true if another replica leads before the deadline.
+async fn transfer(replica: &Replica, voter: u64) -> bool {
+    if replica.raft.trigger().transfer_leader(voter).await.is_err() {
+        return false;
     }
     let led_by_another = |metrics: &openraft::RaftMetrics<crate::types::TypeConfig>| {
         metrics.current_leader.is_some_and(|leader| leader != replica.id.0)
     };
-    let waited = replica
-        .raft
-        .wait(Some(limits::HAND_OVER_DEADLINE))
-        .metrics(led_by_another, "leadership is handed over")
-        .await;
-    if waited.is_ok() { HandOver::Done } else { HandOver::NotTaken }
+    let wait = replica.raft.wait(Some(limits::HAND_OVER_DEADLINE));
+    wait.metrics(led_by_another, "leadership is handed over").await.is_ok()
 }

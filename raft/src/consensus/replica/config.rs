@@ -24,7 +24,9 @@ pub(crate) fn config(
         election_timeout_min,
         election_timeout_max,
         enable_pre_vote: Some(true),
-        allow_log_reversion: Some(false),
+        // A disk that has lost the end of its log looks like a torn write, so its replica keeps its
+        // id. Refusing to send the entries again would protect nothing: any later leader does so.
+        allow_log_reversion: Some(true),
         // A restarted leader must win a new election: its followers may have moved on without it.
         enable_leader_restore: Some(false),
         snapshot_policy: SnapshotPolicy::Never,
@@ -96,7 +98,7 @@ mod tests {
         );
         assert_eq!(
             (config.enable_pre_vote, config.allow_log_reversion),
-            (Some(true), Some(false)),
+            (Some(true), Some(true)),
             "elections"
         );
         assert_eq!(config.snapshot_policy, SnapshotPolicy::Never, "snapshots");
