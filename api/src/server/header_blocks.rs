@@ -57,6 +57,9 @@ pub(super) struct HeaderBlocks {
 struct FramePayload {
     has_pad_length: bool,
     priority_bytes: usize,
+    /// The bytes of the priority that have arrived.
+    priority: u64,
+    stream: u32,
     block_bytes: usize,
     ignored_bytes: usize,
     ends_block: bool,
@@ -145,7 +148,7 @@ impl HeaderBlocks {
                 (self.is_continued, payload.ends_block) = (!ends_block, ends_block);
                 payload.has_pad_length = flags & FLAG_PADDED != 0;
                 if flags & FLAG_PRIORITY != 0 {
-                    payload.priority_bytes = PRIORITY_BYTES;
+                    (payload.priority_bytes, payload.stream) = (PRIORITY_BYTES, stream);
                 }
                 let prefix = usize::from(payload.has_pad_length) + payload.priority_bytes;
                 payload.block_bytes = length.checked_sub(prefix).ok_or(BlockRefused::Malformed)?;
@@ -175,7 +178,15 @@ impl FramePayload {
             self.block_bytes = rest.ok_or(BlockRefused::Malformed)?;
             Ok(1)
         } else if self.priority_bytes > 0 {
-            Ok(consume(&mut self.priority_bytes, bytes))
+            self.priority = self.priority << 8 | bytes.first().copied().map_or(0, u64::from);
+            self.priority_bytes -= 1;
+            // If a stream depends on itself, the library skips its block but keeps the connection.
+            // Its decoder and this scanner would then disagree.
+            let dependency = self.priority >> 8 & u64::from(u32::MAX >> 1);
+            if self.priority_bytes == 0 && dependency == u64::from(self.stream) {
+                return Err(BlockRefused::Malformed);
+            }
+            Ok(1)
         } else if self.block_bytes > 0 {
             let used = consume(&mut self.block_bytes, bytes);
             fields.scan(&bytes[..used]).map(|()| used)
@@ -286,6 +297,13 @@ pub(super) mod tests {
         let result = bytes.chunks(1).try_for_each(|byte| blocks.scan(byte));
         assert_eq!(HeaderBlocks::default().scan(&bytes), result, "pieces do not matter");
         result
+    }
+
+    #[test]
+    fn a_stream_must_not_depend_on_itself() {
+        for (dependency, expected) in [(1, Ok(())), (3, Err(BlockRefused::Malformed))] {
+            assert_eq!(scan(&[frame(1, 0x25, 3, &[0x80, 0, 0, dependency, 16, 0x20])]), expected);
+        }
     }
 
     #[test]
