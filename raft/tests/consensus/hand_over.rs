@@ -47,8 +47,9 @@ async fn reads_do_not_wait_for_a_timeout_during_a_transfer() {
 
 /// Makes a folder an exact copy of another.
 fn replace_folder(folder: &Path, by: &Path) {
-    std::fs::remove_dir_all(folder).unwrap();
-    assert!(Command::new("cp").arg("-a").arg(by).arg(folder).status().unwrap().success());
+    std::fs::remove_dir_all(folder).expect("the folder is ours");
+    let copied = Command::new("cp").arg("-a").arg(by).arg(folder).status().expect("cp exists");
+    assert!(copied.success(), "the copy failed");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
