@@ -81,3 +81,14 @@ async fn a_restored_content_brings_its_note_into_a_file_of_the_same_lineage() {
     office.play(&office.bob, "GET ~/d/f.txt 404").await;
     office.node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_note_that_opens_nothing_still_follows_a_content() {
+    let office = only_public(&["common-files/open.txt", "common-files/secret.txt"]).await;
+    office.classify("secret.txt", "secret").await;
+    office.set(&office.admin.id, "deny", "common-files/open.txt").await;
+    office.play(&office.ana, "COPY ~/secret.txt ~/open.txt 204").await;
+    let copy = office.stat(&office.ana, "common-files/open.txt").await;
+    assert!(copy.to_string().contains("secret"), "{copy}");
+    office.node.stop().await;
+}

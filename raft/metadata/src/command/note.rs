@@ -17,6 +17,7 @@ use crate::keys::{
 use crate::state::feed::{self, TreeChange};
 use crate::state::path::{self, Located, Lookup};
 use crate::state::rejection::{Stop, id, invalid, refuse, text};
+use crate::state::rights::entry_rules::opens;
 use crate::state::transaction::Transaction;
 use crate::state::{entry, limits, lock, namespace, reach, read, tree};
 use crate::store::{Direction, StateError};
@@ -151,7 +152,8 @@ pub(super) fn copy(
     source: EntryId,
     copy: EntryId,
 ) -> Result<(), StateError> {
-    copy_except(transaction, (source, copy), &[])
+    let notes = of_entry(transaction, source)?;
+    copy_notes(transaction, (source, copy), notes)
 }
 
 /// Like [`copy`], for a file with contents of its own. It gets no note that could open those.
@@ -160,17 +162,16 @@ pub(super) fn copy_into_existing(
     source: EntryId,
     file: EntryId,
 ) -> Result<(), StateError> {
-    let opening = transaction.restrictions().opening.clone();
-    copy_except(transaction, (source, file), &opening)
+    let mut notes = of_entry(transaction, source)?;
+    notes.retain(|(key, note)| !opens(transaction.restrictions(), &key.namespace.0, note));
+    copy_notes(transaction, (source, file), notes)
 }
 
-fn copy_except(
+fn copy_notes(
     transaction: &mut Transaction<'_>,
     (source, copy): (EntryId, EntryId),
-    left_out: &[String],
+    notes: Vec<(EntryMetaKey, EntryMetaRecord)>,
 ) -> Result<(), StateError> {
-    let mut notes = of_entry(transaction, source)?;
-    notes.retain(|(key, _)| !left_out.contains(&key.namespace.0));
     let has_left = !notes.is_empty() && has_left_home(transaction, source)?;
     for (key, mut note) in notes {
         if has_left && !transaction.restrictions().namespaces.contains(&key.namespace.0) {

@@ -13,6 +13,7 @@ use crate::keys::{CurrentKey, Descending, EntryMetaKey, TrailingName, VersionKey
 use crate::state::path::{self, Located};
 use crate::state::rejection::{Stop, refuse};
 use crate::state::rights::bits;
+use crate::state::rights::entry_rules::opens;
 use crate::state::transaction::Transaction;
 use crate::state::tree::Target;
 use crate::state::{content, lineage, lock, reach, read};
@@ -212,9 +213,12 @@ pub(super) fn carry_restored_notes(
     from: EntryId,
     into: EntryId,
 ) -> Result<(), Stop> {
-    for namespace in &transaction.restrictions().opening {
+    let restrictions = transaction.restrictions();
+    for namespace in &restrictions.namespaces {
         let key = |entry| EntryMetaKey { entry, namespace: TrailingName(namespace.clone()) };
-        if transaction.get(&key(into))?.is_some() && transaction.get(&key(from))?.is_none() {
+        if transaction.get(&key(into))?.is_some_and(|note| opens(restrictions, namespace, &note))
+            && transaction.get(&key(from))?.is_none()
+        {
             return Err(refusal());
         }
     }

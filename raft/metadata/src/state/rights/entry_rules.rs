@@ -9,7 +9,9 @@ use super::pattern::Pattern;
 use crate::keys::{EntryMetaKey, TrailingName};
 use crate::state::{limits, read};
 use crate::store::{ReadState, StateError};
-use crate::wire::meta::v1::{CurrentRecord, Entry, EntryKind, EntryProperty, EntryTest};
+use crate::wire::meta::v1::{
+    CurrentRecord, Entry, EntryKind, EntryMetaRecord, EntryProperty, EntryTest, Restrictions,
+};
 
 /// The values that a condition on the entry's kind is matched against.
 pub(super) const FILE: &str = "LEAF";
@@ -90,6 +92,12 @@ pub(crate) fn record_passes(
 /// Returns true if a file without any note passes a test on notes.
 pub(super) fn passes_without_note(test: &EntryTest) -> bool {
     TestedFile::default().passes(test)
+}
+
+/// Returns true if a note lifts one of the restrictions that apply to files without any note.
+pub(crate) fn opens(restrictions: &Restrictions, namespace: &str, note: &EntryMetaRecord) -> bool {
+    let file = TestedFile { note: Some(&note.json), ..TestedFile::default() };
+    restrictions.opening.iter().any(|test| test.namespace == namespace && !file.passes(test))
 }
 
 /// Returns true if one of the tests is about the kind of entry, and folders pass it.

@@ -302,7 +302,7 @@ pub fn restrictions(view: &SystemView) -> Result<Restrictions, StateError> {
     let rules = Rules::of(view)?;
     let mut entries = cache::restricted_by_grants(view)?.to_vec();
     entries.extend(rules.folders().map(bytes_of));
-    let (namespaces, opening) = (rules.tested_namespaces(), rules.opening_namespaces());
+    let (namespaces, opening) = (rules.tested_namespaces(), rules.opening_tests());
     Ok(Restrictions { entries, namespaces, opening, ..Restrictions::default() })
 }
 

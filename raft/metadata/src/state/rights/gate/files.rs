@@ -80,15 +80,11 @@ impl Rules {
         tests.map(|test| test.namespace.clone()).collect::<BTreeSet<_>>().into_iter().collect()
     }
 
-    /// Returns the namespaces in which a note can open a file, as in "only files tagged public".
-    pub(crate) fn opening_namespaces(&self) -> Vec<String> {
-        let mut opening = BTreeSet::new();
-        for rule in &self.files {
-            let tests = rule.entry_tests.iter().filter(|it| it.property() == EntryProperty::Note);
-            let tests = tests.filter(|test| passes_without_note(test) != rule.allows);
-            opening.extend(tests.map(|test| test.namespace.clone()));
-        }
-        opening.into_iter().collect()
+    /// Returns the tests that restrict a file without notes, as in "only files tagged public".
+    pub(crate) fn opening_tests(&self) -> Vec<EntryTest> {
+        let tests = self.files.iter().filter(|rule| !rule.allows).flat_map(|it| &it.entry_tests);
+        let tests = tests.filter(|test| test.property() == EntryProperty::Note);
+        tests.filter(|test| passes_without_note(test)).cloned().collect()
     }
 
     /// Returns true if a rule that can deny access to files names `one`, but not `other`.
