@@ -146,6 +146,11 @@ async fn follow_leadership(context: Arc<Context>, replica: Arc<Replica>) {
             changed
         });
         if metrics.changed().await.is_err() {
+            // A core that panics publishes no failure.
+            if matches!(replica.raft.is_initialized().await, Err(Fatal::Panicked)) {
+                let group = replica.group;
+                (context.options.on_fatal)(&format!("the consensus of group {group} has panicked"));
+            }
             return;
         }
     }
