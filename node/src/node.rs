@@ -18,6 +18,7 @@ mod certificate;
 mod copy_check;
 mod devices;
 mod errors;
+mod growth_mark;
 pub mod metadata;
 pub(crate) mod open_files;
 mod port;
@@ -111,6 +112,10 @@ struct NodeBase {
     metrics: Metrics,
 }
 
+fn device_folders(config: &Config) -> Vec<std::path::PathBuf> {
+    config.devices.iter().map(|device| device.path.clone()).collect()
+}
+
 impl NodeBase {
     /// Loads the identity, master key and certificate, and checks that they belong together.
     fn of(config: Config) -> Result<Self, NodeStartError> {
@@ -132,6 +137,7 @@ impl NodeBase {
         }
         let tls = Arc::new(NodeTls::new(&credentials)?);
         let known = known_nodes::load(folder.path())?;
+        growth_mark::check(&device_folders(&config), identity.node, &known)?;
         let book = Arc::new(AddressBook::new(known).with_configured(config.rpc.peers.clone()));
         let peers = NodePeers::new(tls.clone(), book.clone());
         let metrics = Metrics::begin();

@@ -111,6 +111,7 @@ impl StartingNode {
                 metadata.clone(),
                 base.book.clone(),
                 Arc::clone(&base.folder),
+                super::device_folders(&base.config),
                 stop.clone(),
             ),
         );

@@ -1,6 +1,7 @@
 //! A node's housekeeping tasks: boot registration, address updates, readiness checks and metrics.
 
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -12,12 +13,11 @@ use time::OffsetDateTime;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use super::Addresses;
 use super::port::ReadinessTracker;
+use super::{Addresses, growth_mark};
 use crate::clock::System;
 use crate::config::Config;
 use crate::identity::{DataFolder, StoredIdentity};
-use crate::known_nodes;
 use crate::peers::AddressBook;
 use crate::rpc_server::Admission;
 use crate::telemetry::{self, Metrics, UPKEEP_INTERVAL};
@@ -60,6 +60,7 @@ pub(super) async fn follow_addresses(
     metadata: Metadata,
     book: Arc<AddressBook>,
     folder: Arc<DataFolder>,
+    devices: Vec<PathBuf>,
     stop: CancellationToken,
 ) {
     let mut applied = metadata.watch_system();
@@ -74,9 +75,10 @@ pub(super) async fn follow_addresses(
                 book.learn(nodes.into_iter().map(|node| (NodeId(node.id), node.rpc_address)));
                 if !known.is_empty() && known != stored {
                     stored.clone_from(&known);
-                    let path = folder.path().to_owned();
-                    let written =
-                        tokio::task::spawn_blocking(move || known_nodes::store(&path, &known));
+                    let (path, devices) = (folder.path().to_owned(), devices.clone());
+                    let written = tokio::task::spawn_blocking(move || {
+                        growth_mark::store(&path, &devices, &known)
+                    });
                     if let Ok(Err(error)) = written.await {
                         tracing::warn!(%error, "cannot store the addresses of the other nodes");
                     }
