@@ -112,10 +112,6 @@ struct NodeBase {
     metrics: Metrics,
 }
 
-fn device_folders(config: &Config) -> Vec<std::path::PathBuf> {
-    config.devices.iter().map(|device| device.path.clone()).collect()
-}
-
 impl NodeBase {
     /// Loads the identity, master key and certificate, and checks that they belong together.
     fn of(config: Config) -> Result<Self, NodeStartError> {
@@ -137,7 +133,8 @@ impl NodeBase {
         }
         let tls = Arc::new(NodeTls::new(&credentials)?);
         let known = known_nodes::load(folder.path())?;
-        growth_mark::check(&device_folders(&config), identity.node, &known)?;
+        let devices = growth_mark::own_devices(&config.devices, identity);
+        growth_mark::check(&devices, identity.node, &known)?;
         let book = Arc::new(AddressBook::new(known).with_configured(config.rpc.peers.clone()));
         let peers = NodePeers::new(tls.clone(), book.clone());
         let metrics = Metrics::begin();

@@ -184,6 +184,11 @@ pub(super) fn check(folder: &Path, expected: DeviceIdentity) -> Result<(), OpenE
     Ok(())
 }
 
+/// Returns a folder's identity if it is readable and the folder is not a copy.
+pub(crate) fn original_identity(folder: &Path) -> Option<DeviceIdentity> {
+    identity_of(folder).ok()?.filter(|identity| check(folder, *identity).is_ok())
+}
+
 /// Accepts a copied folder in place of the original, and returns its identity.
 ///
 /// The copy may be incomplete or outdated. Its index is therefore rebuilt when it is opened, which

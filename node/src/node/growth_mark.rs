@@ -9,9 +9,19 @@ use std::path::{Path, PathBuf};
 use skep_placement::ids::NodeId;
 
 use super::NodeStartError;
-use crate::device_store::{GROWTH_MARK_FILE, IDENTITY_FILE};
+use crate::config::DeviceConfig;
+use crate::device_store::{GROWTH_MARK_FILE, original_identity};
 use crate::durable_file::{self, FileError};
+use crate::identity::StoredIdentity;
 use crate::known_nodes;
+
+/// Returns the folders that hold devices of this node. No other folder may be written or believed.
+pub(super) fn own_devices(devices: &[DeviceConfig], own: StoredIdentity) -> Vec<PathBuf> {
+    let is_own = |folder: &PathBuf| {
+        original_identity(folder).is_some_and(|it| (it.cluster, it.node) == (own.cluster, own.node))
+    };
+    devices.iter().map(|device| device.path.clone()).filter(is_own).collect()
+}
 
 /// Stores the cluster's nodes in the data folder, and marks the devices if there are several.
 pub(super) fn store(
@@ -19,7 +29,7 @@ pub(super) fn store(
     devices: &[PathBuf],
     nodes: &[(NodeId, String)],
 ) -> Result<(), FileError> {
-    let devices = devices.iter().filter(|device| device.join(IDENTITY_FILE).exists());
+    let devices = devices.iter();
     if nodes.len() == 1 {
         for device in devices.filter(|device| device.join(GROWTH_MARK_FILE).exists()) {
             let removed = std::fs::remove_file(device.join(GROWTH_MARK_FILE));
@@ -59,12 +69,11 @@ pub(super) fn check(
 
 #[cfg(test)]
 mod tests {
-    use super::{IDENTITY_FILE, NodeId, check, store};
+    use super::{NodeId, check, store};
 
     #[test]
     fn a_list_of_one_node_is_refused_only_while_the_cluster_has_more() {
         let (data, device) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-        std::fs::write(device.path().join(IDENTITY_FILE), "").unwrap();
         let devices = [device.path().to_owned()];
         let nodes = [1, 2].map(|node| (NodeId(node), String::new()));
         for count in [1, 2, 1] {

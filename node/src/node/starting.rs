@@ -111,7 +111,8 @@ impl StartingNode {
                 metadata.clone(),
                 base.book.clone(),
                 Arc::clone(&base.folder),
-                super::device_folders(&base.config),
+                base.config.devices.clone(),
+                base.identity,
                 stop.clone(),
             ),
         );

@@ -1,7 +1,6 @@
 //! A node's housekeeping tasks: boot registration, address updates, readiness checks and metrics.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -16,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 use super::port::ReadinessTracker;
 use super::{Addresses, growth_mark};
 use crate::clock::System;
-use crate::config::Config;
+use crate::config::{Config, DeviceConfig};
 use crate::identity::{DataFolder, StoredIdentity};
 use crate::peers::AddressBook;
 use crate::rpc_server::Admission;
@@ -60,7 +59,8 @@ pub(super) async fn follow_addresses(
     metadata: Metadata,
     book: Arc<AddressBook>,
     folder: Arc<DataFolder>,
-    devices: Vec<PathBuf>,
+    devices: Vec<DeviceConfig>,
+    identity: StoredIdentity,
     stop: CancellationToken,
 ) {
     let mut applied = metadata.watch_system();
@@ -77,7 +77,11 @@ pub(super) async fn follow_addresses(
                     stored.clone_from(&known);
                     let (path, devices) = (folder.path().to_owned(), devices.clone());
                     let written = tokio::task::spawn_blocking(move || {
-                        growth_mark::store(&path, &devices, &known)
+                        growth_mark::store(
+                            &path,
+                            &growth_mark::own_devices(&devices, identity),
+                            &known,
+                        )
                     });
                     if let Ok(Err(error)) = written.await {
                         tracing::warn!(%error, "cannot store the addresses of the other nodes");
