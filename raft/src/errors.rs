@@ -1,5 +1,6 @@
 //! Errors from starting, querying and changing the metadata, and how callers can handle them.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use skep_metadata::wire::meta::v1::Rejection;
@@ -29,6 +30,17 @@ pub enum StartError {
         folder: String,
         /// A description of the problem.
         problem: String,
+    },
+    /// The other nodes have shown that the folder is an old copy.
+    #[error(
+        "this node was put back to a copy from before its cluster grew. Remove it with `skep node \
+         remove`, and let it join again with empty folders. Only if all other nodes are gone for \
+         good, delete {} instead",
+        mark.display()
+    )]
+    RolledBack {
+        /// The file that records the finding.
+        mark: PathBuf,
     },
     /// The node has no replica of the system group, and the options specify none to create.
     #[error(

@@ -17,7 +17,8 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use crate::consensus::context::Context;
-use crate::consensus::integrity::{rebuild, rejoin};
+use crate::consensus::integrity::log_opening::{open_or_abandon_log, unusable};
+use crate::consensus::integrity::{rebuild, rejoin, rollback};
 use crate::consensus::leadership::hand_over::{HandOver, hand_over};
 use crate::consensus::leadership::{clock_monitor, full_leader};
 use crate::consensus::placement::{first_voters, groups, reconciler, system_placement};
@@ -28,7 +29,6 @@ use crate::consensus::transport::line;
 use crate::consensus::{Leadership, MetadataService, RaftService, limits};
 use crate::errors::{ProposeError, QueryError, StartError};
 use crate::fair_share::FairShares;
-use crate::log::{DiskFiles, Log, LogError, LogOptions};
 use crate::options::{MetadataOptions, Peers};
 use crate::recovery::{Choice, RecoverError, Recovered, Survey};
 use crate::types::MemberNode;
@@ -78,6 +78,7 @@ impl Metadata {
         peers: Arc<dyn Peers>,
     ) -> Result<Self, StartError> {
         options.validate().map_err(|faults| StartError::Options { faults })?;
+        rollback::check_start(&options)?;
         let log = open_or_abandon_log(&options, peers.as_ref()).await?;
         let floor = rejoin::floor(&options).await.map_err(|error| unusable(&options, &error))?;
         let context = Arc::new(Context::new(options, peers, log, floor));
@@ -401,9 +402,8 @@ impl Metadata {
     pub async fn drain(&self) {
         let replicas = self.context.replicas();
         for replica in replicas.iter().filter(|replica| replica.leads()) {
-            if hand_over(replica, ElectionReason::Shutdown, |_any_voter| true).await
-                != HandOver::Done
-            {
+            let result = hand_over(replica, ElectionReason::Shutdown, |_any_voter| true).await;
+            if matches!(result, HandOver::NoSuccessor | HandOver::NotTaken) {
                 tracing::warn!(group = %replica.group, "leadership could not be handed over");
             }
         }
@@ -444,58 +444,4 @@ impl Metadata {
             tracing::error!("the log did not close cleanly");
         }
     }
-}
-
-/// Opens the log. If it is damaged and the peers agree to drop this node's old membership, moves it
-/// aside and starts an empty one.
-async fn open_or_abandon_log(
-    options: &MetadataOptions,
-    peers: &dyn Peers,
-) -> Result<Log, StartError> {
-    let has_rejoined = matches!(rejoin::floor(options).await, Ok(Some(_)));
-    let error = match open_log(options).await {
-        Err(StartError::Log(error @ LogError::Damaged { .. })) => error,
-        // A rejoin was interrupted after it had moved the log aside.
-        Err(StartError::Log(error @ LogError::Missing { .. })) if has_rejoined => error,
-        opened => return opened,
-    };
-    tracing::error!(%error, "the log is unusable; asking the other nodes for new Raft ids");
-    if !rejoin::abandon_log(options, peers).await.map_err(|error| unusable(options, &error))? {
-        return Err(error.into());
-    }
-    open_log(&MetadataOptions { first_start: true, ..options.clone() }).await
-}
-
-fn unusable(options: &MetadataOptions, error: &std::io::Error) -> StartError {
-    let folder = options.data_dir.display().to_string();
-    StartError::Replica { group: GroupId::SYSTEM, folder, problem: error.to_string() }
-}
-
-/// Opens the log on a blocking thread, because that reads all segments.
-pub(crate) async fn open_log(options: &MetadataOptions) -> Result<Log, StartError> {
-    let mut salt = options.salt;
-    let draw = Box::new(move || {
-        // The salts need not be unpredictable. They only have to differ from one start to the next.
-        salt = salt.wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
-        salt
-    });
-    let on_fatal = Arc::clone(&options.on_fatal);
-    let report = Box::new(move |error: &LogError| on_fatal(&error.to_string()));
-    let mut log = LogOptions::new(options.cluster, options.node, draw, report);
-    log.allow_empty = options.first_start;
-    log.segment_bytes_max = options.log_segment_bytes;
-    log.kept_bytes_max = options.log_kept_bytes;
-    let folder = options.data_dir.join("log");
-    let shown = folder.display().to_string();
-    let opening = tokio::task::spawn_blocking(move || {
-        let files = DiskFiles::open(folder).map_err(|error| error.to_string())?;
-        Ok::<_, String>(Log::open(log, Arc::new(files)))
-    });
-    let failed = |problem: String| StartError::Replica {
-        group: GroupId::SYSTEM,
-        folder: shown.clone(),
-        problem,
-    };
-    let opened = opening.await.map_err(|panicked| failed(panicked.to_string()))?.map_err(failed)?;
-    Ok(opened?)
 }

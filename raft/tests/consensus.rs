@@ -409,6 +409,7 @@ fn envelope(from: NodeId, group: GroupId) -> Envelope {
         to: 0,
         from_node: from.0,
         from_boot: 1,
+        membership_index: 0,
     }
 }
 

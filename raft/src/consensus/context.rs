@@ -75,7 +75,8 @@ pub(crate) struct Context {
     /// The last non-empty system view, used while a new local replica is still empty.
     system_last: Mutex<Option<SystemView>>,
     /// The reason for refusing all requests, once a peer has said that this node was removed. After
-    /// a recovery elsewhere, removed nodes could otherwise form a quorum of their own.
+    /// a recovery elsewhere, removed nodes could otherwise form a quorum of their own. It is also
+    /// set once the node has turned out to be an old copy.
     pub(crate) removal: std::sync::OnceLock<String>,
     /// Becomes true when the node shuts down.
     pub(crate) stop: watch::Sender<bool>,
@@ -261,6 +262,9 @@ impl Context {
             to: to.0,
             from_node: self.options.node.0,
             from_boot: self.options.boot.0,
+            membership_index: self
+                .running(GroupKey { group, raft: from })
+                .map_or(0, |replica| replica.state.membership_index()),
         }
     }
 

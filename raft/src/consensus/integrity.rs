@@ -6,13 +6,16 @@
 //! quorum.
 //!
 //! A log that cannot be opened may have lost votes and acknowledged entries. Its Raft ids are
-//! therefore never used again: the node must [`rejoin`] its groups under new ones.
+//! therefore never used again: the node must [`rejoin`] its groups under new ones. A
+//! [`rollback`] of the whole node leaves a log that looks intact, and only peers can reveal it.
 
 pub(crate) mod comparison;
 pub(crate) mod damage;
 pub(crate) mod log_alignment;
+pub(crate) mod log_opening;
 pub(crate) mod rebuild;
 pub(crate) mod rejoin;
+pub(crate) mod rollback;
 mod rows;
 pub(crate) mod state_copy;
 

@@ -185,6 +185,7 @@ async fn a_datasource_recovers_from_its_last_replica() {
         to: now.raft_id,
         from_node: id.0,
         from_boot: 2,
+        membership_index: 0,
     };
     let request = VoteRequest { envelope: Some(envelope), ..VoteRequest::default() };
     let status = RaftClient::new(channel).vote(request).await.unwrap_err();

@@ -63,7 +63,7 @@ async fn try_hand_over(replica: &Replica, offsets: &ClockOffsets) {
         caught_up && offsets.may_lead(successor.node)
     };
     match hand_over(replica, ElectionReason::Clock, fit).await {
-        HandOver::Done => {
+        HandOver::Done | HandOver::TakenByAnother => {
             tracing::warn!(%group, off_micros, "this node's clock is off; handed leadership over");
         }
         HandOver::NoSuccessor => {

@@ -74,7 +74,7 @@ async fn try_hand_over(context: &Context, replica: &Replica) {
             && offsets.may_lead(successor.node)
     };
     match hand_over(replica, ElectionReason::DiskFull, fit).await {
-        HandOver::Done => {
+        HandOver::Done | HandOver::TakenByAnother => {
             tracing::warn!(
                 %group,
                 "this node's data folder is nearly full; handed leadership over"

@@ -12,6 +12,8 @@ use crate::wire::raft::v1::ElectionReason;
 /// A voter that could lead.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Successor {
+    /// The voter's Raft id.
+    pub(crate) member: u64,
     /// The node that the voter runs on.
     pub(crate) node: NodeId,
     /// The number of entries by which it lags the leader, or `None` if it has not answered yet.
@@ -25,7 +27,9 @@ pub(crate) enum HandOver {
     Done,
     /// No voter is fit to lead.
     NoSuccessor,
-    /// The chosen voter did not take over in time.
+    /// The chosen voter did not take over in time, but another one did, which may not be fit.
+    TakenByAnother,
+    /// No voter took over in time.
     NotTaken,
 }
 
@@ -37,6 +41,7 @@ pub(crate) async fn hand_over(
 ) -> HandOver {
     let seen = membership::leader_view(&replica.raft, replica.id.0);
     let successor = |voter: u64| Successor {
+        member: voter,
         node: seen.membership.get_node(&voter).map_or(NodeId(0), |node| node.node()),
         behind: seen.behind.get(&voter).copied(),
     };
@@ -60,7 +65,9 @@ pub(crate) async fn hand_over(
     let other = others.min_by_key(|voter| successor(*voter).behind.unwrap_or(u64::MAX));
     if let Some(other) = other.filter(|_| vote() == before) {
         tracing::warn!(group = %replica.group, "a voter did not take over, so another is asked");
-        transfer(replica, other).await;
+        if transfer(replica, other).await {
+            return HandOver::TakenByAnother;
+        }
     }
     HandOver::NotTaken
 }

@@ -14,6 +14,7 @@ use std::fmt;
 use openraft::ChangeMembers;
 use openraft::async_runtime::watch::WatchReceiver;
 
+use crate::consensus::leadership::hand_over::{HandOver, Successor, hand_over};
 use crate::consensus::limits;
 use crate::consensus::replica::state_machine::StateMachine;
 use crate::consensus::replica::{FlagGuard, Replica};
@@ -169,14 +170,12 @@ pub(crate) async fn step(
     {
         tracing::info!(group = %replica.group, %step, "changing the membership");
     }
-    if matches!(step, MembershipStep::HandOver(_)) {
-        replica.timeline.begin_hand_over(ElectionReason::Membership);
-    }
-    take(&replica.raft, &step).await?;
+    take(replica, &step).await?;
     Ok(step)
 }
 
-async fn take(raft: &Raft<StateMachine>, step: &MembershipStep) -> Result<(), String> {
+async fn take(replica: &Replica, step: &MembershipStep) -> Result<(), String> {
+    let raft = &replica.raft;
     let change = |change: ChangeMembers<u64, MemberNode>, retain| async move {
         raft.change_membership(change, retain)
             .await
@@ -195,7 +194,13 @@ async fn take(raft: &Raft<StateMachine>, step: &MembershipStep) -> Result<(), St
             change(ChangeMembers::ReplaceAllVoters(voters.clone()), true).await
         }
         MembershipStep::HandOver(member) => {
-            raft.trigger().transfer_leader(*member).await.map_err(|fatal| fatal.to_string())
+            let chosen = |successor: &Successor| successor.member == *member;
+            match hand_over(replica, ElectionReason::Membership, chosen).await {
+                HandOver::Done | HandOver::TakenByAnother => Ok(()),
+                HandOver::NoSuccessor | HandOver::NotTaken => {
+                    Err(format!("member {member} did not take over"))
+                }
+            }
         }
         MembershipStep::Drop(member) => {
             change(ChangeMembers::RemoveNodes(BTreeSet::from([*member])), true).await

@@ -154,6 +154,12 @@ impl ReplicaState {
         self.position.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
+    /// Returns the log index of the last applied membership.
+    pub(crate) fn membership_index(&self) -> u64 {
+        let position = self.position.lock().unwrap_or_else(PoisonError::into_inner);
+        position.last_membership.log_id().map_or(0, |written| written.index)
+    }
+
     /// Subscribes to the index of the last applied entry.
     pub(crate) fn applied(&self) -> watch::Receiver<u64> {
         self.applied.subscribe()

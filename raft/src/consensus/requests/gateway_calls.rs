@@ -72,10 +72,15 @@ impl MetadataService {
     }
 }
 
-/// Returns true if the caller knows a different generation of the group. Either side may be stale,
-/// so calls are rejected until they agree.
-fn generation_differs(context: &Context, caller: AdmittedPeer) -> bool {
-    context.generation(caller.group).is_some_and(|known| known != caller.generation)
+/// Returns true if the caller knows a different generation of the group, or is unknown to a node
+/// that believes it is alone and may be an old copy. Either side may be stale, so calls are
+/// rejected until they agree.
+fn views_differ(context: &Context, caller: AdmittedPeer) -> bool {
+    let directory = context.directory();
+    let system = directory.groups.get(&GroupId::SYSTEM);
+    let is_alone = system.is_some_and(|system| system.members.len() == 1);
+    (is_alone && !directory.nodes.contains_key(&caller.node))
+        || context.generation(caller.group).is_some_and(|known| known != caller.generation)
 }
 
 fn leader_node(context: &Context, group: GroupId) -> Option<NodeId> {
@@ -110,7 +115,7 @@ pub(crate) async fn propose(
     request: ProposeRequest,
 ) -> Result<ProposeReply, tonic::Status> {
     let caller = admit(context, identity, request.envelope.as_ref())?;
-    if generation_differs(context, caller) {
+    if views_differ(context, caller) {
         return Ok(ProposeReply {
             replies: vec![status_reply(Status::WrongGeneration); request.proposals.len()],
         });
@@ -152,7 +157,7 @@ pub(crate) async fn read_id(
         leader_node: number(leader),
         index,
     };
-    if generation_differs(context, caller) {
+    if views_differ(context, caller) {
         return Ok(reply(Status::WrongGeneration, 0, None));
     }
     let Some(replica) = context.replica(caller.group) else {
@@ -195,7 +200,7 @@ impl MetadataCalls for MetadataService {
     ) -> Result<Response<QueryReply>, tonic::Status> {
         let caller = self.admit(&request, request.get_ref().envelope.as_ref())?;
         let reply = |status: Status| QueryReply { status: status.into(), ..QueryReply::default() };
-        if generation_differs(&self.context, caller) {
+        if views_differ(&self.context, caller) {
             return Ok(Response::new(reply(Status::WrongGeneration)));
         }
         let Some(replica) = self.context.replica(caller.group) else {
@@ -227,7 +232,7 @@ impl MetadataCalls for MetadataService {
             status: status.into(),
             ..ChangeMemberReply::default()
         };
-        if generation_differs(&self.context, caller) {
+        if views_differ(&self.context, caller) {
             return Ok(Response::new(reply(Status::WrongGeneration)));
         }
         let Some(replica) = self.context.replica(caller.group) else {

@@ -15,6 +15,7 @@ use tonic::{Request, Response, Status, Streaming};
 use super::admission::{admit, identity_of, refused};
 use super::codec;
 use crate::consensus::context::Context;
+use crate::consensus::integrity::rollback;
 use crate::consensus::limits;
 use crate::consensus::replica::state_machine::Snapshot;
 use crate::consensus::replica::{FlagGuard, Replica, snapshot_receiver};
@@ -29,7 +30,7 @@ use crate::wire::raft::v1::{
 };
 
 /// Verifies that a member's call addresses the local placement, and returns its replica.
-fn member_call(
+async fn member_call(
     context: &Context,
     identity: Option<PeerIdentity>,
     envelope: Option<&Envelope>,
@@ -57,6 +58,8 @@ fn member_call(
             Status::permission_denied("the calling member belongs to another node"),
         ));
     }
+    let membership_index = envelope.map_or(0, |envelope| envelope.membership_index);
+    rollback::check_call(context, &replica, membership_index).await?;
     Ok(replica)
 }
 
@@ -88,7 +91,7 @@ async fn append(
     identity: Option<PeerIdentity>,
     request: &AppendRequest,
 ) -> Result<AppendReply, Status> {
-    let replica = member_call(context, identity, request.envelope.as_ref())?;
+    let replica = member_call(context, identity, request.envelope.as_ref()).await?;
     let rpc = codec::read_append_request(request).map_err(malformed)?;
     let response = replica.raft.append_entries(rpc).await.map_err(stopped)?;
     Ok(codec::append_reply(&response))
@@ -121,7 +124,8 @@ impl RaftCalls for RaftService {
 
     async fn vote(&self, request: Request<VoteRequest>) -> Result<Response<VoteReply>, Status> {
         let replica =
-            member_call(&self.context, identity_of(&request), request.get_ref().envelope.as_ref())?;
+            member_call(&self.context, identity_of(&request), request.get_ref().envelope.as_ref())
+                .await?;
         let rpc = codec::read_vote_request(request.get_ref()).map_err(malformed)?;
         let response = replica.raft.vote(rpc).await.map_err(stopped)?;
         Ok(Response::new(codec::vote_reply(&response)))
@@ -129,7 +133,8 @@ impl RaftCalls for RaftService {
 
     async fn pre_vote(&self, request: Request<VoteRequest>) -> Result<Response<VoteReply>, Status> {
         let replica =
-            member_call(&self.context, identity_of(&request), request.get_ref().envelope.as_ref())?;
+            member_call(&self.context, identity_of(&request), request.get_ref().envelope.as_ref())
+                .await?;
         let rpc = codec::read_vote_request(request.get_ref()).map_err(malformed)?;
         let response = replica.raft.pre_vote(rpc).await.map_err(stopped)?;
         Ok(Response::new(codec::vote_reply(&response)))
@@ -140,7 +145,8 @@ impl RaftCalls for RaftService {
         request: Request<TransferRequest>,
     ) -> Result<Response<TransferReply>, Status> {
         let replica =
-            member_call(&self.context, identity_of(&request), request.get_ref().envelope.as_ref())?;
+            member_call(&self.context, identity_of(&request), request.get_ref().envelope.as_ref())
+                .await?;
         let rpc = codec::read_transfer_request(request.get_ref()).map_err(malformed)?;
         if *rpc.to_node_id() == replica.id.0 {
             let term = rpc.from_leader().leader_id.term;
@@ -162,7 +168,7 @@ impl RaftCalls for RaftService {
         })?;
         let first =
             first.ok_or_else(|| Status::invalid_argument("the snapshot has no parts"))??;
-        let replica = member_call(&self.context, identity, first.envelope.as_ref())?;
+        let replica = member_call(&self.context, identity, first.envelope.as_ref()).await?;
         let vote = decode_vote(&first.vote).map_err(malformed)?;
         let meta = decode_snapshot_meta(&first.meta).map_err(malformed)?;
         let Some(_claim) = FlagGuard::take(&replica.receiving) else {
