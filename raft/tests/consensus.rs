@@ -16,6 +16,8 @@ mod harness;
 mod recovery;
 #[path = "../metadata/tests/state_machine/replayed.rs"]
 mod replayed;
+#[path = "consensus/rollback.rs"]
+mod rollback;
 #[path = "consensus/sessions.rs"]
 mod sessions;
 #[path = "consensus/space.rs"]
