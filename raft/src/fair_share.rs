@@ -12,6 +12,8 @@
 //!   runs.
 //! - A request never pauses while it holds a sequence number of a Raft client session. All accounts
 //!   share the session, so their commands would have to wait too.
+//! - A request waits for a pause or a thread in a task of its own. Its future may stay unpolled for
+//!   any time, such as for a stalled client, and must not block its account's queue meanwhile.
 //!
 //! The state machines are shared by all gateways, so they count their work themselves
 //! (`apply/pace.rs` in [`skep_metadata`]).
@@ -36,6 +38,7 @@ use skep_metadata::store::StateError;
 use skep_placement::ids::RecordId;
 use tokio::task::{JoinError, spawn_blocking};
 use tokio::time::{Instant, sleep};
+use tokio_util::task::AbortOnDropHandle;
 
 pub use self::connection_meter::ConnectionMeter;
 use self::ledger::{AccountShare, WorkKind};
@@ -147,7 +150,7 @@ impl Meter {
     /// its share.
     pub async fn settle_as_stranger(&self) {
         if let Some(share) = self.0.charge_network() {
-            self.0.shares.pause(&share, Instant::now() + limits::ACCOUNT_PAUSE_MAX).await;
+            self.0.shares.pause_request(&share, Instant::now() + limits::ACCOUNT_PAUSE_MAX).await;
         }
     }
 
@@ -271,7 +274,7 @@ pub(crate) async fn pause_within(deadline: Option<Instant>) {
     let now = Instant::now();
     let left = deadline.map_or(Duration::MAX, |deadline| deadline.saturating_duration_since(now));
     let longest = left.saturating_sub(limits::ACCOUNT_DEADLINE_KEPT).min(limits::ACCOUNT_PAUSE_MAX);
-    Box::pin(meter.shares.pause(share, now + longest)).await;
+    Box::pin(meter.shares.pause_request(share, now + longest)).await;
 }
 
 /// Runs work on one of the few blocking threads that the current account may use at a time.
@@ -288,18 +291,26 @@ pub async fn run_blocking<T: Send + 'static>(
     let account =
         METER.try_with(|Meter(meter)| Some((meter.shares.clone(), Arc::clone(meter.share.get()?))));
     let Ok(Some((shares, share))) = account else { return spawn_blocking(work).await };
-    // The semaphore is never closed.
-    let thread = Arc::clone(&share.threads).acquire_owned().await.ok();
-    let debt = shares.debt(&share);
-    if !debt.is_zero() {
-        sleep(debt).await;
-    }
-    let charged = move || {
-        let started = shares.now();
-        let result = work();
-        shares.charge(&share, started, WorkKind::Blocking);
-        drop(thread);
-        result
+    let free = Arc::clone(&share.threads).try_acquire_owned().ok();
+    let must_wait = free.is_none() || !shares.debt(&share).is_zero();
+    let running = async move {
+        // The semaphore is never closed.
+        let thread = match free {
+            Some(thread) => Some(thread),
+            None => Arc::clone(&share.threads).acquire_owned().await.ok(),
+        };
+        let debt = shares.debt(&share);
+        if !debt.is_zero() {
+            sleep(debt).await;
+        }
+        let charged = move || {
+            let started = shares.now();
+            let result = work();
+            shares.charge(&share, started, WorkKind::Blocking);
+            drop(thread);
+            result
+        };
+        spawn_blocking(charged).await
     };
-    spawn_blocking(charged).await
+    if must_wait { AbortOnDropHandle::new(tokio::spawn(running)).await? } else { running.await }
 }

@@ -48,6 +48,9 @@ pub const ACCOUNT_DEBT_MAX: Duration = Duration::from_secs(2);
 /// The shortest pause of a request whose account is over its share. It lets other tasks run.
 pub const ACCOUNT_PAUSE_MIN: Duration = Duration::from_millis(1);
 
+/// How long a queue of paused requests waits for its first one to resume.
+pub const ACCOUNT_RESUME_MAX: Duration = Duration::from_millis(10);
+
 /// The longest single pause of a request whose account is over its share.
 pub const ACCOUNT_PAUSE_MAX: Duration = Duration::from_secs(1);
 

@@ -80,6 +80,6 @@ impl ConnectionMeter {
     /// Waits for the whole debt, however long this connection has been in the queue. It has no
     /// deadline, and could otherwise outrun its share.
     pub async fn settle(self) {
-        self.shares.pause(&self.share, None).await;
+        drop(self.shares.pause(&self.share, None).await);
     }
 }

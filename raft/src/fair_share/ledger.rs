@@ -14,11 +14,15 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use skep_placement::ids::RecordId;
-use tokio::sync::Semaphore;
-use tokio::time::{Instant, sleep_until};
+use tokio::sync::{Semaphore, oneshot};
+use tokio::time::{Instant, sleep, sleep_until};
+use tokio_util::task::AbortOnDropHandle;
 
 use super::peer_calls::PeerCallQueues;
 use crate::consensus::limits;
+
+/// The first place in a queue of paused tasks.
+type Place<'a> = tokio::sync::MutexGuard<'a, ()>;
 
 /// The shares of all accounts on one node. Clones share them.
 #[derive(Clone, Debug)]
@@ -231,22 +235,44 @@ impl FairShares {
     /// each sleeps briefly even if its `latest` has passed. They therefore resume one at a time and
     /// cannot flood the runtime's run queue. Only the first task of each network is in the queue of
     /// the crowd, so networks take turns.
-    pub(super) async fn pause(&self, share: &AccountShare, latest: impl Into<Option<Instant>>) {
+    ///
+    /// The future blocks these queues while it is not polled, and so do the returned places.
+    pub(super) async fn pause<'a>(
+        &self,
+        share: &'a AccountShare,
+        latest: Option<Instant>,
+    ) -> [Option<Place<'a>>; 2] {
+        if self.debt(share).is_zero() {
+            return [None, None];
+        }
+        let own = Some(self.wait_in_line(share, latest).await);
+        match share.crowd.as_ref().filter(|it| !it.debt_at(self.now()).is_zero()) {
+            Some(crowd) => [Some(self.wait_in_line(crowd, latest).await), own],
+            None => [None, own],
+        }
+    }
+
+    /// Like [`Self::pause`], for a future that may stay unpolled. A task waits in its stead.
+    pub(super) async fn pause_request(&self, share: &Arc<AccountShare>, latest: Instant) {
         if self.debt(share).is_zero() {
             return;
         }
-        let latest = latest.into();
-        let _first_in_line = self.wait_in_line(share, latest).await;
-        if let Some(crowd) = share.crowd.as_ref().filter(|it| !it.debt_at(self.now()).is_zero()) {
-            drop(self.wait_in_line(crowd, latest).await);
-        }
+        let (shares, share, (resume, resumed)) =
+            (self.clone(), Arc::clone(share), oneshot::channel());
+        let _waiting = AbortOnDropHandle::new(tokio::spawn(async move {
+            let _places = shares.pause(&share, Some(latest)).await;
+            let _abandoned = resume.send(());
+            // The next in line must see the debt that this request is about to make.
+            sleep(limits::ACCOUNT_RESUME_MAX).await;
+        }));
+        let _shutting_down = resumed.await;
     }
 
     async fn wait_in_line<'a>(
         &self,
         share: &'a AccountShare,
         latest: Option<Instant>,
-    ) -> tokio::sync::MutexGuard<'a, ()> {
+    ) -> Place<'a> {
         let first_in_line = share.paused.lock().await;
         let (now, debt) = (Instant::now(), share.debt_at(self.now()));
         if !debt.is_zero() {

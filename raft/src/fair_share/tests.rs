@@ -177,3 +177,19 @@ async fn a_request_that_reads_much_must_let_others_run() {
     };
     assert_eq!(meter().run(of_admin).await, Ok(()));
 }
+
+#[tokio::test]
+async fn futures_that_are_not_polled_block_no_queue() {
+    let shares = contended();
+    assert!(exceeds(&shares, 8, WorkKind::Poll));
+    let eve = Meter::of_account(&shares, EVE);
+    let short_pause = || pause_within(Some(Instant::now())).boxed();
+    let work = || run_blocking(|| ()).map(Result::unwrap).boxed();
+    let stalled = std::iter::repeat_with(work).take(8).chain([short_pause()]);
+    let mut stalled: Vec<_> = stalled.map(|future| Box::pin(eve.clone().run(future))).collect();
+    assert!(stalled.iter_mut().all(|future| future.now_or_never().is_none()));
+    for later in [short_pause(), work()] {
+        let ended = tokio::time::timeout(Duration::from_secs(30), eve.clone().run(later)).await;
+        ended.expect("the queue moves");
+    }
+}

@@ -7,14 +7,15 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
+use futures_util::FutureExt;
+use futures_util::future::{BoxFuture, Shared};
 use skep_metadata::keys::SignalKey;
 use skep_metadata::wire::meta::v1::PeopleAnswer;
 use skep_metadata::wire::meta::v1::people_query::What;
 use skep_placement::ids::DatasourceId;
-use tokio::sync::OnceCell;
 use tokio::time::{Instant, sleep, timeout};
+use tokio_util::task::AbortOnDropHandle;
 
-use crate::error_code::Failure;
 use crate::limits;
 use crate::service::Service;
 
@@ -26,22 +27,27 @@ pub(crate) struct Signals(Mutex<BTreeMap<DatasourceId, Arc<SignalReading>>>);
 struct SignalReading {
     /// The table includes everything that was applied before this time.
     begun: Instant,
-    table: OnceCell<Result<PeopleAnswer, Failure>>,
-}
-
-impl Signals {
-    fn reading_after(&self, datasource: DatasourceId, time: Instant) -> Arc<SignalReading> {
-        let mut latest = self.0.lock().expect("no holder of this lock panics");
-        if let Some(reading) = latest.get(&datasource).filter(|reading| reading.begun > time) {
-            return Arc::clone(reading);
-        }
-        let reading = Arc::new(SignalReading { begun: Instant::now(), table: OnceCell::new() });
-        latest.insert(datasource, Arc::clone(&reading));
-        reading
-    }
+    /// The result, which is `None` if the read has failed.
+    table: Shared<BoxFuture<'static, Option<Arc<PeopleAnswer>>>>,
 }
 
 impl Service {
+    /// Returns a read that began after `time`. It has a task of its own and no meter, so that no
+    /// account's pause delays the sockets of the others.
+    fn reading_after(&self, datasource: DatasourceId, time: Instant) -> Arc<SignalReading> {
+        let mut latest = self.signals.0.lock().expect("no holder of this lock panics");
+        if let Some(reading) = latest.get(&datasource).filter(|reading| reading.begun > time) {
+            return Arc::clone(reading);
+        }
+        let (service, begun) = (self.clone(), Instant::now());
+        let read = async move { service.query_people(datasource, What::Signals(true)).await };
+        let task = AbortOnDropHandle::new(tokio::spawn(read));
+        let table = task.map(|ended| ended.ok()?.ok().map(Arc::new)).boxed().shared();
+        let reading = Arc::new(SignalReading { begun, table });
+        latest.insert(datasource, Arc::clone(&reading));
+        reading
+    }
+
     /// Waits until a slot differs from `seen`, and returns its value. Keeps waiting while the group
     /// has no leader.
     ///
@@ -55,9 +61,7 @@ impl Service {
             }
             let noticed = Instant::now();
             sleep(limits::SIGNAL_PAUSE).await;
-            let reading = self.signals.reading_after(datasource, noticed);
-            let read = || self.query_people(datasource, What::Signals(true));
-            let table = reading.table.get_or_init(read).await.as_ref().ok();
+            let table = self.reading_after(datasource, noticed).table.clone().await;
             let slot = u32::from(key.slot);
             let stamp = table.map(|table| table.signals.get(&slot).copied().unwrap_or(0));
             match (stamp, applied) {
