@@ -71,10 +71,8 @@ async fn ask(
     question: MetaQuery,
 ) -> Result<Vec<FoundMeta>, Failure> {
     // Since the snapshot, an entry may have left the user's workspace and been given notes that the
-    // user must not see. A move needs no such filter, because catching up with the source removes
-    // those entries from the copy.
-    let within = endpoints.removal.is_none().then(|| endpoints.source.subject().root());
-    let question = MetaQuery { within, ..question };
+    // user must not see.
+    let question = MetaQuery { within: Some(endpoints.source.subject().root()), ..question };
     let question = endpoints.source.query(query::What::Meta(question));
     let group = endpoints.source.subject().group();
     match running

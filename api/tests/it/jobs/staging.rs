@@ -228,12 +228,7 @@ async fn a_former_owner_of_a_move_deletes_nothing_from_the_staged_copy() {
     // Block the job again while it catches up with `b`, just before it comes to `c`.
     node.write("personal-files/dir/b", "beta").await;
     node.write("personal-files/dir/c", "changed").await;
-    node.chunks.held_commits.send_replace(true);
-    node.chunks.held.send_replace(false);
-    node.eventually("commits", async || node.chunks.held_commits.receiver_count() > 1).await;
-    node.chunks.held.send_replace(true);
-    node.chunks.held_commits.send_replace(false);
-    wait_for_reads(&node, 3).await;
+    advance(&node, 2).await;
     // A stop ends the lease, as another node's claim would.
     stop_job(&node, &token, &job).await;
     node.chunks.held.send_replace(false);
@@ -302,12 +297,7 @@ async fn a_note_that_is_deleted_during_a_move_stays_deleted() {
     wait_for_reads(&node, 2).await;
     // Block the job again at a new file, when it has copied all notes once.
     node.write("personal-files/dir/b", "beta").await;
-    node.chunks.held_commits.send_replace(true);
-    node.chunks.held.send_replace(false);
-    node.eventually("commits", async || node.chunks.held_commits.receiver_count() > 1).await;
-    node.chunks.held.send_replace(true);
-    node.chunks.held_commits.send_replace(false);
-    wait_for_reads(&node, 3).await;
+    advance(&node, 2).await;
     for path in ["personal-files/dir", "personal-files/dir/a"] {
         tag(&node, &token, path, "").await;
     }
@@ -380,5 +370,49 @@ async fn a_backup_sees_every_switch_over_and_can_make_moves_wait() {
     end_of(&node, &token, &job).await;
     assert!(exists(&node, "common-files/b").await);
     assert_eq!(counts(), Some(vec![2]));
+    node.stop().await;
+}
+
+/// Lets a job finish the `files` that it is blocked at, and blocks it again at its next read.
+async fn advance(node: &Node, files: usize) {
+    let reads = node.chunks.reads.load(Ordering::Relaxed);
+    node.chunks.held_commits.send_replace(true);
+    node.chunks.held.send_replace(false);
+    node.eventually("commits", async || node.chunks.held_commits.receiver_count() >= files).await;
+    node.chunks.held.send_replace(true);
+    node.chunks.held_commits.send_replace(false);
+    wait_for_reads(node, reads + 1).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_staged_file_keeps_its_note_if_only_a_later_content_lacks_it() {
+    let node = Node::start().await;
+    let (worker, token) = (node.start_worker(), node.token().await);
+    let parameters = source_folder(&node).await;
+    node.write("personal-files/dir/z", "secret").await;
+    tag(&node, &token, "personal-files/dir/z", "\"confidential\"").await;
+    node.chunks.held.send_replace(true);
+    let job = begin(&node, &token, "move", &parameters).await;
+    wait_for_reads(&node, 2).await;
+    // The new files block the first and the second round of catching up.
+    node.write("personal-files/dir/b", "beta").await;
+    advance(&node, 2).await;
+    node.write("personal-files/dir/z", "clean").await;
+    tag(&node, &token, "personal-files/dir/z", "").await;
+    node.write("personal-files/dir/c", "gamma").await;
+    advance(&node, 1).await;
+
+    let mut path = staged_path(&node).await;
+    path.names.push("z".to_owned());
+    let stat = StatQuery { path: Some(path), with_meta: true, ..StatQuery::default() };
+    let question = Query { what: Some(query::What::Stat(stat)), reach: None };
+    let deadline = tokio::time::Instant::now() + limits::JOB_STEP_WAIT;
+    let found = node.metadata.query(COMMON, question, deadline).await.unwrap().what;
+    let Some(answer::What::Entry(staged)) = found else { panic!("{found:?}") };
+    assert_eq!((staged.size, staged.meta.len()), (6, 1), "the secret has lost its tag");
+    node.chunks.held.send_replace(false);
+    assert_eq!(end_of(&node, &token, &job).await["Status"], "Finished");
+    assert_eq!(tag_of(&node, &token, "common-files/dir/z").await, Value::Null);
+    worker.stop().await;
     node.stop().await;
 }

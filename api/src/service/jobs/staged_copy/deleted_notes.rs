@@ -2,11 +2,14 @@
 //!
 //! It deletes only what the source lacks at that moment. A paused earlier owner of the job can
 //! therefore not wipe the notes that a later one has copied.
+//!
+//! Invariant: a staged file loses a note only while its source still has the staged content.
 
 use std::collections::BTreeSet;
 
 use skep_metadata::wire::meta::v1::{
-    EntryPath, FoundMeta, MetaQuery, SetMeta, StatQuery, WalkQuery, answer, query, tree_command,
+    Entry, EntryPath, FoundMeta, MetaQuery, SetMeta, StatQuery, WalkQuery, answer, query,
+    tree_command,
 };
 
 use super::StagedCopy;
@@ -62,20 +65,33 @@ impl StagedCopy<'_> {
     async fn drop_from_entry(&self, notes: &[FoundMeta]) -> Result<(), Failure> {
         // The first name is that of the staged root in the hidden folder.
         let Some(names) = notes.first().and_then(|note| note.names.get(1..)) else { return Ok(()) };
-        let path = Some(self.source_path(names));
-        let stat = query::What::Stat(StatQuery { path, with_meta: true, ..StatQuery::default() });
-        // If the source is gone, the next round of catching up deletes the whole staged entry.
-        let Some(answer::What::Entry(source)) =
-            self.ask_unrestricted(self.endpoints.source.subject(), stat).await?
-        else {
+        // If the source is gone or replaced, the next round of catching up deletes the whole staged
+        // entry. There may be no next round, so the entry keeps its notes until then.
+        let Some(source) = self.source_at(names, 0).await? else { return Ok(()) };
+        let kept: BTreeSet<&str> = source.meta.iter().map(|note| note.namespace.as_str()).collect();
+        let lost: Vec<_> = notes.iter().filter(|it| !kept.contains(&*it.namespace)).collect();
+        let is_same = |then: Entry| then.entry == source.entry && then.version == source.version;
+        if lost.is_empty()
+            || !self.source_at(names, self.source_instant).await?.is_some_and(is_same)
+        {
             return Ok(());
-        };
-        let kept: BTreeSet<String> = source.meta.into_iter().map(|note| note.namespace).collect();
-        for note in notes.iter().filter(|note| !kept.contains(&note.namespace)) {
+        }
+        for note in lost {
             let (path, namespace) = (Some(self.built_path(names)), note.namespace.clone());
             let delete = SetMeta { path, namespace, ..SetMeta::default() };
             step(self.running, &self.endpoints.target, tree_command::What::SetMeta(delete)).await?;
         }
         Ok(())
+    }
+
+    /// Returns the source entry that has a path at an instant. For the present, it has its notes.
+    async fn source_at(&self, names: &[String], at: u64) -> Result<Option<Entry>, Failure> {
+        let path = Some(self.source_path(names));
+        let stat = StatQuery { path, at, with_meta: at == 0, ..StatQuery::default() };
+        let source = self.endpoints.source.subject();
+        Ok(match self.ask_unrestricted(source, query::What::Stat(stat)).await? {
+            Some(answer::What::Entry(entry)) => Some(entry),
+            _ => None,
+        })
     }
 }
