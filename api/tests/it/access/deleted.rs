@@ -227,3 +227,19 @@ async fn a_restore_puts_nothing_into_a_namesake_in_a_bin() {
     }
     office.node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_file_stays_hidden_if_one_batch_recycles_it_and_moves_its_folder_into_a_cell() {
+    let office = Office::with(&["personal-files/f/pay.txt", "personal-files/open/a.txt"]).await;
+    let Office { node, ana, bob, .. } = &office;
+    let own = node.create_cell(&ana.token, "Own", &["personal-files/f"], &[]).await.slug;
+    let cell = office.share(&["personal-files/open"], "r").await;
+    let steps = json!([
+        {"Type": "DELETE", "Path": format!("{own}/pay.txt")},
+        {"Type": "MOVE", "Path": "personal-files/f", "Target": "personal-files/open/f"},
+    ]);
+    node.call_as(ana, "POST", "/a/tree/batch", json!({"Operations": steps})).await;
+    office.expect(ana, "GET personal-files/open/f/recycle_bin/pay.txt 200").await;
+    office.expect(bob, &format!("GET {cell}/f/recycle_bin/pay.txt 404")).await;
+    office.node.stop().await;
+}

@@ -113,11 +113,12 @@ pub(super) fn collect(
     let own = read::get(state, &ByIdKey { entry })?.unwrap_or_default();
     let mut places = own.former_places;
     for (depth, folder) in chain.iter().enumerate().skip(1).rev() {
-        // Ignore the moves that this folder made before the entry was in it.
+        // Ignore the moves that this folder made before the entry was in it. The steps of a batch
+        // share a stamp, so a move at that very stamp may have come after.
         let arrived_at = places.last().map_or(own.created_at, |place| place.left_at);
         let moves =
             read::get(state, &ByIdKey { entry: *folder })?.unwrap_or_default().former_places;
-        for place in moves.into_iter().filter(|place| place.left_at > arrived_at) {
+        for place in moves.into_iter().filter(|place| place.left_at >= arrived_at) {
             let mut ancestors = place.ancestors.to_vec();
             ancestors.extend(concatenated(chain.get(depth..).unwrap_or_default()));
             state.charge(ancestors.len() / limits::BYTES_PER_READ);

@@ -246,7 +246,7 @@ impl<'a> Sight<'a> {
         // Hide entries that were recycled before the earliest time that the caller may see. Use
         // `changed_at` for this, because an entry that has since left the bin no longer records
         // when it was recycled.
-        if at != 0 && folder.is_bin && (1..self.since()).contains(&current.changed_at) {
+        if at != 0 && folder.is_bin && (1..=self.since()).contains(&current.changed_at) {
             (trail.is_too_old, trail.rights) = (true, 0);
         }
         if let Some(entry) = trail.chain.last().filter(|_| at != 0) {
@@ -288,7 +288,8 @@ impl<'a> Sight<'a> {
             // An entry that was moved into the bin may have been there since its creation.
             let deleted_at =
                 if record.deleted_at == 0 { record.created_at } else { record.deleted_at };
-            trail.is_too_old |= (1..self.since_along(&trail.chain)?).contains(&deleted_at);
+            // The steps of a batch share a stamp, so one at that instant may have come before.
+            trail.is_too_old |= (1..=self.since_along(&trail.chain)?).contains(&deleted_at);
             if !record.recycled_as.is_empty() {
                 trail.deleted_path = Some(record.recycled_as);
             }
