@@ -174,6 +174,8 @@ pub struct ChunksOptions {
     pub node: NodeId,
     /// The boot number of this process, once registered. Writes wait for it.
     pub boot: watch::Receiver<Option<BootNumber>>,
+    /// The number after which this process counts its instances. It should be random.
+    pub counter_start: u64,
     /// The cluster map.
     pub maps: ClusterMaps,
     /// This node's view of which devices are down, slow or full.
@@ -195,7 +197,7 @@ impl Chunks {
     pub fn new(options: ChunksOptions) -> Self {
         let shared = ChunkIoContext {
             node: options.node,
-            ids: InstanceIds::new(options.node, options.boot),
+            ids: InstanceIds::new(options.node, options.boot, options.counter_start),
             horizons: horizons::Horizons::default(),
             maps: options.maps,
             health: options.health,

@@ -14,6 +14,7 @@ use crate::chunk_io::{Chunks, ChunksOptions, Damage, Times};
 use crate::chunk_rpc::ShardTransport;
 use crate::chunk_rpc::client::{ShardClient, ShardDialer};
 use crate::chunk_rpc::server::LocalDevices;
+use crate::clock::System;
 use crate::cluster_map::{ClusterMap, ClusterMaps, MapError};
 use crate::config::CollectionConfig;
 use crate::device_health::DeviceHealth;
@@ -113,6 +114,7 @@ impl Storage {
         let chunks = Chunks::new(ChunksOptions {
             node,
             boot: registered,
+            counter_start: random_counter_start(),
             maps: maps.clone(),
             health: health.clone(),
             transport: Arc::clone(&transport),
@@ -236,4 +238,11 @@ async fn damage_of(local: &LocalDevices, event: &DeviceEvent) -> Option<Damage> 
         missing: 1 << key.shard,
         revision: None,
     })
+}
+
+/// Returns 48 random bits. More would only lengthen the records of chunks.
+fn random_counter_start() -> u64 {
+    let mut bytes = [0; 8];
+    System.fill(&mut bytes[..6]);
+    u64::from_le_bytes(bytes)
 }

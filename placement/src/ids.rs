@@ -182,7 +182,7 @@ pub struct InstanceId {
     pub node: NodeId,
     /// The boot number of that process. The system group gives each number to one process only.
     pub boot: BootNumber,
-    /// The process's count of instances, from 1.
+    /// The process's count of instances, from a random start. It is never 0.
     pub counter: u64,
 }
 

@@ -93,7 +93,7 @@ pub struct MetadataOptions {
     pub stores: Arc<dyn StoreFactory>,
     /// The node's clock.
     pub clock: Arc<dyn Clock>,
-    /// The seed for values that only need to differ between restarts.
+    /// A number that differs between restarts. It seeds the log's salts and names this process.
     pub salt: u32,
     /// Terminates the process after a fatal error.
     pub on_fatal: OnFatal,
@@ -183,7 +183,7 @@ impl MetadataOptions {
             first_start: false,
             stores,
             clock,
-            salt: 0,
+            salt: u32::try_from(identity.boot.0).unwrap_or(u32::MAX),
             on_fatal,
             free_space,
             free_space_floor_percent: FREE_SPACE_FLOOR_PERCENT,

@@ -29,7 +29,7 @@ use super::encoded::{Encoded, InstanceHeader};
 use super::instance_ids::{NotRegistered, Registered};
 use super::limits::LINGER;
 use super::metrics::{CHUNK_BYTES_STORED, CHUNKS_SHRUNK, CHUNKS_STORED};
-use super::owned_instances::OwnedInstances;
+use super::owned_instances::{OwnedInstances, may_delete};
 use super::{ChunkIoContext, instance_record};
 use crate::chunk_rpc::TransportError;
 use crate::cluster_map::{ClusterMap, DatasourceMap, PoolMap, code_record};
@@ -278,9 +278,13 @@ impl ChunkWrite {
     /// revision 0 (the original write) is deleted. So if this request arrives late, after a repair
     /// has moved the shard to that device, the moved copy is kept.
     fn discard(&self, instance: InstanceId, device: DeviceId) {
-        let transport = Arc::clone(&self.shared.transport);
+        let shared = Arc::clone(&self.shared);
         let shards = 0..self.encoded.writing.code.total();
         self.shared.background.spawn(async move {
+            if !may_delete(&shared).await {
+                return;
+            }
+            let transport = &shared.transport;
             for shard in shards {
                 let key = ShardKey { instance, shard };
                 let _left_to_the_sweep = transport.delete_up_to(device, key, Revision(0)).await;

@@ -9,7 +9,7 @@ use skep_raft::errors::{ProposeError, QueryError};
 use skep_raft::handle::{Metadata, Proposed};
 use tokio::time::Instant;
 
-/// Access to the cluster's metadata groups. Mirrors the [`Metadata`] methods of the same names.
+/// Access to the cluster's metadata groups. It mirrors methods of [`Metadata`].
 pub trait Groups: Send + Sync + fmt::Debug {
     /// Proposes a command to be applied exactly once.
     fn propose(
@@ -25,6 +25,8 @@ pub trait Groups: Send + Sync + fmt::Debug {
         query: meta::Query,
         deadline: Instant,
     ) -> BoxFuture<'_, Result<meta::Answer, QueryError>>;
+    /// Returns true once the cluster has confirmed that it knows no later state of this process.
+    fn is_current(&self, deadline: Instant) -> BoxFuture<'_, bool>;
 }
 
 impl Groups for Metadata {
@@ -44,5 +46,9 @@ impl Groups for Metadata {
         deadline: Instant,
     ) -> BoxFuture<'_, Result<meta::Answer, QueryError>> {
         Box::pin(Metadata::query(self, group, query, deadline))
+    }
+
+    fn is_current(&self, deadline: Instant) -> BoxFuture<'_, bool> {
+        Box::pin(async move { self.system(deadline).await.is_ok() })
     }
 }

@@ -1,7 +1,8 @@
 //! Allocates instance ids of the form (node, boot number, counter).
 //!
 //! **No id is ever allocated twice.** The system group assigns each boot number to only one
-//! process, and a process allocates no ids until it has its number.
+//! process, and a process allocates no ids until it has its number. A system group that is put
+//! back to a copy can assign a number again, so each process also counts from a random start.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -30,8 +31,8 @@ pub struct NotRegistered;
 
 impl InstanceIds {
     /// Creates an allocator. `boot` is `None` until the process is registered.
-    pub(super) fn new(node: NodeId, boot: watch::Receiver<Option<BootNumber>>) -> Self {
-        Self { node, boot, last: AtomicU64::new(0) }
+    pub(super) fn new(node: NodeId, boot: watch::Receiver<Option<BootNumber>>, start: u64) -> Self {
+        Self { node, boot, last: AtomicU64::new(start) }
     }
 
     /// Waits until the process is registered.
@@ -60,13 +61,13 @@ mod tests {
     #[tokio::test]
     async fn no_id_is_allocated_before_registration() {
         let (sender, boot) = watch::channel(None);
-        let ids = InstanceIds::new(NodeId(3), boot);
+        let ids = InstanceIds::new(NodeId(3), boot, 40);
         assert!(ids.registered().now_or_never().is_none(), "it waits");
         sender.send_replace(Some(BootNumber(7)));
         let registered = ids.registered().await.unwrap();
         assert_eq!(
             [ids.draw(registered), ids.draw(registered)].map(|id| id.to_string()),
-            ["3.7.1", "3.7.2"]
+            ["3.7.41", "3.7.42"]
         );
     }
 }

@@ -8,6 +8,9 @@ pub const SMALL_REQUEST_BYTES_MAX: u64 = 256 << 10;
 /// The most bytes of a body for which memory is reserved from the budget in one step.
 pub const CHARGED_AT_ONCE_BYTES: usize = 256 << 10;
 
+/// How long a gateway waits for the cluster before it leaves its unused shards to the orphan sweep.
+pub const CLEAN_UP_WAIT: Duration = Duration::from_secs(4);
+
 /// The most chunks of one file that are encoded and sent concurrently.
 pub const CHUNKS_IN_FLIGHT_MAX: usize = 4;
 

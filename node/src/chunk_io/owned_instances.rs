@@ -10,6 +10,8 @@
 //!   decides whether they are deleted ([`is_never_referenced`]). If the result is unknown, they are
 //!   left to the orphan sweep.
 //! - After that task the command is never proposed again, because the owner has been consumed.
+//! - A process that is put back to a snapshot owns instances again that it has committed since. It
+//!   therefore asks the cluster before each deletion ([`may_delete`]).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -26,6 +28,7 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 use super::ChunkIoContext;
+use super::limits::CLEAN_UP_WAIT;
 use crate::device_store::ShardKey;
 
 /// Instances that this process may delete.
@@ -158,7 +161,15 @@ pub(super) fn is_never_referenced(answer: &Result<Proposed, ProposeError>) -> bo
     }
 }
 
+/// Returns true if this process may delete shards that it has sent. Call it after that decision.
+pub(super) async fn may_delete(shared: &ChunkIoContext) -> bool {
+    shared.metadata.is_current(Instant::now() + CLEAN_UP_WAIT).await
+}
+
 async fn delete(shared: Arc<ChunkIoContext>, instances: BTreeMap<InstanceId, SentShards>) {
+    if !may_delete(&shared).await {
+        return;
+    }
     for (instance, SentShards { shards, late }) in instances {
         delete_shards(&shared, instance, &shards).await;
         if let Some(late) = late {

@@ -22,6 +22,7 @@ use super::replica::Replica;
 use super::requests::forward::Forwards;
 use super::requests::sessions::Sessions;
 use super::transport::line::Lines;
+use super::transport::progress::ProgressLedger;
 use crate::fair_share::FairShares;
 use crate::log::{GroupKey, Log};
 use crate::options::{MetadataOptions, Peers};
@@ -109,6 +110,7 @@ impl Context {
         let (orders, orders_taken) = mpsc::channel(super::limits::ORDERS_MAX);
         let system_generation = watch::Sender::new(options.system_generation);
         let clocks = Arc::new(Clocks::new(&options));
+        let progress = ProgressLedger::new(options.salt, Arc::clone(&options.on_fatal));
         Self {
             options,
             peers,
@@ -123,7 +125,7 @@ impl Context {
             space,
             clocks,
             forwards: Forwards::default(),
-            lines: Arc::default(),
+            lines: Arc::new(Lines::new(progress)),
             lines_end: watch::Sender::new(false),
             system_applied: watch::Sender::new(0),
             orders,

@@ -22,6 +22,7 @@ pub(super) fn gateway(rig: &Rig, group: &Arc<LocalGroup>) -> Chunks {
     Chunks::new(ChunksOptions {
         node: NodeId(2),
         boot: watch::channel(Some(BootNumber(1))).1,
+        counter_start: 0,
         maps: rig.maps.clone(),
         health: rig.health.clone(),
         transport: rig.devices.clone(),

@@ -115,6 +115,10 @@ impl Groups for LocalGroup {
     ) -> BoxFuture<'_, Result<meta::Answer, QueryError>> {
         Box::pin(async move { Ok(self.answer(&query)) })
     }
+
+    fn is_current(&self, _: Instant) -> BoxFuture<'_, bool> {
+        Box::pin(async { true })
+    }
 }
 
 /// Returns a command that commits chunks as a file's new version.

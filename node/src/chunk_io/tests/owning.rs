@@ -264,3 +264,13 @@ async fn a_commit_whose_answer_was_lost_is_repeated_and_the_file_stays() {
     );
     assert_eq!(rig.read_file(&file.chunks).await, Ok(bytes));
 }
+
+#[tokio::test]
+async fn a_process_that_may_have_been_put_back_deletes_nothing() {
+    let rig = Rig::new(&Settings::default());
+    let written = rig.write(at_once(&large())).await.unwrap();
+    rig.groups.outdate();
+    drop(written);
+    rig.settle().await;
+    assert!(!rig.devices.stored().is_empty() && rig.devices.deleted().is_empty());
+}

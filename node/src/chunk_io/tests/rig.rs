@@ -325,6 +325,7 @@ impl Rig {
         let chunks = Chunks::new(ChunksOptions {
             node: NodeId(1),
             boot: watch::channel(Some(BootNumber(1))).1,
+            counter_start: 0,
             maps: maps.clone(),
             health: health.clone(),
             transport: Arc::clone(&devices) as Arc<dyn ShardTransport>,

@@ -43,6 +43,7 @@ struct ScriptedState {
     named: BTreeSet<InstanceId>,
     committed: Vec<meta::NewContent>,
     pages: VecDeque<Result<meta::ContentAnswer, QueryError>>,
+    is_outdated: bool,
 }
 
 /// Metadata groups whose replies the test controls.
@@ -88,6 +89,11 @@ fn refused(code: meta::RejectionCode) -> ProposeError {
 }
 
 impl ScriptedGroups {
+    /// Stops confirming that the gateway's process is current.
+    pub(super) fn outdate(&self) {
+        locked(&self.kept).is_outdated = true;
+    }
+
     /// Sets the replies to content commands.
     pub(super) fn answer(&self, answers: impl Fn(&What) -> Answer + Send + 'static) {
         *locked(&self.answers) = Box::new(answers);
@@ -264,6 +270,10 @@ impl Groups for ScriptedGroups {
             meta::answer::What::Chunk,
         );
         Box::pin(async move { Ok(meta::Answer { what: Some(what), ..meta::Answer::default() }) })
+    }
+
+    fn is_current(&self, _: Instant) -> BoxFuture<'_, bool> {
+        Box::pin(async { !locked(&self.kept).is_outdated })
     }
 }
 

@@ -12,6 +12,7 @@ use std::io;
 use std::path::Path;
 
 use openraft::async_runtime::watch::WatchReceiver;
+use skep_placement::ids::RaftId;
 use tonic::Status;
 
 use crate::consensus::context::Context;
@@ -29,16 +30,18 @@ pub(crate) fn check_start(options: &MetadataOptions) -> Result<(), StartError> {
     if mark.exists() { Err(StartError::RolledBack { mark }) } else { Ok(()) }
 }
 
-/// Stops the node if `replica` has lost the membership that a calling member has applied.
+/// Stops the node if `replica` has lost the membership that a calling member has applied, or if the
+/// call is for a later replica. A replica is added to its group only after its node has started it.
 pub(crate) async fn check_call(
     context: &Context,
     replica: &Replica,
+    addressed: RaftId,
     membership_index: u64,
 ) -> Result<(), Status> {
     let id = replica.id.0;
     let is_outdated = move |own: &StoredMembership| {
-        own.log_id().is_some_and(|written| written.index < membership_index)
-            && own.voter_ids().eq([id])
+        let is_older = own.log_id().is_some_and(|written| written.index < membership_index);
+        (addressed.0 > id || (addressed.0 == id && is_older)) && own.voter_ids().eq([id])
     };
     if !is_outdated(&replica.raft.metrics().borrow_watched().membership_config) {
         return Ok(());

@@ -118,8 +118,8 @@ fn others(own: NodeId, directory: &Directory) -> Vec<NodeId> {
 /// Reads a peer's clock, or returns `None` if the peer does not answer promptly.
 async fn read_peer_clock(context: &Context, node: NodeId) -> Option<ClockReading> {
     let mut client = MetadataClient::new(context.peers.channel(node).ok()?);
-    let request =
-        ClockRequest { envelope: Some(context.envelope(GroupId::SYSTEM, RaftId(0), RaftId(0))) };
+    let envelope = Some(context.envelope(GroupId::SYSTEM, RaftId(0), RaftId(0)));
+    let request = ClockRequest { envelope, progress: Some(context.lines.progress.own()) };
     let sent = context.clocks.monotonic();
     let reply = tokio::time::timeout(limits::CLOCK_DEADLINE, client.clock(request))
         .await
@@ -127,6 +127,7 @@ async fn read_peer_clock(context: &Context, node: NodeId) -> Option<ClockReading
         .inspect_err(|status| note_removal(context, node, status))
         .ok()?
         .into_inner();
+    context.lines.progress.accept_reply(reply.replies_seen).ok()?;
     let round_trip = context.clocks.monotonic().saturating_sub(sent);
     let here = sent.saturating_add(round_trip / 2);
     // Ignore a difference that is within the measurement's error. Otherwise slow replies would move

@@ -280,12 +280,14 @@ impl MetadataCalls for MetadataService {
         &self,
         request: Request<ClockRequest>,
     ) -> Result<Response<ClockReply>, tonic::Status> {
-        self.admit(&request, request.get_ref().envelope.as_ref())?;
+        let caller = self.admit(&request, request.get_ref().envelope.as_ref())?;
+        let replies_seen =
+            self.context.lines.progress.record(caller.node, request.get_ref().progress);
         let (micros, low_on_space) =
             (self.context.options.clock.now_micros(), self.context.space.is_low());
         let time = self.context.clocks.now().unwrap_or(0);
         let room_bytes = Some(self.context.space.room_bytes());
-        Ok(Response::new(ClockReply { micros, low_on_space, time, room_bytes }))
+        Ok(Response::new(ClockReply { micros, low_on_space, time, room_bytes, replies_seen }))
     }
 
     async fn survey(

@@ -18,6 +18,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::Channel;
 use tonic::{Code, Status};
 
+use super::progress::ProgressLedger;
 use crate::consensus::limits;
 use crate::wire::raft::v1::raft_client::RaftClient;
 use crate::wire::raft::v1::{
@@ -27,6 +28,7 @@ use crate::wire::raft::v1::{
 
 /// The open lines to other nodes, and the queue of lines to open.
 pub(crate) struct Lines {
+    pub(crate) progress: ProgressLedger,
     open: Mutex<BTreeMap<NodeId, Arc<Line>>>,
     opening: mpsc::Sender<PendingLine>,
     taken: Mutex<Option<mpsc::Receiver<PendingLine>>>,
@@ -50,14 +52,12 @@ struct Line {
 
 type LineReplySender = oneshot::Sender<Result<call_reply::What, Status>>;
 
-impl Default for Lines {
-    fn default() -> Self {
-        let (opening, taken) = mpsc::channel(limits::LINES_OPENING_MAX);
-        Self { open: Mutex::default(), opening, taken: Mutex::new(Some(taken)) }
-    }
-}
-
 impl Lines {
+    pub(crate) fn new(progress: ProgressLedger) -> Self {
+        let (opening, taken) = mpsc::channel(limits::LINES_OPENING_MAX);
+        Self { progress, open: Mutex::default(), opening, taken: Mutex::new(Some(taken)) }
+    }
+
     /// Sends a small append and waits for its reply.
     pub(crate) async fn append(
         &self,
@@ -109,8 +109,9 @@ impl Lines {
     ) -> Result<call_reply::What, Status> {
         let (line, number, reply) = self.register(node, channel)?;
         let _registered = CallGuard { line: &line, number };
+        let call = Call { number, what: Some(what), progress: Some(self.progress.own()) };
         // Sending fails if the line closes, but closing also answers this call.
-        let _ended = line.calls.send(Call { number, what: Some(what) }).await;
+        let _ended = line.calls.send(call).await;
         match reply.await.unwrap_or_else(|_dropped| {
             Err(Status::unavailable("the stream to the other node is closed"))
         })? {
@@ -226,7 +227,7 @@ pub(crate) async fn run(lines: Arc<Lines>, mut stop: watch::Receiver<bool>) {
 /// Drives one line until it breaks.
 async fn drive(lines: Arc<Lines>, PendingLine { node, channel, line, calls }: PendingLine) {
     let guard = LineGuard(line);
-    let ended = listen(channel, calls, &guard.0).await;
+    let ended = listen(channel, calls, &guard.0, &lines.progress).await;
     tracing::debug!(%node, %ended, "the stream to a node was closed");
     let mut open = lines.open.lock().unwrap_or_else(PoisonError::into_inner);
     if open.get(&node).is_some_and(|line| Arc::ptr_eq(line, &guard.0)) {
@@ -236,7 +237,12 @@ async fn drive(lines: Arc<Lines>, PendingLine { node, channel, line, calls }: Pe
     guard.0.end(&ended);
 }
 
-async fn listen(channel: Channel, calls: mpsc::Receiver<Call>, line: &Line) -> Status {
+async fn listen(
+    channel: Channel,
+    calls: mpsc::Receiver<Call>,
+    line: &Line,
+    progress: &ProgressLedger,
+) -> Status {
     let client = RaftClient::new(channel);
     let mut client = client
         .max_decoding_message_size(limits::MESSAGE_BYTES_MAX)
@@ -247,7 +253,10 @@ async fn listen(channel: Channel, calls: mpsc::Receiver<Call>, line: &Line) -> S
     };
     loop {
         match replies.message().await {
-            Ok(Some(reply)) => line.answer(reply),
+            Ok(Some(reply)) => match progress.accept_reply(reply.replies_seen) {
+                Ok(()) => line.answer(reply),
+                Err(status) => return status,
+            },
             Ok(None) => return Status::unavailable("the other node closed the stream"),
             Err(status) => return status,
         }
@@ -281,6 +290,7 @@ mod tests {
         let (second, second_reply) = line.register().expect("it is open");
         let reply = |number, index| CallReply {
             number,
+            replies_seen: 0,
             what: Some(call_reply::What::ReadId(ReadIdReply { index, ..ReadIdReply::default() })),
         };
         line.answer(reply(second, 2));

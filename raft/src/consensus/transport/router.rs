@@ -46,6 +46,8 @@ async fn member_call(
             Status::failed_precondition("the call is for another generation of the group"),
         ));
     }
+    let membership_index = envelope.map_or(0, |envelope| envelope.membership_index);
+    rollback::check_call(context, &replica, caller.to, membership_index).await?;
     if caller.to != replica.id || caller.from == RaftId(0) {
         return Err(refused(
             "target",
@@ -58,8 +60,6 @@ async fn member_call(
             Status::permission_denied("the calling member belongs to another node"),
         ));
     }
-    let membership_index = envelope.map_or(0, |envelope| envelope.membership_index);
-    rollback::check_call(context, &replica, membership_index).await?;
     Ok(replica)
 }
 
@@ -216,6 +216,8 @@ async fn serve_call(
     identity: Option<PeerIdentity>,
     call: Call,
 ) -> CallReply {
+    let progress = &context.lines.progress;
+    let replies_seen = identity.map_or(0, |caller| progress.record(caller.node, call.progress));
     let what = match call.what {
         Some(call::What::Append(request)) => {
             append(&context, identity, &request).await.map(call_reply::What::Append)
@@ -234,5 +236,5 @@ async fn serve_call(
             message: status.message().to_owned(),
         })
     });
-    CallReply { number: call.number, what: Some(what) }
+    CallReply { number: call.number, what: Some(what), replies_seen }
 }
