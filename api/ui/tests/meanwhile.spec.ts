@@ -102,6 +102,41 @@ test('a cell does not get back a file that was taken out elsewhere @long', async
   });
 });
 
+test('a cell is saved in one step, and keeps out a removed member', async ({ page, admin }) => {
+  const [ana, ben, cem] = await Promise.all(
+    ['Ana', 'Ben', 'Cem'].map((name) => admin.createUser(name)),
+  );
+  const folder = await folderWith(ana, { pay: '', plan: '' });
+  const Actions = ['read', 'write'].map((Name) => ({ Name, Value: '1' }));
+  const { Uuid, Slug } = await ana.call('PUT', '/a/share/cell', {
+    Room: {
+      Label: 'Deck',
+      RootNodes: ['pay', 'plan'].map((name) => ({ Path: `${folder}/${name}` })),
+      ACLs: { [ben.uuid]: { RoleId: ben.uuid, Actions } },
+    },
+  });
+  const sees = async (who: typeof ana, name: string) =>
+    (await who.send('GET', `/a/tree/stat/${Slug}/${name}`)).ok;
+  await signIn(page, ana, `/f/${Slug}`);
+  await press(page, 'Invite');
+  await press(page, 'Remove pay');
+  await pick(page, cem.name);
+  await page.route('**/a/share/cell', (route) => route.fulfill({ status: 400 }), { times: 1 });
+  await press(page.getByRole('dialog'), 'Save cell');
+  await expect(page.getByRole('alert')).toBeVisible();
+  expect(await sees(cem, 'pay')).toBe(false);
+  await submit(page, 'Save cell');
+  const seen = [sees(cem, 'pay'), sees(cem, 'plan'), sees(ben, 'plan')];
+  expect(await Promise.all(seen)).toEqual([false, true, true]);
+
+  await page.reload();
+  await press(page, 'Invite');
+  await page.getByLabel(`Access of ${ben.name}`).selectOption({ label: 'Can view' });
+  await ana.call('PATCH', `/a/skep/share/cell/${Uuid}/members`, { Remove: [ben.uuid] });
+  await expectRefusal(page, 'Save cell');
+  expect(await sees(ben, 'plan')).toBe(false);
+});
+
 test('the console refuses to overwrite a record that has changed @long', async ({
   page,
   admin,

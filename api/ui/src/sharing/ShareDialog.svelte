@@ -1,6 +1,6 @@
 <!-- Creates a cell from items, from a contact or from nothing, or edits an existing one. -->
 <script lang="ts">
-  import { messageOf, patch, put } from '../core/api';
+  import { messageOf, put } from '../core/api';
   import { changed } from '../core/changes.svelte';
   import { formatDate, formatList, plural } from '../core/format';
   import { dayOf, debounced, endOfDay, mergedFields, mergedList, toggled } from '../core/forms';
@@ -97,17 +97,28 @@
     navigate(folderUrl(created.Slug));
   }
 
-  /** Sends only what was edited here, so that a stale dialog brings no member or file back. */
+  /**
+   * Applies only what was edited here, so that a stale dialog brings no member or file back. It is
+   * one request, because between two a new member could see a file that is being removed.
+   */
   async function update() {
-    const isStored = (member: Member) =>
-      storedMembers.some(({ Uuid, canEdit }) => Uuid === member.Uuid && canEdit === member.canEdit);
-    const Add = members.filter((member) => !isStored(member)).map(grantOf);
-    const Remove = storedMembers.map(({ Uuid }) => Uuid).filter((id) => !ACLs[id]);
-    if (Add.length || Remove.length)
-      await patch(`/a/skep/share/cell/${cell!.Uuid}/members`, { Add, Remove });
     const { share, headers } = await reread(cell!);
     await put('/a/share/cell', withEdits(share), { headers });
     changed();
+  }
+
+  const changedMeanwhile = () => new Error(t`Somebody has changed this meanwhile. Open it again.`);
+
+  function mergedMembers(latest: Cell) {
+    const stored = new Map(storedMembers.map(({ Uuid, canEdit }) => [Uuid, canEdit]));
+    const edited = members.filter(({ Uuid, canEdit }) => stored.get(Uuid) !== canEdit);
+    const isRemoved = (id: string) => stored.has(id) && !ACLs[id];
+    if (!edited.length && ![...stored.keys()].some(isRemoved)) return undefined;
+    const now = Object.values(latest.ACLs).map(({ RoleId, Actions }) => ({ RoleId, Actions }));
+    const isGone = (id: string) => stored.has(id) && !now.some(({ RoleId }) => RoleId === id);
+    if (edited.some(({ Uuid }) => isGone(Uuid))) throw changedMeanwhile();
+    const rows = [...now.filter(({ RoleId }) => !isRemoved(RoleId)), ...edited.map(grantOf)];
+    return Object.fromEntries(rows.map((row) => [row.RoleId, row]));
   }
 
   function withEdits(latest: Cell) {
@@ -126,9 +137,8 @@
     const lists = { shown: firstRoots, edited: roots, latest: rootsOf(latest) };
     const RootNodes = body.Room.RootNodes && mergedList(lists, ({ Uuid, Path }) => Uuid ?? Path);
     // The server takes an empty list to mean that the files stay as they are.
-    if (RootNodes?.length === 0)
-      throw new Error(t`Somebody has changed this meanwhile. Open it again.`);
-    return { Room: { Uuid: latest.Uuid, ...fields, RootNodes }, Chat };
+    if (RootNodes?.length === 0) throw changedMeanwhile();
+    return { Room: { Uuid: latest.Uuid, ...fields, RootNodes, ACLs: mergedMembers(latest) }, Chat };
   }
 </script>
 
