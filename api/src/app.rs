@@ -59,6 +59,8 @@ pub struct AppOptions {
     pub bodies_bytes: usize,
     /// The maximum total size of the messages that wait for the clients of sockets.
     pub socket_messages_bytes: usize,
+    /// The maximum memory for the shares that all sockets follow or chat in.
+    pub socket_shares_bytes: usize,
     /// If true, `/metrics` requires no authentication.
     pub metrics_public: bool,
 }
@@ -71,6 +73,7 @@ impl Default for AppOptions {
             trusted_proxies: Vec::new(),
             json_body_bytes: limits::JSON_BODY_BYTES,
             socket_messages_bytes: limits::SOCKET_MESSAGES_BYTES,
+            socket_shares_bytes: limits::SOCKET_SHARES_BYTES,
             bodies_bytes: limits::BODIES_BYTES,
             metrics_public: true,
         }
@@ -118,6 +121,8 @@ struct AppState {
     responses: Budget<RecordId>,
     /// Bytes of the messages that wait for the clients of sockets, per account.
     socket_messages: Budget<RecordId>,
+    /// Bytes that sockets hold for the shares that they follow or chat in, per account.
+    socket_shares: Budget<RecordId>,
     /// Open change streams, sockets and long polls, per account.
     feeds: Budget<RecordId>,
     /// Sockets that have not authenticated yet, per address.
@@ -153,6 +158,9 @@ impl App {
                 .with_allowance(limits::RESULTS_BYTES_ALLOWANCE),
             socket_messages: Budget::new(options.socket_messages_bytes, 0).with_allowance(
                 options.socket_messages_bytes / limits::SOCKET_MESSAGES_ALLOWANCE_DIVISOR,
+            ),
+            socket_shares: Budget::new(options.socket_shares_bytes, 0).with_allowance(
+                options.socket_shares_bytes / limits::SOCKET_MESSAGES_ALLOWANCE_DIVISOR,
             ),
             feeds: Budget::new(limits::FEEDS_OPEN, limits::FEEDS_MODEST)
                 .with_allowance(limits::FEEDS_ALLOWANCE),
@@ -213,6 +221,14 @@ impl App {
     /// Returns the memory budget for unread responses.
     pub(crate) fn responses(&self) -> &Budget<RecordId> {
         &self.inner.responses
+    }
+
+    /// Charges the current account for memory that a socket holds for a share.
+    pub(crate) fn hold_for_socket(&self, bytes: usize) -> Result<BudgetPermit<RecordId>, Failure> {
+        self.inner.socket_shares.try_take(&account::id(), bytes).ok_or_else(|| {
+            let why = "your account's sockets follow too much; close some of them";
+            Failure::new(ErrorCode::LimitReached, why)
+        })
     }
 
     pub(crate) fn socket_messages(&self) -> &Budget<RecordId> {

@@ -250,7 +250,11 @@ pub const SOCKET_SEND_WAIT: Duration = Duration::from_secs(30);
 pub const SOCKET_EVENTS: usize = 64;
 /// The maximum total size of the messages that wait for the clients of all sockets.
 pub const SOCKET_MESSAGES_BYTES: usize = 128 << 20;
-/// An account gets that size divided by this number, even if others have taken all of it.
+/// The maximum memory for the shares that all sockets follow or chat in.
+pub const SOCKET_SHARES_BYTES: usize = 128 << 20;
+/// The estimated memory of the task that follows one root for a socket.
+pub const SOCKET_FOLLOWER_BYTES: usize = 6 << 10;
+/// An account gets each of those totals divided by this number, even if others have taken all.
 pub const SOCKET_MESSAGES_ALLOWANCE_DIVISOR: usize = 128;
 /// The maximum number of workspaces that one event socket follows.
 pub const SOCKET_WORKSPACES: usize = 64;

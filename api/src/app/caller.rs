@@ -144,9 +144,13 @@ impl Caller {
         workspaces: impl Iterator<Item = &'a WorkspaceRecord>,
     ) -> Result<(), Failure> {
         let bytes = workspaces.map(|it| it.memory_bytes() + it.roots.len() * PROOF_BYTES);
+        self.charge(bytes.sum())
+    }
+
+    fn charge(&self, bytes: usize) -> Result<(), Failure> {
         let Some(size) = &self.workspaces_size else { return Ok(()) };
         // Others can add the user to any number of cells, and that must not lock the user out.
-        let bytes = bytes.sum::<usize>().min(crate::limits::COLLECTED_BYTES / 4);
+        let bytes = bytes.min(crate::limits::COLLECTED_BYTES / 4);
         let mut size = size.lock().unwrap_or_else(PoisonError::into_inner);
         size.get_or_insert_with(|| self.service().collected_size()).grow_to(bytes)
     }
@@ -164,7 +168,7 @@ impl Caller {
 
     /// Authorizes an action at every workspace root that allows it, in the order of the slugs.
     pub(crate) fn roots<A: Action>(&self) -> Result<Vec<Authorized<A, Place>>, Failure> {
-        let mut proofs = Vec::new();
+        let mut proofs: Vec<Authorized<A, Place>> = Vec::new();
         for workspace in self.workspaces()? {
             // Each decision reads the workspace again, and finds this shared copy.
             let workspace =
@@ -173,6 +177,7 @@ impl Caller {
                 proofs.extend(if_allowed(self.authorize(root))?);
             }
         }
+        self.charge(proofs.iter().map(|proof| PROOF_BYTES + proof.reach_bytes()).sum())?;
         Ok(proofs)
     }
 

@@ -312,6 +312,11 @@ impl<A: Action, S: Subject> Authorized<A, S> {
         &self.subject
     }
 
+    /// Estimates the memory of the reach, which has a copy of all of the user's denials.
+    pub(crate) fn reach_bytes(&self) -> usize {
+        self.reach().map_or(0, |reach| reach.memory_bytes())
+    }
+
     /// Returns the system index at which the decision was made.
     pub fn index(&self) -> u64 {
         self.clearance.index

@@ -10,11 +10,11 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use axum::Json;
+use axum::body::Body;
 use axum::extract::{Query, State};
-use axum::response::sse::{Event, Sse};
 use axum::response::{IntoResponse, Response};
-use futures_util::{Stream, StreamExt, stream};
-use http::header::{ACCEPT, CACHE_CONTROL};
+use futures_util::stream;
+use http::header::{ACCEPT, CACHE_CONTROL, CONTENT_TYPE};
 use http::{HeaderMap, HeaderValue};
 use serde::Deserialize;
 use skep_placement::ids::RecordId;
@@ -200,20 +200,16 @@ fn streamed(
     let events = stream::unfold(Some(open), |open| async move {
         let mut open = open?;
         let (events, continues) = next_events(&mut open).await;
-        Some((events, continues.then_some(open)))
+        // A batch is a single piece, so that all of it is charged before it waits for the client.
+        Some((Ok::<_, Infallible>(events.concat()), continues.then_some(open)))
     });
-    Sse::new(one_by_one(events)).into_response()
-}
-
-fn one_by_one(
-    events: impl Stream<Item = Vec<Event>>,
-) -> impl Stream<Item = Result<Event, Infallible>> {
-    events.flat_map(|events| stream::iter(events.into_iter().map(Ok)))
+    let headers = [(CONTENT_TYPE, "text/event-stream"), (CACHE_CONTROL, "no-cache")];
+    (headers, Body::from_stream(events)).into_response()
 }
 
 /// Returns the next events, and whether the stream continues. If nothing has changed, the only
 /// event is a heartbeat with the current position.
-async fn next_events(open: &mut EventStream) -> (Vec<Event>, bool) {
+async fn next_events(open: &mut EventStream) -> (Vec<String>, bool) {
     if !open.started {
         open.started = true;
         return (vec![position_event(&open.follower)], true);
@@ -261,7 +257,7 @@ async fn next_events(open: &mut EventStream) -> (Vec<Event>, bool) {
     }
 }
 
-fn position_event(follower: &Follower) -> Event {
+fn position_event(follower: &Follower) -> String {
     let position = follower.position().to_string();
     event(
         "position",
@@ -270,9 +266,10 @@ fn position_event(follower: &Follower) -> Event {
     )
 }
 
-fn event(name: &str, position: &str, data: &impl serde::Serialize) -> Event {
+/// Formats an event. Compact JSON has no line breaks, so the data takes one line.
+fn event(name: &str, position: &str, data: &impl serde::Serialize) -> String {
     let data = serde_json::to_string(data).expect("the message is serializable");
-    Event::default().event(name).id(position).data(data)
+    format!("event: {name}\nid: {position}\ndata: {data}\n\n")
 }
 
 /// The placement of the node id in a change message.

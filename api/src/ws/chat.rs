@@ -19,6 +19,7 @@ use super::is_transient;
 use super::presence::Attendance;
 use crate::app::Caller;
 use crate::auth::rights::ReadAccount;
+use crate::budget::BudgetPermit;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::rest::wire::{log, number, seconds};
@@ -94,6 +95,7 @@ struct JoinedRoom {
     read_until: Option<u64>,
     /// Keeps the user online in a cell's chat. Comments do not show who reads them.
     _attendance: Option<Arc<Attendance>>,
+    _memory: BudgetPermit<RecordId>,
 }
 
 impl JoinedRoom {
@@ -191,6 +193,7 @@ impl ChatSession {
         if self.rooms.len() >= limits::SOCKET_ROOMS || bytes > limits::SOCKET_WORKSPACES_BYTES {
             return Err(Failure::new(ErrorCode::LimitReached, "leave another room first"));
         }
+        let memory = self.caller.app().hold_for_socket(open.memory_bytes())?;
         let room = self.room_json(uuid, &open)?;
         let (presence, user) = (self.caller.app().chat_presence(), self.caller.user());
         let attendance = match open.room {
@@ -204,6 +207,7 @@ impl ChatSession {
             signal: 0,
             read_until: request.with_reads.then_some(read_until),
             _attendance: attendance,
+            _memory: memory,
         });
         Ok(json!({
             "@type": "ROOM_UPDATE",

@@ -1,8 +1,12 @@
 //! A socket's subscription to all workspaces that its user may read.
 //!
 //! Each root of a workspace is followed by a separate task, and all tasks feed one event queue.
+//!
+//! Invariant: the task of a share is charged to the account for all that it holds. That includes
+//! the share's record as it was when the task began, which may be long out of date.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use skep_placement::ids::{DatasourceId, RecordId};
@@ -16,6 +20,7 @@ use super::account_events::{event, forward, forward_account, forward_inbox};
 use super::unsent::UnsentMessage;
 use crate::app::{App, Caller};
 use crate::auth::rights::{Authorized, ReadAccount, ReadTree};
+use crate::budget::BudgetPermit;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::rest::changes::{IdPlacement, message};
@@ -37,11 +42,26 @@ pub(super) struct Subscription {
     caller: Caller,
     tasks: JoinSet<()>,
     /// The tasks by workspace and root entry.
-    followed: BTreeMap<(RecordId, Bytes), (JoinHandle<()>, DropGuard)>,
+    followed: BTreeMap<(RecordId, Bytes), FollowedRoot>,
     inboxes: BTreeSet<DatasourceId>,
     events: mpsc::Receiver<SubscriptionEvent>,
     to_events: mpsc::Sender<SubscriptionEvent>,
     refreshed_at: Instant,
+}
+
+/// The task that follows one root. Dropping this stops it.
+struct FollowedRoot {
+    task: JoinHandle<()>,
+    _stop: DropGuard,
+    place: Place,
+    memory: Option<ShareMemory>,
+}
+
+/// The charges for following one root of a share.
+struct ShareMemory {
+    _own: BudgetPermit<RecordId>,
+    /// The charge for the record, which all roots with the same copy of it share.
+    record: Arc<BudgetPermit<RecordId>>,
 }
 
 impl Subscription {
@@ -122,23 +142,15 @@ impl Subscription {
         keep_within_memory(&mut roots);
         roots.shrink_to_fit();
         let wanted: BTreeSet<_> = roots.iter().map(|root| key_of(root.subject())).collect();
-        self.followed.retain(|key, (task, _)| wanted.contains(key) && !task.is_finished());
+        self.followed.retain(|key, root| wanted.contains(key) && !root.task.is_finished());
         for root in roots {
             let key = key_of(root.subject());
             if self.followed.contains_key(&key) {
                 continue;
             }
-            match self.caller.service().follow(root, None, self.caller.context()).await {
-                Ok(follower) => {
-                    let stop = CancellationToken::new();
-                    let follower = follower.taking_turns(stop.clone());
-                    let changes = forward_changes(
-                        self.caller.app().clone(),
-                        follower,
-                        self.to_events.clone(),
-                    );
-                    let task = tokio::spawn(inherit(changes));
-                    self.followed.insert(key, (task, stop.drop_guard()));
+            match self.follow(root).await {
+                Ok(followed) => {
+                    self.followed.insert(key, followed);
                 }
                 // Retry this root at the next refresh, and follow the others in the meantime.
                 Err(failure) => {
@@ -147,6 +159,27 @@ impl Subscription {
             }
         }
         Ok(())
+    }
+
+    async fn follow(&self, root: Authorized<ReadTree, Place>) -> Result<FollowedRoot, Failure> {
+        let (place, stop) = (root.subject().clone(), CancellationToken::new());
+        // Only administrators create the other workspaces, and those must work even without room.
+        let memory = place.is_share().then(|| self.charge(&root)).transpose()?;
+        let follower = self.caller.service().follow(root, None, self.caller.context()).await?;
+        let (app, follower) = (self.caller.app().clone(), follower.taking_turns(stop.clone()));
+        let task = tokio::spawn(inherit(forward_changes(app, follower, self.to_events.clone())));
+        Ok(FollowedRoot { task, _stop: stop.drop_guard(), place, memory })
+    }
+
+    fn charge(&self, root: &Authorized<ReadTree, Place>) -> Result<ShareMemory, Failure> {
+        let (app, place) = (self.caller.app(), root.subject());
+        let sibling = self.followed.values().find(|other| other.place.shares_workspace(place));
+        let record = match sibling.and_then(|sibling| sibling.memory.as_ref()) {
+            Some(memory) => Arc::clone(&memory.record),
+            None => Arc::new(app.hold_for_socket(place.workspace().memory_bytes())?),
+        };
+        let own = app.hold_for_socket(limits::SOCKET_FOLLOWER_BYTES + root.reach_bytes())?;
+        Ok(ShareMemory { _own: own, record })
     }
 }
 

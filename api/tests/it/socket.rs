@@ -237,3 +237,32 @@ async fn a_socket_is_closed_if_its_unsent_events_do_not_fit() {
     server.stop().await;
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_socket_follows_a_cell_only_if_its_account_has_room_for_that() {
+    for (socket_shares_bytes, is_followed) in [(1 << 20, true), (1_024, false)] {
+        let node = Node::start_with(AppOptions { socket_shares_bytes, ..Default::default() }).await;
+        let (token, server) = (node.token().await, Server::start(&node).await);
+        node.mkdir("common-files/f").await;
+        let cell = node.create_cell(&token, "Work", &["common-files/f"], &[]).await.slug;
+        let mut socket = server.connect("/ws/event").await;
+        send(&mut socket, &json!({"@type": "subscribe", "jwt": token})).await;
+        first_event(&node, &mut socket, "common-files").await;
+        // Each change in the folder has an event for the workspace, and one if the cell is followed.
+        let mut of_cell = false;
+        for number in 0..10 {
+            let path = format!("common-files/f/{number}");
+            node.mkdir(&path).await;
+            loop {
+                let event = node_event(&mut socket).await.to_string();
+                of_cell |= event.contains(&format!("\"{cell}/"));
+                if event.contains(&path) {
+                    break;
+                }
+            }
+        }
+        assert_eq!(of_cell, is_followed);
+        server.stop().await;
+        node.stop().await;
+    }
+}

@@ -135,6 +135,14 @@ impl SystemView {
     }
 }
 
+impl crate::wire::meta::v1::Reach {
+    /// Estimates the memory that the reach takes.
+    #[must_use]
+    pub fn memory_bytes(&self) -> usize {
+        4 * self.encoded_len()
+    }
+}
+
 impl WorkspaceRecord {
     /// Estimates the memory that the decoded record takes.
     #[must_use]
