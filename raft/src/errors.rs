@@ -42,6 +42,17 @@ pub enum StartError {
         /// The file that records the finding.
         mark: PathBuf,
     },
+    /// An earlier process was put back to a live snapshot, together with this log.
+    #[error(
+        "this node was put back to a snapshot, so it must rejoin, and that needs a quorum of the \
+         other nodes. Start them, or run `skep recover` on one. Only if all of them are gone for \
+         good, delete {} instead",
+        mark.display()
+    )]
+    OutdatedLog {
+        /// The file that records the finding.
+        mark: PathBuf,
+    },
     /// The node has no replica of the system group, and the options specify none to create.
     #[error(
         "this node has no replica of the system group yet: start it with `skep init` or `skep join`"
@@ -117,6 +128,9 @@ pub enum QueryError {
 
 /// The end of the error text with which the calls of a removed node are refused.
 pub const REMOVED: &str = "was removed from the cluster";
+
+/// The error text with which the calls of a superseded process are refused.
+pub(crate) const SUPERSEDED: &str = "the caller is an older process of its node";
 
 impl QueryError {
     /// Creates the error for a transient failure.

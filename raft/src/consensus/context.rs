@@ -14,6 +14,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 
 use super::integrity::damage::{DamageAlarm, DamagedReplicas};
+use super::integrity::rollback;
 use super::leadership::clocks::Clocks;
 use super::leadership::space::SpaceGauge;
 use super::placement::directory::Directory;
@@ -110,7 +111,7 @@ impl Context {
         let (orders, orders_taken) = mpsc::channel(super::limits::ORDERS_MAX);
         let system_generation = watch::Sender::new(options.system_generation);
         let clocks = Arc::new(Clocks::new(&options));
-        let progress = ProgressLedger::new(options.salt, Arc::clone(&options.on_fatal));
+        let progress = ProgressLedger::new(options.salt, rollback::on_reverted(&options));
         Self {
             options,
             peers,

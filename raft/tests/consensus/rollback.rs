@@ -70,5 +70,6 @@ async fn a_process_that_its_peers_know_from_later_acknowledges_nothing() {
     let reverted = cluster.node(3);
     reverted.metadata.close().await;
     assert!(reverted.take_fatal()[0].contains("put back"));
+    assert!(reverted.folder().join("log/OUTDATED").exists(), "the next start abandons the log");
     cluster.close().await;
 }

@@ -50,6 +50,19 @@ async fn a_node_with_a_damaged_log_rejoins_under_new_raft_ids() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_log_that_is_marked_as_outdated_is_abandoned() {
+    let (mut cluster, mut oracle) = (start(3, &[]).await, Oracle::default());
+    store(&cluster, VICTIM, &mut oracle, 1, 1_000).await;
+    cluster.kill(VICTIM);
+    let (old, mark) = (placements(&cluster), "node/metadata/log/OUTDATED");
+    let mark = node_folder(&cluster, VICTIM).join(mark);
+    fs::write(&mark, "").unwrap();
+    rejoin(&mut cluster, &old).await;
+    assert!(!mark.exists());
+    oracle.check(&cluster.client(VICTIM)).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_single_node_notices_a_deleted_log_file_and_changes_nothing() {
     let (mut cluster, mut oracle) = (start(1, &[]).await, Oracle::default());
     store(&cluster, VICTIM, &mut oracle, 2, 1_000).await;

@@ -4,27 +4,32 @@ use std::sync::Arc;
 
 use skep_placement::ids::GroupId;
 
-use super::rejoin;
+use super::{rejoin, rollback};
 use crate::errors::StartError;
 use crate::log::{DiskFiles, Log, LogError, LogOptions};
 use crate::options::{MetadataOptions, Peers};
 
-/// Opens the log. If it is damaged and the peers agree to drop this node's old membership, moves it
-/// aside and starts an empty one.
+/// Opens the log. If it is damaged or outdated, and the peers agree to drop this node's old
+/// membership, moves it aside and starts an empty one.
 pub(crate) async fn open_or_abandon_log(
     options: &MetadataOptions,
     peers: &dyn Peers,
 ) -> Result<Log, StartError> {
     let has_rejoined = matches!(rejoin::floor(options).await, Ok(Some(_)));
-    let error = match open_log(options).await {
-        Err(StartError::Log(error @ LogError::Damaged { .. })) => error,
+    let mark = rollback::outdated_log_mark(options);
+    let opened =
+        if mark.exists() { Err(StartError::OutdatedLog { mark }) } else { open_log(options).await };
+    let error = match opened {
+        Err(
+            error @ (StartError::OutdatedLog { .. } | StartError::Log(LogError::Damaged { .. })),
+        ) => error,
         // A rejoin was interrupted after it had moved the log aside.
-        Err(StartError::Log(error @ LogError::Missing { .. })) if has_rejoined => error,
+        Err(error @ StartError::Log(LogError::Missing { .. })) if has_rejoined => error,
         opened => return opened,
     };
     tracing::error!(%error, "the log is unusable; asking the other nodes for new Raft ids");
     if !rejoin::abandon_log(options, peers).await.map_err(|error| unusable(options, &error))? {
-        return Err(error.into());
+        return Err(error);
     }
     open_log(&MetadataOptions { first_start: true, ..options.clone() }).await
 }

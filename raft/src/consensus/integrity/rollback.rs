@@ -6,10 +6,13 @@
 //! A membership can only be committed by a quorum of the previous one. **So no member can have
 //! applied a membership that is newer than that of a sole voter, unless the voter has lost it.**
 //! The node then refuses the call before Raft sees it, records the finding, and never starts again.
+//!
+//! A process whose memory was put back is found by `transport/progress.rs`, and ended from here.
 
 use std::fs::File;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use openraft::async_runtime::watch::WatchReceiver;
 use skep_placement::ids::RaftId;
@@ -19,10 +22,27 @@ use crate::consensus::context::Context;
 use crate::consensus::replica::Replica;
 use crate::consensus::replica::snapshot::sync_parent;
 use crate::errors::StartError;
-use crate::options::MetadataOptions;
+use crate::options::{MetadataOptions, OnFatal};
 use crate::types::StoredMembership;
 
 const MARK_FILE: &str = "rolled-back";
+
+/// Returns the file that marks a log as outdated. It is moved aside together with the log.
+pub(crate) fn outdated_log_mark(options: &MetadataOptions) -> PathBuf {
+    options.data_dir.join("log").join("OUTDATED")
+}
+
+/// Returns the function that ends a process which was put back to a live snapshot. Its log lacks
+/// later votes, and may have new entries under old ids, so the next start must abandon it.
+pub(crate) fn on_reverted(options: &MetadataOptions) -> OnFatal {
+    let (mark, on_fatal) = (outdated_log_mark(options), options.on_fatal.clone());
+    Arc::new(move |why| {
+        if let Err(error) = write_mark(&mark) {
+            tracing::error!(%error, "cannot record that the log is outdated");
+        }
+        on_fatal(why);
+    })
+}
 
 /// Fails if an earlier process has found this folder to be an old copy.
 pub(crate) fn check_start(options: &MetadataOptions) -> Result<(), StartError> {

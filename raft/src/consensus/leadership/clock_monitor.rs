@@ -8,7 +8,7 @@
 //! the nodes may be wrong, and a group whose leadership keeps bouncing serves no requests.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Once};
 use std::time::Duration;
 
 use skep_metadata::wire::meta::v1::NodeState;
@@ -22,7 +22,7 @@ use crate::consensus::context::Context;
 use crate::consensus::limits;
 use crate::consensus::placement::directory::Directory;
 use crate::consensus::replica::Replica;
-use crate::errors::REMOVED;
+use crate::errors::{REMOVED, SUPERSEDED};
 use crate::metrics as names;
 use crate::wire::raft::v1::metadata_client::MetadataClient;
 use crate::wire::raft::v1::{ClockRequest, ElectionReason};
@@ -142,12 +142,21 @@ async fn read_peer_clock(context: &Context, node: NodeId) -> Option<ClockReading
     })
 }
 
-/// Takes this node out of service if `peer` has refused it as removed.
+/// Takes this node out of service if `peer` has refused it as removed. Also explains, once, a
+/// refusal as an older process.
 fn note_removal(context: &Context, peer: NodeId, status: &tonic::Status) {
+    static EXPLAINED: Once = Once::new();
     if status.code() == tonic::Code::PermissionDenied && status.message().ends_with(REMOVED) {
         let why = format!("node {peer} says that this node {REMOVED}; shut it down");
         if context.removal.set(why.clone()).is_ok() {
             tracing::error!("{why}");
         }
+    } else if status.message() == SUPERSEDED {
+        EXPLAINED.call_once(|| {
+            tracing::error!(
+                "node {peer} knows a later start of this node, so this is an old copy or snapshot; \
+                 shut it down, and replace the node if no other copy runs"
+            );
+        });
     }
 }

@@ -8,7 +8,7 @@ use skep_placement::ids::{BootNumber, ClusterId, Generation, GroupId, NodeId, Ra
 use tonic::{Request, Status};
 
 use crate::consensus::context::Context;
-use crate::errors::REMOVED;
+use crate::errors::{REMOVED, SUPERSEDED};
 use crate::metrics as names;
 use crate::options::PeerIdentity;
 use crate::wire::raft::v1::Envelope;
@@ -56,10 +56,7 @@ pub(crate) fn admit(
         ));
     }
     if !context.admit_boot(node, BootNumber(envelope.from_boot)) {
-        return Err(refused(
-            "boot",
-            Status::failed_precondition("the caller is an older process of its node"),
-        ));
+        return Err(refused("boot", Status::failed_precondition(SUPERSEDED)));
     }
     Ok(AdmittedPeer {
         group: GroupId(envelope.group),
