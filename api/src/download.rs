@@ -108,12 +108,15 @@ fn may_run_scripts(media_type: &str) -> bool {
         "text/html",
         "image/svg+xml",
         "text/xml",
+        "text/xsl",
+        "multipart/x-mixed-replace",
         "application/xml",
         "application/pdf",
         "text/javascript",
         "application/javascript",
     ];
-    runs.contains(&essence.as_str()) || essence.ends_with("+xml")
+    // Of a list of types, a browser takes the last.
+    media_type.contains(',') || runs.contains(&essence.as_str()) || essence.ends_with("+xml")
 }
 
 /// Formats a `Content-Disposition` value. Source: RFC 6266, with the encoding of RFC 8187.
@@ -142,6 +145,7 @@ mod tests {
         {
             assert!(may_run_scripts(kind), "{kind}");
         }
+        assert!(may_run_scripts("image/png; a=b, text/html"));
         for kind in ["image/png", "text/plain", "video/mp4"] {
             assert!(!may_run_scripts(kind), "{kind}");
         }
