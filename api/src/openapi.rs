@@ -74,6 +74,7 @@ use crate::rest;
         rest::people::roles::delete_role,
         rest::people::roles::change_team,
         rest::people::contacts::list_contacts,
+        rest::people::contacts::team_members,
         rest::people::contacts::relation,
         rest::people::summary::summary,
         rest::activity::activity_stream,

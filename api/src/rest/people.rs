@@ -9,7 +9,7 @@ pub(crate) mod search;
 pub(crate) mod summary;
 
 use axum::Router;
-use axum::routing::{get, patch, post, put};
+use axum::routing::{get, post, put};
 use skep_metadata::state::people::parse_role;
 use skep_metadata::state::resource_policy::Visibility;
 use skep_metadata::wire::meta::v1::ResourcePolicy;
@@ -33,7 +33,7 @@ pub(crate) fn routes() -> Router<App> {
         .route("/skep/user/{login}/summary", get(summary::summary))
         .route("/role", post(search::search_roles))
         .route("/role/{uuid}", get(roles::get_role).put(roles::put_role).delete(roles::delete_role))
-        .route("/skep/team/{uuid}/members", patch(roles::change_team))
+        .route("/skep/team/{uuid}/members", get(contacts::team_members).patch(roles::change_team))
         .route("/skep/contacts", get(contacts::list_contacts))
         .route("/graph/relation/{user}", get(contacts::relation))
 }

@@ -249,3 +249,28 @@ async fn an_administrator_does_not_adopt_an_external_user_by_its_login_alone() {
     node.call_as(&admin, "PUT", "/a/user/auditor", form).await;
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_member_cannot_hide_from_those_who_may_change_its_team() {
+    let node = Node::start().await;
+    let (ana, bob, eve) =
+        (node.person("ana").await, node.person("bob").await, node.person("eve").await);
+    let guest = node.external(&eve, "guest").await;
+    let show_to = async |rules: Value| {
+        node.call_as(&eve, "PUT", "/a/user/guest", json!({"Policies": rules})).await
+    };
+    show_to(json!([rule("profile:standard", "READ", "allow")])).await;
+    let team = node.team(&ana, "Payroll", &[&bob, &guest]).await;
+    show_to(json!([])).await;
+    let path = format!("/a/skep/team/{team}/members");
+    for (who, logins) in [(&ana, &["bob", ""][..]), (&bob, &["bob"])] {
+        let listed = node.call_as(who, "GET", &path, Value::Null).await;
+        assert_eq!(column(&listed["Members"], "/Login"), logins);
+        let teams = node.call_as(who, "GET", "/a/skep/contacts?kind=teams", Value::Null).await;
+        assert_eq!(teams["Contacts"][0]["Members"], logins.len());
+    }
+    node.call_as(&ana, "PATCH", &path, json!({"Remove": [guest.id]})).await;
+    let listed = node.call_as(&ana, "GET", &path, Value::Null).await;
+    assert_eq!(column(&listed["Members"], "/Login"), ["bob"]);
+    node.stop().await;
+}

@@ -14,6 +14,7 @@ use skep_placement::ids::RecordId;
 use utoipa::ToSchema;
 
 use super::messages::{RoleMessage, UserMessage};
+use super::role_id;
 use crate::account::run_blocking;
 use crate::app::Caller;
 use crate::error_code::Failure;
@@ -82,10 +83,32 @@ pub(crate) struct Contact {
     can_edit: bool,
     /// True for an external user whose owner has left, if the caller can invite it again.
     awaits_invitation: bool,
-    /// The number of a team's members whom the caller may see.
+    /// The number of a team's members whom the caller may see, or of all if it may change them.
     members: usize,
     /// The caller's cells of which it is a member.
     cells: Vec<CellReference>,
+}
+
+/// The members of a team by name.
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "PascalCase")]
+pub(crate) struct TeamMembers {
+    /// The members.
+    members: Vec<TeamMember>,
+}
+
+/// A member of a team.
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "PascalCase")]
+pub(crate) struct TeamMember {
+    /// `person` or `external`.
+    kind: &'static str,
+    /// The id.
+    uuid: String,
+    /// The login. It is empty if the user is hidden from the caller.
+    login: String,
+    /// The name.
+    label: String,
 }
 
 /// The names of a cell.
@@ -132,6 +155,21 @@ pub(crate) async fn list_contacts(
     let Query(query) = query.map_err(|rejection| malformed(rejection.body_text()))?;
     let (viewer, cells) = (Viewer::calling(&caller)?, cells_of(&caller)?);
     Ok(answer(run_blocking(move || page(&viewer, &cells, &query)).await?))
+}
+
+/// Lists a team's members. A caller who may change the team also gets those who are hidden.
+#[utoipa::path(
+    get, path = "/a/skep/team/{Uuid}/members", tag = "roles",
+    params(("Uuid" = String, Path, description = "the team's id")),
+    responses((status = 200, body = TeamMembers), (status = 404, body = RestError))
+)]
+pub(crate) async fn team_members(Path(uuid): Path<String>, request: RestRequest) -> RestResult {
+    let viewer = Viewer::calling(&request.caller().await?)?;
+    let team = viewer.holder(role_id(&uuid)?)?.filter(|it| matches!(it, RoleHolder::Role(_)));
+    let team = team.ok_or_else(|| Failure::not_found("the team"))?;
+    let mut members = run_blocking(move || members_of(&viewer, &team)).await?;
+    members.sort_by_cached_key(|member| member.label.to_lowercase());
+    Ok(answer(TeamMembers { members }))
 }
 
 /// Returns the cells and teams that connect the caller to another user.
@@ -239,13 +277,27 @@ fn contact(
             (contact.login, contact.group_path) = (shown.login, shown.group_path);
         }
         RoleHolder::Group(_) => contact.group_path = viewer.view.group_path(holder.id())?,
-        RoleHolder::Role(_) => {
-            for member in viewer.view.users_with_role(holder.id(), ROLE_MEMBERS_MAX)? {
-                contact.members += usize::from(viewer.holder(member)?.is_some());
-            }
-        }
+        RoleHolder::Role(_) => contact.members = members_of(viewer, holder)?.len(),
     }
     Ok(contact)
+}
+
+/// Returns the members of a team or role. Whoever may change it gets all of them, because a member
+/// could otherwise stay in it by hiding.
+fn members_of(viewer: &Viewer, team: &RoleHolder) -> Result<Vec<TeamMember>, Failure> {
+    let may_change = viewer.may(&Visibility::of_holder(team), ObjectAction::Write);
+    let mut members = Vec::new();
+    for id in viewer.view.users_with_role(team.id(), ROLE_MEMBERS_MAX)? {
+        let Some(member) = viewer.view.role_holder(id)? else { continue };
+        let login = match &member {
+            RoleHolder::User(user) if viewer.sees(&member) => user.login.clone(),
+            _ if may_change => String::new(),
+            _ => continue,
+        };
+        let (kind, label) = (kind_of(&member), member.label().to_owned());
+        members.push(TeamMember { kind, uuid: id.to_string(), login, label });
+    }
+    Ok(members)
 }
 
 /// Returns the caller's own cells and the first few of the others. Every contact is compared with

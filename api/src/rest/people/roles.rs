@@ -92,7 +92,6 @@ pub(crate) async fn delete_role(Path(uuid): Path<String>, request: RestRequest) 
 }
 
 /// Adds users to a team or role, and removes others. Members of a team can remove themselves.
-/// `POST /a/user` with `HasRole` lists the members.
 #[utoipa::path(
     patch, path = "/a/skep/team/{Uuid}/members", tag = "roles", request_body = TeamMembersRequest,
     params(("Uuid" = String, Path, description = "the team's id")),

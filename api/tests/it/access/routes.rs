@@ -99,7 +99,15 @@ impl Scene {
         let id = match kind {
             "cell" => node.create_cell(&ana.token, "New", &[FOLDER], &members).await.uuid,
             "link" => node.create_link(&ana.token, FOLDER, &["Preview"]).await.uuid,
-            "team" => node.team(ana, "New", &[bob]).await,
+            "team" => {
+                // Bob can be in only a few of Ana's teams, so the earlier ones go.
+                let all =
+                    node.call_as(ana, "GET", "/a/skep/contacts?kind=teams", json!(null)).await;
+                for team in crate::people_fixtures::column(&all["Contacts"], "/Uuid") {
+                    node.call_as(ana, "DELETE", &format!("/a/role/{team}"), json!(null)).await;
+                }
+                node.team(ana, "New", &[bob]).await
+            }
             "token" => self.office.with_token(ana, json!({})).await.1,
             "id" => new_uuid(),
             other => panic!("the table asks for a new {other}"),

@@ -1,4 +1,4 @@
-import { query } from '../core/api';
+import { get, query } from '../core/api';
 import type { Schema } from '../core/schema';
 import { t } from '../language/language';
 
@@ -47,7 +47,5 @@ export async function listRoles(signal: AbortSignal) {
   ).Roles;
 }
 
-export async function membersOf(role: string, signal?: AbortSignal) {
-  const found = await query<UserPage>('/a/user', { Queries: [{ HasRole: role }] }, { signal });
-  return found.Users.map(partyOf);
-}
+export const membersOf = async (team: string, signal?: AbortSignal) =>
+  (await get<{ Members: Party[] }>(`/a/skep/team/${team}/members`, { signal })).Members;
