@@ -61,6 +61,8 @@ pub struct AppOptions {
     pub socket_messages_bytes: usize,
     /// The maximum memory for the shares that all sockets follow or chat in.
     pub socket_shares_bytes: usize,
+    /// The maximum memory for the proofs of rights that all requests hold.
+    pub proofs_bytes: usize,
     /// If true, `/metrics` requires no authentication.
     pub metrics_public: bool,
 }
@@ -74,6 +76,7 @@ impl Default for AppOptions {
             json_body_bytes: limits::JSON_BODY_BYTES,
             socket_messages_bytes: limits::SOCKET_MESSAGES_BYTES,
             socket_shares_bytes: limits::SOCKET_SHARES_BYTES,
+            proofs_bytes: limits::PROOFS_BYTES,
             bodies_bytes: limits::BODIES_BYTES,
             metrics_public: true,
         }
@@ -123,6 +126,8 @@ struct AppState {
     socket_messages: Budget<RecordId>,
     /// Bytes that sockets hold for the shares that they follow or chat in, per account.
     socket_shares: Budget<RecordId>,
+    /// Bytes of the proofs of rights that requests hold, per account.
+    proofs: Budget<RecordId>,
     /// Open change streams, sockets and long polls, per account.
     feeds: Budget<RecordId>,
     /// Sockets that have not authenticated yet, per address.
@@ -162,6 +167,8 @@ impl App {
             socket_shares: Budget::new(options.socket_shares_bytes, 0).with_allowance(
                 options.socket_shares_bytes / limits::SOCKET_MESSAGES_ALLOWANCE_DIVISOR,
             ),
+            proofs: Budget::new(options.proofs_bytes, 0)
+                .with_allowance(options.proofs_bytes / limits::PROOFS_ALLOWANCE_DIVISOR),
             feeds: Budget::new(limits::FEEDS_OPEN, limits::FEEDS_MODEST)
                 .with_allowance(limits::FEEDS_ALLOWANCE),
             anonymous_sockets: Slots::new(

@@ -1,8 +1,13 @@
 //! The authenticated user of one request. A [`Caller`] turns paths into authorization proofs, using
 //! the system view that was read for the request.
+//!
+//! Invariant: except for the first few small ones, each proof for a path is charged to the account
+//! for as long as it lives. A short request can name thousands of paths.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
+use skep_metadata::query::path_bytes;
 use skep_metadata::state::rights::{self, Facts, Identity};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::WorkspaceRecord;
@@ -30,6 +35,10 @@ use crate::turns::Turn;
 /// The estimated memory of a proof for one root.
 const PROOF_BYTES: usize = 1_024;
 
+/// The number of proofs that a request gets without a charge, if they are small.
+const PROOFS_FREE: usize = 4;
+const SMALL_PROOF_BYTES: usize = 8 * 1_024;
+
 /// An authenticated user, with the system view and the context of their request.
 #[derive(Clone, Debug)]
 pub struct Caller {
@@ -40,6 +49,8 @@ pub struct Caller {
     /// The memory for the largest list of workspaces that the request has read. It is `None` for a
     /// socket, which would hold it indefinitely.
     workspaces_size: Option<Arc<Mutex<Option<CollectedSize>>>>,
+    /// The number of proofs for paths that the request has made.
+    proof_count: Arc<AtomicUsize>,
 }
 
 impl Caller {
@@ -49,7 +60,14 @@ impl Caller {
         view: SystemView,
         context: RequestContext,
     ) -> Self {
-        Self { app, who, view, context, workspaces_size: Some(Arc::default()) }
+        Self {
+            app,
+            who,
+            view,
+            context,
+            workspaces_size: Some(Arc::default()),
+            proof_count: Arc::default(),
+        }
     }
 
     /// Returns the caller for a socket. It keeps few workspaces, and is not charged for them.
@@ -217,7 +235,32 @@ impl Caller {
 
     /// Authorizes an action on a path.
     pub(crate) fn at<A: Action>(&self, path: &UserPath) -> Result<Authorized<A, Place>, Failure> {
-        self.authorize(self.place(path.clone())?)
+        self.at_place(self.place(path.clone())?)
+    }
+
+    fn at_place<A: Action>(&self, place: Place) -> Result<Authorized<A, Place>, Failure> {
+        let proof = self.authorize(place)?;
+        let reach_bytes = proof.reach_bytes();
+        self.hold(proof, reach_bytes)
+    }
+
+    /// Charges for a proof. `reach_bytes` is 0 if another proof pays for the reach.
+    fn hold<A: Action>(
+        &self,
+        proof: Authorized<A, Place>,
+        reach_bytes: usize,
+    ) -> Result<Authorized<A, Place>, Failure> {
+        let bytes = PROOF_BYTES + path_bytes(proof.subject().path().names()) + reach_bytes;
+        let is_early = self.proof_count.fetch_add(1, Ordering::Relaxed) < PROOFS_FREE;
+        if is_early && bytes <= SMALL_PROOF_BYTES {
+            return Ok(proof);
+        }
+        let memory =
+            self.app.inner.proofs.try_take(&crate::account::id(), bytes).ok_or_else(|| {
+                let why = "too many requests that name many paths are in progress; try again";
+                Failure::new(ErrorCode::TooBusy, why)
+            })?;
+        Ok(proof.holding(memory))
     }
 
     /// Returns a cache for authorizing many paths.
@@ -237,7 +280,7 @@ impl Caller {
         // The instant is checked first, so that an error about it cannot reveal a hidden workspace.
         let at = instant::parse(at).map_err(|failure| failure.at("at"))?;
         let at = instant::check_past(at, self.service().now_micros())?;
-        self.authorize(self.place(path.clone())?.at(at))
+        self.at_place(self.place(path.clone())?.at(at))
     }
 
     /// Authorizes an action on the caller's own account.
@@ -266,7 +309,7 @@ impl<A: Action> Proofs<'_, A> {
     /// Authorizes the action on a path.
     pub(crate) fn at(&mut self, path: &UserPath) -> Result<Authorized<A, Place>, Failure> {
         if let Some(known) = self.known.iter().rev().find_map(|known| known.also_at(path)) {
-            return Ok(known);
+            return self.caller.hold(known, 0);
         }
         if self.known.len() >= ROOTS_NAMED_MAX {
             let why = format!(
@@ -275,7 +318,8 @@ impl<A: Action> Proofs<'_, A> {
             return Err(Failure::new(ErrorCode::TooLarge, why));
         }
         let proof = self.caller.at::<A>(path)?;
-        self.known.extend(proof.also_at(path));
+        // The paths below a top level have roots of their own.
+        self.known.extend(proof.also_at(path).filter(|known| !known.subject().is_top_level()));
         Ok(proof)
     }
 }

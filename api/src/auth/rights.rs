@@ -22,6 +22,7 @@ use tokio::time::Instant;
 
 use crate::auth::authenticator::SignedIn;
 use crate::auth::gate;
+use crate::budget::BudgetPermit;
 use crate::error_code::{AuditRule, ErrorCode, Failure};
 use crate::limits;
 use crate::service::place::Place;
@@ -192,6 +193,8 @@ pub struct Authorized<A, S> {
     action: rights::Action,
     clearance: Clearance,
     is_browsing: bool,
+    /// The charge for the proof's memory, if its request has made many proofs or a large one.
+    memory: Option<BudgetPermit<RecordId>>,
     proves: PhantomData<fn() -> A>,
 }
 
@@ -235,7 +238,13 @@ impl<A: Action, S: Subject> Authorized<A, S> {
     }
 
     fn cleared(who: Arc<SignedIn>, subject: S, clearance: Clearance) -> Self {
-        Self { who, subject, action: A::ACTION, clearance, is_browsing: false, proves: PhantomData }
+        let (action, proves) = (A::ACTION, PhantomData);
+        Self { who, subject, action, clearance, is_browsing: false, memory: None, proves }
+    }
+
+    /// Keeps a charge until the proof is dropped.
+    pub(crate) fn holding(self, memory: BudgetPermit<RecordId>) -> Self {
+        Self { memory: Some(memory), ..self }
     }
 
     /// Repeats the decision against a fresh view. This is needed after a long upload, during long
@@ -362,6 +371,7 @@ impl<A: Action> Authorized<A, Place> {
             who: Arc::clone(&self.who),
             subject: self.subject.with_path(path.clone()),
             clearance: self.clearance.clone(),
+            memory: None,
             ..*self
         })
     }
@@ -390,8 +400,8 @@ impl<A: Action> Authorized<A, Place> {
 impl<A: ContentAction> Authorized<A, Place> {
     /// Converts a proof for content to one common type. Renewals still check the original action.
     pub(crate) fn into_reading(self) -> Authorized<PreviewContent, Place> {
-        let Self { who, subject, action, clearance, is_browsing, proves: _ } = self;
-        Authorized { who, subject, action, clearance, is_browsing, proves: PhantomData }
+        let Self { who, subject, action, clearance, is_browsing, memory, proves: _ } = self;
+        Authorized { who, subject, action, clearance, is_browsing, memory, proves: PhantomData }
     }
 }
 

@@ -21,3 +21,7 @@ pub const FEED_TURN_MAX: Duration = Duration::from_millis(500);
 pub const SOCKET_UPDATES_BURST: Duration = Duration::from_millis(20);
 /// Like [`RIGHTS_CHANGE_INTERVAL`], for an account's queues other than the general one.
 pub const SIDE_LANE_INTERVAL: Duration = Duration::from_millis(500);
+/// The maximum memory for the proofs of rights that all requests hold.
+pub const PROOFS_BYTES: usize = 128 << 20;
+/// An account gets that total divided by this number, even if others have taken all of it.
+pub const PROOFS_ALLOWANCE_DIVISOR: usize = 64;

@@ -12,14 +12,14 @@ use super::messages::{
 use super::wire::{RestRequest, RestResult, answer, seconds};
 use crate::account::run_blocking;
 use crate::app::{App, Caller};
-use crate::auth::rights::{ReadContent, WriteTree};
+use crate::auth::rights::{Action, Authorized, ReadContent, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::jobs::{
     TransferParameters, TransferSources, has_ended, job_name, parse_job_name,
 };
+use crate::service::place::Place;
 use crate::service::restore::RestorePoint;
-use crate::service::user_path::UserPath;
 
 pub(crate) mod details;
 
@@ -47,6 +47,7 @@ pub(crate) async fn start(
     let message: StartJobRequest = request.json()?;
     let caller = request.caller().await?;
     super::tree::refuse_conditional_headers(&request)?;
+    super::wire::check_value_count(message.json_parameters.as_bytes())?;
     if name == "restore-instant" {
         return restore(&caller, &message.json_parameters).await;
     }
@@ -56,24 +57,9 @@ pub(crate) async fn start(
         let why = format!("nodes: name 1 to {} paths", limits::PATHS_PER_REQUEST);
         return Err(Failure::new(ErrorCode::BadRequest, why).into());
     }
-    let nodes = parameters
-        .nodes
-        .iter()
-        .map(|node| node.parse())
-        .collect::<Result<Vec<UserPath>, Failure>>()?;
     let sources = match name.as_str() {
-        "copy" => TransferSources::Copy(
-            nodes
-                .iter()
-                .map(|node| caller.at::<ReadContent>(node))
-                .collect::<Result<_, Failure>>()?,
-        ),
-        "move" => TransferSources::Move(
-            nodes
-                .iter()
-                .map(|node| caller.at::<WriteTree>(node))
-                .collect::<Result<_, Failure>>()?,
-        ),
+        "copy" => TransferSources::Copy(proofs_for::<ReadContent>(&caller, &parameters.nodes)?),
+        "move" => TransferSources::Move(proofs_for::<WriteTree>(&caller, &parameters.nodes)?),
         other => {
             return Err(Failure::new(
                 ErrorCode::Unsupported,
@@ -86,6 +72,14 @@ pub(crate) async fn start(
     let job =
         caller.service().queue_transfer(target, sources, parameters, caller.context()).await?;
     Ok(answer(StartJobResponse { job_uuid: job_name(&job) }))
+}
+
+fn proofs_for<A: Action>(
+    caller: &Caller,
+    paths: &[String],
+) -> Result<Vec<Authorized<A, Place>>, Failure> {
+    let mut proofs = caller.proofs();
+    paths.iter().map(|path| proofs.at(&path.parse()?)).collect()
 }
 
 /// Refuses `at` and `versionId` in a copy or move, which would act on the present instead.

@@ -292,10 +292,11 @@ pub(crate) async fn delete(State(_app): State<App>, request: RestRequest) -> Res
     check_count(message.nodes.len())?;
     refuse_conditional_headers(&request)?;
     // Authorize all paths first, so that nothing is deleted if one of them is forbidden.
+    let mut known = caller.proofs::<WriteTree>();
     let proofs = message
         .nodes
         .iter()
-        .map(|sent| Ok((caller.at::<WriteTree>(&sent.path.parse()?)?, same_entry(&sent.uuid)?)))
+        .map(|sent| Ok((known.at(&sent.path.parse()?)?, same_entry(&sent.uuid)?)))
         .collect::<Result<Vec<_>, Failure>>()?;
     let first = proofs.first().map(|(proof, _)| proof.subject().clone());
     let count = proofs.len();

@@ -143,7 +143,7 @@ fn without_nulls<T: DeserializeOwned>(body: &[u8]) -> Option<T> {
 
 /// Rejects JSON that consists of very many tiny values. The budget charges a body by its length,
 /// but even `{}` becomes a whole message in memory.
-fn check_value_count(json: &[u8]) -> Result<(), Failure> {
+pub(super) fn check_value_count(json: &[u8]) -> Result<(), Failure> {
     let (mut values, mut is_in_string) = (0, false);
     let mut bytes = json.iter();
     while let Some(byte) = bytes.next() {

@@ -66,3 +66,23 @@ async fn a_user_can_queue_only_a_few_large_jobs() {
     begin(&node, &alice, "copy", &copy_of(2)).await;
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_paths_that_a_request_names_are_charged_while_it_runs() {
+    let options = skep_api::app::AppOptions { proofs_bytes: 200_000, ..Default::default() };
+    let node = Node::start_with(options).await;
+    let token = node.token().await;
+    node.write("common-files/a", "alpha").await;
+    for (count, status) in [(1_000, 503), (50, 200), (50, 200), (50, 200), (50, 200)] {
+        let nodes = vec!["common-files/a"; count];
+        let copy = json!({"nodes": nodes, "target": "personal-files", "targetParent": true});
+        let start = json!({"JsonParameters": copy.to_string()});
+        assert_eq!(node.rest(&token, "PUT", "/a/jobs/user/copy", &start).await.status, status);
+    }
+    let delete = json!({"Nodes": vec![json!({"Path": "common-files/a"}); 1_000]});
+    assert_eq!(node.rest(&token, "POST", "/a/tree/delete", &delete).await.status, 503);
+    let hidden = json!({"submitted": {"lists": vec![json!({}); 50_000]}}).to_string();
+    let start = json!({"JsonParameters": hidden});
+    assert_eq!(node.rest(&token, "PUT", "/a/jobs/user/copy", &start).await.status, 413);
+    node.stop().await;
+}
