@@ -9,13 +9,14 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use hyper::Version;
+use rustix::process::Signal;
 use tempfile::TempDir;
 use tokio::sync::MutexGuard;
 
 use crate::client::Client;
 use crate::cluster::{ONE_AT_A_TIME, PASSWORD};
 use crate::https::HttpsClient;
-use crate::processes::{CommandOutput, free_ports, skep_binary, skep_for};
+use crate::processes::{CommandOutput, free_ports, signal, skep_binary, skep_for};
 use crate::wait::wait_for;
 
 /// How long a node may take to be ready.
@@ -177,6 +178,14 @@ impl ManualCluster {
         if let Some(mut process) = self.nodes[index].process.take() {
             process.kill().expect("the child was started here");
             process.wait().expect("a killed child exits");
+        }
+    }
+
+    /// Stops a node with SIGTERM, and waits for its end.
+    pub fn stop(&mut self, index: usize) {
+        if let Some(mut process) = self.nodes[index].process.take() {
+            signal(i32::try_from(process.id()).expect("process ids fit"), Signal::TERM);
+            process.wait().expect("the child was started here");
         }
     }
 

@@ -5,7 +5,7 @@
 //! no business rules of its own: it calls the use cases (the service layer) of `skep_api`.
 
 mod accounts;
-mod backup;
+pub(crate) mod backup;
 mod debug_chunk;
 mod debug_files;
 mod nodes;

@@ -8,6 +8,7 @@
 pub(crate) mod folder;
 mod inventory;
 pub(crate) mod message_file;
+pub(crate) mod offline;
 pub(crate) mod prepare;
 pub(crate) mod restore;
 
@@ -55,6 +56,8 @@ pub(crate) enum BackupError {
     NotPrepared,
     #[error("the clock of node {0} was behind when it was prepared; set it and prepare again")]
     ClockBehind(NodeId),
+    #[error("this node has no state of the group {0}; try another node")]
+    NoState(String),
     #[error(transparent)]
     File(#[from] FileError),
     #[error(transparent)]

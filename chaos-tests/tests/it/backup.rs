@@ -218,3 +218,24 @@ fn restore(cluster: &ManualCluster) {
     run(2, "restore-cluster @backup --yes --force");
     refused(cluster, 0, proceed, "not prepared");
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_single_node_is_restored_without_its_log() {
+    let (mut cluster, mut oracle) = (ManualCluster::new(1).await, Oracle::default());
+    add_node(&mut cluster).await;
+    for (_, length) in FILES {
+        store(&mut oracle, &cluster, &format!("/common-files/{length}"), length).await;
+    }
+    refused(&cluster, 0, "backup @backup --offline", "in use");
+    cluster.stop(0);
+    let data = cluster.folder(0).join("node");
+    fs::remove_dir_all(data.join("metadata/log")).unwrap();
+    let run = |line| skep(&cluster, 0, line).into_stdout().unwrap();
+    assert!(run("backup @backup --offline").contains("pydiods1: as of 20"));
+    fs::remove_dir_all(data).unwrap();
+    run("restore-cluster @backup --prepare");
+    run("restore-cluster @backup --yes");
+    cluster.start(0).await;
+    oracle.check(&cluster.client(0)).await;
+    store(&mut oracle, &cluster, "/common-files/restored", 10_000).await;
+}

@@ -96,21 +96,25 @@ pub(super) async fn export_group(
     let group = GroupId(request.get_ref().group);
     let state = metadata.snapshot(group, Instant::now() + SNAPSHOT_DEADLINE).await;
     let state = state.map_err(|error| Status::unavailable(error.to_string()))?;
-    let pages = stream::try_unfold(RowCursor { state, family: 0, after: None }, |cursor| async {
+    let pages = stream::try_unfold(RowCursor::new(state), |cursor| async {
         spawn_blocking(move || cursor.next_page()).await.map_err(internal)?.map_err(internal)
     });
     Ok(pages.boxed())
 }
 
 /// A position among all rows of a snapshot.
-struct RowCursor {
+pub(crate) struct RowCursor {
     state: Box<dyn ReadState>,
     family: u32,
     after: Option<Bytes>,
 }
 
 impl RowCursor {
-    fn next_page(mut self) -> Result<Option<(BackupPage, Self)>, StateError> {
+    pub(crate) fn new(state: Box<dyn ReadState>) -> Self {
+        Self { state, family: 0, after: None }
+    }
+
+    pub(crate) fn next_page(mut self) -> Result<Option<(BackupPage, Self)>, StateError> {
         let Some(family) = Family::ALL.get(self.family as usize).copied() else { return Ok(None) };
         let mut page = BackupPage { family: self.family, rows: Vec::new(), last: false };
         let (after, mut bytes) = (self.after.take(), 0);

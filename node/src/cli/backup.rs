@@ -15,6 +15,7 @@ use crate::admin_rpc::wire::{
     BackupPage, BackupSource, ExportGroupRequest, PlanBackupReply, PlanBackupRequest,
 };
 use crate::backup::folder::{BackedUpGroup, Backup};
+use crate::backup::offline;
 use crate::clock::System;
 use crate::config::Config;
 
@@ -30,6 +31,10 @@ and the recovery sheet.
 Examples:
   skep backup /var/backups/skep/$(date +%F) --config /etc/skep/skep.toml";
 
+const OFFLINE_NOTE: &str = "\
+The backup is written. Unless the node was stopped in order, it lacks the changes after these times,
+including revocations. Keep the data folder, and continue with `skep restore-cluster --help`.";
+
 /// Writes all metadata of the running cluster into a folder.
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
@@ -37,6 +42,9 @@ pub(super) struct BackupArguments {
     /// A new or empty folder on this machine.
     #[arg(value_name = "DIR")]
     folder: PathBuf,
+    /// Reads a stopped node's states, without its log. A last resort if no node can start.
+    #[arg(long)]
+    offline: bool,
     #[command(flatten)]
     source: ConfigSource,
 }
@@ -50,6 +58,13 @@ struct HeldSnapshot {
 
 pub(super) fn run(arguments: &BackupArguments) -> Result<(), CliError> {
     let config = arguments.source.load()?;
+    if arguments.offline {
+        for (name, stamp) in offline::back_up(&config, &arguments.folder)? {
+            output::line(format!("{name}: as of {}", output::moment(stamp.0)));
+        }
+        output::line(OFFLINE_NOTE);
+        return Ok(());
+    }
     let mut backup = Backup::begin(&arguments.folder)?;
     block_on(async {
         let (plan, snapshots) = take_snapshots(&config).await?;

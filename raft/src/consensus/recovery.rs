@@ -9,4 +9,5 @@ pub mod from_backup;
 pub(crate) mod order;
 mod recover;
 pub mod seed;
+pub mod stored_states;
 pub(crate) mod survey;

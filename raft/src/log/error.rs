@@ -9,7 +9,8 @@ use super::GroupKey;
 
 /// The advice appended to every report of corruption.
 const ADVICE: &str = "Nothing was changed. Do not edit or delete the log: restore the file from an \
-    exact copy, or start this node while the others have a quorum, so that it can rejoin them";
+    exact copy, or start this node while the others have a quorum, so that it can rejoin them. If \
+    no other node is left, see `skep backup --help` for --offline";
 
 /// A failure of the log.
 #[derive(Clone, Debug, thiserror::Error)]

@@ -35,7 +35,8 @@ use crate::wire::raft::v1::metadata_client::MetadataClient;
 use crate::wire::raft::v1::{Envelope, RejoinReply, RejoinRequest};
 
 const FLOOR_FILE: &str = "raft-id-floor";
-const ABANDONED_FOLDER: &str = "abandoned";
+/// The folder for the logs and states that were moved aside.
+pub(crate) const ABANDONED_FOLDER: &str = "abandoned";
 
 /// Reads the lowest Raft id with which this node may create a replica, if it has ever rejoined.
 pub(crate) async fn floor(options: &MetadataOptions) -> io::Result<Option<RaftId>> {

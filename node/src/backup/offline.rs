@@ -1,0 +1,57 @@
+//! Writes a backup from the states of a stopped node whose log is damaged.
+
+use std::path::Path;
+
+use skep_metadata::system_view::SystemView;
+use skep_placement::ids::{DatasourceId, GroupId, Stamp};
+use skep_raft::consensus::recovery::stored_states::{StoredState, open_newest};
+
+use super::BackupError;
+use super::folder::{BackedUpGroup, Backup};
+use crate::admin_rpc::backup::RowCursor;
+use crate::clock::System;
+use crate::config::Config;
+use crate::durable_file::FileError;
+use crate::identity::{DataFolder, require_member};
+use crate::node::metadata::metadata_options;
+
+/// Writes a complete backup into `folder`. Returns the name and the last stamp of each group.
+pub(crate) fn back_up(config: &Config, folder: &Path) -> Result<Vec<(String, Stamp)>, BackupError> {
+    let identity = require_member(&config.node.data_dir)?;
+    let _locked = DataFolder::lock(&config.node.data_dir)?;
+    let options = metadata_options(config, identity, false)?;
+    let states = open_newest(&options).map_err(FileError::at("read", &options.data_dir))?;
+    let state_of = |group: GroupId, name: &str| {
+        states.get(&group).ok_or_else(|| BackupError::NoState(name.to_owned()))
+    };
+    let view = SystemView::new(state_of(GroupId::SYSTEM, "system")?.rows());
+    let mut groups = Vec::new();
+    for group in view.groups()? {
+        let datasource = view.datasource(DatasourceId(group.id))?;
+        let name = datasource.map_or_else(|| "system".to_owned(), |datasource| datasource.name);
+        groups.push((GroupId(group.id), state_of(GroupId(group.id), &name)?, name));
+    }
+    let mut backup = Backup::begin(folder)?;
+    (backup.cluster, backup.made_at) = (identity.cluster.to_string(), System.now_micros());
+    for (group, state, name) in &groups {
+        let written = write_rows(&backup, *group, state, name)?;
+        backup.groups.push(written);
+    }
+    backup.finish()?;
+    Ok(groups.into_iter().map(|(_, state, name)| (name, state.stamp())).collect())
+}
+
+fn write_rows(
+    backup: &Backup,
+    group: GroupId,
+    state: &StoredState,
+    name: &str,
+) -> Result<BackedUpGroup, BackupError> {
+    let (mut file, mut rows) = (backup.create_rows(group)?, 0);
+    let mut cursor = RowCursor::new(state.rows());
+    while let Some((page, rest)) = cursor.next_page()? {
+        file.write(&page)?;
+        (rows, cursor) = (rows + page.rows.len(), rest);
+    }
+    Ok(BackedUpGroup { id: group.0, name: name.to_owned(), rows, crc32c: file.finish()? })
+}
