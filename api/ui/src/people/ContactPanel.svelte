@@ -45,6 +45,7 @@
     openDialog(VisibilityDialog, {
       name: contact.Label,
       seen: t`${contact.Label} in Contacts`,
+      isTeam,
       of: await load(),
       load,
       save: (Policies) => put(target, { Policies }),

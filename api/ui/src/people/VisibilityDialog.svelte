@@ -17,13 +17,14 @@
     name: string;
     /** Completes the sentence "These people can see …". */
     seen: string;
+    isTeam?: boolean;
     of: { Policies?: VisibilityRow[] | null; PoliciesContextEditable: boolean };
     /** Reads the rules again, because somebody else may have changed them. */
     load: () => Promise<Props['of']>;
     save: (rows: VisibilityRow[]) => Promise<unknown>;
     onclose: () => void;
   }
-  let { name, seen, of, load, save, onclose }: Props = $props();
+  let { name, seen, isTeam = false, of, load, save, onclose }: Props = $props();
 
   const id = $props.id();
   const isEditable = of.PoliciesContextEditable;
@@ -102,7 +103,8 @@
           : t`The people chosen here`
       } can see ${seen}.`}
     </b>
-    {t`This doesn’t give anyone access to files.`}
+    {#if isTeam}{t`Anyone who can edit this team can join it, and open its cells.`}
+    {:else}{t`This doesn’t give anyone access to files.`}{/if}
   </Outcome>
 </Dialog>
 

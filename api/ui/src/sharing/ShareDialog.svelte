@@ -1,6 +1,6 @@
 <!-- Creates a cell from items, from a contact or from nothing, or edits an existing one. -->
 <script lang="ts">
-  import { messageOf, put } from '../core/api';
+  import { messageOf, patch, put } from '../core/api';
   import { changed } from '../core/changes.svelte';
   import { formatDate, formatList, plural } from '../core/format';
   import { dayOf, debounced, endOfDay, mergedFields, mergedList, toggled } from '../core/forms';
@@ -98,10 +98,13 @@
   }
 
   /**
-   * Applies only what was edited here, so that a stale dialog brings no member or file back. It is
-   * one request, because between two a new member could see a file that is being removed.
+   * Applies only what was edited here, so that a stale dialog brings no member or file back. Members
+   * are removed first, in a call that their own edits cannot make fail. All else is one request,
+   * because between two a new member could see a file that is being removed.
    */
   async function update() {
+    const Remove = storedMembers.map(({ Uuid }) => Uuid).filter((id) => !ACLs[id]);
+    if (Remove.length) await patch(`/a/skep/share/cell/${cell!.Uuid}/members`, { Remove });
     const { share, headers } = await reread(cell!);
     await put('/a/share/cell', withEdits(share), { headers });
     changed();
@@ -112,13 +115,11 @@
   function mergedMembers(latest: Cell) {
     const stored = new Map(storedMembers.map(({ Uuid, canEdit }) => [Uuid, canEdit]));
     const edited = members.filter(({ Uuid, canEdit }) => stored.get(Uuid) !== canEdit);
-    const isRemoved = (id: string) => stored.has(id) && !ACLs[id];
-    if (!edited.length && ![...stored.keys()].some(isRemoved)) return undefined;
+    if (!edited.length) return undefined;
     const now = Object.values(latest.ACLs).map(({ RoleId, Actions }) => ({ RoleId, Actions }));
     const isGone = (id: string) => stored.has(id) && !now.some(({ RoleId }) => RoleId === id);
     if (edited.some(({ Uuid }) => isGone(Uuid))) throw changedMeanwhile();
-    const rows = [...now.filter(({ RoleId }) => !isRemoved(RoleId)), ...edited.map(grantOf)];
-    return Object.fromEntries(rows.map((row) => [row.RoleId, row]));
+    return Object.fromEntries([...now, ...edited.map(grantOf)].map((row) => [row.RoleId, row]));
   }
 
   function withEdits(latest: Cell) {
