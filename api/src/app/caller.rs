@@ -7,7 +7,6 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use skep_metadata::query::path_bytes;
 use skep_metadata::state::rights::{self, Facts, Identity};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::WorkspaceRecord;
@@ -192,7 +191,9 @@ impl Caller {
             let workspace =
                 self.view.shared_workspace(record_id(&workspace.id))?.unwrap_or_default();
             for root in Place::roots_of(&self.view, &self.who, workspace)? {
-                proofs.extend(if_allowed(self.authorize(root))?);
+                // Other users decide how many roots there are, so their charge has a ceiling.
+                let decided = Authorized::decide(&self.view, Arc::clone(&self.who), root);
+                proofs.extend(if_allowed(decided)?);
             }
         }
         self.charge(proofs.iter().map(|proof| PROOF_BYTES + proof.reach_bytes()).sum())?;
@@ -230,27 +231,24 @@ impl Caller {
         &self,
         subject: S,
     ) -> Result<Authorized<A, S>, Failure> {
-        Authorized::decide(&self.view, Arc::clone(&self.who), subject)
-    }
-
-    /// Authorizes an action on a path.
-    pub(crate) fn at<A: Action>(&self, path: &UserPath) -> Result<Authorized<A, Place>, Failure> {
-        self.at_place(self.place(path.clone())?)
-    }
-
-    fn at_place<A: Action>(&self, place: Place) -> Result<Authorized<A, Place>, Failure> {
-        let proof = self.authorize(place)?;
+        let proof = Authorized::decide(&self.view, Arc::clone(&self.who), subject)?;
         let reach_bytes = proof.reach_bytes();
         self.hold(proof, reach_bytes)
     }
 
+    /// Authorizes an action on a path.
+    pub(crate) fn at<A: Action>(&self, path: &UserPath) -> Result<Authorized<A, Place>, Failure> {
+        self.authorize(self.place(path.clone())?)
+    }
+
     /// Charges for a proof. `reach_bytes` is 0 if another proof pays for the reach.
-    fn hold<A: Action>(
+    fn hold<A: Action, S: Subject>(
         &self,
-        proof: Authorized<A, Place>,
+        proof: Authorized<A, S>,
         reach_bytes: usize,
-    ) -> Result<Authorized<A, Place>, Failure> {
-        let bytes = PROOF_BYTES + path_bytes(proof.subject().path().names()) + reach_bytes;
+    ) -> Result<Authorized<A, S>, Failure> {
+        let Some(path_bytes) = proof.subject().path_bytes() else { return Ok(proof) };
+        let bytes = PROOF_BYTES + path_bytes + reach_bytes;
         let is_early = self.proof_count.fetch_add(1, Ordering::Relaxed) < PROOFS_FREE;
         if is_early && bytes <= SMALL_PROOF_BYTES {
             return Ok(proof);
@@ -280,7 +278,7 @@ impl Caller {
         // The instant is checked first, so that an error about it cannot reveal a hidden workspace.
         let at = instant::parse(at).map_err(|failure| failure.at("at"))?;
         let at = instant::check_past(at, self.service().now_micros())?;
-        self.at_place(self.place(path.clone())?.at(at))
+        self.authorize(self.place(path.clone())?.at(at))
     }
 
     /// Authorizes an action on the caller's own account.

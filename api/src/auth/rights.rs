@@ -40,6 +40,10 @@ pub trait Subject: Send + Sync {
     fn resource(&self) -> rights::Resource;
     /// Returns the name to use in messages.
     fn shown(&self) -> String;
+    /// Returns the memory of the subject's path, or `None` if it has none.
+    fn path_bytes(&self) -> Option<usize> {
+        None
+    }
     /// Returns true if the subject is viewed at a past instant, which makes it read-only.
     fn is_past(&self) -> bool {
         false

@@ -29,7 +29,7 @@ use crate::limits;
 use crate::service::batch::Step;
 use crate::service::by_id::{place_of_text, readable_roots};
 use crate::service::collected_size::CollectedSize;
-use crate::service::metadata::{FoundNote, dedup_by_entry};
+use crate::service::metadata::{FoundNote, Namespace, dedup_by_entry};
 use crate::service::place::Place;
 use crate::service::tree::StatRequest;
 use crate::service::user_path::UserPath;
@@ -108,6 +108,14 @@ pub(crate) async fn search(State(_app): State<App>, request: RestRequest) -> Res
         let why = "ResourceSubjectOwner: must be empty or the caller; search by node or namespace";
         return Err(Failure::new(ErrorCode::Unsupported, why).into());
     }
+    // The namespace is copied for each node, so both are limited first.
+    let count = message.node_uuids.len() + message.meta_uuids.len();
+    if count > 0 {
+        check_count("NodeUuids and MetaUuids", count)?;
+    }
+    if !message.namespace.is_empty() {
+        Namespace::find(caller.view(), &message.namespace)?;
+    }
     let mut asked: Vec<(String, String)> =
         message.node_uuids.iter().map(|uuid| (uuid.clone(), message.namespace.clone())).collect();
     for uuid in &message.meta_uuids {
@@ -115,7 +123,6 @@ pub(crate) async fn search(State(_app): State<App>, request: RestRequest) -> Res
     }
     let mut size = caller.service().collected_size();
     let found = if !asked.is_empty() {
-        check_count("NodeUuids and MetaUuids", asked.len())?;
         notes_of_nodes(&caller, asked, &mut size).await?
     } else if message.namespace.is_empty() {
         return Err(Failure::new(

@@ -100,6 +100,10 @@ impl Subject for Place {
         self.path.to_string()
     }
 
+    fn path_bytes(&self) -> Option<usize> {
+        Some(skep_metadata::query::path_bytes(self.path.names()))
+    }
+
     fn is_past(&self) -> bool {
         self.at.is_some()
     }

@@ -44,8 +44,10 @@ impl Service {
                 return Err(Failure::new(ErrorCode::IsAFolder, why));
             }
         };
-        let mut lookups = Vec::new();
+        let (mut lookups, mut memory) = (Vec::new(), self.collected_size().for_listing());
         for root in self.root_proofs(proof, context).await? {
+            // The query has a second copy of the reach.
+            memory.add(2 * root.reach_bytes())?;
             lookups.push(self.stat_root(root.browsing(), stat.clone(), context));
         }
         let (mut roots, mut too_early) = (Vec::new(), None);

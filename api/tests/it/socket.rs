@@ -248,7 +248,7 @@ async fn a_socket_follows_a_cell_only_if_its_account_has_room_for_that() {
         let mut socket = server.connect("/ws/event").await;
         send(&mut socket, &json!({"@type": "subscribe", "jwt": token})).await;
         first_event(&node, &mut socket, "common-files").await;
-        // Each change in the folder has an event for the workspace, and one if the cell is followed.
+        // Each change has an event for the workspace, and another if the cell is followed.
         let mut of_cell = false;
         for number in 0..10 {
             let path = format!("common-files/f/{number}");

@@ -282,8 +282,8 @@ fn contact(
     Ok(contact)
 }
 
-/// Returns the members of a team or role. Whoever may change it gets all of them, because a member
-/// could otherwise stay in it by hiding.
+/// Returns the members of a team or role. A caller that may change it gets all of them, because a
+/// member could otherwise stay in it by hiding.
 fn members_of(viewer: &Viewer, team: &RoleHolder) -> Result<Vec<TeamMember>, Failure> {
     let may_change = viewer.may(&Visibility::of_holder(team), ObjectAction::Write);
     let mut members = Vec::new();

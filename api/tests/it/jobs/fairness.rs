@@ -81,6 +81,14 @@ async fn the_paths_that_a_request_names_are_charged_while_it_runs() {
     }
     let delete = json!({"Nodes": vec![json!({"Path": "common-files/a"}); 1_000]});
     assert_eq!(node.rest(&token, "POST", "/a/tree/delete", &delete).await.status, 503);
+    let notes = json!({"Namespace": vec!["bookmark"; 1_000]});
+    assert_eq!(
+        node.rest(&token, "POST", "/a/meta/delete/common-files/a", &notes).await.status,
+        503
+    );
+    let search = json!({"Namespace": "n".repeat(100_000), "NodeUuids": vec![""; 1_000]});
+    let refusal = node.rest(&token, "POST", "/a/user-meta/search", &search).await.text();
+    assert!(refusal.contains("Namespace: a name has"), "{refusal}");
     let hidden = json!({"submitted": {"lists": vec![json!({}); 50_000]}}).to_string();
     let start = json!({"JsonParameters": hidden});
     assert_eq!(node.rest(&token, "PUT", "/a/jobs/user/copy", &start).await.status, 413);
