@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::NodeState;
 use skep_placement::ids::{DatasourceId, GroupId, Stamp};
 use skep_raft::consensus::recovery::stored_states::{StoredState, open_newest};
 
@@ -15,8 +16,18 @@ use crate::durable_file::FileError;
 use crate::identity::{DataFolder, require_member};
 use crate::node::metadata::metadata_options;
 
-/// Writes a complete backup into `folder`. Returns the name and the last stamp of each group.
-pub(crate) fn back_up(config: &Config, folder: &Path) -> Result<Vec<(String, Stamp)>, BackupError> {
+/// The facts from which an operator can tell what an offline backup lacks.
+pub(crate) struct OfflineReport {
+    /// The name and the last stamp of each group.
+    pub(crate) stamps: Vec<(String, Stamp)>,
+    /// The groups that have a state, but that the system group's state does not list.
+    pub(crate) left_out: Vec<GroupId>,
+    /// True if the cluster has other nodes, whose states may be newer.
+    pub(crate) has_peers: bool,
+}
+
+/// Writes a backup into `folder`.
+pub(crate) fn back_up(config: &Config, folder: &Path) -> Result<OfflineReport, BackupError> {
     let identity = require_member(&config.node.data_dir)?;
     let _locked = DataFolder::lock(&config.node.data_dir)?;
     let options = metadata_options(config, identity, false)?;
@@ -31,6 +42,9 @@ pub(crate) fn back_up(config: &Config, folder: &Path) -> Result<Vec<(String, Sta
         let name = datasource.map_or_else(|| "system".to_owned(), |datasource| datasource.name);
         groups.push((GroupId(group.id), state_of(GroupId(group.id), &name)?, name));
     }
+    let is_listed = |id: &GroupId| groups.iter().any(|(listed, _, _)| listed == id);
+    let left_out = states.keys().copied().filter(|id| !is_listed(id)).collect();
+    let has_peers = view.nodes()?.iter().filter(|it| it.state() != NodeState::Removed).count() > 1;
     let mut backup = Backup::begin(folder)?;
     (backup.cluster, backup.made_at) = (identity.cluster.to_string(), System.now_micros());
     for (group, state, name) in &groups {
@@ -38,7 +52,8 @@ pub(crate) fn back_up(config: &Config, folder: &Path) -> Result<Vec<(String, Sta
         backup.groups.push(written);
     }
     backup.finish()?;
-    Ok(groups.into_iter().map(|(_, state, name)| (name, state.stamp())).collect())
+    let stamps = groups.into_iter().map(|(_, state, name)| (name, state.stamp())).collect();
+    Ok(OfflineReport { stamps, left_out, has_peers })
 }
 
 fn write_rows(

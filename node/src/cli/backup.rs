@@ -15,7 +15,7 @@ use crate::admin_rpc::wire::{
     BackupPage, BackupSource, ExportGroupRequest, PlanBackupReply, PlanBackupRequest,
 };
 use crate::backup::folder::{BackedUpGroup, Backup};
-use crate::backup::offline;
+use crate::backup::offline::{self, OfflineReport};
 use crate::clock::System;
 use crate::config::Config;
 
@@ -32,8 +32,8 @@ Examples:
   skep backup /var/backups/skep/$(date +%F) --config /etc/skep/skep.toml";
 
 const OFFLINE_NOTE: &str = "\
-The backup is written. Unless the node was stopped in order, it lacks the changes after these times,
-including revocations. Keep the data folder, and continue with `skep restore-cluster --help`.";
+The backup lacks all changes after these times, including revocations. After a crash there can be
+many, and `skep restore-cluster` cannot count them. Keep the data folder.";
 
 /// Writes all metadata of the running cluster into a folder.
 #[derive(Debug, Args)]
@@ -59,10 +59,7 @@ struct HeldSnapshot {
 pub(super) fn run(arguments: &BackupArguments) -> Result<(), CliError> {
     let config = arguments.source.load()?;
     if arguments.offline {
-        for (name, stamp) in offline::back_up(&config, &arguments.folder)? {
-            output::line(format!("{name}: as of {}", output::moment(stamp.0)));
-        }
-        output::line(OFFLINE_NOTE);
+        print_report(&offline::back_up(&config, &arguments.folder)?);
         return Ok(());
     }
     let mut backup = Backup::begin(&arguments.folder)?;
@@ -79,6 +76,19 @@ pub(super) fn run(arguments: &BackupArguments) -> Result<(), CliError> {
     backup.finish()?;
     output::line(format!("the backup in {} is complete", arguments.folder.display()));
     Ok(())
+}
+
+fn print_report(report: &OfflineReport) {
+    for (name, stamp) in &report.stamps {
+        output::line(format!("{name}: as of {}", output::moment(stamp.0)));
+    }
+    for group in &report.left_out {
+        output::line(format!("warning: group {group} is left out, as the system group lacks it"));
+    }
+    if report.has_peers {
+        output::line("warning: other nodes may have newer states; use the one that stopped last");
+    }
+    output::line(OFFLINE_NOTE);
 }
 
 /// Takes a snapshot of every group, and repeats that until they are mutually consistent.

@@ -60,7 +60,8 @@ pub fn open_newest(options: &MetadataOptions) -> io::Result<BTreeMap<GroupId, St
 /// Returns the group of a folder that is named after a group and a Raft id.
 fn group_of(folder: &Path) -> Option<GroupId> {
     let (group, raft) = folder.file_name()?.to_str()?.split_once('-')?;
-    raft.parse::<u64>().and(group.parse()).ok().map(GroupId)
+    raft.parse::<u64>().ok()?;
+    group.parse().ok().map(GroupId)
 }
 
 fn children(folder: &Path) -> io::Result<Vec<PathBuf>> {
