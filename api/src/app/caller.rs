@@ -236,6 +236,11 @@ impl Caller {
         self.hold(proof, reach_bytes)
     }
 
+    /// Returns true if an action is allowed. It keeps no proof, so it never fails for lack of room.
+    pub(crate) fn may<A: Action>(&self, place: &Place) -> bool {
+        Authorized::<A, _>::decide(&self.view, Arc::clone(&self.who), place.clone()).is_ok()
+    }
+
     /// Authorizes an action on a path.
     pub(crate) fn at<A: Action>(&self, path: &UserPath) -> Result<Authorized<A, Place>, Failure> {
         self.authorize(self.place(path.clone())?)

@@ -99,9 +99,9 @@ impl IfHeader {
             // Resources that the caller may not read are treated as having no state. So are past
             // instants, which cannot be changed.
             caller
-                .at::<ReadTree>(&about)
+                .place(about)
                 .ok()
-                .map(|proof| proof.subject().clone())
+                .filter(|place| caller.may::<ReadTree>(place))
                 .filter(|place| place.instant() == 0 && !place.is_top_level())
         };
         self.lists

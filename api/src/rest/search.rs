@@ -158,9 +158,12 @@ async fn answer_search(caller: Caller, request: RestRequest) -> RestResult {
     };
     let now_micros = at.unwrap_or_else(|| caller.service().now_micros());
     let counts = with_counts.then(|| SearchCounts::of(&outcome.found, now_micros, caller.view()));
-    let results = outcome.found.iter().skip(from).take(size).map(|(entry, place)| {
-        entry_node(entry, place, caller.authorize::<WriteTree, _>(place.clone()).is_ok())
-    });
+    let results = outcome
+        .found
+        .iter()
+        .skip(from)
+        .take(size)
+        .map(|(entry, place)| entry_node(entry, place, caller.may::<WriteTree>(place)));
     let response = answer(NodeSearchResults {
         results: results.collect(),
         total: outcome.found.len().min(from + size + 1),

@@ -106,7 +106,7 @@ pub(crate) async fn stat_node(
 
 /// Returns true if the caller may write at `place`.
 pub(crate) fn is_writable(caller: &Caller, place: &Place) -> bool {
-    caller.authorize::<WriteTree, Place>(place.clone()).is_ok()
+    caller.may::<WriteTree>(place)
 }
 
 /// Creates folders and files. A file is empty unless `Contents` provides its text.

@@ -123,8 +123,7 @@ async fn best(
         };
         let path = root.place.path().descendant(below)?;
         let place = root.place.with_path(path);
-        let is_no_better =
-            found.is_some() && caller.authorize::<WriteTree, _>(place.clone()).is_err();
+        let is_no_better = found.is_some() && !caller.may::<WriteTree>(&place);
         if is_no_better || !attempts.admit(&place) {
             continue;
         }
@@ -134,7 +133,7 @@ async fn best(
             let Some(rights) = if_allowed(rights)? else { continue };
             rights & bits::WRITING != 0
         } else {
-            caller.authorize::<WriteTree, _>(place.clone()).is_ok()
+            caller.may::<WriteTree>(&place)
         };
         if is_writable {
             return Ok(Some(place));

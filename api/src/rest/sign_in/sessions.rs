@@ -111,7 +111,7 @@ pub(super) async fn document_token(request: RestRequest) -> RestResult {
     if file.kind() != EntryKind::File {
         return Err(Failure::new(ErrorCode::IsAFolder, "Path: a document must be a file").into());
     }
-    let rights = if caller.at::<WriteContent>(&path).is_ok() { "rw" } else { "r" };
+    let rights = if caller.may::<WriteContent>(&caller.place(path.clone())?) { "rw" } else { "r" };
     let scope = format!("node:{}:{rights}", record_id(&file.entry));
     let token =
         service.create_document_token(proof, caller.view(), scope, caller.context()).await?;
