@@ -103,9 +103,14 @@
    * because between two a new member could see a file that is being removed.
    */
   async function update() {
-    const Remove = storedMembers.map(({ Uuid }) => Uuid).filter((id) => !ACLs[id]);
-    if (Remove.length) await patch(`/a/skep/share/cell/${cell!.Uuid}/members`, { Remove });
-    const { share, headers } = await reread(cell!);
+    let { share, headers } = await reread(cell!);
+    const Remove = storedMembers
+      .map(({ Uuid }) => Uuid)
+      .filter((id) => share.ACLs[id] && !ACLs[id]);
+    if (Remove.length) {
+      await patch(`/a/skep/share/cell/${cell!.Uuid}/members`, { Remove });
+      ({ share, headers } = await reread(cell!));
+    }
     await put('/a/share/cell', withEdits(share), { headers });
     changed();
   }
