@@ -33,7 +33,8 @@ pub(crate) fn back_up(config: &Config, folder: &Path) -> Result<OfflineReport, B
     let options = metadata_options(config, identity, false)?;
     let states = open_newest(&options).map_err(FileError::at("read", &options.data_dir))?;
     let state_of = |group: GroupId, name: &str| {
-        states.get(&group).ok_or_else(|| BackupError::NoState(name.to_owned()))
+        let state = states.get(&group).filter(|state| !state.is_empty());
+        state.ok_or_else(|| BackupError::NoState(name.to_owned()))
     };
     let view = SystemView::new(state_of(GroupId::SYSTEM, "system")?.rows());
     let mut groups = Vec::new();

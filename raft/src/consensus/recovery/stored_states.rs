@@ -26,6 +26,12 @@ impl StoredState {
         Stamp(self.0.last_stamp().0)
     }
 
+    /// Returns true if no entry has ever reached the disk.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.0.applied_position().last_log_id.is_none()
+    }
+
     /// Returns the rows.
     #[must_use]
     pub fn rows(&self) -> Box<dyn ReadState> {
@@ -48,8 +54,8 @@ pub fn open_newest(options: &MetadataOptions) -> io::Result<BTreeMap<GroupId, St
             let state = ReplicaState::open(folder.clone(), Arc::clone(&options.stores))
                 .map(StoredState)
                 .map_err(|error| io::Error::other(format!("{}: {error}", folder.display())))?;
-            let is_newest = newest.get(&group).is_none_or(|other| other.stamp() < state.stamp());
-            if is_newest && state.0.applied_position().last_log_id.is_some() {
+            let rank = |state: &StoredState| (!state.is_empty(), state.stamp());
+            if newest.get(&group).is_none_or(|other| rank(other) < rank(&state)) {
                 newest.insert(group, state);
             }
         }
