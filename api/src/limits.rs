@@ -57,6 +57,10 @@ pub const FORM_BUFFER_BYTES: usize = 512 * 1024;
 pub(crate) const JSON_ANSWER_BYTES_USUAL: usize = 1024;
 /// The maximum size of a JSON or form body.
 pub const JSON_BODY_BYTES: usize = 4 * 1024 * 1024;
+/// The maximum number of JSON values that are parsed before the sender has authenticated.
+pub const ANONYMOUS_JSON_VALUES: usize = 64;
+/// The estimated memory of one parsed JSON value.
+pub const PARSED_VALUE_BYTES: usize = 128;
 /// The number of values that a JSON body may contain, however short it is.
 pub const JSON_VALUES_FREE: usize = 4_096;
 /// The number of body bytes required for each JSON value beyond [`JSON_VALUES_FREE`].

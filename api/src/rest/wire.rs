@@ -28,8 +28,8 @@ use crate::rest::messages::RestError;
 use crate::server::LogAllowance;
 use crate::service::collected_size::CollectedSize;
 
-/// The charges for the bytes of a large body, and for the paths that are parsed from it.
-type BodyMemory = (BudgetPermit<RecordId>, CollectedSize);
+/// The charges for the bytes of a large body, and for the paths and values that are parsed from it.
+type BodyMemory = (Option<BudgetPermit<RecordId>>, CollectedSize);
 
 /// A REST request whose body has been read into memory.
 #[derive(Debug)]
@@ -68,8 +68,8 @@ impl FromRequest<App> for RestRequest {
     }
 }
 
-/// Reads a whole body. Only authenticated users may send more than a few KiB, or many tiny pieces.
-/// Authorization is left to the handler.
+/// Reads a whole body. Only authenticated users may send more than a few KiB, many tiny pieces or
+/// many values, because a handler may parse it first. Authorization is left to the handler.
 async fn read(
     app: &App,
     context: &RequestContext,
@@ -77,18 +77,25 @@ async fn read(
     pieces: ByteStream,
 ) -> Result<(Bytes, Option<BodyMemory>), Failure> {
     let mut body = BodyBuffer::new(pieces);
-    if body.read(limits::ANONYMOUS_BODY_BYTES).await? == BodyProgress::Complete {
-        return Ok((body.bytes(), None));
-    }
-    app.caller(headers, &context.continued()).await?;
-    let memory = body
-        .read_within_budget(crate::account::id(), app.bodies(), app.options().json_body_bytes)
-        .await?;
-    let body = body.bytes();
+    let (body, memory) = if body.read(limits::ANONYMOUS_BODY_BYTES).await? == BodyProgress::Complete
+    {
+        let body = body.bytes();
+        if count_values(&body) <= limits::ANONYMOUS_JSON_VALUES {
+            return Ok((body, None));
+        }
+        app.caller(headers, &context.continued()).await?;
+        (body, None)
+    } else {
+        app.caller(headers, &context.continued()).await?;
+        let bytes_max = app.options().json_body_bytes;
+        let memory = body.read_within_budget(crate::account::id(), app.bodies(), bytes_max).await?;
+        (body.bytes(), Some(memory))
+    };
     // In JSON, a slash can also be written as a Unicode escape.
     let is_slash = |text: &&[u8]| text.starts_with(b"/") || text.eq_ignore_ascii_case(b"u002f");
     let mut names = app.service().collected_size().for_listing();
     names.add(body.windows(5).filter(is_slash).count() * limits::PARSED_NAME_BYTES)?;
+    names.add(count_values(&body) * limits::PARSED_VALUE_BYTES)?;
     Ok((body, Some((memory, names))))
 }
 
@@ -141,9 +148,8 @@ fn without_nulls<T: DeserializeOwned>(body: &[u8]) -> Option<T> {
     serde_json::from_slice(value.to_string().as_bytes()).ok()
 }
 
-/// Rejects JSON that consists of very many tiny values. The budget charges a body by its length,
-/// but even `{}` becomes a whole message in memory.
-pub(super) fn check_value_count(json: &[u8]) -> Result<(), Failure> {
+/// Estimates the number of values in JSON, without parsing it.
+fn count_values(json: &[u8]) -> usize {
     let (mut values, mut is_in_string) = (0, false);
     let mut bytes = json.iter();
     while let Some(byte) = bytes.next() {
@@ -156,7 +162,12 @@ pub(super) fn check_value_count(json: &[u8]) -> Result<(), Failure> {
             _ => {}
         }
     }
-    if values > limits::JSON_VALUES_FREE + json.len() / limits::JSON_BYTES_PER_VALUE {
+    values
+}
+
+/// Rejects JSON that consists of very many tiny values. Even `{}` becomes a whole message.
+pub(super) fn check_value_count(json: &[u8]) -> Result<(), Failure> {
+    if count_values(json) > limits::JSON_VALUES_FREE + json.len() / limits::JSON_BYTES_PER_VALUE {
         let why = "the request body has too many small JSON values; send fewer at a time";
         return Err(Failure::new(ErrorCode::TooLarge, why));
     }

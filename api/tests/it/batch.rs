@@ -312,3 +312,15 @@ async fn a_deletion_does_not_ignore_a_misplaced_condition() {
     assert_eq!(node.read(path).await, Ok("kept".to_owned()));
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_strangers_body_with_many_values_is_not_parsed() {
+    let node = Node::start().await;
+    // The last value has the wrong type, so 400 shows that all others have been parsed.
+    let mut operations = vec![json!({}); 1_000];
+    operations.push(json!(1));
+    let body = json!({"Operations": operations});
+    assert_eq!(node.rest("invented", "POST", "/a/tree/batch", &body).await.status, 401);
+    assert_eq!(node.rest(&node.token().await, "POST", "/a/tree/batch", &body).await.status, 400);
+    node.stop().await;
+}
