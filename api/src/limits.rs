@@ -77,6 +77,8 @@ pub const XML_PREFIX_BYTES: usize = 64;
 pub const XML_NAMESPACES_BYTES: usize = 64 * 1024;
 /// The maximum total size of the properties that one request sets, as XML.
 pub const PROPERTY_PATCH_BYTES: usize = 256 * 1024;
+/// The maximum memory for the copies of one path in a command that changes many of its notes.
+pub const REPEATED_PATH_BYTES: usize = 512 * 1024;
 /// The maximum size of a WebDAV property, as XML.
 pub const PROPERTY_BYTES: usize = 8 * 1024;
 /// The length to which request paths are truncated in the log.

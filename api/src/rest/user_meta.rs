@@ -235,7 +235,7 @@ pub(crate) async fn delete(
 async fn change_node(caller: &Caller, path: &str, values: Vec<(String, String)>) -> RestResult {
     let place = caller.at::<ReadTree>(&path.parse()?)?.subject().clone();
     let mut size = caller.service().collected_size().for_listing();
-    size.add(values.len() * 2 * path_bytes(place.path().names()))?;
+    size.add_repeated(place.path().names(), values.len())?;
     let changes = values
         .into_iter()
         .map(|(namespace, json)| NoteUpdate { place: place.clone(), namespace, json })

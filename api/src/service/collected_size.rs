@@ -81,6 +81,18 @@ impl CollectedSize {
         Err(Failure::new(ErrorCode::TooLarge, why))
     }
 
+    /// Counts a path that one command repeats in `steps` steps. A short request could otherwise
+    /// make a very large command, which the gateway also copies while it proposes it.
+    pub(crate) fn add_repeated(&mut self, path: &[String], steps: usize) -> Result<(), Failure> {
+        const COPIES: usize = 3;
+        let bytes = steps * path_bytes(path);
+        if steps > 1 && bytes > limits::REPEATED_PATH_BYTES {
+            let why = "this path is too long for so many changes at once; send fewer at a time";
+            return Err(Failure::new(ErrorCode::TooLarge, why));
+        }
+        self.add(COPIES * bytes)
+    }
+
     /// Raises the count to at least `bytes`, and fails like [`Self::add`].
     pub(crate) fn grow_to(&mut self, bytes: usize) -> Result<(), Failure> {
         self.add(bytes.saturating_sub(self.bytes))

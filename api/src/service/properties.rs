@@ -84,6 +84,8 @@ impl Service {
             ));
         }
         patch.changes.iter().try_for_each(check)?;
+        let mut memory = self.collected_size().for_listing();
+        memory.add_repeated(place.path().names(), patch.changes.len())?;
         let what = tree_command::What::Batch(TreeBatch { steps: steps(&place.entry(), patch) });
         if proof.reach().is_some() {
             // Check the rights first. For a hidden entry, the batch's first step would report that

@@ -286,3 +286,20 @@ async fn server_root_lists_the_dav_folder() {
     );
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_deep_path_is_not_repeated_for_hundreds_of_properties() {
+    let node = Node::start().await;
+    let path = format!("common-files{}", "/a".repeat(250));
+    let folder = serde_json::json!({"Path": path, "Type": "COLLECTION"});
+    let create = serde_json::json!({"Nodes": [folder], "Recursive": true});
+    assert_eq!(node.rest(&node.token().await, "POST", "/a/tree/create", &create).await.status, 200);
+    for (count, status) in [(500, 413), (10, 207)] {
+        let body = format!(
+            "<propertyupdate xmlns='DAV:'><remove><prop>{}</prop></remove></propertyupdate>",
+            "<a xmlns='x'/>".repeat(count)
+        );
+        assert_eq!(node.dav("PROPPATCH", &format!("/dav/{path}"), &[], body).await.status, status);
+    }
+    node.stop().await;
+}
