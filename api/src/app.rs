@@ -63,6 +63,8 @@ pub struct AppOptions {
     pub socket_shares_bytes: usize,
     /// The maximum memory for the proofs of rights that all requests hold.
     pub proofs_bytes: usize,
+    /// The maximum memory that all requests and sockets hold together.
+    pub held_bytes: usize,
     /// If true, `/metrics` requires no authentication.
     pub metrics_public: bool,
 }
@@ -78,6 +80,7 @@ impl Default for AppOptions {
             socket_shares_bytes: limits::SOCKET_SHARES_BYTES,
             proofs_bytes: limits::PROOFS_BYTES,
             bodies_bytes: limits::BODIES_BYTES,
+            held_bytes: limits::HELD_BYTES + limits::BODIES_BYTES,
             metrics_public: true,
         }
     }
@@ -145,6 +148,7 @@ impl App {
     #[must_use]
     pub fn new(parts: AppParts, options: AppOptions) -> Self {
         let AppParts { metadata, chunks, node, clock, random } = parts;
+        metadata.shares().limit_memory(options.held_bytes);
         let authenticator = Authenticator::new(Arc::clone(&clock), random.as_ref());
         let service = Service::from_parts(ServiceParts { metadata, chunks, node, clock, random });
         let refusals = Refusals::new(service.clone());

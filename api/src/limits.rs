@@ -91,6 +91,8 @@ pub const PATH_DEPTH: usize = 256;
 pub const PATH_BYTES: usize = 4_096;
 /// The estimated memory for one name of a path in a request body, with all its copies.
 pub const PARSED_NAME_BYTES: usize = 96;
+/// The memory that all requests and sockets may hold together, beyond `memory.budget_mib`.
+pub const HELD_BYTES: usize = 256 << 20;
 /// The maximum total size of the responses that users and link visitors have not read yet.
 pub const RESPONSES_BYTES: usize = 256 << 20;
 /// The size of responses, and of collected results, that an account gets even if others have used

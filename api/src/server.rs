@@ -376,14 +376,21 @@ async fn run_metered(app: &App, remote: IpAddr, request: Request, next: Next) ->
     let (shares, method) = (app.service().metadata().shares(), request.method().clone());
     let meter = Meter::of_network(shares, id_of_network(remote));
     let is_probe = health::is_probe(&request, remote);
-    let response = meter.clone().run(std::pin::pin!(next.run(request))).await;
+    let context = request.extensions().get::<RequestContext>();
+    let connection = context.and_then(|context| context.connection.clone());
+    let answered = meter.run_while_it_fits(std::pin::pin!(next.run(request))).await;
+    let response = answered.unwrap_or_else(|ended| response_budget::refuse(&method, ended));
     let Some(account) = meter.account() else {
         if !is_probe {
             meter.settle_as_stranger().await;
         }
         return response;
     };
-    response_budget::charge(app.responses(), (shares, account), &method, response)
+    let for_response = || meter.for_response(connection.unwrap_or_default().evicted());
+    if meter.holds_much() && response_budget::is_file(&response) {
+        return response_budget::keep_counted(for_response(), response);
+    }
+    response_budget::charge(app.responses(), (for_response, account), &method, response)
 }
 
 /// Formats a request's method and path for the audit log. The query string is omitted, because it

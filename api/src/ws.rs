@@ -68,7 +68,7 @@ async fn open(
             let protocol = app.service().node().protocols().get(Interface::Socket);
             let _open = protocol.map(ProtocolMeter::open);
             let evicted = greeting.connection.evicted().clone();
-            let meter = Meter::new(app.service().metadata().shares());
+            let meter = Meter::of_socket(app.service().metadata().shares());
             let client = context.remote;
             let mut serving = Socket::new(app, context.0, kind, socket, greeting).run().boxed();
             // The pacer is inside the meter, so the connection pays for all work too. Only that can
@@ -82,7 +82,7 @@ async fn open(
                     None => serving.await,
                 }
             };
-            evicted.run_until_cancelled(meter.run(paced)).await;
+            evicted.run_until_cancelled(meter.run_while_it_fits(paced)).await;
         })
         .into_response())
 }

@@ -161,6 +161,13 @@ impl MemoryConfig {
         usize::try_from(self.budget_bytes / 8).unwrap_or(usize::MAX)
     }
 
+    /// Returns the memory that all requests and sockets may hold. It includes the budget, because
+    /// request bodies and the pieces of archives count towards both.
+    pub fn held_bytes(&self) -> usize {
+        let budget = usize::try_from(self.budget_bytes).unwrap_or(usize::MAX);
+        budget.saturating_add(skep_api::limits::HELD_BYTES)
+    }
+
     /// Returns the part of the budget for file data.
     pub fn files_bytes(&self) -> usize {
         usize::try_from(self.budget_bytes - self.budget_bytes / 8).unwrap_or(usize::MAX)

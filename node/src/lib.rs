@@ -15,7 +15,6 @@
 //!   report on the cluster, and [`dev`] runs a whole cluster on one machine.
 
 pub mod admin_rpc;
-pub mod allocator;
 mod backup;
 pub mod chunk_io;
 pub mod chunk_rpc;

@@ -3,9 +3,9 @@
 use std::process::ExitCode;
 
 #[global_allocator]
-static ALLOCATOR: skep::allocator::BySize = skep::allocator::BySize;
+static ALLOCATOR: skep_heap::Allocator = skep_heap::Allocator;
 
 fn main() -> ExitCode {
-    skep::allocator::tune();
+    skep_heap::tune();
     skep::cli::run()
 }

@@ -1,9 +1,10 @@
-//! Shares a node's threads fairly between accounts, whatever their requests do.
+//! Shares a node's threads and memory fairly between accounts, whatever their requests do.
 //!
 //! Each request, socket, streamed response and job runs under a [`Meter`], which measures its polls
 //! and its work on blocking threads, and charges them to one account. No route declares a cost, so
 //! a new route cannot forget to. An account that has used more than its share is slowed down in
-//! [`pause`], which is called on every read of the metadata.
+//! [`pause`], which is called on every read of the metadata. The meters of requests and sockets
+//! also count their memory (`held_memory.rs`).
 //!
 //! Invariants:
 //! - A pause never fails a request. It ends early enough for the request to meet its deadline.
@@ -21,6 +22,7 @@
 //! Source: the virtual scheduling algorithm of ITU-T I.371, annex A.
 
 mod connection_meter;
+mod held_memory;
 mod ledger;
 mod peer_calls;
 #[cfg(test)]
@@ -32,15 +34,19 @@ use std::pin::pin;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, OnceLock};
+use std::task::Poll;
 use std::time::Duration;
 
 use skep_metadata::store::StateError;
 use skep_placement::ids::RecordId;
 use tokio::task::{JoinError, spawn_blocking};
 use tokio::time::{Instant, sleep};
+use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
 pub use self::connection_meter::ConnectionMeter;
+use self::held_memory::Holding;
+pub use self::held_memory::OutOfMemory;
 use self::ledger::{AccountShare, WorkKind};
 pub use self::ledger::{FairShares, StrangerWork};
 pub use self::peer_calls::PeerCall;
@@ -67,6 +73,8 @@ struct MeterState {
     share: OnceLock<Arc<AccountShare>>,
     /// The client's network, which pays for the work if no account is ever named.
     network: Option<RecordId>,
+    /// The memory of a request or socket. Other work is never ended, and not counted.
+    holding: Option<Arc<Holding>>,
     /// The work that was done before the account was known.
     uncharged_nanos: AtomicU64,
     is_in_flight: AtomicBool,
@@ -79,24 +87,35 @@ struct MeterState {
 pub struct TooManyRequests;
 
 impl Meter {
-    /// Creates the meter of a request whose account is not known yet.
+    /// Creates a meter whose account is not known yet.
     #[must_use]
     pub fn new(shares: &FairShares) -> Self {
-        Self::with_network(shares, None)
+        Self::from_parts(shares, None, None)
     }
 
-    /// Like [`Meter::new`], but the network pays if the request ends or is cancelled without an
+    /// Like [`Meter::new`], but also counts memory. Use it with [`Meter::run_while_it_fits`].
+    #[must_use]
+    pub fn of_socket(shares: &FairShares) -> Self {
+        Self::from_parts(shares, None, Some(Arc::default()))
+    }
+
+    /// Like [`Meter::of_socket`], but the network pays if the request ends or is cancelled without an
     /// account. Users in the same network are not slowed down.
     #[must_use]
     pub fn of_network(shares: &FairShares, network: RecordId) -> Self {
-        Self::with_network(shares, Some(network))
+        Self::from_parts(shares, Some(network), Some(Arc::default()))
     }
 
-    fn with_network(shares: &FairShares, network: Option<RecordId>) -> Self {
+    fn from_parts(
+        shares: &FairShares,
+        network: Option<RecordId>,
+        holding: Option<Arc<Holding>>,
+    ) -> Self {
         Self(Arc::new(MeterState {
             shares: shares.clone(),
             share: OnceLock::new(),
             network,
+            holding,
             uncharged_nanos: AtomicU64::new(0),
             is_in_flight: AtomicBool::new(false),
             may_read_freely: AtomicBool::new(false),
@@ -109,6 +128,25 @@ impl Meter {
         let meter = Self::new(shares);
         meter.0.share.get_or_init(|| shares.of(account));
         meter
+    }
+
+    /// Creates the meter for streaming this request's response, which no longer counts as in
+    /// flight. `closer` is cancelled if the node needs the memory, and must close the connection.
+    #[must_use]
+    pub fn for_response(&self, closer: &CancellationToken) -> Self {
+        let MeterState { shares, share, holding, .. } = &*self.0;
+        holding.iter().for_each(|holding| holding.close_with(closer));
+        let meter = Self::from_parts(shares, None, holding.clone());
+        if let Some(share) = share.get() {
+            meter.0.share.get_or_init(|| Arc::clone(share));
+        }
+        meter
+    }
+
+    /// Returns true if the request holds enough memory to count towards the node's limit.
+    #[must_use]
+    pub fn holds_much(&self) -> bool {
+        self.0.holding.as_ref().is_some_and(|holding| holding.counted_bytes() > 0)
     }
 
     /// Returns the account, or `None` before [`admit`].
@@ -124,14 +162,31 @@ impl Meter {
         poll_fn(|context| self.measure(|| work.as_mut().poll(context))).await
     }
 
+    /// Like [`Meter::run`], but stops polling the future if the node needs its memory.
+    ///
+    /// # Errors
+    /// The caller must drop the future. The work may have been done in part or in full.
+    pub async fn run_while_it_fits<F: Future>(&self, work: F) -> Result<F::Output, OutOfMemory> {
+        let mut work = pin!(work);
+        poll_fn(|context| match (self.measure(|| work.as_mut().poll(context)), &self.0.holding) {
+            (Poll::Ready(output), _) => Poll::Ready(Ok(output)),
+            (Poll::Pending, Some(holding)) => {
+                holding.check(context.waker()).map(|()| Poll::Pending)?
+            }
+            (Poll::Pending, None) => Poll::Pending,
+        })
+        .await
+    }
+
     /// Runs one poll under this meter.
     pub fn measure<T>(&self, poll: impl FnOnce() -> T) -> T {
-        let MeterState { shares, share, uncharged_nanos, .. } = &*self.0;
+        let MeterState { shares, share, holding, uncharged_nanos, .. } = &*self.0;
         let (started, metered) = (shares.now(), METERED_NANOS.get());
         if METER.try_with(|_outer| ()).is_err() {
             POLL_READS.set(0);
         }
-        let polled = METER.sync_scope(self.clone(), poll);
+        let polled =
+            count_memory(shares, holding.as_ref(), || METER.sync_scope(self.clone(), poll));
         let length = shares.now().saturating_sub(started);
         METERED_NANOS.set(metered + length);
         match share.get() {
@@ -181,6 +236,17 @@ impl Drop for MeterState {
     }
 }
 
+fn count_memory<T>(
+    shares: &FairShares,
+    holding: Option<&Arc<Holding>>,
+    work: impl FnOnce() -> T,
+) -> T {
+    match holding {
+        Some(holding) => shares.memory().count(holding, work),
+        None => work(),
+    }
+}
+
 /// Sets the account that the current request is charged to, and counts the request as in flight
 /// until its meter is dropped. If the meter already has an account, this does nothing.
 ///
@@ -196,6 +262,9 @@ pub fn admit(account: RecordId) -> Result<(), TooManyRequests> {
         share.requests.fetch_update(Relaxed, Relaxed, add).map_err(|_full| TooManyRequests)?;
         meter.share.get_or_init(|| share);
         meter.is_in_flight.store(true, Relaxed);
+        if let Some(holding) = &meter.holding {
+            holding.account.get_or_init(|| account);
+        }
         Ok(())
     });
     admitted.unwrap_or(Ok(()))
@@ -288,9 +357,10 @@ pub(crate) async fn pause_within(deadline: Option<Instant>) {
 pub async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, JoinError> {
-    let account =
-        METER.try_with(|Meter(meter)| Some((meter.shares.clone(), Arc::clone(meter.share.get()?))));
-    let Ok(Some((shares, share))) = account else { return spawn_blocking(work).await };
+    let account = METER.try_with(|Meter(meter)| {
+        Some((meter.shares.clone(), Arc::clone(meter.share.get()?), meter.holding.clone()))
+    });
+    let Ok(Some((shares, share, holding))) = account else { return spawn_blocking(work).await };
     let free = Arc::clone(&share.threads).try_acquire_owned().ok();
     let must_wait = free.is_none() || !shares.debt(&share).is_zero();
     let running = async move {
@@ -305,7 +375,7 @@ pub async fn run_blocking<T: Send + 'static>(
         }
         let charged = move || {
             let started = shares.now();
-            let result = work();
+            let result = count_memory(&shares, holding.as_ref(), work);
             shares.charge(&share, started, WorkKind::Blocking);
             drop(thread);
             result

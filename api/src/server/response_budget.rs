@@ -3,6 +3,8 @@
 //! Invariant: on every route, a large piece of a response counts against its caller's memory budget
 //! until it has been sent. File contents are left out, because they have a budget of their own.
 
+use std::fmt::Display;
+
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt, stream};
@@ -10,7 +12,7 @@ use http::Method;
 use http::header::CONTENT_LENGTH;
 use http_body::Body as _;
 use skep_placement::ids::RecordId;
-use skep_raft::fair_share::{FairShares, Meter};
+use skep_raft::fair_share::Meter;
 
 use crate::budget::Budget;
 use crate::error_code::{ErrorCode, Failure};
@@ -25,29 +27,43 @@ const REFUSAL: &str =
 /// exceeds the account's share, the response is replaced by an error, or aborted if it is streamed.
 pub(super) fn charge(
     budget: &Budget<RecordId>,
-    (shares, account): (&FairShares, RecordId),
+    (meter, account): (impl FnOnce() -> Meter, RecordId),
     method: &Method,
     mut response: Response,
 ) -> Response {
+    if is_file(&response) {
+        return response;
+    }
     let Some(length) = response.body().size_hint().exact() else {
-        // A streamed response with a known length is always file content, which has its own budget.
-        if response.headers().contains_key(CONTENT_LENGTH) {
-            return response;
-        }
-        let meter = Meter::of_account(shares, account);
-        return response.map(|body| charge_pieces(budget.clone(), account, meter, body));
+        return response.map(|body| charge_pieces(budget.clone(), account, meter(), body));
     };
     let length = usize::try_from(length).unwrap_or(usize::MAX);
     if length <= limits::RESPONSE_BYTES_FREE {
         return response;
     }
-    let Some(permit) = budget.try_take(&account, length) else {
-        // The request may have changed something, so the client must not simply repeat it.
-        let code = if method.is_safe() { ErrorCode::TooBusy } else { ErrorCode::Unknown };
-        return RestFailure(Failure::new(code, REFUSAL)).into_response();
-    };
+    let Some(permit) = budget.try_take(&account, length) else { return refuse(method, REFUSAL) };
     response.headers_mut().insert(CONTENT_LENGTH, length.into());
     hold_until_sent(response, permit)
+}
+
+/// Returns true for file content, the only streamed response with a known length.
+pub(super) fn is_file(response: &Response) -> bool {
+    response.body().size_hint().exact().is_none() && response.headers().contains_key(CONTENT_LENGTH)
+}
+
+/// Keeps counting the memory that a download's request has allocated, until the download ends.
+pub(super) fn keep_counted(meter: Meter, response: Response) -> Response {
+    let keep = move |_piece: &_| {
+        let _counted = &meter;
+    };
+    response.map(|body| Body::from_stream(body.into_data_stream().inspect(keep)))
+}
+
+/// Answers a request that was given up for lack of memory after its work had begun.
+pub(super) fn refuse(method: &Method, reason: impl Display) -> Response {
+    // The request may have changed something, so the client must not simply repeat it.
+    let code = if method.is_safe() { ErrorCode::TooBusy } else { ErrorCode::Unknown };
+    RestFailure(Failure::new(code, reason.to_string())).into_response()
 }
 
 fn charge_pieces(budget: Budget<RecordId>, account: RecordId, meter: Meter, body: Body) -> Body {
@@ -66,7 +82,9 @@ fn charge_pieces(budget: Budget<RecordId>, account: RecordId, meter: Meter, body
 
 #[cfg(test)]
 mod tests {
-    use super::{Body, Budget, FairShares, Method, RecordId, Response, charge};
+    use skep_raft::fair_share::FairShares;
+
+    use super::{Body, Budget, Meter, Method, RecordId, Response, charge};
 
     #[tokio::test]
     async fn unread_responses_use_up_only_their_users_share() {
@@ -75,7 +93,7 @@ mod tests {
         let ask = |user: &str, method: Method, body: Body| {
             charge(
                 &budget,
-                (&shares, RecordId([user.as_bytes()[0]; 16])),
+                (|| Meter::new(&shares), RecordId([user.as_bytes()[0]; 16])),
                 &method,
                 Response::new(body),
             )

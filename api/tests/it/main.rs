@@ -22,6 +22,7 @@ mod freeze;
 mod full_disk;
 mod go_sdk;
 mod harness;
+mod held_memory;
 mod jobs;
 mod languages;
 mod locks;
@@ -59,3 +60,6 @@ mod user_summary;
 mod versions;
 mod web;
 mod workers;
+
+#[global_allocator]
+static ALLOCATOR: skep_heap::Allocator = skep_heap::Allocator;

@@ -20,6 +20,7 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 use skep_api::budget::{Budget, BudgetPermit};
 use skep_api::ports::WriteError;
+use skep_heap::uncounted;
 use skep_placement::limits::CHUNK_LENGTH_BYTES_MAX;
 use tokio::time::timeout;
 
@@ -133,7 +134,7 @@ impl FillingChunk {
             && let Some(held) = self.budget.try_take(&self.user, 2 * CHUNK_LENGTH_BYTES_MAX)
         {
             (self.held, self.is_prepaid) = (Some(held), true);
-            self.buffer.reserve(CHUNK_LENGTH_BYTES_MAX);
+            uncounted(|| self.buffer.reserve(CHUNK_LENGTH_BYTES_MAX));
         }
     }
 
@@ -165,7 +166,7 @@ impl FillingChunk {
             }
             let capacity = (self.buffer.len() + bytes).next_power_of_two();
             if self.buffer.capacity() < capacity {
-                self.buffer.reserve(capacity - self.buffer.len());
+                uncounted(|| self.buffer.reserve(capacity - self.buffer.len()));
             }
             self.buffer.extend_from_slice(&piece.split_to(bytes));
         }

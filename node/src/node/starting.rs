@@ -162,6 +162,7 @@ impl StartingNode {
             public_url: api.public_url.clone(),
             metrics_public: api.metrics_public,
             bodies_bytes: base.config.memory.requests_bytes(),
+            held_bytes: base.config.memory.held_bytes(),
             trusted_proxies: api.trusted_proxies.clone(),
             ..AppOptions::default()
         };

@@ -18,11 +18,12 @@ use tokio::sync::{Semaphore, oneshot};
 use tokio::time::{Instant, sleep, sleep_until};
 use tokio_util::task::AbortOnDropHandle;
 
+use super::held_memory::HeldMemory;
 use super::peer_calls::PeerCallQueues;
 use crate::consensus::limits;
 
 /// The first place in a queue of paused tasks.
-type Place<'a> = tokio::sync::MutexGuard<'a, ()>;
+type FirstInLine<'a> = tokio::sync::MutexGuard<'a, ()>;
 
 /// The shares of all accounts on one node. Clones share them.
 #[derive(Clone, Debug)]
@@ -42,6 +43,7 @@ struct WorkLedger {
     active_until: AtomicU64,
     /// The share of all networks together, for each [`StrangerWork`].
     crowds: [Arc<AccountShare>; 4],
+    memory: HeldMemory,
 }
 
 #[derive(Debug, Default)]
@@ -113,7 +115,17 @@ impl FairShares {
             contended_until: AtomicU64::new(0),
             active_until: AtomicU64::new(0),
             crowds: std::array::from_fn(|_| AccountShare::new(RecordId::default(), 0, None)),
+            memory: HeldMemory::default(),
         }))
+    }
+
+    /// Sets the memory that all requests and sockets may hold together. By default it is unlimited.
+    pub fn limit_memory(&self, bytes_max: usize) {
+        self.0.memory.set_limit(bytes_max);
+    }
+
+    pub(super) fn memory(&self) -> &HeldMemory {
+        &self.0.memory
     }
 
     /// Returns true if several accounts have been active just now.
@@ -241,7 +253,7 @@ impl FairShares {
         &self,
         share: &'a AccountShare,
         latest: Option<Instant>,
-    ) -> [Option<Place<'a>>; 2] {
+    ) -> [Option<FirstInLine<'a>>; 2] {
         if self.debt(share).is_zero() {
             return [None, None];
         }
@@ -272,7 +284,7 @@ impl FairShares {
         &self,
         share: &'a AccountShare,
         latest: Option<Instant>,
-    ) -> Place<'a> {
+    ) -> FirstInLine<'a> {
         let first_in_line = share.paused.lock().await;
         let (now, debt) = (Instant::now(), share.debt_at(self.now()));
         if !debt.is_zero() {

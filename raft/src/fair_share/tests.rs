@@ -193,3 +193,77 @@ async fn futures_that_are_not_polled_block_no_queue() {
         ended.expect("the queue moves");
     }
 }
+
+#[global_allocator]
+static ALLOCATOR: skep_heap::Allocator = skep_heap::Allocator;
+
+/// A request that has allocated memory and now waits.
+struct Waiting {
+    meter: Meter,
+    _block: Vec<u8>,
+}
+
+impl Waiting {
+    fn new(shares: &FairShares, account: Option<RecordId>, kib: usize) -> Self {
+        let meter = Meter::of_network(shares, RecordId::default());
+        if let Some(account) = account {
+            meter.measure(|| admit(account)).expect("the account has room");
+        }
+        Self { _block: meter.measure(|| vec![0; kib << 10]), meter }
+    }
+
+    fn is_ended(&self) -> bool {
+        self.meter.run_while_it_fits(std::future::pending::<()>()).now_or_never().is_some()
+    }
+}
+
+fn with_memory(mib: usize) -> FairShares {
+    let shares = FairShares::default();
+    shares.limit_memory(mib << 20);
+    shares
+}
+
+#[test]
+fn the_account_that_holds_the_most_loses_its_largest_requests() {
+    let shares = with_memory(20);
+    let of_eve = [3, 5, 4, 2, 2].map(|mib| Waiting::new(&shares, Some(EVE), mib << 10));
+    assert!(!of_eve.iter().any(Waiting::is_ended));
+    let of_bob = Waiting::new(&shares, Some(BOB), 10 << 10);
+    assert_eq!(of_eve.each_ref().map(Waiting::is_ended), [false, true, true, false, false]);
+    assert!(!of_bob.is_ended(), "the largest request is not that of the largest account");
+}
+
+#[test]
+fn strangers_count_together_and_ordinary_requests_not_at_all() {
+    let shares = with_memory(4);
+    let ordinary: Vec<_> = (0..200).map(|_| Waiting::new(&shares, None, 60)).collect();
+    let of_bob = Waiting::new(&shares, Some(BOB), 1_500);
+    let greedy: Vec<_> = (0..100).map(|_| Waiting::new(&shares, None, 200)).collect();
+    assert!(!of_bob.is_ended() && !ordinary.iter().any(Waiting::is_ended));
+    let left = greedy.iter().filter(|it| !it.is_ended()).count();
+    assert!((18..=21).contains(&left), "{left} are left");
+}
+
+#[test]
+fn a_response_that_nobody_polls_loses_its_connection() {
+    let (shares, closer) = (with_memory(4), CancellationToken::new());
+    let Waiting { meter, _block } = Waiting::new(&shares, Some(EVE), 2 << 10);
+    let streaming = meter.for_response(&closer);
+    drop(meter);
+    let _more = streaming.measure(|| vec![0_u8; 1 << 20]);
+    assert!(!closer.is_cancelled());
+    let _of_bob = Waiting::new(&shares, Some(BOB), 2 << 10);
+    assert!(closer.is_cancelled());
+}
+
+#[tokio::test]
+async fn a_waiting_request_is_woken_when_the_result_of_its_blocking_work_does_not_fit() {
+    let request = Waiting::new(&with_memory(4), Some(EVE), 0);
+    let work = async {
+        let _held = run_blocking(|| vec![0_u8; 5 << 20]).await;
+        std::future::pending::<()>().await;
+    };
+    let ended =
+        tokio::time::timeout(Duration::from_secs(60), request.meter.run_while_it_fits(work));
+    assert_eq!(ended.await, Ok(Err(OutOfMemory)));
+}

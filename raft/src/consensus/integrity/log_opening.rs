@@ -17,8 +17,9 @@ pub(crate) async fn open_or_abandon_log(
 ) -> Result<Log, StartError> {
     let has_rejoined = matches!(rejoin::floor(options).await, Ok(Some(_)));
     let mark = rollback::outdated_log_mark(options);
+    let is_outdated = mark.try_exists().map_err(|error| unusable(options, &error))?;
     let opened =
-        if mark.exists() { Err(StartError::OutdatedLog { mark }) } else { open_log(options).await };
+        if is_outdated { Err(StartError::OutdatedLog { mark }) } else { open_log(options).await };
     let error = match opened {
         Err(
             error @ (StartError::OutdatedLog { .. } | StartError::Log(LogError::Damaged { .. })),

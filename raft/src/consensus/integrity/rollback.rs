@@ -19,6 +19,7 @@ use skep_placement::ids::RaftId;
 use tonic::Status;
 
 use crate::consensus::context::Context;
+use crate::consensus::integrity::log_opening::unusable;
 use crate::consensus::replica::Replica;
 use crate::consensus::replica::snapshot::sync_parent;
 use crate::errors::StartError;
@@ -47,7 +48,8 @@ pub(crate) fn on_reverted(options: &MetadataOptions) -> OnFatal {
 /// Fails if an earlier process has found this folder to be an old copy.
 pub(crate) fn check_start(options: &MetadataOptions) -> Result<(), StartError> {
     let mark = options.data_dir.join(MARK_FILE);
-    if mark.exists() { Err(StartError::RolledBack { mark }) } else { Ok(()) }
+    let is_marked = mark.try_exists().map_err(|error| unusable(options, &error))?;
+    if is_marked { Err(StartError::RolledBack { mark }) } else { Ok(()) }
 }
 
 /// Stops the node if `replica` has lost the membership that a calling member has applied, or if the

@@ -418,7 +418,7 @@ impl<'a> Sight<'a> {
         version: &VersionRecord,
     ) -> Result<bool, StateError> {
         let since = self.since_of(entry)?;
-        if version.created_at >= since {
+        if version.created_at > since {
             return Ok(true);
         }
         let next = VersionKey { entry, number: Descending(version.number.saturating_add(1)) };

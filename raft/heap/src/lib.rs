@@ -1,0 +1,9 @@
+//! The process's allocator, which also counts how much memory each request holds.
+//!
+//! This crate only measures. The limit and its enforcement are in `skep_raft::fair_share`.
+
+mod allocator;
+mod tally;
+
+pub use allocator::{Allocator, tune};
+pub use tally::{Tally, uncounted};
