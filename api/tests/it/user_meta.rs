@@ -616,3 +616,21 @@ async fn an_outdated_form_of_a_namespace_is_refused() {
     node.call_as(&admin, "PUT", path, second).await;
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_denial_of_a_namespace_also_binds_the_users_external_users() {
+    let node = Node::start().await;
+    let (eve, bob) = (node.person("eve").await, node.person("bob").await);
+    let guests = [node.external(&eve, "hers").await, node.external(&bob, "his").await];
+    let policies = json!([
+        {"Action": "READ", "Subject": "*", "Effect": "allow"},
+        {"Action": "READ", "Subject": "user:eve", "Effect": "deny"},
+    ]);
+    let namespace = json!({"Namespace": "usermeta-pay", "Label": "Pay", "Policies": policies});
+    assert_eq!(define(&node, &node.token().await, namespace).await.0, 200);
+    for (who, is_shown) in [(&eve, false), (&guests[0], false), (&bob, true), (&guests[1], true)] {
+        let listed = node.rest(&who.token, "GET", "/a/user-meta/namespace", &Value::Null).await;
+        assert_eq!(listed.text().contains("usermeta-pay"), is_shown, "{}", listed.text());
+    }
+    node.stop().await;
+}

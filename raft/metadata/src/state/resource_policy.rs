@@ -86,6 +86,10 @@ impl Subjects {
         self.profile == UserProfile::Admin
     }
 
+    fn are_meant_by(&self, row: &ResourcePolicy, action: ObjectAction) -> bool {
+        action.is_in(row) && self.are_named_in(row) && self.meet_conditions_of(row)
+    }
+
     fn meet_conditions_of(&self, row: &ResourcePolicy) -> bool {
         if row.conditions_json.is_empty() {
             return true;
@@ -117,12 +121,13 @@ pub fn may<'a>(
     subjects: &Subjects,
     action: ObjectAction,
 ) -> bool {
-    let mut meant = rows
-        .into_iter()
-        .filter(|row| action.is_in(row) && subjects.are_named_in(row))
-        .filter(|row| subjects.meet_conditions_of(row))
-        .peekable();
+    let mut meant = rows.into_iter().filter(|row| subjects.are_meant_by(row, action)).peekable();
     meant.peek().is_some() && meant.all(|row| row.allow)
+}
+
+/// Returns true if a row denies the action to one of the subjects.
+pub(crate) fn denies(rows: &[ResourcePolicy], subjects: &Subjects, action: ObjectAction) -> bool {
+    rows.iter().any(|row| !row.allow && subjects.are_meant_by(row, action))
 }
 
 /// The resource policies that are in force for one object.
