@@ -2,11 +2,12 @@
 //!
 //! Invariant: a hint is only a starting point. Each page reports the folder and the state it was
 //! read from, and a hint for a different folder or state is discarded.
+//!
+//! Keys and hints own their bytes. A `Bytes` could keep a much larger record or reply alive.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use bytes::Bytes;
 use skep_metadata::wire::meta::v1::{EntryPage, EntryPath};
 
 use crate::limits;
@@ -20,8 +21,9 @@ const MARKED_EVERY: u64 = 1_000;
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct PageKey {
     group: u64,
-    base: Bytes,
-    names: Vec<String>,
+    base: Vec<u8>,
+    /// The names below `base`, joined with slashes.
+    path: String,
     at: u64,
     kind: i32,
     offset: u64,
@@ -31,7 +33,7 @@ pub(crate) struct PageKey {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct PageHint {
     /// The folder's id.
-    folder: Bytes,
+    folder: Vec<u8>,
     /// The time of the last change in the folder's subtree, or 0 if the hint stays valid forever.
     /// That is the case for a hint about a past instant once the folder has changed after that
     /// instant.
@@ -58,7 +60,8 @@ struct HintCache {
 impl PageKey {
     pub(crate) fn of(place: &Place, kind: i32, offset: u64) -> Self {
         let EntryPath { base, names } = place.entry();
-        Self { group: place.group().0, base, names, at: place.instant(), kind, offset }
+        let (base, path) = (base.to_vec(), names.join("/"));
+        Self { group: place.group().0, base, path, at: place.instant(), kind, offset }
     }
 }
 
@@ -67,7 +70,7 @@ impl PageHint {
     pub(crate) fn after(page: &EntryPage, total: u64) -> Option<Self> {
         let folder = page.folder.as_ref()?;
         Some(Self {
-            folder: folder.entry.clone(),
+            folder: folder.entry.to_vec(),
             changed_at: state_of(page),
             after: page.entries.last()?.name.clone(),
             total,
@@ -76,7 +79,7 @@ impl PageHint {
 
     /// Returns a hint that only holds a folder's member count at a past instant.
     pub(crate) fn counted(page: &EntryPage, total: u64) -> Self {
-        let folder = page.folder.as_ref().map(|folder| folder.entry.clone()).unwrap_or_default();
+        let folder = page.folder.as_ref().map(|folder| folder.entry.to_vec()).unwrap_or_default();
         Self { folder, changed_at: 0, after: String::new(), total }
     }
 

@@ -645,5 +645,10 @@ pub(crate) async fn has_folder(
         reach: None,
     };
     let answered = node.metadata.query(DATA, stat, deadline).await?;
-    Ok(matches!(answered.what, Some(answer::What::Entry(_))))
+    let Some(answer::What::Entry(entry)) = answered.what else { return Ok(false) };
+    if node.replica(DATA).await.is_none() {
+        let kept_bytes = entry.entry.try_into_mut().map(|id| id.capacity());
+        assert_eq!(kept_bytes, Ok(16), "an id must not keep another node's whole reply alive");
+    }
+    Ok(true)
 }

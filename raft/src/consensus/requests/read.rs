@@ -8,6 +8,7 @@ use std::sync::{Arc, PoisonError};
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
+use prost::Message;
 use skep_metadata::query;
 use skep_metadata::state::GroupKind;
 use skep_metadata::store::cached::CachedState;
@@ -271,9 +272,13 @@ impl Context {
             Ok(Err(status)) => return Err(format!("node {node}: {}", status.message())),
             Err(_elapsed) => return Err(format!("node {node} did not answer in time")),
         };
-        match (reply.status(), reply.answer) {
-            (Status::Ok, Some(answer)) => Ok(answer),
-            (status, _) => Err(format!("node {node}: {}", status.as_str_name())),
+        match reply.status() {
+            // Decoding from a slice copies each field. Otherwise an id that somebody keeps, such as
+            // in a cache, would keep the whole reply alive.
+            Status::Ok => {
+                Answer::decode(&reply.answer[..]).map_err(|error| format!("node {node}: {error}"))
+            }
+            status => Err(format!("node {node}: {}", status.as_str_name())),
         }
     }
 }
