@@ -121,13 +121,17 @@ async fn dispatch(app: App, request: Request) -> Result<Response, Failure> {
         "DELETE" => Box::pin(transfer::delete(&caller, &path, &parts.headers)).await,
         "COPY" => Box::pin(transfer::copy(&caller, &path, &parts)).await,
         "MOVE" => Box::pin(transfer::rename(&caller, &path, &parts)).await,
-        "UNLOCK" => locking::unlock(&caller, &path, &parts.headers).await,
-        "MKCOL" => folder::create(&caller, &path, &parts.headers, body).await,
+        "UNLOCK" => Box::pin(locking::unlock(&caller, &path, &parts.headers)).await,
+        "MKCOL" => Box::pin(folder::create(&caller, &path, &parts.headers, body)).await,
         "PROPFIND" | "PROPPATCH" | "LOCK" => {
             let xml = read_whole(body, limits::XML_BODY_BYTES).await?;
             match parts.method.as_str() {
-                "PROPFIND" => propfind::propfind(&caller, &path, &parts.headers, xml).await,
-                "PROPPATCH" => proppatch::proppatch(&caller, &path, &parts.headers, xml).await,
+                "PROPFIND" => {
+                    Box::pin(propfind::propfind(&caller, &path, &parts.headers, xml)).await
+                }
+                "PROPPATCH" => {
+                    Box::pin(proppatch::proppatch(&caller, &path, &parts.headers, xml)).await
+                }
                 _ => Box::pin(locking::lock(&caller, &path, &parts, xml)).await,
             }
         }

@@ -136,7 +136,9 @@ pub(crate) async fn create(State(_app): State<App>, request: RestRequest) -> Res
         let context = if item == 0 { context } else { context.for_item(item) };
         let recursive = message.recursive;
         let node = match sent.kind.as_deref() {
-            Some("COLLECTION") => create_folder(&caller, &path, sent, recursive, &context).await?,
+            Some("COLLECTION") => {
+                Box::pin(create_folder(&caller, &path, sent, recursive, &context)).await?
+            }
             Some("LEAF") => create_file(&caller, &path, sent, recursive, &context).await?,
             other => {
                 let why = format!(
@@ -206,8 +208,9 @@ async fn create_in_one_batch(
         steps.push(step);
         places.push(place);
     }
-    let entries =
-        caller.service().batch(steps, &caller.context().continued()).await.map_err(|failure| {
+    let entries = Box::pin(caller.service().batch(steps, &caller.context().continued()))
+        .await
+        .map_err(|failure| {
             match failure.code {
                 // The only precondition in this batch is that each name is free, so this error
                 // means that a name is taken.

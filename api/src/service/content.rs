@@ -416,7 +416,8 @@ impl OpenFile {
         if !self.covers(offset, length) {
             let pinned = VersionId::try_from(self.version.version.as_ref()).ok();
             let request = OpenRequest { version: pinned, offset, length };
-            self.first = self.service.query_content(&mut self.proof, request, context).await?;
+            self.first =
+                Box::pin(self.service.query_content(&mut self.proof, request, context)).await?;
         }
         self.audit_read(context);
         let read = (super::tree::entry_id(&self.entry), self.proof.who().identity().user);

@@ -104,7 +104,8 @@ impl Service {
             Ok(())
         };
         let what = tree_command::What::CreateFolder(command);
-        self.propose_jointly(proof, what, &context.aside(), &unrestricted).await?;
+        // Without the box, this large future would enlarge that of every read.
+        Box::pin(self.propose_jointly(proof, what, &context.aside(), &unrestricted)).await?;
         if let Some(home) = proof.subject().home() {
             self.remember_home(home);
         }

@@ -37,6 +37,9 @@ pub struct RocksShared {
 
 /// The length of a tree key's kind and first id. Most scans stay within one such prefix.
 const PREFIX_BYTES: usize = 17;
+/// Makes a write buffer search for a new row's place from the previous row of the same kind. Most
+/// kinds are written in ascending order. The Rust bindings have no setter for this option.
+const INSERT_HINTS: &str = "memtable_insert_with_hint_prefix_extractor=fixed:1";
 /// The write buffer size per column family. A node-wide limit bounds their total.
 const WRITE_BUFFER_BYTES: usize = 32 << 20;
 /// The fraction of a write buffer used for its Bloom filter, about 20 bits per key.
@@ -125,7 +128,7 @@ impl RocksShared {
         options
     }
 
-    fn family_options(&self, family: Family) -> Options {
+    fn family_options(&self, family: Family) -> Result<Options, StateError> {
         let mut blocks = BlockBasedOptions::default();
         blocks.set_block_cache(&self.cache);
         blocks.set_index_type(BlockBasedIndexType::TwoLevelIndexSearch);
@@ -140,7 +143,8 @@ impl RocksShared {
         blocks.set_pin_top_level_index_and_filter(true);
         blocks.set_checksum_type(ChecksumType::XXH3);
         blocks.set_format_version(5);
-        let mut options = Options::default();
+        let mut options =
+            Options::default().get_options_from_string(INSERT_HINTS).map_err(failed)?;
         options.set_block_based_table_factory(&blocks);
         options.set_write_buffer_size(WRITE_BUFFER_BYTES);
         options.set_level_compaction_dynamic_level_bytes(true);
@@ -168,13 +172,14 @@ impl RocksShared {
             options.set_blob_compression_type(DBCompressionType::Lz4);
             options.set_enable_blob_gc(true);
         }
-        options
+        Ok(options)
     }
 
-    fn descriptors(&self) -> Vec<ColumnFamilyDescriptor> {
-        Family::ALL
-            .map(|family| ColumnFamilyDescriptor::new(family.name(), self.family_options(family)))
-            .into()
+    fn descriptors(&self) -> Result<Vec<ColumnFamilyDescriptor>, StateError> {
+        let describe = |family: Family| {
+            Ok(ColumnFamilyDescriptor::new(family.name(), self.family_options(family)?))
+        };
+        Family::ALL.into_iter().map(describe).collect()
     }
 }
 
@@ -197,7 +202,7 @@ impl RocksStore {
     /// [`StateError::Storage`]: the folder is used by another process, is damaged, or cannot be
     /// written.
     pub fn open(dir: &Path, shared: &RocksShared) -> Result<Self, StateError> {
-        let db = DB::open_cf_descriptors(&shared.database_options(), dir, shared.descriptors())
+        let db = DB::open_cf_descriptors(&shared.database_options(), dir, shared.descriptors()?)
             .map_err(failed)?;
         Ok(Self { db: Arc::new(db) })
     }
@@ -214,7 +219,7 @@ impl RocksStore {
         let db = DB::open_cf_descriptors_read_only(
             &shared.database_options(),
             dir,
-            shared.descriptors(),
+            shared.descriptors()?,
             false,
         )
         .map_err(failed)?;

@@ -47,7 +47,7 @@ pub(crate) enum NoOutcome {
 
 /// A command waiting to be packed into an entry.
 struct QueuedCommand {
-    proposal: Proposal,
+    proposal: Box<Proposal>,
     bytes: usize,
     answer: oneshot::Sender<Result<Outcome, NoOutcome>>,
     /// The command's share of the queue's byte budget, released when it is answered.
@@ -105,7 +105,7 @@ impl Batcher {
     /// The command may still be applied after the future is dropped.
     pub(crate) async fn propose(
         &self,
-        proposal: Proposal,
+        proposal: Box<Proposal>,
         disk_room: LargeWrite,
     ) -> Result<Outcome, NoOutcome> {
         let bytes = proposal.encoded_len();
@@ -182,7 +182,7 @@ impl Packer {
             if let Some(Ok(account)) = account.map(RecordId::try_from) {
                 self.shares.note_active(account);
             }
-            batch.proposals.push(next.proposal);
+            batch.proposals.push(*next.proposal);
             callers.push((next.answer, next.room));
         }
         let label = self.label.to_string();
@@ -234,7 +234,7 @@ type EntryWriteResult<E> =
 
 fn complete<E>(result: EntryWriteResult<E>, callers: EntryCallers) {
     match result {
-        Ok(Ok(written)) => distribute(written.data.payload, callers),
+        Ok(Ok(written)) => distribute(&written.data.payload, callers),
         Ok(Err(ClientWriteError::ForwardToLeader(forward))) => {
             fail_all(
                 callers,
@@ -246,7 +246,8 @@ fn complete<E>(result: EntryWriteResult<E>, callers: EntryCallers) {
     }
 }
 
-fn distribute(payload: Bytes, callers: EntryCallers) {
+fn distribute(payload: &[u8], callers: EntryCallers) {
+    // Decoding from a slice copies each field, so no caller keeps the outcomes of the others alive.
     let Outcomes { outcomes, .. } = match Outcomes::decode(payload) {
         Ok(all) if all.outcomes.len() == callers.len() => all,
         Ok(_) | Err(_) => {
@@ -274,7 +275,7 @@ mod tests {
 
     fn waiting(bytes: usize) -> QueuedCommand {
         let room = QueueRoom::default().take(&Proposal::default(), 1).expect("it is empty");
-        QueuedCommand { proposal: Proposal::default(), bytes, answer: oneshot::channel().0, room }
+        QueuedCommand { proposal: Box::default(), bytes, answer: oneshot::channel().0, room }
     }
 
     #[test]

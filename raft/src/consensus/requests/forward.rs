@@ -42,7 +42,7 @@ pub(crate) struct Destination {
 /// A command waiting to be forwarded.
 pub(crate) struct QueuedForward {
     pub(super) destination: Destination,
-    pub(super) proposal: Proposal,
+    pub(super) proposal: Box<Proposal>,
     pub(super) bytes: usize,
     pub(super) deadline: Instant,
     pub(super) answer: oneshot::Sender<Result<ProposalReply, ForwardError>>,
@@ -74,7 +74,7 @@ impl Forwards {
     pub(crate) async fn send(
         &self,
         destination: Destination,
-        proposal: Proposal,
+        proposal: Box<Proposal>,
         deadline: Instant,
     ) -> Result<ProposalReply, ForwardError> {
         let bytes = proposal.encoded_len();
@@ -185,7 +185,7 @@ mod tests {
         (
             QueuedForward {
                 destination,
-                proposal: Proposal::default(),
+                proposal: Box::default(),
                 bytes,
                 deadline: Instant::now(),
                 answer,
@@ -250,7 +250,7 @@ mod tests {
         let mut queue = forwards.take().expect("nobody has taken it");
         let mut lane = Lane::default();
         let send = |forwards: Arc<Forwards>| async move {
-            forwards.send(LEADER, Proposal::default(), Instant::now()).await
+            forwards.send(LEADER, Box::default(), Instant::now()).await
         };
         let sent = tokio::spawn(send(Arc::clone(&forwards)));
         lane.waiting.push_back(queue.recv().await.expect("it waits"));
@@ -274,7 +274,7 @@ mod tests {
     async fn queued_bytes_are_bounded() {
         let forwards = Forwards::default();
         let _all = forwards.room.take(&Proposal::default(), limits::WAITING_BYTES_MAX);
-        let sent = forwards.send(LEADER, Proposal::default(), Instant::now()).await;
+        let sent = forwards.send(LEADER, Box::default(), Instant::now()).await;
         assert_eq!(sent, Err(ForwardError::Busy));
     }
 }

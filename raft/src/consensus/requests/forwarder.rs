@@ -69,8 +69,10 @@ async fn send_batch(
     permit: OwnedSemaphorePermit,
 ) {
     let latest = taken.iter().map(|waiting| waiting.deadline).max().unwrap_or_else(Instant::now);
-    let (proposals, callers): (Vec<_>, Vec<_>) =
-        taken.into_iter().map(|waiting| (waiting.proposal, (waiting.answer, waiting.room))).unzip();
+    let (proposals, callers): (Vec<_>, Vec<_>) = taken
+        .into_iter()
+        .map(|waiting| (*waiting.proposal, (waiting.answer, waiting.room)))
+        .unzip();
     metrics::histogram!(names::FORWARDED_COMMANDS)
         .record(f64::from(u32::try_from(proposals.len()).unwrap_or(u32::MAX)));
     let replies = call(&context, destination, proposals, latest).await;

@@ -90,7 +90,7 @@ fn leader_node(context: &Context, group: GroupId) -> Option<NodeId> {
 async fn propose_one(
     context: &Context,
     group: GroupId,
-    proposal: Proposal,
+    proposal: Box<Proposal>,
     until: Instant,
 ) -> ProposalReply {
     match tokio::time::timeout_at(until, context.propose_at_leader(group, proposal)).await {
@@ -124,7 +124,7 @@ pub(crate) async fn propose(
     let proposed = request
         .proposals
         .into_iter()
-        .map(|proposal| propose_one(context, caller.group, proposal, until));
+        .map(|proposal| propose_one(context, caller.group, Box::new(proposal), until));
     let mut replies = join_all(proposed).await;
     withhold_largest(&mut replies);
     Ok(ProposeReply { replies })
@@ -216,7 +216,7 @@ impl MetadataCalls for MetadataService {
         let until = deadline(request.timeout_ms);
         let answering = Box::pin(self.context.query_local(&replica, Arc::new(query), until));
         let reply = match meter.run(answering).await {
-            Ok(answer) => QueryReply { answer: Some(answer), ..reply(Status::Ok) },
+            Ok(answer) => QueryReply { answer: answer.encode_to_vec().into(), ..reply(Status::Ok) },
             Err(QueryError::Unavailable { .. }) => reply(Status::Unavailable),
             Err(QueryError::NoSuchGroup(_)) => reply(Status::NoReplica),
         };

@@ -45,11 +45,12 @@ impl Context {
         command: Command,
         deadline: Instant,
     ) -> Result<Outcome, ProposeError> {
+        let mut proposal = Proposal { command: Some(command), ..Proposal::default() };
         if let Some(why) = self.removal.get() {
             return Err(ProposeError::unavailable(why));
         }
         let started = Instant::now();
-        let result = self.propose_in_session(group, command, deadline).await;
+        let result = self.propose_in_session(group, &mut proposal, deadline).await;
         let label = group.to_string();
         let kind = match &result {
             Ok(Outcome { what: Some(outcome::What::Rejection(_)), .. }) => "rejected",
@@ -69,10 +70,10 @@ impl Context {
     async fn propose_in_session(
         self: &Arc<Self>,
         group: GroupId,
-        command: Command,
+        proposal: &mut Proposal,
         deadline: Instant,
     ) -> Result<Outcome, ProposeError> {
-        let bytes = command.encoded_len();
+        let bytes = proposal.command.as_ref().map_or(0, Message::encoded_len);
         if bytes > limits::COMMAND_BYTES_MAX {
             let number = |bytes: usize| u64::try_from(bytes).unwrap_or(u64::MAX);
             return Err(ProposeError::TooLarge {
@@ -89,8 +90,7 @@ impl Context {
         }
         // An account's command is turned away without effect if the account has had its share of a
         // queue or a log entry. It is then proposed again, under a new number.
-        let is_of_account = command.charged_account().is_some();
-        let mut proposal = Proposal { command: Some(command), ..Proposal::default() };
+        let is_of_account = proposal.command.as_ref().and_then(Command::charged_account).is_some();
         let last_attempt =
             (deadline - limits::BUSY_DEADLINE_KEPT).min(Instant::now() + limits::BUSY_WAIT_MAX);
         let mut pause = limits::RETRY_PAUSE;
@@ -98,7 +98,7 @@ impl Context {
         loop {
             // Repeated attempts must not use up the session's numbers, which all accounts share.
             if pause == limits::RETRY_PAUSE || self.sessions.has_spare_numbers(group) {
-                result = self.propose_with_new_number(group, &mut proposal, deadline).await;
+                result = self.propose_with_new_number(group, proposal, deadline).await;
             }
             let next = Instant::now() + pause;
             let is_deferred = is_of_account && matches!(result, Err(ProposeError::TooBusy));
@@ -115,7 +115,8 @@ impl Context {
         proposal: &mut Proposal,
         deadline: Instant,
     ) -> Result<Outcome, ProposeError> {
-        let ticket = self.sessions.allocate(group, || self.open_session(group, deadline)).await?;
+        let ticket =
+            self.sessions.allocate(group, || Box::pin(self.open_session(group, deadline))).await?;
         (proposal.session, proposal.number) = (ticket.id, ticket.number);
         proposal.lowest_unanswered = ticket.lowest_unanswered;
         let outcome = self.propose_with_retries(group, proposal, deadline).await?;
@@ -241,7 +242,7 @@ impl Context {
             return ProposalAttempt::NotProposed("the group has no leader".to_owned());
         };
         let tried = if target == self.options.node {
-            self.propose_local(group, proposal.clone()).await
+            self.propose_local(group, Box::new(proposal.clone())).await
         } else {
             self.propose_remote(target, group, proposal, deadline).await
         };
@@ -258,7 +259,7 @@ impl Context {
         tried
     }
 
-    async fn propose_local(&self, group: GroupId, proposal: Proposal) -> ProposalAttempt {
+    async fn propose_local(&self, group: GroupId, proposal: Box<Proposal>) -> ProposalAttempt {
         match self.propose_at_leader(group, proposal).await {
             Ok(outcome) => ProposalAttempt::Outcome(Box::new(outcome)),
             Err(NoOutcome::NotLeader(Some(node))) if node != self.options.node => {
@@ -273,11 +274,12 @@ impl Context {
         }
     }
 
-    /// Proposes a command if the local replica leads its group.
+    /// Proposes a command if the local replica leads its group. The box saves copying 2 KB into
+    /// each future and queue on its way.
     pub(crate) async fn propose_at_leader(
         &self,
         group: GroupId,
-        proposal: Proposal,
+        proposal: Box<Proposal>,
     ) -> Result<Outcome, NoOutcome> {
         let replica = self.replica(group).filter(|replica| !replica.alarm.is_halted());
         let replica = replica.ok_or(NoOutcome::NoReplica)?;
@@ -336,7 +338,7 @@ impl Context {
         let destination = Destination { group, node };
         let sent = tokio::select! {
             biased;
-            sent = self.forwards.send(destination, proposal.clone(), deadline) => sent,
+            sent = self.forwards.send(destination, Box::new(proposal.clone()), deadline) => sent,
             () = self.wait_for_other_leader(destination) => {
                 Err(ForwardError::MaybeProposed(format!("node {node} is no longer the leader")))
             }
