@@ -4,7 +4,6 @@
 use axum::extract::{Path, State};
 use http::HeaderMap;
 use skep_metadata::wire::meta::v1::{NamespaceRecord, ResourcePolicy};
-use skep_placement::ids::RecordId;
 
 use super::messages::{
     NamespaceCollection, NamespaceMessage, PolicyMessage, PutTagRequest, RestError,
@@ -174,19 +173,24 @@ fn message_of(seen: &SeenNamespace) -> NamespaceMessage {
     }
 }
 
-/// Checks a row's conditions, and replaces a login by the user's id, so that a later user with that
-/// login inherits nothing.
-fn stored_row(caller: &Caller, mut row: ResourcePolicy) -> Result<ResourcePolicy, Failure> {
+/// Checks a row, and replaces a login by the user's id, so that a later user with that login
+/// inherits nothing. The subject of one of the `earlier` rows is kept, even if it has been deleted.
+fn stored_row(
+    caller: &Caller,
+    earlier: &[ResourcePolicy],
+    mut row: ResourcePolicy,
+) -> Result<ResourcePolicy, Failure> {
     if !row.conditions_json.is_empty() {
         Viewer::calling(caller)?.check_conditions(&row.conditions_json)?;
     }
-    if row.subject.strip_prefix("user:").is_some_and(|name| name.parse::<RecordId>().is_err()) {
+    if !earlier.iter().any(|it| it.subject == row.subject) {
         row.subject = Viewer::calling(caller)?.stored_subject(&row.subject)?;
     }
     Ok(row)
 }
 
 fn record_of(caller: &Caller, sent: &NamespaceMessage) -> Result<NamespaceRecord, Failure> {
+    let earlier = caller.view().namespace_definition(&sent.namespace)?.unwrap_or_default().policies;
     let policies = sent
         .policies
         .iter()
@@ -199,7 +203,9 @@ fn record_of(caller: &Caller, sent: &NamespaceMessage) -> Result<NamespaceRecord
         })?,
         indexable: sent.indexable,
         json_definition: sent.json_definition.clone(),
-        policies: policies.map(|row| stored_row(caller, row?)).collect::<Result<_, Failure>>()?,
+        policies: policies
+            .map(|row| stored_row(caller, &earlier, row?))
+            .collect::<Result<_, Failure>>()?,
         ..NamespaceRecord::default()
     })
 }

@@ -274,3 +274,21 @@ async fn a_member_cannot_hide_from_those_who_may_change_its_team() {
     assert_eq!(column(&listed["Members"], "/Login"), ["bob"]);
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_user_who_is_denied_a_team_does_not_reach_it_through_an_external_user() {
+    let node = Node::start().await;
+    let (eve, bob) = (node.person("eve").await, node.person("bob").await);
+    let guests = [node.external(&eve, "hers").await, node.external(&bob, "his").await];
+    let policies = json!([
+        {"Action": "READ", "Subject": "*", "Effect": "allow"},
+        {"Action": "READ", "Subject": "user:eve", "Effect": "deny"},
+    ]);
+    let team = json!({"Label": "Open", "IsTeam": true, "Policies": policies});
+    let path = format!("/a/role/{}", new_uuid());
+    assert_eq!(node.rest(&node.token().await, "PUT", &path, &team).await.status, 200);
+    for (guest, status) in guests.iter().zip([404, 200]) {
+        assert_eq!(node.status_as(guest, "GET", &path, Value::Null).await, status);
+    }
+    node.stop().await;
+}

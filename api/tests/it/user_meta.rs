@@ -634,3 +634,22 @@ async fn a_denial_of_a_namespace_also_binds_the_users_external_users() {
     }
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_namespace_names_real_subjects_and_its_denied_teams_cannot_be_left() {
+    let node = Node::start().await;
+    let (token, eve) = (node.token().await, node.person("eve").await);
+    let team = node.team(&eve, "Interns", &[&eve]).await;
+    let denying = |subject: &str| {
+        let row = json!({"Action": "READ", "Subject": subject, "Effect": "deny"});
+        json!({"Namespace": "usermeta-pay", "Label": "Pay", "Policies": [row]})
+    };
+    for subject in ["role:Interns", "profile:Standard"] {
+        assert_eq!(define(&node, &token, denying(subject)).await.0, 400, "{subject}");
+    }
+    assert_eq!(define(&node, &token, denying(&format!("role:{team}"))).await.0, 200);
+    let members = format!("/a/skep/team/{team}/members");
+    assert_eq!(node.status_as(&eve, "PATCH", &members, json!({"Remove": ["eve"]})).await, 403);
+    assert_eq!(node.status_as(&eve, "DELETE", &format!("/a/role/{team}"), Value::Null).await, 403);
+    node.stop().await;
+}

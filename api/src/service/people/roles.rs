@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use skep_metadata::state::limits::USERS_NAMED_MAX;
 use skep_metadata::state::people::{RoleHolder, group_of};
-use skep_metadata::state::resource_policy::{ObjectAction, Visibility};
+use skep_metadata::state::resource_policy::{ObjectAction, Visibility, namespace_denies};
 use skep_metadata::state::rights::gate::Rules;
 use skep_metadata::wire::meta::v1::identity_command::What;
 use skep_metadata::wire::meta::v1::{
@@ -136,13 +136,14 @@ pub(crate) async fn change_members(caller: &Caller, sent: &TeamChange) -> Result
 }
 
 /// Returns true if a change only takes the viewer out of a team that it may leave. A user may not
-/// leave a team in order to escape a security policy that applies to it.
+/// leave a team in order to escape a security policy or a namespace's denial.
 fn is_leaving(viewer: &Viewer, sent: &TeamChange) -> Result<bool, Failure> {
     let ([], [name]) = (sent.add.as_slice(), sent.remove.as_slice()) else { return Ok(false) };
     let own = viewer.subjects.user;
     Ok(name.parse::<RecordId>().map_or(*name == viewer.user.login, |id| id == own)
         && viewer.view.teams_of(own)?.contains(&sent.team)
-        && !Rules::of(&viewer.view)?.restrict_role(sent.team))
+        && !Rules::of(&viewer.view)?.restrict_role(sent.team)
+        && !namespace_denies(&viewer.view, sent.team)?)
 }
 
 /// A user's new roles and teams, with the id and the revision of the user if the client sent them.
@@ -209,14 +210,15 @@ pub(super) fn replacement(
 }
 
 /// Refuses to let a non-administrator delete a team or change its members if a security policy
-/// names the team. That would change whom the policy applies to.
+/// names the team, or a namespace denies it. That would change whom the rule applies to.
 fn check_not_in_policy(viewer: &Viewer, team: RecordId) -> Result<(), Failure> {
-    if viewer.is_admin() || !Rules::of(&viewer.view)?.name_role(team) {
+    let view = &viewer.view;
+    if viewer.is_admin() || !(Rules::of(view)?.name_role(team) || namespace_denies(view, team)?) {
         return Ok(());
     }
     Err(forbidden(
-        "a security policy names this team, so only an administrator can delete it or change its \
-         members",
+        "a security policy names this team, or a namespace denies it, so only an administrator can \
+         delete it or change its members",
     ))
 }
 

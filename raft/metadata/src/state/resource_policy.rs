@@ -60,6 +60,9 @@ pub struct Subjects {
     pub profile: UserProfile,
     /// The owner of an external user. An exclusion of the owner from a cell covers this user too.
     pub owner: Option<RecordId>,
+    /// The subjects of that owner. Their denials bind this user too, because the owner may know its
+    /// password.
+    of_owner: Option<Box<Subjects>>,
     /// The user's roles and teams.
     pub roles: Vec<RecordId>,
     /// The user's request. If it is `None`, conditions cannot be evaluated, so a row with
@@ -73,11 +76,17 @@ impl Subjects {
     /// # Errors
     /// [`StateError`] if the state cannot be read.
     pub fn of(view: &SystemView, user: &UserRecord) -> Result<Self, StateError> {
+        let owner = optional_id(&user.owner).map(|owner| view.user(owner)).transpose()?.flatten();
+        let of_owner = owner.map(|owner| Self::without_owners(view, &owner)).transpose()?;
+        Ok(Self { of_owner: of_owner.map(Box::new), ..Self::without_owners(view, user)? })
+    }
+
+    fn without_owners(view: &SystemView, user: &UserRecord) -> Result<Self, StateError> {
         let id = super::read::stored_id(&user.id, "a user id")?;
         let mut roles = view.roles_of(user)?;
         roles.extend(view.teams_of(id)?);
         let owner = optional_id(&user.owner);
-        Ok(Self { user: id, profile: profile_of(user), owner, roles, facts: None })
+        Ok(Self { user: id, profile: profile_of(user), owner, of_owner: None, roles, facts: None })
     }
 
     /// Returns true for an administrator.
@@ -87,7 +96,10 @@ impl Subjects {
     }
 
     fn are_meant_by(&self, row: &ResourcePolicy, action: ObjectAction) -> bool {
-        action.is_in(row) && self.are_named_in(row) && self.meet_conditions_of(row)
+        let denies_owner = |owner: &Self| !row.allow && owner.are_named_in(row);
+        action.is_in(row)
+            && (self.are_named_in(row) || self.of_owner.as_deref().is_some_and(denies_owner))
+            && self.meet_conditions_of(row)
     }
 
     fn meet_conditions_of(&self, row: &ResourcePolicy) -> bool {
@@ -125,9 +137,15 @@ pub fn may<'a>(
     meant.peek().is_some() && meant.all(|row| row.allow)
 }
 
-/// Returns true if a row denies the action to one of the subjects.
-pub(crate) fn denies(rows: &[ResourcePolicy], subjects: &Subjects, action: ObjectAction) -> bool {
-    rows.iter().any(|row| !row.allow && subjects.are_meant_by(row, action))
+/// Returns true if a namespace denies something to the members of a role or team.
+///
+/// # Errors
+/// [`StateError`] if the state cannot be read.
+pub fn namespace_denies(view: &SystemView, role: RecordId) -> Result<bool, StateError> {
+    let denies = |row: &ResourcePolicy| {
+        !row.allow && row.subject.strip_prefix("role:").and_then(parse_role) == Some(role)
+    };
+    Ok(view.namespaces()?.iter().flat_map(|namespace| &namespace.policies).any(denies))
 }
 
 /// The resource policies that are in force for one object.

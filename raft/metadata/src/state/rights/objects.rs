@@ -32,15 +32,9 @@ pub(super) fn of_namespace(
         return Ok(Err(Denial::Reserved));
     }
     if let Some(record) = view.namespace_definition(name)? {
-        let subjects_of = |user: &UserRecord| {
-            Subjects::of(view, user).map(|it| Subjects { facts: Some(facts.clone()), ..it })
-        };
-        let subjects = subjects_of(user)?;
-        let mut is_allowed = resource_policy::may(&record.policies, &subjects, may);
-        // The owner of an external user may know its password.
-        if let Some(owner) = subjects.owner.map(|owner| view.user(owner)).transpose()?.flatten() {
-            is_allowed &= !resource_policy::denies(&record.policies, &subjects_of(&owner)?, may);
-        }
+        let mut subjects = Subjects::of(view, user)?;
+        subjects.facts = Some(facts.clone());
+        let is_allowed = resource_policy::may(&record.policies, &subjects, may);
         return Ok(if is_allowed { Ok(()) } else { Err(Denial::Policy) });
     }
     Ok(if name.starts_with(namespace::OWN_PREFIX) {
