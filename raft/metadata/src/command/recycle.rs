@@ -160,8 +160,11 @@ pub(super) fn empty(transaction: &mut Transaction<'_>, command: &EmptyBins) -> R
         {
             continue;
         }
+        // Whatever was written into a deleted entry is kept for a full period too.
+        let changed_below = transaction.sums(key.entry)?.map_or(0, |sums| sums.changed_at);
+        let changed_at = key.since.0.max(located.current.changed_at).max(changed_below);
         let is_old = command.seconds != 0
-            && key.since.0.saturating_add(command.seconds.saturating_mul(1_000_000))
+            && changed_at.saturating_add(command.seconds.saturating_mul(1_000_000))
                 <= transaction.clock();
         let bin = located.chain.last().copied().unwrap_or(EntryId::ROOT);
         let sums = transaction.sums(bin)?.unwrap_or_default();

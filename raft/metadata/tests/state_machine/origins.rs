@@ -130,3 +130,27 @@ fn the_original_path_stays_behind_when_an_entry_changes_its_bin() {
     assert_eq!(notes_after("/recycle_bin/secret", "/recycle_bin/a"), 1);
     assert_eq!(notes_after("/recycle_bin/a", "/cell/recycle_bin/a"), 0);
 }
+
+#[test]
+fn a_write_into_a_deleted_entry_starts_its_period_again() {
+    let mut group = Group::datasource();
+    group.mkdir("/folder").unwrap();
+    for name in ["/file", "/untouched"] {
+        group.put(name, b"old").unwrap();
+    }
+    for name in ["/folder", "/file", "/untouched"] {
+        let (recycle_root, bin) = (path("/"), group.id());
+        let delete = DeleteEntry { path: path(name), recycle_root, bin, ..DeleteEntry::default() };
+        group.tree(tree_command::What::DeleteEntry(delete)).unwrap();
+    }
+    group.clock += 90_000_000;
+    for name in ["/recycle_bin/folder/new", "/recycle_bin/file"] {
+        group.put(name, b"new").unwrap();
+    }
+    for (seconds, expired) in [(20, 1), (70, 0), (20, 2)] {
+        group.clock += seconds * 1_000_000;
+        let empty = EmptyBins { seconds: 100, limit: 10, ..EmptyBins::default() };
+        assert_eq!(group.tree(tree_command::What::EmptyBins(empty)).unwrap().count, expired);
+    }
+    group.check();
+}
