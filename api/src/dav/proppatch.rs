@@ -126,6 +126,7 @@ pub(super) async fn proppatch(
     refuse_workspace(path)?;
     let proof = caller.at::<WriteTree>(path)?;
     let condition = conditions::for_change(headers)?;
+    let repeatable = caller.context().repeatable.as_ref().map(|request| request.with(&xml));
     let read = xml::read(xml, PropertyUpdate::of).await;
     let possible = read
         .as_ref()
@@ -133,7 +134,8 @@ pub(super) async fn proppatch(
         .filter(|update| update.protected.is_empty() && update.invalid.is_empty());
     if let Some(update) = possible {
         let patch = PropertyPatch { condition, ..update.patch.clone() };
-        caller.service().patch_properties(proof, patch, &context(caller)).await?;
+        let context = context(caller).repeatable(repeatable);
+        caller.service().patch_properties(proof, patch, &context).await?;
     } else {
         // Nothing will be changed, but a missing entry, a lock or a failed precondition is reported
         // in preference to errors in the body.

@@ -303,3 +303,14 @@ async fn a_deep_path_is_not_repeated_for_hundreds_of_properties() {
     }
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_idempotency_key_cannot_be_reused_for_other_properties() {
+    let node = Node::start().await;
+    assert_eq!(node.dav("PUT", FILE, &[], "x").await.status, 201);
+    for (value, status) in [("one", 207), ("one", 207), ("two", 422)] {
+        let (key, body) = ([("idempotency-key", "the-same-key")], update(&[("colour", value)]));
+        assert_eq!(node.dav("PROPPATCH", FILE, &key, body).await.status, status, "{value}");
+    }
+    node.stop().await;
+}
