@@ -163,7 +163,11 @@ pub(super) fn is_never_referenced(answer: &Result<Proposed, ProposeError>) -> bo
 
 /// Returns true if this process may delete shards that it has sent. Call it after that decision.
 pub(super) async fn may_delete(shared: &ChunkIoContext) -> bool {
-    shared.metadata.is_current(Instant::now() + CLEAN_UP_WAIT).await
+    let is_current = shared.metadata.is_current(Instant::now() + CLEAN_UP_WAIT).await;
+    if !is_current {
+        tracing::debug!("the cluster did not answer; leaving unused shards to the orphan sweep");
+    }
+    is_current
 }
 
 async fn delete(shared: Arc<ChunkIoContext>, instances: BTreeMap<InstanceId, SentShards>) {
