@@ -2,7 +2,7 @@
 //! results is not enough, because an entry can have large notes and a long path.
 
 use bytes::Bytes;
-use skep_metadata::query::path_bytes;
+use skep_metadata::query::{notes_bytes, path_bytes};
 use skep_metadata::wire::meta::v1::Entry;
 
 use crate::budget::{Budget, BudgetPermit};
@@ -61,11 +61,7 @@ impl CollectedSize {
 
     /// Counts an entry with its notes and its path.
     pub(crate) fn add_entry(&mut self, entry: &Entry, path: &[String]) -> Result<(), Failure> {
-        let notes = entry
-            .meta
-            .iter()
-            .map(|note| size_of_val(note) + note.namespace.len() + note.json.len());
-        self.add(size_of::<Entry>() + entry.name.len() + path_bytes(path) + notes.sum::<usize>())
+        self.add(size_of::<Entry>() + entry.name.len() + path_bytes(path) + notes_bytes(entry))
     }
 
     /// Counts more bytes, and fails if the total exceeds the limit or the user's share.

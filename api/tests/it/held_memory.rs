@@ -1,12 +1,17 @@
-//! Tests the limit on the memory of all requests, with work that no other budget refuses.
+//! Tests that small requests cannot make a node hold much memory.
+
+use std::time::Duration;
 
 use axum::body::Body;
 use http::Request;
 use serde_json::{Value, json};
 use skep_api::app::AppOptions;
 use skep_api::client_connection::ClientConnection;
+use skep_metadata::wire::meta::v1::{EntryPath, ListQuery, Query, answer, query};
+use tokio::time::Instant;
 
 use crate::harness::Node;
+use crate::shortcuts::COMMON;
 
 fn new_folders(prefix: &str, count: usize) -> Value {
     let step =
@@ -53,5 +58,37 @@ async fn unread_listings_lose_their_connections_and_another_user_is_served() {
     assert!((10..150).contains(&unread.len()), "{} are still open", unread.len());
     let batch = node.rest(&token, "POST", "/a/tree/batch", &new_folders("a", 200)).await;
     assert_eq!(batch.status, 200, "{}", batch.text());
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_names_of_notes_count_towards_the_size_of_a_page() {
+    let node = Node::start().await;
+    let token = node.token().await;
+    node.mkdir("common-files/noted").await;
+    node.write("common-files/noted/0", "").await;
+    let set = async |names: Vec<String>| {
+        let notes = names.iter().map(|name| json!({"Namespace": name, "JsonMeta": "1"}));
+        let body = json!({"Metadatas": notes.collect::<Vec<_>>()});
+        node.rest(&token, "POST", "/a/meta/set/common-files/noted/0", &body).await.status
+    };
+    assert_eq!(set(vec!["a\u{1}".to_owned()]).await, 400);
+    assert_eq!(set((0..128).map(|index| format!("{index:n>255}")).collect()).await, 200);
+    for copy in 1..130 {
+        let target = format!("/dav/common-files/noted/{copy}");
+        let headers = [("destination", target.as_str())];
+        assert_eq!(node.dav("COPY", "/dav/common-files/noted/0", &headers, "").await.status, 201);
+    }
+    let folder = node.stat(&token, "common-files/noted").await;
+    let id = uuid::Uuid::parse_str(folder["Uuid"].as_str().expect("an id")).expect("a UUID");
+    let path = Some(EntryPath { base: id.as_bytes().to_vec().into(), names: Vec::new() });
+    let list = query::What::List(ListQuery { path, with_meta: true, ..ListQuery::default() });
+    let deadline = Instant::now() + Duration::from_secs(60);
+    let found =
+        node.metadata.query(COMMON, Query { what: Some(list), reach: None }, deadline).await;
+    let Some(answer::What::List(page)) = found.expect("an answer").what else { panic!("no page") };
+    assert!(page.more && page.entries.len() < 115, "{} entries", page.entries.len());
+    let listed = node.rest(&token, "GET", "/a/skep/list/common-files/noted", &Value::Null).await;
+    assert!(listed.text().contains("\"99\"") && listed.text().ends_with("{\"End\":true}\n"));
     node.stop().await;
 }

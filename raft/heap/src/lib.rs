@@ -6,4 +6,4 @@ mod allocator;
 mod tally;
 
 pub use allocator::{Allocator, tune};
-pub use tally::{Tally, uncounted};
+pub use tally::{Tally, ThreadGrowth, uncounted};

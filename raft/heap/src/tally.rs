@@ -97,6 +97,25 @@ pub fn uncounted<T>(work: impl FnOnce() -> T) -> T {
     work()
 }
 
+/// Measures by how much the current thread's memory grows during one piece of synchronous work,
+/// which must not enter or leave a tally.
+#[derive(Clone, Copy, Debug)]
+pub struct ThreadGrowth(isize);
+
+impl ThreadGrowth {
+    /// Starts measuring.
+    #[must_use]
+    pub fn from_now() -> Self {
+        Self(PENDING.get())
+    }
+
+    /// Returns the growth so far.
+    #[must_use]
+    pub fn bytes(self) -> usize {
+        usize::try_from(PENDING.get().wrapping_sub(self.0)).unwrap_or(0)
+    }
+}
+
 /// The thread's earlier state, which is put back on drop.
 struct Scope {
     outer: Tag,

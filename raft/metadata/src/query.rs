@@ -36,7 +36,7 @@ use crate::state::{GroupKind, entry, limits, read, tree};
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::answer::What as Found;
 use crate::wire::meta::v1::query::What;
-use crate::wire::meta::v1::{Absence, Answer, ChunkQuery, EntryPath, Query, StatQuery};
+use crate::wire::meta::v1::{Absence, Answer, ChunkQuery, Entry, EntryPath, Query, StatQuery};
 
 /// Answers a query.
 ///
@@ -270,4 +270,11 @@ fn page(limit: u32) -> usize {
 #[must_use]
 pub fn path_bytes(names: &[String]) -> usize {
     size_of_val(names) + names.iter().map(String::len).sum::<usize>()
+}
+
+/// Returns the memory that the notes of an entry take.
+#[must_use]
+pub fn notes_bytes(entry: &Entry) -> usize {
+    let texts = entry.meta.iter().map(|note| note.namespace.len() + note.json.len());
+    size_of_val(entry.meta.as_slice()) + texts.sum::<usize>()
 }

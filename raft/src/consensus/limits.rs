@@ -11,6 +11,9 @@ pub const INLINE_READS_MAX: usize = 128;
 /// The maximum number of requests that one account has in flight on a node.
 pub const ACCOUNT_REQUESTS_MAX: usize = 1_024;
 
+/// The memory at which a query is stopped. It is a last resort, because answers are paged.
+pub const QUERY_MEMORY_BYTES_MAX: usize = 128 << 20;
+
 /// The memory that a request or socket may hold without counting towards the node's limit.
 pub const HELD_BYTES_FREE: usize = 64 * 1024;
 

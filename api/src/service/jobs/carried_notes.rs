@@ -20,8 +20,8 @@ use super::steps::step;
 use crate::error_code::{ErrorCode, Failure};
 use crate::service::id_bytes;
 
-/// The number of entries per query. It is small because each entry may have large notes.
-pub(super) const ENTRIES_PER_QUERY: usize = 100;
+/// The number of entries per query. Their notes must fit into one message between nodes.
+pub(super) const ENTRIES_PER_QUERY: usize = 32;
 
 /// Copies the notes of each source entry to its staged path. Idempotent.
 pub(super) async fn carry(

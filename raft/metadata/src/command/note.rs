@@ -34,6 +34,10 @@ pub(super) fn set(transaction: &mut Transaction<'_>, command: &SetMeta) -> Resul
     if command.namespace.is_empty() {
         return Err(invalid("a note needs a namespace"));
     }
+    // JSON would need six bytes for each of them.
+    if !command.json.is_empty() && command.namespace.contains(char::is_control) {
+        return Err(invalid("the name of a namespace must not contain control characters"));
+    }
     if !command.user.is_empty() {
         return set_own(transaction, &located, command);
     }

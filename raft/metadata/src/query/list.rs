@@ -1,6 +1,6 @@
 //! Lists the members of a folder, in byte order of their names.
 
-use super::{Found, look_up_at, not_a_folder, page, past, visible};
+use super::{Found, look_up_at, not_a_folder, notes_bytes, page, past, visible};
 use crate::keys::{CurrentKey, StampKey};
 use crate::state::path::Located;
 use crate::state::reach::Sight;
@@ -61,7 +61,7 @@ pub(super) fn list(sight: &Sight<'_>, query: &ListQuery) -> Result<Found, StateE
             break;
         }
         let shown = show_member(state, (folder.entry, &name), &current, query)?;
-        noted_bytes += shown.meta.iter().map(|note| note.json.len()).sum::<usize>();
+        noted_bytes += notes_bytes(&shown);
         page.entries.push(sight.present(shown, &sight.member(&trail, &name, &current)?));
     }
     if query.count_total {

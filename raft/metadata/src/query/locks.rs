@@ -3,6 +3,7 @@
 //!
 //! Invariant: locks that had expired at the group's last stamp are never listed.
 
+use prost::Message;
 use skep_placement::ids::EntryId;
 
 use super::{Found, look_up, path_bytes};
@@ -32,7 +33,7 @@ pub(super) fn locks(sight: &Sight<'_>, query: &LocksQuery) -> Result<Found, Stat
             if bytes > limits::PAGE_PATHS_BYTES {
                 return Ok(Found::Locks(LocksPage { locks, truncated: true }));
             }
-            bytes += lock.owner_xml.len();
+            bytes += lock.encoded_len() + size_of_val(lock.chain.as_slice());
             let lock = shown(state, &key)?;
             bytes += path_bytes(&lock.names);
             locks.push(lock);

@@ -55,7 +55,7 @@ struct NoteSearch<'a> {
     sight: Sight<'a>,
     within: EntryId,
     page: MetaPage,
-    /// The size of the paths and values in the page.
+    /// The size of the paths and notes in the page.
     page_bytes: usize,
 }
 
@@ -231,7 +231,7 @@ impl NoteSearch<'_> {
         let shown = entry::show(self.sight.state, located, false)?;
         let shown = Some(self.sight.present(shown, &self.sight.trail(located)?));
         let entry = located.entry.0.to_vec().into();
-        self.page_bytes += path_bytes(&names) + record.json.len();
+        self.page_bytes += path_bytes(&names) + namespace.len() + record.json.len();
         self.page.found.push(FoundMeta {
             entry,
             namespace,

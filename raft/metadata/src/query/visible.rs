@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use skep_placement::ids::EntryId;
 
-use super::{Found, list, page, past};
+use super::{Found, list, notes_bytes, page, past};
 use crate::state::path::Located;
 use crate::state::reach::{Sight, Trail};
 use crate::state::{entry, limits, read};
@@ -50,7 +50,7 @@ pub(super) fn list(
             skip -= 1;
         } else if answer.entries.len() < limit && noted_bytes < limits::PAGE_NOTES_BYTES {
             let shown = list::show_member(sight.state, (folder.entry, &name), &current, query)?;
-            noted_bytes += shown.meta.iter().map(|note| note.json.len()).sum::<usize>();
+            noted_bytes += notes_bytes(&shown);
             answer.entries.push(sight.present(shown, &member));
         } else {
             answer.more = true;

@@ -115,7 +115,7 @@ pub(crate) const NOTE_BYTES_MAX: usize = 64 << 10;
 pub(crate) const NOTES_PER_ENTRY_MAX: usize = 128;
 /// The maximum total size of an entry's shared notes.
 pub(crate) const ENTRY_NOTES_BYTES_MAX: usize = 256 << 10;
-/// The total size of notes after which a listing page is cut short.
+/// The total size of notes, with their names, after which a listing page is cut short.
 pub(crate) const PAGE_NOTES_BYTES: usize = 4 << 20;
 /// The maximum length of a text field, such as a label or a description.
 pub(crate) const TEXT_BYTES_MAX: usize = 4 << 10;

@@ -9,6 +9,7 @@ use std::sync::{Arc, PoisonError};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use prost::Message;
+use skep_heap::ThreadGrowth;
 use skep_metadata::query;
 use skep_metadata::state::GroupKind;
 use skep_metadata::store::cached::CachedState;
@@ -171,13 +172,19 @@ impl Context {
         let answered = match at_once {
             Err(StateError::NotInMemory) => {
                 let (state, _interest) = abandonable(state);
-                let reading =
-                    fair_share::run_blocking(move || query::answer(&state, kind, &query)).await;
+                let answer = move || {
+                    let state = within_memory(Arc::new(state), limits::QUERY_MEMORY_BYTES_MAX);
+                    query::answer(&state, kind, &query)
+                };
+                let reading = fair_share::run_blocking(answer).await;
                 reading.map_err(|panicked| QueryError::unavailable(panicked.to_string()))?
             }
             answered => answered,
         };
         let mut found = answered.map_err(|error| {
+            if error == StateError::TooManyReads {
+                return QueryError::unavailable("the query needs too much memory; ask for less");
+            }
             replica.alarm.raise(Severity::Unreadable, &error);
             QueryError::unavailable(error.to_string())
         })?;
@@ -283,6 +290,14 @@ impl Context {
     }
 }
 
+/// Returns a snapshot whose reads fail once this thread's memory has grown by `bytes_max`.
+fn within_memory(state: Arc<dyn ReadState>, bytes_max: usize) -> impl ReadState {
+    let growth = ThreadGrowth::from_now();
+    CheckedState::over(state, move |_reads| {
+        if growth.bytes() > bytes_max { Err(StateError::TooManyReads) } else { Ok(()) }
+    })
+}
+
 /// Returns true if a query reads very few rows. If those rows are cached, answering the query costs
 /// less than switching threads.
 fn is_cheap_query(query: &Query) -> bool {
@@ -324,5 +339,22 @@ async fn catch_up(replica: &Replica, deadline: Instant) -> Result<(), QueryError
         Ok(Ok(_)) => Ok(()),
         Ok(Err(_closed)) => Err(QueryError::unavailable("the replica is stopping")),
         Err(_elapsed) => Err(QueryError::unavailable("the local replica did not catch up in time")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_query_stops_at_its_next_read_once_it_holds_too_much() {
+        use skep_metadata::store::memory::MemoryStore;
+        use skep_metadata::store::{Family, StateStore};
+
+        let state = within_memory(MemoryStore::default().snapshot().into(), 1 << 20);
+        let _small = std::hint::black_box(vec![0_u8; 1 << 19]);
+        assert_eq!(state.get(Family::Tree, b"a"), Ok(None));
+        let _large = std::hint::black_box(vec![0_u8; 1 << 20]);
+        assert_eq!(state.get(Family::Tree, b"a"), Err(StateError::TooManyReads));
     }
 }
