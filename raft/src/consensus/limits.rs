@@ -128,6 +128,15 @@ pub const FORWARDS_IN_FLIGHT_MAX: usize = 4;
 /// finish sooner if they wait and are combined.
 pub const FURTHER_COMMANDS_MIN: usize = 128;
 
+/// The number of commands in an entry from which the next entry waits for further ones.
+pub const GATHER_COMMANDS_MIN: usize = 8;
+/// That wait is this many times shorter than the time that the previous entry took.
+pub const GATHER_DIVISOR: u32 = 2;
+/// The shortest such wait, which is the resolution of the runtime's timers.
+pub const GATHER_MIN: Duration = Duration::from_millis(1);
+/// The longest such wait.
+pub const GATHER_MAX: Duration = Duration::from_millis(4);
+
 /// The total size of waiting commands that justifies another entry or call, like
 /// [`FURTHER_COMMANDS_MIN`].
 pub const FURTHER_BYTES_MIN: usize = 1024 * 1024;

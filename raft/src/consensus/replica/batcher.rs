@@ -6,10 +6,11 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::FutureExt;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, OptionFuture};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use openraft::errors::ClientWriteError;
 use openraft::impls::ProgressResponder;
@@ -18,6 +19,7 @@ use prost::Message;
 use skep_metadata::wire::meta::v1::{Batch, Outcome, Outcomes, Proposal};
 use skep_placement::ids::{NodeId, RecordId};
 use tokio::sync::{mpsc, oneshot, watch};
+use tokio::time::{Instant, sleep_until};
 
 use super::replica_state::ReplicaState;
 use super::state_machine::StateMachine;
@@ -131,9 +133,10 @@ impl Packer {
     /// Runs until the queue is closed or the node shuts down.
     pub(crate) async fn run(mut self, mut stop: watch::Receiver<bool>) {
         let (mut in_flight, mut slow) = (FuturesUnordered::new(), FuturesUnordered::new());
-        let mut pending = VecDeque::new();
+        let (mut pending, mut gathers_until) = (VecDeque::new(), None);
         loop {
-            if should_send(&pending, in_flight.len()) {
+            if should_send(&pending, in_flight.len() + usize::from(gathers_until.is_some())) {
+                gathers_until = None;
                 self.stamps.clocks.wait_until_known().await;
                 // Yield once, so that commands that are about to arrive join this entry.
                 tokio::task::yield_now().await;
@@ -142,13 +145,20 @@ impl Packer {
                 // A slow entry shows that the group is overloaded, so it counts as contention even
                 // if only one account is active.
                 batch.contended = self.shares.is_contended() || !slow.is_empty();
-                in_flight.push(propose_entry(self.raft.clone(), batch, callers));
+                let (began, commands) = (Instant::now(), callers.len());
+                let proposing = propose_entry(self.raft.clone(), batch, callers);
+                in_flight
+                    .push(proposing.map(move |it| (it, gather_time(commands, began.elapsed()))));
                 continue;
             }
             tokio::select! {
                 biased;
                 _ = stop.wait_for(|stop| *stop) => return,
-                Some(unanswered) = in_flight.next() => slow.extend(unanswered),
+                Some((unanswered, gather)) = in_flight.next() => {
+                    slow.extend(unanswered);
+                    gathers_until = gather.map(|time| Instant::now() + time);
+                }
+                Some(()) = OptionFuture::from(gathers_until.map(sleep_until)) => gathers_until = None,
                 Some(()) = slow.next() => {}
                 next = self.queue.recv(), if !justifies_parallel_send(&pending) => match next {
                     Some(next) => pending.push_back(next),
@@ -194,7 +204,16 @@ impl Packer {
     }
 }
 
+/// Returns how long the next entry waits for further commands after one that had `commands` and
+/// `took` that long. Under load, the callers that were just answered are about to send more, and an
+/// entry costs several times as much as a command. A lightly loaded group never waits.
+fn gather_time(commands: usize, took: Duration) -> Option<Duration> {
+    let time = (took / limits::GATHER_DIVISOR).min(limits::GATHER_MAX);
+    (commands >= limits::GATHER_COMMANDS_MIN && time >= limits::GATHER_MIN).then_some(time)
+}
+
 /// Decides whether to propose the pending commands now, given the number of entries in flight.
+/// The wait for further commands counts as one of those.
 fn should_send(pending: &VecDeque<QueuedCommand>, in_flight: usize) -> bool {
     match in_flight {
         0 => !pending.is_empty(),
@@ -298,5 +317,14 @@ mod tests {
         assert!(!should_send(&pending, 1), "fewer commands wait");
         pending.push_back(waiting(1));
         assert!(should_send(&pending, 1), "many commands are sent at once");
+    }
+
+    #[test]
+    fn only_a_loaded_group_gathers_commands_and_only_briefly() {
+        let millis = Duration::from_millis;
+        assert_eq!(gather_time(1, millis(20)), None);
+        assert_eq!(gather_time(50, millis(1)), None);
+        assert_eq!(gather_time(50, millis(4)), Some(millis(2)));
+        assert_eq!(gather_time(50, millis(900)), Some(limits::GATHER_MAX));
     }
 }
