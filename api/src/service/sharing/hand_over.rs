@@ -6,6 +6,7 @@
 
 use bytes::Bytes;
 use skep_metadata::keys::OwnedKind;
+use skep_metadata::state::limits::PAGE_MAX;
 use skep_metadata::state::people::is_internal;
 use skep_metadata::state::rights;
 use skep_metadata::wire::meta::v1::{
@@ -64,6 +65,9 @@ pub(crate) async fn run(
         step.heir.clone_from(&heir.id);
         let kept = rights::cells_that_keep_their_limits(caller.view(), &user, heir)?;
         step.kept_cells = kept.into_iter().map(|cell| id_bytes(cell.0)).collect();
+        if !keeps_links {
+            close_links(caller, &step).await?;
+        }
         for workspace in caller.view().admin_workspaces()? {
             for root in workspace.roots.iter().filter(|root| root.folder_per_user) {
                 close_heir_strayed(caller, root, &step).await?;
@@ -88,6 +92,17 @@ async fn propose_step(caller: &Caller, step: HandOver) -> Result<u64, Failure> {
     Ok(caller.service().propose(&proof, GroupId::SYSTEM, what, &context).await?.done.count)
 }
 
+/// Closes the user's links before the files move. If the hand-over were interrupted after the move
+/// and the user enabled again, the links would otherwise show what the heir stores there.
+async fn close_links(caller: &Caller, step: &HandOver) -> Result<(), Failure> {
+    let links = caller.view().owned(record_id(&step.user), OwnedKind::Link)?;
+    for some in links.chunks(PAGE_MAX) {
+        let ended_first = some.iter().map(|link| id_bytes(link.0)).collect();
+        propose_step(caller, HandOver { ended_first, ..step.clone() }).await?;
+    }
+    Ok(())
+}
+
 /// Closes the heir's own shares of entries that have since been moved into the user's home folder
 /// below `homes`. They would work again as soon as that folder is inside the heir's.
 async fn close_heir_strayed(
@@ -104,8 +119,8 @@ async fn close_heir_strayed(
         for root in share.roots.iter().filter(|root| root.datasource == homes.datasource) {
             let above = ancestors(caller, root).await?.unwrap_or_default();
             if above.contains(&home.entry) && is_outside(root, &above) {
-                let heir_strayed = vec![share.id.clone()];
-                propose_step(caller, HandOver { heir_strayed, ..step.clone() }).await?;
+                let ended_first = vec![share.id.clone()];
+                propose_step(caller, HandOver { ended_first, ..step.clone() }).await?;
                 break;
             }
         }

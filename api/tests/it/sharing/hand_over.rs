@@ -156,3 +156,21 @@ async fn a_link_that_its_heir_reopens_keeps_its_start() {
     assert_eq!(office.stranger("GET", &link, "/download").await.status, 404);
     office.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn links_end_before_the_files_move() {
+    let office = Office::open().await;
+    let (admin, link) = (office.node.admin().await, office.link(PLAN, json!({})).await);
+    let lock = "<lockinfo xmlns='DAV:'><lockscope><exclusive/></lockscope>\
+                <locktype><write/></locktype></lockinfo>";
+    let request = http::Request::builder()
+        .method("LOCK")
+        .uri(format!("/dav/{PLAN}"))
+        .header("authorization", format!("Bearer {}", office.ana.token));
+    assert_eq!(office.node.send(request.body(lock.into()).expect("a request")).await.status, 200);
+    let path = "/a/skep/user/ana/hand-over";
+    assert_eq!(office.node.status_as(&admin, "POST", path, json!({"Heir": "bob"})).await, 423);
+    office.administer("PUT", "/a/user/ana", json!({"Attributes": {"locks": "[]"}})).await;
+    assert_eq!(office.stranger("GET", &link, "/download").await.status, 404);
+    office.close().await;
+}

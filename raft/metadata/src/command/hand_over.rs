@@ -23,8 +23,8 @@ pub(super) fn step(transaction: &mut Transaction<'_>, command: &HandOver) -> Res
     let shares = shares_of(transaction, leaving.user, limit)?;
     let count = if command.heir.is_empty() {
         end(transaction, &shares)?
-    } else if !command.heir_strayed.is_empty() {
-        close_heir_strayed(transaction, command)?
+    } else if !command.ended_first.is_empty() {
+        close_first(transaction, command)?
     } else {
         let (heir, record) = user::existing(transaction, &command.heir)?;
         if heir == leaving || record.disabled || !people::is_internal(&record) {
@@ -75,21 +75,19 @@ fn end(transaction: &mut Transaction<'_>, shares: &[RecordId]) -> Result<usize, 
     Ok(shares.len())
 }
 
-/// Closes the heir's shares that would work again once the heir has the user's files. Returns their
-/// number.
-fn close_heir_strayed(
-    transaction: &mut Transaction<'_>,
-    command: &HandOver,
-) -> Result<usize, Stop> {
-    for share in &command.heir_strayed {
+/// Closes the shares that must not work once the heir has the user's files. Returns their number.
+fn close_first(transaction: &mut Transaction<'_>, command: &HandOver) -> Result<usize, Stop> {
+    for share in &command.ended_first {
         let key = WorkspaceKey { workspace: id(share, "id of a share")? };
         let found = read::get(transaction.state(), &key)?;
-        let Some(was) = found.filter(|share| share.owner == command.heir) else { continue };
+        let is_involved =
+            |share: &WorkspaceRecord| [&command.heir, &command.user].contains(&&share.owner);
+        let Some(was) = found.filter(is_involved) else { continue };
         let mut share = was.clone();
         close(&mut share, transaction.stamp());
         workspace::write(transaction, share, Some(was))?;
     }
-    Ok(command.heir_strayed.len())
+    Ok(command.ended_first.len())
 }
 
 /// Sets the end date of a share to `now`, unless it has already ended. Its start stays, so that
