@@ -16,7 +16,7 @@ use crate::state::rejection::{Stop, id, invalid, refuse};
 use crate::state::transaction::Transaction;
 use crate::state::{limits, lock, read, root, tree};
 use crate::store::StateError;
-use crate::wire::meta::v1::{Change, Done, EmptyBins, EntryPath, RejectionCode};
+use crate::wire::meta::v1::{ByIdRecord, Change, Done, EmptyBins, EntryPath, RejectionCode};
 
 /// The namespace of the note that records the original location.
 pub(super) const NOTE: &str = "pydio:recycle_restore";
@@ -160,11 +160,11 @@ pub(super) fn empty(transaction: &mut Transaction<'_>, command: &EmptyBins) -> R
         {
             continue;
         }
-        // Whatever was written into a deleted entry is kept for a full period too.
-        let changed_below = transaction.sums(key.entry)?.map_or(0, |sums| sums.changed_at);
-        let changed_at = key.since.0.max(located.current.changed_at).max(changed_below);
+        if requeue_if_changed(transaction, &key, &located)? {
+            continue;
+        }
         let is_old = command.seconds != 0
-            && changed_at.saturating_add(command.seconds.saturating_mul(1_000_000))
+            && key.since.0.saturating_add(command.seconds.saturating_mul(1_000_000))
                 <= transaction.clock();
         let bin = located.chain.last().copied().unwrap_or(EntryId::ROOT);
         let sums = transaction.sums(bin)?.unwrap_or_default();
@@ -186,6 +186,26 @@ pub(super) fn empty(transaction: &mut Transaction<'_>, command: &EmptyBins) -> R
             [&command.bytes.to_be_bytes(), &began_at.to_be_bytes(), &cursor[..]].concat().into();
     }
     Ok(Done { count, cursor, ..Done::default() })
+}
+
+/// Treats an entry that has changed in its bin as if it had been deleted at that change, so that
+/// what was written into it is kept as long as anything else. Returns true if it has changed.
+fn requeue_if_changed(
+    transaction: &mut Transaction<'_>,
+    key: &RecycledKey,
+    located: &Located,
+) -> Result<bool, StateError> {
+    let changed_below = transaction.sums(key.entry)?.map_or(0, |sums| sums.changed_at);
+    let recycled_at = located.current.changed_at.max(changed_below);
+    if recycled_at <= key.since.0 {
+        return Ok(false);
+    }
+    let by_id = ByIdKey { entry: key.entry };
+    let record = read::expect(transaction.state(), &by_id)?;
+    transaction.put(&by_id, &ByIdRecord { recycled_at, ..record });
+    transaction.delete(key);
+    transaction.put(&RecycledKey { since: Stamp(recycled_at), entry: key.entry }, &());
+    Ok(true)
 }
 
 /// Returns the last row that a scan of the bins has handled, and the stamp at which it began. The

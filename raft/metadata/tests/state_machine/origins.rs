@@ -154,3 +154,19 @@ fn a_write_into_a_deleted_entry_starts_its_period_again() {
     }
     group.check();
 }
+
+#[test]
+fn a_full_bin_loses_a_changed_entry_after_an_untouched_one() {
+    let mut group = Group::datasource();
+    for name in ["/changed", "/untouched"] {
+        group.put(name, b"12345").unwrap();
+        let (recycle_root, bin) = (path("/"), group.id());
+        let delete = DeleteEntry { path: path(name), recycle_root, bin, ..DeleteEntry::default() };
+        group.tree(tree_command::What::DeleteEntry(delete)).unwrap();
+    }
+    group.put("/recycle_bin/changed", b"54321").unwrap();
+    let empty = EmptyBins { bytes: 8, limit: 10, ..EmptyBins::default() };
+    assert_eq!(group.tree(tree_command::What::EmptyBins(empty)).unwrap().count, 1);
+    rename(&mut group, "/recycle_bin/changed", "/changed").unwrap();
+    group.check();
+}
