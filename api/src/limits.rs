@@ -215,6 +215,8 @@ pub const DATASOURCE_LOOKUPS: usize = 8;
 pub const STATE_TESTS: usize = 64;
 /// The maximum number of lock tokens per request.
 pub const LOCK_TOKENS: usize = 256;
+/// The size of the locks after which a WebDAV listing shows no further ones for an entry.
+pub const LOCKS_SHOWN_BYTES: usize = 64 * 1024;
 /// The lifetime of a lock if the client does not specify one.
 pub const LOCK_SECONDS: u64 = 600;
 /// The maximum lifetime of a lock.

@@ -9,6 +9,7 @@ use skep_metadata::wire::meta::v1::LockRecord;
 use super::href;
 use super::xml::{DAV, bad, elements, escaped, is_dav, standalone};
 use crate::error_code::Failure;
+use crate::limits;
 use crate::request_conditions::shown;
 use crate::service::locks::SeenLock;
 use crate::service::user_path::UserPath;
@@ -112,16 +113,25 @@ impl ListingLocks {
     /// Estimates the memory that the locks take.
     pub(super) fn bytes(&self) -> usize {
         let all = self.over_all.iter().chain(self.at.values().flatten());
-        all.map(|seen| {
-            size_of_val(seen) + seen.lock.owner_xml.len() + path_bytes(seen.path.names())
-        })
-        .sum()
+        all.map(bytes_of).sum()
     }
 
-    /// Returns the locks that cover `path`, which is the listed folder or one of its members.
+    /// Returns the locks that cover `path`, which is the listed folder or one of its members. A
+    /// listing repeats them for each member, so they are limited in size. The entry's own come first.
     pub(super) fn covering(&self, path: &UserPath) -> Vec<SeenLock> {
-        self.over_all.iter().chain(self.at.get(path).into_iter().flatten()).cloned().collect()
+        let mut bytes = 0;
+        let has_room = |seen: &&SeenLock| {
+            let had_room = bytes < limits::LOCKS_SHOWN_BYTES;
+            bytes += bytes_of(seen);
+            had_room
+        };
+        let own = self.at.get(path).into_iter().flatten();
+        own.chain(&self.over_all).take_while(has_room).cloned().collect()
     }
+}
+
+fn bytes_of(seen: &SeenLock) -> usize {
+    size_of_val(seen) + seen.lock.owner_xml.len() + path_bytes(seen.path.names())
 }
 
 #[cfg(test)]
@@ -209,7 +219,11 @@ mod tests {
         };
         assert_eq!(
             (covering("ws/a"), covering("ws/a/m"), covering("ws/a/n")),
-            (vec![1, 2, 3], vec![1, 2, 4], vec![1, 2])
+            (vec![3, 1, 2], vec![4, 1, 2], vec![1, 2])
         );
+        let mut large = seen("ws", true, 6);
+        large.lock.owner_xml = "x".repeat(4_000);
+        let many = ListingLocks::of(&path("ws"), vec![large; 192]);
+        assert!((10..20).contains(&many.covering(&path("ws/a")).len()));
     }
 }

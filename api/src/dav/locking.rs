@@ -17,7 +17,7 @@ use crate::auth::rights::{ReadTree, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request_conditions::{FENCE_HEADER, shown, token_of};
-use crate::service::locks::{LockRequest, Locked};
+use crate::service::locks::{LockRequest, Locked, LocksBelow};
 use crate::service::user_path::UserPath;
 
 const LOCK_TOKEN: &str = "lock-token";
@@ -42,7 +42,7 @@ pub(super) async fn lock(
         // The lock root may be an ancestor of `path`.
         let seen = caller
             .service()
-            .locks_of(caller.at::<ReadTree>(path)?, false, &context(caller))
+            .locks_of(caller.at::<ReadTree>(path)?, LocksBelow::None, &context(caller))
             .await?;
         let root = seen
             .locks

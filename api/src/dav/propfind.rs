@@ -30,6 +30,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::ports::BodyError;
 use crate::rest::charged_response::charged;
 use crate::service::listing::{FolderReader, ListRequest};
+use crate::service::locks::LocksBelow;
 use crate::service::properties::{PropertyName, properties_of};
 use crate::service::quota::Usage;
 use crate::service::tree::{StatRequest, is_folder};
@@ -228,10 +229,9 @@ async fn locks(
         // Locks have no history, so a past instant has none.
         return Ok(ListingLocks::default());
     }
-    Ok(ListingLocks::of(
-        path,
-        caller.service().locks_of(proof, with_members, &context(caller)).await?.locks,
-    ))
+    let below = if with_members { LocksBelow::OfMembers } else { LocksBelow::None };
+    let seen = caller.service().locks_of(proof, below, &context(caller)).await?;
+    Ok(ListingLocks::of(path, seen.locks))
 }
 
 fn workspaces(caller: &Caller) -> Result<Vec<ListedEntry>, Failure> {

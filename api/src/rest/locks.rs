@@ -12,7 +12,7 @@ use crate::app::App;
 use crate::auth::rights::{ReadTree, WriteTree, if_allowed};
 use crate::error_code::{ErrorCode, Failure};
 use crate::request_conditions::shown;
-use crate::service::locks::SeenLock;
+use crate::service::locks::{LocksBelow, SeenLock};
 use crate::service::user_path::UserPath;
 
 /// The query parameters of a lock listing.
@@ -86,10 +86,9 @@ pub(crate) async fn list(
 ) -> RestResult {
     let caller = app.caller(&headers, &context).await?;
     let path: UserPath = path.parse()?;
-    let seen = caller
-        .service()
-        .locks_of(caller.at::<ReadTree>(&path)?, query.below, caller.context())
-        .await?;
+    let below = if query.below { LocksBelow::All } else { LocksBelow::None };
+    let seen =
+        caller.service().locks_of(caller.at::<ReadTree>(&path)?, below, caller.context()).await?;
     if seen.is_truncated {
         let why = "there are too many locks for one list; ask for those of each subfolder";
         return Err(Failure::new(ErrorCode::TooLarge, why).into());

@@ -12,7 +12,7 @@ use http::Method;
 use http::header::CONTENT_LENGTH;
 use http_body::Body as _;
 use skep_placement::ids::RecordId;
-use skep_raft::fair_share::Meter;
+use skep_raft::fair_share::{Meter, pause};
 
 use crate::budget::Budget;
 use crate::error_code::{ErrorCode, Failure};
@@ -66,8 +66,13 @@ pub(super) fn refuse(method: &Method, reason: impl Display) -> Response {
     RestFailure(Failure::new(code, reason.to_string())).into_response()
 }
 
+/// Measures the work for each piece, and lets an account that is over its share pause before it.
 fn charge_pieces(budget: Budget<RecordId>, account: RecordId, meter: Meter, body: Body) -> Body {
-    let mut pieces = body.into_data_stream();
+    let paced = stream::unfold(body.into_data_stream(), |mut pieces| async move {
+        pause().await;
+        Some((pieces.next().await?, pieces))
+    });
+    let mut pieces = Box::pin(paced);
     let pieces = stream::poll_fn(move |context| meter.measure(|| pieces.poll_next_unpin(context)));
     Body::from_stream(pieces.map(move |piece| {
         match piece {
@@ -82,6 +87,7 @@ fn charge_pieces(budget: Budget<RecordId>, account: RecordId, meter: Meter, body
 
 #[cfg(test)]
 mod tests {
+    use futures_util::{FutureExt, StreamExt, stream};
     use skep_raft::fair_share::FairShares;
 
     use super::{Body, Budget, Meter, Method, RecordId, Response, charge};
@@ -110,5 +116,26 @@ mod tests {
         assert!(read_stream().await.is_err());
         drop(unread);
         assert!(read_stream().await.is_ok());
+    }
+
+    #[tokio::test]
+    async fn a_stream_pauses_between_pieces_while_its_account_is_over_its_share() {
+        /// Each level is charged for the whole time, as if it ran on a thread of its own.
+        fn keep_busy(meter: &Meter, threads: usize) {
+            meter.measure(|| match threads {
+                0 => std::thread::sleep(std::time::Duration::from_millis(300)),
+                _ => keep_busy(meter, threads - 1),
+            });
+        }
+        let (shares, account) = (FairShares::default(), RecordId([1; 16]));
+        let meter = || Meter::of_account(&shares, account);
+        let pieces = stream::repeat(Ok::<_, String>(vec![0_u8; 10]));
+        let response = Response::new(Body::from_stream(pieces));
+        let response = charge(&Budget::new(1_000, 0), (meter, account), &Method::GET, response);
+        let mut body = response.into_body().into_data_stream();
+        assert!(body.next().now_or_never().is_some());
+        keep_busy(&meter(), 10 * std::thread::available_parallelism().map_or(1, usize::from));
+        assert!(body.next().now_or_never().is_none());
+        assert!(body.next().await.is_some());
     }
 }

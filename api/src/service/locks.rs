@@ -85,6 +85,17 @@ pub struct LockList {
     pub is_truncated: bool,
 }
 
+/// The locks below a folder that a list includes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LocksBelow {
+    /// No lock below the folder.
+    None,
+    /// The locks on its direct members.
+    OfMembers,
+    /// The locks on all its descendants.
+    All,
+}
+
 impl Service {
     /// Takes a lock.
     ///
@@ -185,17 +196,21 @@ impl Service {
             .map(|proposed| proposed.done.count)
     }
 
-    /// Lists the locks that cover an entry and, if `below` is set, the locks on its descendants.
+    /// Lists the locks that cover an entry and those that `below` selects.
     ///
     /// # Errors
     /// [`ErrorCode::NotFound`], [`ErrorCode::Unavailable`].
     pub async fn locks_of(
         &self,
         mut proof: Authorized<ReadTree, Place>,
-        below: bool,
+        below: LocksBelow,
         context: &RequestContext,
     ) -> Result<LockList, Failure> {
-        let question = LocksQuery { path: Some(proof.subject().entry()), below };
+        let question = LocksQuery {
+            path: Some(proof.subject().entry()),
+            below: below != LocksBelow::None,
+            members_only: below == LocksBelow::OfMembers,
+        };
         let answer =
             self.query_creating_home(&mut proof, query::What::Locks(question), context).await?;
         let page = match answer.what {

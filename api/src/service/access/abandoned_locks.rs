@@ -23,7 +23,11 @@ impl Service {
         context: &RequestContext,
     ) -> Result<u64, Failure> {
         let path = Some(proof.subject().entry());
-        let question = query::What::Locks(LocksQuery { path: path.clone(), below: false });
+        let question = query::What::Locks(LocksQuery {
+            path: path.clone(),
+            below: false,
+            members_only: false,
+        });
         let mut locks = match self.ask(&mut proof, question, context).await? {
             answer::What::Locks(page) => page.locks,
             other => return Err(absent_or_fault(proof.subject(), Some(other))),

@@ -23,9 +23,14 @@ pub(super) fn locks(sight: &Sight<'_>, query: &LocksQuery) -> Result<Found, Stat
     let stamp = read::get(state, &StampKey {})?.unwrap_or(0);
     let mut held = lock::in_scope(state, &located, stamp)?;
     if query.below {
-        held.extend(
-            lock::below(state, &located)?.into_iter().filter(|(_, lock)| is_live(lock, stamp)),
-        );
+        for (key, lock) in lock::below(state, &located)? {
+            let is_wanted = !query.members_only
+                || read::expect(state, &ByIdKey { entry: key.entry })?.parent
+                    == located.entry.0[..];
+            if is_wanted && is_live(&lock, stamp) {
+                held.push((key, lock));
+            }
+        }
     }
     let (mut locks, mut bytes) = (Vec::new(), 0);
     for (key, lock) in held {

@@ -196,7 +196,11 @@ fn an_account_leaves_locks_for_others_and_a_cut_list_says_so() {
     assert_eq!(refusals(&mut group, flood), [RejectionCode::LimitReached]);
     let other = entry([lock(&mut group, BOB, 9_000)]);
     assert_eq!(refusals(&mut group, other), []);
-    let all = group.query(query::What::Locks(LocksQuery { path: path("/"), below: true }));
+    let all = group.query(query::What::Locks(LocksQuery {
+        path: path("/"),
+        below: true,
+        members_only: false,
+    }));
     assert!(matches!(all, answer::What::Locks(page) if page.truncated));
     group.check();
 }

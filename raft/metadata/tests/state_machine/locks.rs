@@ -20,7 +20,8 @@ fn fence(done: &Done) -> u64 {
 }
 
 fn locks(group: &Group, at: &str, below: bool) -> Vec<(String, u64)> {
-    match group.query(query::What::Locks(LocksQuery { path: path(at), below })) {
+    match group.query(query::What::Locks(LocksQuery { path: path(at), below, members_only: false }))
+    {
         answer::What::Locks(page) => page
             .locks
             .iter()
@@ -698,9 +699,11 @@ fn a_lock_is_taken_only_if_its_condition_holds() {
 /// Decides from paths alone.
 fn is_blocked(group: &Group, at: &str, user: u64, token: u64) -> bool {
     let names: Vec<&str> = at.split('/').filter(|name| !name.is_empty()).collect();
-    let answer::What::Locks(page) =
-        group.query(query::What::Locks(LocksQuery { path: path("/"), below: true }))
-    else {
+    let answer::What::Locks(page) = group.query(query::What::Locks(LocksQuery {
+        path: path("/"),
+        below: true,
+        members_only: false,
+    })) else {
         panic!("the root is there");
     };
     let now = group.next_stamp();

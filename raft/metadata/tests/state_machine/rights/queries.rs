@@ -23,7 +23,7 @@ fn dated(place: &str, at: u64) -> Vec<What> {
 fn all_kinds(place: &str, at: u64) -> Vec<What> {
     let undated = vec![
         What::Versions(meta::VersionsQuery { path: path(place), ..Default::default() }),
-        What::Locks(meta::LocksQuery { path: path(place), below: true }),
+        What::Locks(meta::LocksQuery { path: path(place), below: true, members_only: false }),
         What::Changes(meta::ChangesQuery { within: path(place), ..Default::default() }),
         What::Meta(meta::MetaQuery {
             within: path(place),
