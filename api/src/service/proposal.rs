@@ -57,6 +57,18 @@ impl Service {
         self.submit(proof, group, command, context, &|_view, _command| Ok(())).await
     }
 
+    /// Like [`Service::propose`], with further decisions against the same view.
+    pub(super) async fn propose_deciding<A: Action, S: Subject>(
+        &self,
+        proof: &Authorized<A, S>,
+        group: GroupId,
+        what: command::What,
+        context: &RequestContext,
+        further: &FurtherDecisions<'_>,
+    ) -> Result<Proposed, Failure> {
+        self.submit(proof, group, self.command_for(proof, what, context), context, further).await
+    }
+
     /// Proposes a tree command to the datasource of the proof's place.
     pub(crate) async fn propose_tree<A: Action>(
         &self,

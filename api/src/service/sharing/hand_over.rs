@@ -9,8 +9,9 @@ use skep_metadata::keys::OwnedKind;
 use skep_metadata::state::limits::PAGE_MAX;
 use skep_metadata::state::people::is_internal;
 use skep_metadata::state::rights;
+use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
-    CreateFolder, EntryPath, HandOver, HeirHome, LocateQuery, MoveEntry, Query, StatQuery,
+    Command, CreateFolder, EntryPath, HandOver, HeirHome, LocateQuery, MoveEntry, Query, StatQuery,
     TreeCommand, UserRecord, WorkspaceCommand, WorkspaceRoot, answer, command, query, tree_command,
     workspace_command,
 };
@@ -23,6 +24,8 @@ use crate::limits;
 use crate::service::identity::{UserChange, by_login, record_id};
 use crate::service::place::home_name;
 use crate::service::{id_bytes, required};
+
+const NO_HEIR: &str = "the heir must be another enabled user who is not external";
 
 /// The user who takes over.
 #[derive(Clone, Copy)]
@@ -46,7 +49,7 @@ pub(crate) async fn run(
         return Err(forbidden("you cannot give up the account you are signed in with"));
     }
     if heir.iter().any(|heir| heir.id == user.id || heir.disabled || !is_internal(heir)) {
-        return Err(bad("the heir must be another enabled user who is not external"));
+        return Err(bad(NO_HEIR));
     }
     // Drop the idempotency key. With it, later commands would be mistaken for retries of the first
     // one and never applied.
@@ -196,14 +199,14 @@ async fn move_home(
         existing_ok: true,
         ..CreateFolder::default()
     };
-    let home = change_tree(caller, root, tree_command::What::CreateFolder(create)).await?;
+    let home = change_tree(caller, root, heir, tree_command::What::CreateFolder(create)).await?;
     let stem = format!("Files of {:.50}", user.login);
     for number in 1..=limits::NUMBERED_FOLDERS {
         let name = if number == 1 { stem.clone() } else { format!("{stem} ({number})") };
         let to = Some(EntryPath { base: home.clone(), names: vec![name] });
         let moving =
             MoveEntry { from: home_of(&user.id), to, keeps_past: true, ..MoveEntry::default() };
-        match change_tree(caller, root, tree_command::What::MoveEntry(moving)).await {
+        match change_tree(caller, root, heir, tree_command::What::MoveEntry(moving)).await {
             Err(failure) if failure.code == ErrorCode::AlreadyExists => {}
             Err(failure) if failure.code != ErrorCode::NotFound => return Err(failure),
             Ok(_) | Err(_) => return Ok(home),
@@ -214,14 +217,28 @@ async fn move_home(
 }
 
 /// Proposes a change as an administrator, and returns the id of its entry.
+///
+/// The heir may be leaving too. That hand-over first disables the heir, which raises the revision
+/// of rights, and then changes this datasource. So this change is either applied before the heir's
+/// files move, and moves with them, or it is decided again and refused.
 async fn change_tree(
     caller: &Caller,
     root: &WorkspaceRoot,
+    heir: &[u8],
     what: tree_command::What,
 ) -> Result<Bytes, Failure> {
     let what = command::What::Tree(TreeCommand { what: Some(what) });
     let (proof, context) = (caller.administer()?, caller.context().aside().once().continued());
     let group = DatasourceId(root.datasource).into();
-    let proposed = caller.service().propose(&proof, group, what, &context).await?;
+    let has_heir = |view: &SystemView, command: &mut Command| {
+        // An operator's commands would otherwise be exempt from the revision.
+        command.rights_revision = view.rights_revision()?;
+        match view.user(record_id(heir))? {
+            Some(heir) if !heir.disabled => Ok(()),
+            Some(_) | None => Err(bad(NO_HEIR)),
+        }
+    };
+    let proposed =
+        caller.service().propose_deciding(&proof, group, what, &context, &has_heir).await?;
     Ok(required(proposed.done.entry, "entry")?.entry)
 }

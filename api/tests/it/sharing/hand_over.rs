@@ -174,3 +174,35 @@ async fn links_end_before_the_files_move() {
     assert_eq!(office.stranger("GET", &link, "/download").await.status, 404);
     office.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn files_reach_a_remaining_heir_if_the_first_one_leaves_at_the_same_time() {
+    let office = Office::open().await;
+    let admin = office.node.admin().await;
+    let delete = async |login: &str, heir: &str| {
+        office.send(&admin, "DELETE", &format!("/a/user/{login}?heir={heir}")).await.status
+    };
+    for round in 0..6 {
+        let (first, second) = (format!("first{round}"), format!("second{round}"));
+        for login in [&first, &second] {
+            let leaver = office.node.person(login).await;
+            assert_eq!(office.send(&leaver, "PUT", "/dav/personal-files/kept").await.status, 201);
+        }
+        let late = async {
+            tokio::time::sleep(std::time::Duration::from_millis(4 * round)).await;
+            delete(&first, &second).await
+        };
+        let (of_first, of_second) = tokio::join!(late, delete(&second, "bob"));
+        assert_eq!(of_second, 200);
+        if of_first != 200 {
+            assert_eq!(delete(&first, "bob").await, 200);
+        }
+        let mut found = 0;
+        for above in [String::new(), format!("Files%20of%20{second}/")] {
+            let path = format!("/dav/personal-files/{above}Files%20of%20{first}/kept");
+            found += usize::from(office.send(&office.bob, "GET", &path).await.status == 200);
+        }
+        assert_eq!(found, 1, "round {round}");
+    }
+    office.close().await;
+}
