@@ -4,7 +4,7 @@
 //! Invariants: a recycled entry keeps its id, versions and descendants, and a note records its
 //! original location. An entry that is already in the bin is not recycled again.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 
 use skep_placement::ids::{EntryId, Stamp};
 
@@ -126,17 +126,17 @@ pub(super) fn holds(
 pub(super) fn empty(transaction: &mut Transaction<'_>, command: &EmptyBins) -> Result<Done, Stop> {
     let limit = usize::try_from(command.limit.clamp(1, limits::PRUNED_ROWS_MAX)).unwrap_or(1);
     let (after, began_at) = parse_cursor(command, transaction.stamp())?;
-    let rows = read::rows_after::<RecycledKey>(transaction.state(), &[], &after)
+    let mut rows = read::rows_after::<RecycledKey>(transaction.state(), &[], &after)
         .take(limit)
-        .collect::<Result<Vec<_>, _>>()?;
+        .collect::<Result<VecDeque<_>, _>>()?;
     let mut cursor = rows
-        .last()
+        .back()
         .filter(|_| rows.len() == limit)
         .map(|(key, ())| key.to_bytes())
         .unwrap_or_default();
     let (mut count, mut settled) = (0, BTreeSet::new());
     let mut previous = after.to_bytes();
-    for (key, ()) in rows {
+    while let Some((key, ())) = rows.pop_front() {
         let before = std::mem::replace(&mut previous, key.to_bytes());
         if transaction.reads() > limits::UPKEEP_READS {
             cursor = before;
@@ -160,7 +160,13 @@ pub(super) fn empty(transaction: &mut Transaction<'_>, command: &EmptyBins) -> R
         {
             continue;
         }
-        if requeue_if_changed(transaction, &key, &located)? {
+        if let Some(later) = requeue_if_changed(transaction, &key, &located)? {
+            // It must still get its turn before the entries that were deleted after its change.
+            let position = later.to_bytes();
+            if cursor.is_empty() || position[..] <= cursor[..] {
+                let place = rows.partition_point(|(key, ())| key.to_bytes() < position);
+                rows.insert(place, (later, ()));
+            }
             continue;
         }
         let is_old = command.seconds != 0
@@ -189,23 +195,24 @@ pub(super) fn empty(transaction: &mut Transaction<'_>, command: &EmptyBins) -> R
 }
 
 /// Treats an entry that has changed in its bin as if it had been deleted at that change, so that
-/// what was written into it is kept as long as anything else. Returns true if it has changed.
+/// what was written into it is kept as long as anything else. Returns its new key.
 fn requeue_if_changed(
     transaction: &mut Transaction<'_>,
     key: &RecycledKey,
     located: &Located,
-) -> Result<bool, StateError> {
+) -> Result<Option<RecycledKey>, StateError> {
     let changed_below = transaction.sums(key.entry)?.map_or(0, |sums| sums.changed_at);
     let recycled_at = located.current.changed_at.max(changed_below);
     if recycled_at <= key.since.0 {
-        return Ok(false);
+        return Ok(None);
     }
     let by_id = ByIdKey { entry: key.entry };
     let record = read::expect(transaction.state(), &by_id)?;
     transaction.put(&by_id, &ByIdRecord { recycled_at, ..record });
     transaction.delete(key);
-    transaction.put(&RecycledKey { since: Stamp(recycled_at), entry: key.entry }, &());
-    Ok(true)
+    let later = RecycledKey { since: Stamp(recycled_at), entry: key.entry };
+    transaction.put(&later, &());
+    Ok(Some(later))
 }
 
 /// Returns the last row that a scan of the bins has handled, and the stamp at which it began. The

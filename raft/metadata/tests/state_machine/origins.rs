@@ -170,3 +170,28 @@ fn a_full_bin_loses_a_changed_entry_after_an_untouched_one() {
     rename(&mut group, "/recycle_bin/changed", "/changed").unwrap();
     group.check();
 }
+
+#[test]
+fn a_full_bin_loses_a_changed_entry_before_one_that_was_deleted_later() {
+    for limit in [1, 2, 10] {
+        let mut group = Group::datasource();
+        for name in ["/changed", "/later"] {
+            group.put(name, b"12345").unwrap();
+            let (recycle_root, bin, path) = (path("/"), group.id(), path(name));
+            let delete = DeleteEntry { path, recycle_root, bin, ..DeleteEntry::default() };
+            group.tree(tree_command::What::DeleteEntry(delete)).unwrap();
+            if name == "/changed" {
+                group.put("/recycle_bin/changed", b"54321").unwrap();
+            }
+        }
+        let mut empty = EmptyBins { bytes: 8, limit, ..EmptyBins::default() };
+        let counts = (0..4).map(|_| {
+            let done = group.tree(tree_command::What::EmptyBins(empty.clone())).unwrap();
+            empty.after = done.cursor;
+            done.count
+        });
+        assert_eq!(counts.sum::<u64>(), 1);
+        rename(&mut group, "/recycle_bin/later", "/later").unwrap();
+        group.check();
+    }
+}
