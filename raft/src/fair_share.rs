@@ -99,8 +99,8 @@ impl Meter {
         Self::from_parts(shares, None, Some(Arc::default()))
     }
 
-    /// Like [`Meter::of_socket`], but the network pays if the request ends or is cancelled without an
-    /// account. Users in the same network are not slowed down.
+    /// Like [`Meter::of_socket`], but the network pays if the request ends or is cancelled without
+    /// an account. Users in the same network are not slowed down.
     #[must_use]
     pub fn of_network(shares: &FairShares, network: RecordId) -> Self {
         Self::from_parts(shares, Some(network), Some(Arc::default()))

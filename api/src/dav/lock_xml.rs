@@ -117,7 +117,7 @@ impl ListingLocks {
     }
 
     /// Returns the locks that cover `path`, which is the listed folder or one of its members. A
-    /// listing repeats them for each member, so they are limited in size. The entry's own come first.
+    /// listing repeats them for each member, so their size is limited. The entry's own come first.
     pub(super) fn covering(&self, path: &UserPath) -> Vec<SeenLock> {
         let mut bytes = 0;
         let has_room = |seen: &&SeenLock| {

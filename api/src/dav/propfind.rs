@@ -141,7 +141,8 @@ pub(super) async fn propfind(
         }
     };
     let is_readable = entry.rights.is_none_or(|rights| rights & bits::READ != 0);
-    if writer.selection.has(LiveProperty::LockDiscovery) && is_readable {
+    let has_values = writer.selection != PropertySelection::Names;
+    if writer.selection.has(LiveProperty::LockDiscovery) && is_readable && has_values {
         writer.locks = locks(caller, path, folder.is_some()).await?;
     }
     if writer.selection.has(LiveProperty::QuotaAvailable)

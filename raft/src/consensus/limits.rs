@@ -38,6 +38,12 @@ pub const ACCOUNT_EIGHTHS_ALONE: u64 = 7;
 /// The share of the processors, in eighths, that an account may use while others are active.
 pub const ACCOUNT_EIGHTHS_CONTENDED: u64 = 3;
 
+/// The share of the processors, in eighths, that the polls of several accounts may use together.
+pub const EVERYBODY_EIGHTHS: u64 = 6;
+
+/// The debt of all accounts together that halves each one's share. Twice as much leaves a third.
+pub const EVERYBODY_DEBT_STEP: Duration = Duration::from_millis(50);
+
 /// The share of the processors, in eighths, that all strangers together may use.
 pub const CROWD_EIGHTHS: u64 = 4;
 
@@ -130,7 +136,7 @@ pub const FURTHER_COMMANDS_MIN: usize = 128;
 
 /// The number of commands in an entry from which the next entry waits for further ones.
 pub const GATHER_COMMANDS_MIN: usize = 8;
-/// That wait is this many times shorter than the time that the previous entry took.
+/// The ratio of the time that the previous entry took to that wait.
 pub const GATHER_DIVISOR: u32 = 2;
 /// The shortest such wait, which is the resolution of the runtime's timers.
 pub const GATHER_MIN: Duration = Duration::from_millis(1);

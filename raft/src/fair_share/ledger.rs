@@ -3,8 +3,9 @@
 //! burst allowance is paused.
 //!
 //! An account that is alone may use nearly all threads. While others are active too, it gets less
-//! than half of them. So does a stranger's network, and all networks together get half. Times are
-//! in nanoseconds.
+//! than half of them. So does a stranger's network, and all networks together get half. If
+//! several accounts together keep nearly all threads busy, each one's share shrinks until they no
+//! longer do. Times are in nanoseconds.
 
 use std::collections::BTreeMap;
 use std::num::NonZero;
@@ -43,6 +44,8 @@ struct WorkLedger {
     active_until: AtomicU64,
     /// The share of all networks together, for each [`StrangerWork`].
     crowds: [Arc<AccountShare>; 4],
+    /// The share of all accounts together, while several are active.
+    everybody: Arc<AccountShare>,
     memory: HeldMemory,
 }
 
@@ -115,6 +118,7 @@ impl FairShares {
             contended_until: AtomicU64::new(0),
             active_until: AtomicU64::new(0),
             crowds: std::array::from_fn(|_| AccountShare::new(RecordId::default(), 0, None)),
+            everybody: AccountShare::new(RecordId::default(), 0, None),
             memory: HeldMemory::default(),
         }))
     }
@@ -228,12 +232,24 @@ impl FairShares {
         } else {
             limits::ACCOUNT_EIGHTHS_ALONE * processors
         };
-        let cost = length.saturating_mul(8) / eighths;
+        let mut cost = length.saturating_mul(8) / eighths;
+        if kind == WorkKind::Poll && time.end < self.0.contended_until.load(Relaxed) {
+            cost = cost.saturating_mul(self.charge_everybody(length, &time));
+        }
         share.book(cost, &time);
         if let Some(crowd) = &share.crowd {
             let passed = share.pass_on(cost, time.end);
             crowd.book(passed * limits::ACCOUNT_EIGHTHS_CONTENDED / limits::CROWD_EIGHTHS, &time);
         }
+    }
+
+    /// Books a poll for all accounts together, and returns the factor by which each one's share is
+    /// reduced. Otherwise a few busy accounts would each stay within their share, and never pause.
+    fn charge_everybody(&self, length: u64, time: &std::ops::Range<u64>) -> u64 {
+        let processors = u64::try_from(self.0.processors).unwrap_or(1);
+        let everybody = &self.0.everybody;
+        everybody.book(length.saturating_mul(8) / (limits::EVERYBODY_EIGHTHS * processors), time);
+        1 + nanos(everybody.debt_at(time.end)) / nanos(limits::EVERYBODY_DEBT_STEP)
     }
 
     /// Returns the time until the account is within its share again.

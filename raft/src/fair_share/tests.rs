@@ -267,3 +267,23 @@ async fn a_waiting_request_is_woken_when_the_result_of_its_blocking_work_does_no
         tokio::time::timeout(Duration::from_secs(60), request.meter.run_while_it_fits(work));
     assert_eq!(ended.await, Ok(Err(OutOfMemory)));
 }
+
+#[test]
+fn accounts_that_fill_the_node_together_pause_but_a_modest_one_does_not() {
+    const STEP: u64 = 10_000_000;
+    for accounts in [4_u8, 16] {
+        let shares = contended();
+        let (now, modest) = (shares.now(), shares.of(BOB));
+        let busy: Vec<_> = (0..accounts).map(|id| shares.of(RecordId([id; 16]))).collect();
+        // For the last three seconds, they have shared all eight processors equally.
+        for end in (0..300).rev().map(|steps| now - steps * STEP) {
+            for share in &busy {
+                let length = 8 * STEP / u64::from(accounts);
+                shares.charge_length(share, length, end - STEP..end, WorkKind::Poll);
+            }
+            shares.charge_length(&modest, STEP / 50, end - STEP..end, WorkKind::Poll);
+        }
+        assert!(busy.iter().all(|share| !shares.debt(share).is_zero()), "{accounts} accounts");
+        assert!(shares.debt(&modest).is_zero());
+    }
+}

@@ -158,7 +158,9 @@ impl Packer {
                     slow.extend(unanswered);
                     gathers_until = gather.map(|time| Instant::now() + time);
                 }
-                Some(()) = OptionFuture::from(gathers_until.map(sleep_until)) => gathers_until = None,
+                Some(()) = OptionFuture::from(gathers_until.map(sleep_until)) => {
+                    gathers_until = None;
+                }
                 Some(()) = slow.next() => {}
                 next = self.queue.recv(), if !justifies_parallel_send(&pending) => match next {
                     Some(next) => pending.push_back(next),
