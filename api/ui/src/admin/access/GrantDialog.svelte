@@ -26,8 +26,15 @@
   const policies = resource(listGrantPolicies);
   const canLimit = $derived(access === 'r' || access === 'rw');
 
+  const isBlock = $derived(access === 'deny');
+  const pathHint = $derived(
+    isBlock
+      ? t`A block needs a folder. For the whole workspace, choose “No access”.`
+      : t`Leave it empty for the whole workspace.`,
+  );
+
   const actions = $derived.by(() => {
-    if (access === 'deny') return [['deny', '1']];
+    if (isBlock) return [['deny', '1']];
     const rights = [
       ['write', access === 'rw' ? '1' : '0'],
       ['read', access ? '1' : '0'],
@@ -53,7 +60,7 @@
 <ChangeDialog
   title={t`Access to ${workspace.Label}`}
   action={t`Save access`}
-  disabled={!party || folder.loading || !!folder.error}
+  disabled={!party || folder.loading || !!folder.error || (isBlock && !path)}
   {calls}
   {onclose}
 >
@@ -70,7 +77,7 @@
   />
   <PathField
     label={t`Only in this folder`}
-    hint={folder.error ? messageOf(folder.error) : t`Leave it empty for the whole workspace.`}
+    hint={folder.error ? messageOf(folder.error) : pathHint}
     bind:value={path}
   />
   {#if canLimit}<SelectField

@@ -21,7 +21,6 @@
   const CROWDS = {
     '*': t`Everyone`,
     ...Object.fromEntries(Object.entries(PROFILES).map(([id, label]) => [`profile:${id}`, label])),
-    'link:<.+>': t`Link visitors`,
   };
 
   interface Props {
@@ -32,8 +31,12 @@
   let { draft, ondraft, onclose }: Props = $props();
 
   const kind = draft.group.ResourceGroup;
-  const crowds =
-    kind === 'acl' ? { ...CROWDS, [ON_GRANTS]: t`Access that uses this policy` } : CROWDS;
+  const crowds = {
+    ...CROWDS,
+    // Visitors do not sign in, so a rule on sign-ins would not affect them.
+    ...(kind !== 'oidc' && { 'link:<.+>': t`Link visitors` }),
+    ...(kind === 'acl' && { [ON_GRANTS]: t`Access that uses this policy` }),
+  };
   const rule = $state(structuredClone(draft.rule));
   const api = $state({ actions: rule.actions.join(' '), resources: rule.resources.join('\n') });
   const roles = resource(listRoles);
