@@ -52,6 +52,8 @@ pub struct UserChange {
     pub quota_bytes: Option<u64>,
     /// The limit on entries in each of the user's home folders. 0 means unlimited.
     pub quota_entries: Option<u64>,
+    /// The heir of a hand-over that is about to move the user's files.
+    pub heir: Option<RecordId>,
 }
 
 impl UserChange {
@@ -63,6 +65,7 @@ impl UserChange {
             // who created the account would control an administrator.
             owner: if self.admin == Some(true) { bytes::Bytes::new() } else { was.owner },
             disabled: self.disabled.unwrap_or(was.disabled),
+            heir: self.heir.map_or(was.heir, |heir| id_bytes(heir.0)),
             disabled_with_owner: was.disabled_with_owner && self.disabled.is_none(),
             display_name: self.display_name.clone().unwrap_or(was.display_name),
             email: self.email.clone().unwrap_or(was.email),

@@ -74,6 +74,7 @@ impl AdminParts {
             email: request.email,
             quota_bytes: request.quota_bytes,
             quota_entries: request.quota_entries,
+            heir: None,
         };
         let service = self.app.service();
         let changed =

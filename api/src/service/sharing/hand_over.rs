@@ -51,10 +51,14 @@ pub(crate) async fn run(
     if heir.iter().any(|heir| heir.id == user.id || heir.disabled || !is_internal(heir)) {
         return Err(bad(NO_HEIR));
     }
+    if let Some(heir) = &heir {
+        check_same_heir(caller, &user, heir).await?;
+    }
     // Drop the idempotency key. With it, later commands would be mistaken for retries of the first
     // one and never applied.
     let (service, context) = (caller.service(), caller.context().aside().once());
-    let disable = UserChange { disabled: Some(true), ..UserChange::default() };
+    let named = heir.as_ref().map(|heir| record_id(&heir.id));
+    let disable = UserChange { disabled: Some(true), heir: named, ..UserChange::default() };
     service.change_user(proof, login, disable, &context).await?;
     // The user could still change shares until now, so an older view must not judge them.
     let caller = &caller.refreshed(caller.context()).await?;
@@ -87,6 +91,43 @@ pub(crate) async fn run(
     Ok(())
 }
 
+/// Refuses another heir if an earlier hand-over may have moved files, because this one would not
+/// find them. The home folders move in a fixed order, so none has moved while the first is there.
+async fn check_same_heir(
+    caller: &Caller,
+    user: &UserRecord,
+    heir: &UserRecord,
+) -> Result<(), Failure> {
+    if !user.disabled || user.heir.is_empty() || user.heir == heir.id {
+        return Ok(());
+    }
+    let workspaces = caller.view().admin_workspaces()?;
+    let mut roots = workspaces.iter().flat_map(|workspace| &workspace.roots);
+    let Some(homes) = roots.find(|root| root.folder_per_user) else { return Ok(()) };
+    if home_of(caller, homes, &user.id).await?.is_some() {
+        return Ok(());
+    }
+    let earlier = caller.view().user(record_id(&user.heir))?;
+    let earlier = earlier.map_or_else(|| "a user who has left".to_owned(), |heir| heir.login);
+    let why = format!(
+        "an earlier hand-over may have given the files to {earlier}. Repeat it with that heir, or \
+         enable the account again to hand over only what is left"
+    );
+    Err(Failure::new(ErrorCode::Conflict, why))
+}
+
+/// Returns the id of a user's home folder below `homes`, or `None` if there is none.
+async fn home_of(
+    caller: &Caller,
+    homes: &WorkspaceRoot,
+    user: &[u8],
+) -> Result<Option<Bytes>, Failure> {
+    let path = Some(home_path(homes, user));
+    let stat = query::What::Stat(StatQuery { path, ..StatQuery::default() });
+    let Some(answer::What::Entry(home)) = ask(caller, homes, stat).await? else { return Ok(None) };
+    Ok(Some(home.entry))
+}
+
 /// Proposes one step, and returns the number of records that it changed.
 async fn propose_step(caller: &Caller, step: HandOver) -> Result<u64, Failure> {
     let what = Some(workspace_command::What::HandOver(step));
@@ -113,15 +154,13 @@ async fn close_heir_strayed(
     homes: &WorkspaceRoot,
     step: &HandOver,
 ) -> Result<(), Failure> {
-    let path = Some(home_path(homes, &step.user));
-    let stat = query::What::Stat(StatQuery { path, ..StatQuery::default() });
-    let Some(answer::What::Entry(home)) = ask(caller, homes, stat).await? else { return Ok(()) };
+    let Some(home) = home_of(caller, homes, &step.user).await? else { return Ok(()) };
     let owned = |kind| caller.view().owned(record_id(&step.heir), kind);
     for id in [owned(OwnedKind::Link)?, owned(OwnedKind::Cell)?].concat() {
         let Some(share) = caller.view().workspace(id)? else { continue };
         for root in share.roots.iter().filter(|root| root.datasource == homes.datasource) {
             let above = ancestors(caller, root).await?.unwrap_or_default();
-            if above.contains(&home.entry) && is_outside(root, &above) {
+            if above.contains(&home) && is_outside(root, &above) {
                 let ended_first = vec![share.id.clone()];
                 propose_step(caller, HandOver { ended_first, ..step.clone() }).await?;
                 break;
@@ -192,9 +231,9 @@ async fn move_home(
     user: &UserRecord,
     heir: &[u8],
 ) -> Result<Bytes, Failure> {
-    let home_of = |user: &[u8]| Some(home_path(root, user));
+    let path_of = |user: &[u8]| Some(home_path(root, user));
     let create = CreateFolder {
-        path: home_of(heir),
+        path: path_of(heir),
         entry: id_bytes(caller.service().draw_id()),
         existing_ok: true,
         ..CreateFolder::default()
@@ -205,7 +244,7 @@ async fn move_home(
         let name = if number == 1 { stem.clone() } else { format!("{stem} ({number})") };
         let to = Some(EntryPath { base: home.clone(), names: vec![name] });
         let moving =
-            MoveEntry { from: home_of(&user.id), to, keeps_past: true, ..MoveEntry::default() };
+            MoveEntry { from: path_of(&user.id), to, keeps_past: true, ..MoveEntry::default() };
         match change_tree(caller, root, heir, tree_command::What::MoveEntry(moving)).await {
             Err(failure) if failure.code == ErrorCode::AlreadyExists => {}
             Err(failure) if failure.code != ErrorCode::NotFound => return Err(failure),

@@ -195,7 +195,8 @@ async fn files_reach_a_remaining_heir_if_the_first_one_leaves_at_the_same_time()
         let (of_first, of_second) = tokio::join!(late, delete(&second, "bob"));
         assert_eq!(of_second, 200);
         if of_first != 200 {
-            assert_eq!(delete(&first, "bob").await, 200);
+            // It is refused if the files have already moved on with those of the first heir.
+            assert!(matches!(delete(&first, "bob").await.as_u16(), 200 | 409));
         }
         let mut found = 0;
         for above in [String::new(), format!("Files%20of%20{second}/")] {
@@ -204,5 +205,17 @@ async fn files_reach_a_remaining_heir_if_the_first_one_leaves_at_the_same_time()
         }
         assert_eq!(found, 1, "round {round}");
     }
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn another_heir_is_refused_once_the_files_have_moved() {
+    let office = Office::open().await;
+    let (admin, _eva) = (office.node.admin().await, office.node.person("eva").await);
+    office.administer("POST", "/a/skep/user/ana/hand-over", json!({"Heir": "bob"})).await;
+    let refused = office.send(&admin, "DELETE", "/a/user/ana?heir=eva").await;
+    assert!(refused.status == 409 && refused.text().contains("to bob"), "{}", refused.text());
+    office.administer("PUT", "/a/user/ana", json!({"Attributes": {"locks": "[]"}})).await;
+    office.administer("DELETE", "/a/user/ana?heir=eva", Value::Null).await;
     office.close().await;
 }
