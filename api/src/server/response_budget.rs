@@ -7,6 +7,7 @@ use std::fmt::Display;
 
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
+use bytes::Bytes;
 use futures_util::{StreamExt, stream};
 use http::Method;
 use http::header::CONTENT_LENGTH;
@@ -68,10 +69,17 @@ pub(super) fn refuse(method: &Method, reason: impl Display) -> Response {
 
 /// Measures the work for each piece, and lets an account that is over its share pause before it.
 fn charge_pieces(budget: Budget<RecordId>, account: RecordId, meter: Meter, body: Body) -> Body {
-    let paced = stream::unfold(body.into_data_stream(), |mut pieces| async move {
-        pause().await;
-        Some((pieces.next().await?, pieces))
-    });
+    let paced =
+        stream::unfold((body.into_data_stream(), 0), |(mut pieces, sent_bytes)| async move {
+            // An account that is alone is rarely in debt. Its streams must still let a newcomer in.
+            if sent_bytes > limits::RESPONSE_BYTES_FREE {
+                tokio::task::yield_now().await;
+            }
+            pause().await;
+            let piece = pieces.next().await?;
+            let sent_bytes = piece.as_ref().map_or(0, Bytes::len);
+            Some((piece, (pieces, sent_bytes)))
+        });
     let mut pieces = Box::pin(paced);
     let pieces = stream::poll_fn(move |context| meter.measure(|| pieces.poll_next_unpin(context)));
     Body::from_stream(pieces.map(move |piece| {
@@ -137,5 +145,17 @@ mod tests {
         keep_busy(&meter(), 10 * std::thread::available_parallelism().map_or(1, usize::from));
         assert!(body.next().now_or_never().is_none());
         assert!(body.next().await.is_some());
+    }
+
+    #[tokio::test]
+    async fn a_stream_lets_other_tasks_run_after_a_large_piece() {
+        let meter = || Meter::new(&FairShares::default());
+        let pieces = stream::repeat(Ok::<_, String>(vec![0_u8; 100_000]));
+        let response = Response::new(Body::from_stream(pieces));
+        let budget = Budget::new(1_000_000, 0);
+        let response = charge(&budget, (meter, RecordId::default()), &Method::GET, response);
+        let mut body = response.into_body().into_data_stream();
+        let polls = [(); 3].map(|()| body.next().now_or_never().is_some());
+        assert_eq!(polls, [true, false, true]);
     }
 }
