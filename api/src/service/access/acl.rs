@@ -235,10 +235,8 @@ impl Service {
         }
         let roots = workspace.map_or(&[][..], |workspace| &workspace.roots);
         if new.node.is_empty() || new.workspace.is_some_and(|id| id.to_string() == new.node) {
-            // A denial belongs to an entry, so it would not cover roots that are added later.
-            let why = "NodeID: name the file or folder to deny; to shut a role out of a whole \
-                       workspace, set its `read` and `write` to 0";
-            let root = roots.first().filter(|_| !is_denial).ok_or_else(|| bad(why))?;
+            let root = roots.first().filter(|_| !is_denial || roots.len() == 1);
+            let root = root.ok_or_else(|| bad("NodeID: name the file or folder to deny"))?;
             return Ok(((root.datasource, root.entry.clone()), true));
         }
         let (datasource, entry, above) = self.locate_anywhere(view, &new.node, context).await?;
