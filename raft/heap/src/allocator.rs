@@ -47,10 +47,6 @@ unsafe impl GlobalAlloc for Allocator {
         let Some(whole) = with_tag(layout.size(), layout) else { return ptr::null_mut() };
         // SAFETY: The size is not zero.
         let block = unsafe { allocator_for(whole).alloc(whole) };
-        if is_small(whole) && whole.size() >= size_of::<usize>() && !block.is_null() {
-            // SAFETY: The block is mimalloc's, and it is long enough.
-            unsafe { prefetch_next(block) };
-        }
         // SAFETY: The block has room for the tag.
         unsafe { tag(block, layout.size()) }
     }
@@ -99,27 +95,6 @@ fn is_small(whole: Layout) -> bool {
 
 fn allocator_for(whole: Layout) -> &'static dyn GlobalAlloc {
     if is_small(whole) { &MiMalloc } else { &System }
-}
-
-/// Starts loading the block that mimalloc will hand out next for this size. It reuses a page's
-/// blocks in turn, so they have often left the processor's cache, and each allocation would wait
-/// for one. If mimalloc stops leaving its link in the block, this merely has no effect.
-///
-/// # Safety
-/// The block has just come from mimalloc, which has written its first word, and is at least as long
-/// as a pointer.
-#[expect(unsafe_code, reason = "the link is in memory that Rust has not written")]
-unsafe fn prefetch_next(block: *mut u8) {
-    #[cfg(target_arch = "x86_64")]
-    {
-        use std::arch::x86_64::{_MM_HINT_T0, _mm_prefetch};
-        // SAFETY: The caller guarantees that the word can be read.
-        let next = unsafe { block.cast::<*const i8>().read_unaligned() };
-        // SAFETY: A prefetch never faults, whatever the address.
-        unsafe { _mm_prefetch::<_MM_HINT_T0>(next) };
-    }
-    #[cfg(not(target_arch = "x86_64"))]
-    let _unused = block;
 }
 
 /// Counts a new block and writes its tag.
