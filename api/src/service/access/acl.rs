@@ -233,6 +233,11 @@ impl Service {
         if workspace.is_none() && !is_denial {
             return Err(bad("WorkspaceID: rights are always granted through a workspace"));
         }
+        // A denial belongs to an entry, so it would not cover roots that are added later.
+        if is_denial && new.node.is_empty() {
+            return Err(bad("NodeID: name the file or folder to deny; to shut a role out of a \
+                            whole workspace, set its `read` and `write` to 0"));
+        }
         let roots = workspace.map_or(&[][..], |workspace| &workspace.roots);
         if new.node.is_empty() || new.workspace.is_some_and(|id| id.to_string() == new.node) {
             let root = roots.first().filter(|_| !is_denial || roots.len() == 1);

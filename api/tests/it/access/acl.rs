@@ -109,6 +109,7 @@ async fn bad_rows_are_refused_and_change_nothing() {
         acl_row(&bob.id, "read", "", COMMON),
         acl_row(&bob.id, "read", COMMON, &office.id("personal-files/b").await),
         acl_row(&bob.id, "deny", "", ""),
+        acl_row(&bob.id, "deny", COMMON, ""),
         acl_row(&bob.id, "policy", COMMON, ""),
         acl_row(&bob.id, "action:core:upload", COMMON, ""),
     ] {
