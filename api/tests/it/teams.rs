@@ -292,3 +292,18 @@ async fn a_user_who_is_denied_a_team_does_not_reach_it_through_an_external_user(
     }
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_team_can_be_allowed_but_not_denied_because_its_members_can_leave() {
+    let node = Node::start().await;
+    let (ana, named) = (node.person("ana").await, new_uuid());
+    let team = json!({"Label": "Contractors", "IsTeam": true});
+    node.call_as(&ana, "PUT", &format!("/a/role/{named}"), team).await;
+    for (effect, status) in [("deny", 400), ("allow", 200)] {
+        let row = json!({"Action": "READ", "Subject": format!("role:{named}"), "Effect": effect});
+        let team = json!({"Label": "Staff", "IsTeam": true, "Policies": [row]});
+        let path = format!("/a/role/{}", new_uuid());
+        assert_eq!(node.status_as(&ana, "PUT", &path, team).await, status);
+    }
+    node.stop().await;
+}

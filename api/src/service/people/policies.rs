@@ -34,6 +34,7 @@ impl Viewer {
                     self.check_conditions(&row.conditions_json)?;
                 }
                 row.subject = self.stored_subject(&row.subject)?;
+                self.check_denial(&row)?;
                 if ObjectAction::EditRules.is_in(&row) && !object.is_managed_by(&self.subjects) {
                     let why = "Policies: only the owner can say who else may change the rules";
                     return Err(forbidden(why));
@@ -52,6 +53,17 @@ impl Viewer {
             return Err(too_many());
         }
         Ok(Some(resource_policy::to_store(chosen)))
+    }
+
+    /// Refuses to deny a team, because its members could end the denial by leaving it.
+    fn check_denial(&self, row: &ResourcePolicy) -> Result<(), Failure> {
+        if let Some(role) = row.subject.strip_prefix("role:").and_then(parse_role)
+            && !row.allow
+            && self.holder(role)?.is_some_and(|holder| holder.is_team())
+        {
+            return Err(malformed("Policies: members can leave a team, so deny users instead"));
+        }
+        Ok(())
     }
 
     /// Checks the conditions of a new row. Only administrators may set conditions, because
