@@ -235,6 +235,13 @@ test('people are created and changed from a CSV file @long', async ({ page, admi
     `${ben.login},"Roth, ""B""",not this one`,
     `${eva.login},Eva,${eva.password}`,
   ];
+  const guest = unique('guest');
+  await ben.call('PUT', `/a/user/${guest}`, {
+    Password: 'a password that Ben knows',
+    Attributes: { profile: 'shared' },
+  });
+  await page.getByLabel('CSV file').setInputFiles(onDisk('taken.csv', `username\r\n${guest}`));
+  await expect(page.getByRole('dialog')).toContainText('belongs to an external contact');
   await page.getByLabel('CSV file').setInputFiles(onDisk('people.csv', lines.join('\r\n')));
   await expect(page.getByRole('dialog')).toContainText('creates 1 account and changes 1 account');
   await submit(page, 'Import people');

@@ -39,7 +39,13 @@
       if (!login || changes.has(login))
         throw new Error(t`Line ${index + 2} needs a username of its own`);
       if (GroupPath && !groups.includes(GroupPath)) throw new Error(t`There is no group ${group}`);
-      const isNew = !(await get(userPath(login), { signal }).catch(ifMissing));
+      const stored = await get<{ Attributes?: { profile?: string } }>(userPath(login), {
+        signal,
+      }).catch(ifMissing);
+      // Anybody can create an external user under the login of a future colleague.
+      if (stored?.Attributes?.profile === 'shared')
+        throw new Error(t`The username ${login} belongs to an external contact`);
+      const isNew = !stored;
       const body = {
         CreateOnly: isNew,
         GroupPath,
