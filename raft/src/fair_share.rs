@@ -25,6 +25,7 @@ mod connection_meter;
 mod held_memory;
 mod ledger;
 mod peer_calls;
+mod stream_turns;
 #[cfg(test)]
 mod tests;
 
@@ -50,6 +51,7 @@ pub use self::held_memory::OutOfMemory;
 use self::ledger::{AccountShare, WorkKind};
 pub use self::ledger::{FairShares, StrangerWork};
 pub use self::peer_calls::PeerCall;
+pub use self::stream_turns::MeteredStream;
 use crate::consensus::limits;
 
 tokio::task_local! {

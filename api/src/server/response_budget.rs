@@ -13,7 +13,7 @@ use http::Method;
 use http::header::CONTENT_LENGTH;
 use http_body::Body as _;
 use skep_placement::ids::RecordId;
-use skep_raft::fair_share::{Meter, pause};
+use skep_raft::fair_share::{Meter, MeteredStream, pause};
 
 use crate::budget::Budget;
 use crate::error_code::{ErrorCode, Failure};
@@ -80,9 +80,7 @@ fn charge_pieces(budget: Budget<RecordId>, account: RecordId, meter: Meter, body
             let sent_bytes = piece.as_ref().map_or(0, Bytes::len);
             Some((piece, (pieces, sent_bytes)))
         });
-    let mut pieces = Box::pin(paced);
-    let pieces = stream::poll_fn(move |context| meter.measure(|| pieces.poll_next_unpin(context)));
-    Body::from_stream(pieces.map(move |piece| {
+    Body::from_stream(MeteredStream::new(meter, Box::pin(paced)).map(move |piece| {
         match piece {
             Ok(piece) if piece.len() > limits::RESPONSE_BYTES_FREE => budget
                 .try_take(&account, piece.len())

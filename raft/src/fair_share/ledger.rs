@@ -62,6 +62,9 @@ pub(super) struct AccountShare {
     pub(super) account: RecordId,
     pub(super) requests: AtomicUsize,
     pub(super) threads: Arc<Semaphore>,
+    /// The number of open streamed responses.
+    pub(super) streams: AtomicUsize,
+    pub(super) stream_turns: Semaphore,
     pub(super) peer_calls: PeerCallQueues,
     /// The time at which all work so far will have been paid off.
     paid_at: AtomicU64,
@@ -181,8 +184,7 @@ impl FairShares {
                 .retain(|_, it| Arc::strong_count(it) > 1 || it.paid_at.load(Relaxed) > now);
             table.sweep_at = 2 * table.shares.len();
         }
-        let threads = self.0.processors.max(limits::ACCOUNT_THREADS_MIN);
-        let share = AccountShare::new(account, threads, crowd.cloned());
+        let share = AccountShare::new(account, self.0.processors, crowd.cloned());
         table.shares.insert(account, Arc::clone(&share));
         share
     }
@@ -312,11 +314,13 @@ impl FairShares {
 }
 
 impl AccountShare {
-    fn new(account: RecordId, threads: usize, crowd: Option<Arc<Self>>) -> Arc<Self> {
+    fn new(account: RecordId, processors: usize, crowd: Option<Arc<Self>>) -> Arc<Self> {
         Arc::new(Self {
             account,
             requests: AtomicUsize::new(0),
-            threads: Arc::new(Semaphore::new(threads)),
+            threads: Arc::new(Semaphore::new(processors.max(limits::ACCOUNT_THREADS_MIN))),
+            streams: AtomicUsize::new(0),
+            stream_turns: Semaphore::new(processors),
             peer_calls: PeerCallQueues::default(),
             paid_at: AtomicU64::new(0),
             paused: tokio::sync::Mutex::default(),
