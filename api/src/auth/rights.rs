@@ -9,6 +9,8 @@
 //! the rights that the caller has in each folder. The service attaches the reach to each query and
 //! command, and the datasource's Raft group enforces it.
 
+mod action;
+
 use std::marker::PhantomData;
 use std::sync::Arc;
 
@@ -20,6 +22,11 @@ use skep_placement::ids::RecordId;
 use skep_raft::handle::Metadata;
 use tokio::time::Instant;
 
+pub use self::action::{
+    Action, Administer, ChangeAccount, ChangeJob, ContentAction, PreviewContent, ReadAccount,
+    ReadContent, ReadJob, ReadNamespace, ReadTree, ViewContent, WriteContent, WriteNamespace,
+    WriteTree,
+};
 use crate::auth::authenticator::SignedIn;
 use crate::auth::gate;
 use crate::budget::BudgetPermit;
@@ -27,12 +34,6 @@ use crate::error_code::{AuditRule, ErrorCode, Failure};
 use crate::limits;
 use crate::service::place::Place;
 use crate::service::user_path::UserPath;
-
-/// A kind of action, as a type.
-pub trait Action: Send + Sync + 'static {
-    /// The runtime value of this action.
-    const ACTION: rights::Action;
-}
 
 /// The object of an authorization decision, such as a place or an account.
 pub trait Subject: Send + Sync {
@@ -71,79 +72,6 @@ pub trait Subject: Send + Sync {
         Ok(())
     }
 }
-
-/// Defines an action's type.
-macro_rules! action {
-    ($(#[$meta:meta])* $name:ident) => {
-        $(#[$meta])*
-        #[derive(Clone, Copy, Debug)]
-        pub struct $name;
-
-        impl Action for $name {
-            const ACTION: rights::Action = rights::Action::$name;
-        }
-    };
-}
-
-action!(
-    /// See names, sizes, times and versions.
-    ReadTree
-);
-action!(
-    /// Create, rename, move and delete entries.
-    WriteTree
-);
-action!(
-    /// Download or copy the bytes of files.
-    ReadContent
-);
-action!(
-    /// See thumbnails of files.
-    PreviewContent
-);
-action!(
-    /// View the bytes of files on the page of a link.
-    ViewContent
-);
-action!(
-    /// Write the bytes of files.
-    WriteContent
-);
-action!(
-    /// Administer the cluster: users, workspaces and status.
-    Administer
-);
-action!(
-    /// See an account.
-    ReadAccount
-);
-action!(
-    /// Change an account's tokens and password.
-    ChangeAccount
-);
-action!(
-    /// See a job.
-    ReadJob
-);
-action!(
-    /// Stop a job.
-    ChangeJob
-);
-action!(
-    /// Read the notes in a namespace.
-    ReadNamespace
-);
-action!(
-    /// Write notes in a namespace.
-    WriteNamespace
-);
-
-/// An action that allows reading the bytes of files.
-pub trait ContentAction: Action {}
-
-impl ContentAction for ReadContent {}
-impl ContentAction for PreviewContent {}
-impl ContentAction for ViewContent {}
 
 /// The cluster as a whole.
 #[derive(Clone, Copy, Debug)]

@@ -8,8 +8,8 @@
 //! - After [`Overlay::roll_back`], every read returns what it did at the last [`Overlay::mark`].
 //! - A read returns the last value written to its key, whether encoded or decoded.
 
-use std::cmp::Ordering;
-use std::iter::Peekable;
+mod merge;
+
 use std::ops::{Bound, RangeBounds};
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
@@ -17,13 +17,12 @@ use bytes::Bytes;
 use prost::Message;
 use skep_placement::ids::EntryId;
 
+use self::merge::merged;
 use crate::keys::{Counter, CounterKey, StateKey, SumsKey, TotalsKey};
 use crate::state::cache_misses::CacheMisses;
 use crate::state::decoded::Decoded;
 use crate::state::limits;
-use crate::store::{
-    Changes, Direction, Family, ReadState, Row, Rows, StateError, is_nonempty_range,
-};
+use crate::store::{Changes, Direction, Family, ReadState, Rows, StateError, is_nonempty_range};
 use crate::wire::meta::v1::{FolderSums, GroupTotals};
 
 /// A key's previous pending change: `None` if there was none, `Some(None)` for a deletion.
@@ -271,59 +270,6 @@ impl ReadState for Overlay<'_> {
         });
         decoded.sort_unstable();
         merged(rows, decoded.into_iter().map(|(_, key, value)| (key, Some(value))), direction)
-    }
-}
-
-/// Merges changes into a scan. `base` must be sorted in `direction`, and `changed` in ascending
-/// order.
-fn merged<'a>(
-    base: Rows<'a>,
-    changed: impl DoubleEndedIterator<Item = ChangedRow> + 'a,
-    direction: Direction,
-) -> Rows<'a> {
-    let base = base.peekable();
-    match direction {
-        Direction::Forward => Box::new(MergedRows { base, changed: changed.peekable(), direction }),
-        Direction::Backward => {
-            Box::new(MergedRows { base, changed: changed.rev().peekable(), direction })
-        }
-    }
-}
-
-/// A key and its new value, or `None` for a deletion.
-type ChangedRow = (Bytes, Option<Bytes>);
-
-/// An iterator over the base rows with the changes applied.
-struct MergedRows<'a, C: Iterator<Item = ChangedRow>> {
-    base: Peekable<Rows<'a>>,
-    changed: Peekable<C>,
-    direction: Direction,
-}
-
-impl<C: Iterator<Item = ChangedRow>> Iterator for MergedRows<'_, C> {
-    type Item = Result<Row, StateError>;
-
-    fn next(&mut self) -> Option<Self::Item> {
-        loop {
-            let order = match (self.base.peek(), self.changed.peek()) {
-                (None, None) => return None,
-                (Some(Err(_)), _) | (Some(_), None) => Ordering::Less,
-                (None, Some(_)) => Ordering::Greater,
-                (Some(Ok((base, _))), Some((changed, _))) => match self.direction {
-                    Direction::Forward => base.cmp(changed),
-                    Direction::Backward => changed.cmp(base),
-                },
-            };
-            if order == Ordering::Less {
-                return self.base.next();
-            }
-            if order == Ordering::Equal {
-                self.base.next();
-            }
-            if let Some((key, Some(value))) = self.changed.next() {
-                return Some(Ok((key, value)));
-            }
-        }
     }
 }
 
