@@ -45,6 +45,17 @@ const LOCKED: RejectionCode = RejectionCode::Locked;
 const LOST: RejectionCode = RejectionCode::LockLost;
 
 #[test]
+fn a_listing_of_members_leaves_out_deeper_locks() {
+    let mut group = group();
+    by(ANA).lock(&mut group, "/a/g", 7, EXCLUSIVE).unwrap();
+    by(ANA).lock(&mut group, "/a/b/f", 8, EXCLUSIVE).unwrap();
+    let members = LocksQuery { path: path("/a"), below: true, members_only: true };
+    let answer::What::Locks(page) = group.query(query::What::Locks(members)) else { panic!() };
+    assert_eq!(page.locks.iter().map(|held| held.names.join("/")).collect::<Vec<_>>(), ["a/g"]);
+    assert_eq!(locks(&group, "/a", true).len(), 2);
+}
+
+#[test]
 fn only_the_owner_with_the_token_writes() {
     let mut group = group();
     by(ANA).lock(&mut group, "/a/g", 7, EXCLUSIVE).unwrap();
