@@ -79,3 +79,22 @@ async fn a_cell_ends_if_the_heir_is_free_of_the_policy_of_its_owner() {
     assert!(!may_read().await);
     office.node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_cell_stays_closed_if_the_heir_loses_a_restriction_that_its_owner_had_too() {
+    let office = Office::with(&["common-files/hr/a.txt"]).await;
+    let Office { node, admin, ana, bob, .. } = &office;
+    let (cell, heir) = (office.share(&["common-files/hr"], "r").await, node.person("eva").await);
+    let folder = office.id("common-files/hr").await;
+    for (who, action) in [(ana, "read"), (ana, "write"), (&heir, "read"), (&heir, "write")] {
+        let mut row = acl_row(&who.id, action, COMMON, &folder);
+        row["Action"]["Value"] = "0".into();
+        node.call_as(admin, "PUT", "/a/acl", row).await;
+    }
+    let read = async || office.dav(bob, "GET", &format!("{cell}/a.txt"), "").await.status;
+    assert_eq!(read().await, 404);
+    node.call_as(admin, "POST", "/a/skep/user/ana/hand-over", json!({"Heir": "eva"})).await;
+    node.call_as(admin, "PUT", "/a/acl", acl_row(&heir.id, "read", COMMON, &folder)).await;
+    assert_eq!(read().await, 404);
+    office.node.stop().await;
+}

@@ -2,7 +2,8 @@
 //! owner) without giving their members more rights.
 //!
 //! A cell's members never have more rights than its owner. Invariant: a cell qualifies only if
-//! every restriction on its current owner, even a conditional one, also applies to the heir. In
+//! nothing restricts its current owner, except for security policies that name everybody. It is
+//! not enough that the heir has the same restriction, because the heir may lose it tomorrow. In
 //! case of doubt, the cell does not qualify.
 
 use skep_placement::ids::RecordId;
@@ -11,10 +12,10 @@ use super::gate::{Person, Rules};
 use super::layers::{Evaluation, Layers};
 use super::{Principal, bits, cache};
 use crate::keys::OwnedKind;
-use crate::state::read;
+use crate::state::{people, read};
 use crate::store::StateError;
 use crate::system_view::SystemView;
-use crate::wire::meta::v1::{Layer, UserRecord, WorkspaceRecord, WorkspaceRoot};
+use crate::wire::meta::v1::{Layer, UserRecord, WorkspaceRoot};
 
 /// Returns those cells of `owner` in which no member would gain a right if they belonged to `heir`.
 ///
@@ -26,7 +27,10 @@ pub fn cells_that_keep_their_limits(
     heir: &UserRecord,
 ) -> Result<Vec<RecordId>, StateError> {
     let (rules, mut kept) = (Rules::of(view)?, Vec::new());
-    if rules.restrict_only(&Person::of_user(view, owner)?, &Person::of_user(view, heir)?) {
+    let person = Person::of_user(view, owner)?;
+    let others = [Person::of_user(view, heir)?, person.anybody_of_profile()];
+    // Other owners' grants limit an external user, which the first layer below does not show.
+    if !people::is_internal(owner) || others.iter().any(|it| rules.restrict_only(&person, it)) {
         return Ok(kept);
     }
     let principal = &Principal::User(owner.clone().into());
@@ -41,39 +45,31 @@ pub fn cells_that_keep_their_limits(
     };
     for id in view.owned(read::stored_id(&owner.id, "a user id")?, OwnedKind::Cell)? {
         let Some(cell) = view.workspace(id)? else { continue };
-        let inherited = WorkspaceRecord { owner: heir.id.clone(), ..cell.clone() };
         let mut is_kept = true;
         for root in &cell.roots {
-            let (mut before, mut after) = (Layers::default(), Layers::default());
-            evaluation.add_owner_layers(&mut before, &cell, root)?;
-            evaluation.add_owner_layers(&mut after, &inherited, root)?;
-            is_kept &= has_all_limits(&after, &before) && keeps_policies(view, root, owner, heir)?;
+            let mut layers = Layers::default();
+            // The first layer holds the owner's grants and denials.
+            is_kept &= evaluation.add_owner_layers(&mut layers, &cell, root)?
+                && layers.reach.layers.first().is_some_and(is_open)
+                && !has_policy(view, root, owner)?;
         }
         kept.extend(is_kept.then_some(id));
     }
     Ok(kept)
 }
 
-/// Returns false if a policy limits a grant of `owner` in a root's parent workspace, and `heir` has
-/// other grants there. The layers cannot show this, because they assume that every policy allows.
-fn keeps_policies(
+/// Returns true if a policy limits a grant of `owner` in a root's parent workspace. The layers
+/// cannot show this, because they assume that every policy allows.
+fn has_policy(
     view: &SystemView,
     root: &WorkspaceRoot,
     owner: &UserRecord,
-    heir: &UserRecord,
 ) -> Result<bool, StateError> {
-    let Ok(parent) = RecordId::try_from(root.from_workspace.as_ref()) else { return Ok(true) };
-    let Some(parent) = view.shared_workspace(parent)? else { return Ok(true) };
-    let of_owner = cache::grants(view, owner, &parent)?;
-    Ok(of_owner.iter().all(|grant| grant.policy_group.is_empty())
-        || of_owner == cache::grants(view, heir, &parent)?)
+    let parent = read::stored_id(&root.from_workspace, "a workspace id")?;
+    let Some(parent) = view.shared_workspace(parent)? else { return Ok(false) };
+    Ok(cache::grants(view, owner, &parent)?.iter().any(|grant| !grant.policy_group.is_empty()))
 }
 
-fn has_all_limits(after: &Layers, before: &Layers) -> bool {
-    let is_open = |layer: &Layer| {
-        layer.rights == bits::ALL && layer.at.iter().all(|row| row.rights == bits::ALL)
-    };
-    before.reach.layers.iter().all(|layer| is_open(layer) || after.reach.layers.contains(layer))
-        && before.reach.entry_rules.iter().all(|rule| after.reach.entry_rules.contains(rule))
-        && before.conditions.iter().all(|condition| after.conditions.contains(condition))
+fn is_open(layer: &Layer) -> bool {
+    layer.rights == bits::ALL && layer.at.iter().all(|row| row.rights == bits::ALL)
 }
