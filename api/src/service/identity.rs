@@ -57,6 +57,22 @@ pub struct UserChange {
 }
 
 impl UserChange {
+    /// Refuses to replace the heir of a disabled user. The earlier hand-over may have moved the
+    /// files, or may still be running, and the new one would then report success without them.
+    fn check_heir(&self, view: &SystemView, was: &UserRecord) -> Result<(), Failure> {
+        let is_other = self.heir.is_some_and(|heir| was.heir != heir.0.as_slice());
+        if !is_other || !was.disabled || was.heir.is_empty() {
+            return Ok(());
+        }
+        let earlier = view.user(record_id(&was.heir))?;
+        let earlier = earlier.map_or_else(|| "a user who has left".to_owned(), |heir| heir.login);
+        let why = format!(
+            "an earlier hand-over may have given the files to {earlier}. Repeat it with that heir, \
+             or enable the account again to hand over only what is left"
+        );
+        Err(Failure::new(ErrorCode::Conflict, why))
+    }
+
     /// Applies the update to a record.
     fn of(&self, was: UserRecord) -> UserRecord {
         UserRecord {
@@ -148,8 +164,8 @@ impl Service {
     /// Updates a user without overwriting concurrent updates.
     ///
     /// # Errors
-    /// [`ErrorCode::NotFound`]; [`ErrorCode::Conflict`] if conflicts persist until the deadline;
-    /// [`ErrorCode::Unknown`].
+    /// [`ErrorCode::NotFound`]; [`ErrorCode::Conflict`] if conflicts persist until the deadline, or
+    /// if the user already has another heir; [`ErrorCode::Unknown`].
     pub async fn change_user(
         &self,
         proof: Authorized<Administer, Cluster>,
@@ -160,6 +176,7 @@ impl Service {
         loop {
             let view = self.metadata().system(context.deadline()).await?;
             let was = by_login(&view, login)?;
+            change.check_heir(&view, &was)?;
             let put = PutUser { changed_at_was: was.changed_at, user: Some(change.of(was)) };
             let done =
                 self.propose_identity(&proof, identity_command::What::PutUser(put), context).await;

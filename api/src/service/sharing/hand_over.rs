@@ -3,6 +3,10 @@
 //! The user is disabled first, so they cannot create further files or shares. Every later step
 //! looks up what remains to be done, so an interrupted hand-over is finished by sending the same
 //! request again.
+//!
+//! Invariant: the heir is recorded by the command that disables the user, and cannot change until
+//! the user is enabled again. Only requests for that heir move files, so a request that finds none
+//! left knows where they went.
 
 use bytes::Bytes;
 use skep_metadata::keys::OwnedKind;
@@ -12,7 +16,7 @@ use skep_metadata::state::rights;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     Command, CreateFolder, EntryPath, HandOver, HeirHome, LocateQuery, MoveEntry, Query, StatQuery,
-    TreeCommand, UserRecord, WorkspaceCommand, WorkspaceRoot, answer, command, query, tree_command,
+    TreeCommand, WorkspaceCommand, WorkspaceRoot, answer, command, query, tree_command,
     workspace_command,
 };
 use skep_placement::ids::{DatasourceId, GroupId};
@@ -51,9 +55,6 @@ pub(crate) async fn run(
     if heir.iter().any(|heir| heir.id == user.id || heir.disabled || !is_internal(heir)) {
         return Err(bad(NO_HEIR));
     }
-    if let Some(heir) = &heir {
-        check_same_heir(caller, &user, heir).await?;
-    }
     // Drop the idempotency key. With it, later commands would be mistaken for retries of the first
     // one and never applied.
     let (service, context) = (caller.service(), caller.context().aside().once());
@@ -81,7 +82,7 @@ pub(crate) async fn run(
                 step.homes.push(HeirHome {
                     workspace: workspace.id.clone(),
                     datasource: root.datasource,
-                    from_root: move_home(caller, root, &user, &heir.id).await?,
+                    from_root: move_home(caller, root, &user.login, &step).await?,
                 });
             }
         }
@@ -89,31 +90,6 @@ pub(crate) async fn run(
     }
     while propose_step(caller, step.clone()).await? > 0 {}
     Ok(())
-}
-
-/// Refuses another heir if an earlier hand-over may have moved files, because this one would not
-/// find them. The home folders move in a fixed order, so none has moved while the first is there.
-async fn check_same_heir(
-    caller: &Caller,
-    user: &UserRecord,
-    heir: &UserRecord,
-) -> Result<(), Failure> {
-    if !user.disabled || user.heir.is_empty() || user.heir == heir.id {
-        return Ok(());
-    }
-    let workspaces = caller.view().admin_workspaces()?;
-    let mut roots = workspaces.iter().flat_map(|workspace| &workspace.roots);
-    let Some(homes) = roots.find(|root| root.folder_per_user) else { return Ok(()) };
-    if home_of(caller, homes, &user.id).await?.is_some() {
-        return Ok(());
-    }
-    let earlier = caller.view().user(record_id(&user.heir))?;
-    let earlier = earlier.map_or_else(|| "a user who has left".to_owned(), |heir| heir.login);
-    let why = format!(
-        "an earlier hand-over may have given the files to {earlier}. Repeat it with that heir, or \
-         enable the account again to hand over only what is left"
-    );
-    Err(Failure::new(ErrorCode::Conflict, why))
 }
 
 /// Returns the id of a user's home folder below `homes`, or `None` if there is none.
@@ -228,24 +204,24 @@ fn home_path(homes: &WorkspaceRoot, user: &[u8]) -> EntryPath {
 async fn move_home(
     caller: &Caller,
     root: &WorkspaceRoot,
-    user: &UserRecord,
-    heir: &[u8],
+    login: &str,
+    step: &HandOver,
 ) -> Result<Bytes, Failure> {
     let path_of = |user: &[u8]| Some(home_path(root, user));
     let create = CreateFolder {
-        path: path_of(heir),
+        path: path_of(&step.heir),
         entry: id_bytes(caller.service().draw_id()),
         existing_ok: true,
         ..CreateFolder::default()
     };
-    let home = change_tree(caller, root, heir, tree_command::What::CreateFolder(create)).await?;
-    let stem = format!("Files of {:.50}", user.login);
+    let home = change_tree(caller, root, step, tree_command::What::CreateFolder(create)).await?;
+    let stem = format!("Files of {login:.50}");
     for number in 1..=limits::NUMBERED_FOLDERS {
         let name = if number == 1 { stem.clone() } else { format!("{stem} ({number})") };
         let to = Some(EntryPath { base: home.clone(), names: vec![name] });
         let moving =
-            MoveEntry { from: path_of(&user.id), to, keeps_past: true, ..MoveEntry::default() };
-        match change_tree(caller, root, heir, tree_command::What::MoveEntry(moving)).await {
+            MoveEntry { from: path_of(&step.user), to, keeps_past: true, ..MoveEntry::default() };
+        match change_tree(caller, root, step, tree_command::What::MoveEntry(moving)).await {
             Err(failure) if failure.code == ErrorCode::AlreadyExists => {}
             Err(failure) if failure.code != ErrorCode::NotFound => return Err(failure),
             Ok(_) | Err(_) => return Ok(home),
@@ -263,7 +239,7 @@ async fn move_home(
 async fn change_tree(
     caller: &Caller,
     root: &WorkspaceRoot,
-    heir: &[u8],
+    step: &HandOver,
     what: tree_command::What,
 ) -> Result<Bytes, Failure> {
     let what = command::What::Tree(TreeCommand { what: Some(what) });
@@ -272,7 +248,12 @@ async fn change_tree(
     let has_heir = |view: &SystemView, command: &mut Command| {
         // An operator's commands would otherwise be exempt from the revision.
         command.rights_revision = view.rights_revision()?;
-        match view.user(record_id(heir))? {
+        if !view.user(record_id(&step.user))?.is_some_and(|it| it.disabled && it.heir == step.heir)
+        {
+            let why = "the user has meanwhile been enabled, deleted or given another heir";
+            return Err(Failure::new(ErrorCode::Conflict, why));
+        }
+        match view.user(record_id(&step.heir))? {
             Some(heir) if !heir.disabled => Ok(()),
             Some(_) | None => Err(bad(NO_HEIR)),
         }

@@ -195,8 +195,9 @@ async fn files_reach_a_remaining_heir_if_the_first_one_leaves_at_the_same_time()
         let (of_first, of_second) = tokio::join!(late, delete(&second, "bob"));
         assert_eq!(of_second, 200);
         if of_first != 200 {
-            // It is refused if the files have already moved on with those of the first heir.
-            assert!(matches!(delete(&first, "bob").await.as_u16(), 200 | 409));
+            let enable = json!({"Attributes": {"locks": "[]"}});
+            office.administer("PUT", &format!("/a/user/{first}"), enable).await;
+            assert_eq!(delete(&first, "bob").await, 200);
         }
         let mut found = 0;
         for above in [String::new(), format!("Files%20of%20{second}/")] {
@@ -217,5 +218,21 @@ async fn another_heir_is_refused_once_the_files_have_moved() {
     assert!(refused.status == 409 && refused.text().contains("to bob"), "{}", refused.text());
     office.administer("PUT", "/a/user/ana", json!({"Attributes": {"locks": "[]"}})).await;
     office.administer("DELETE", "/a/user/ana?heir=eva", Value::Null).await;
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn of_two_simultaneous_hand_overs_only_the_one_that_moves_the_files_succeeds() {
+    let office = Office::open().await;
+    let (admin, eva) = (office.node.admin().await, office.node.person("eva").await);
+    let hand_over = async |heir: &str| {
+        let path = "/a/skep/user/ana/hand-over";
+        office.node.status_as(&admin, "POST", path, json!({"Heir": heir})).await
+    };
+    let (to_bob, to_eva) = tokio::join!(hand_over("bob"), hand_over("eva"));
+    assert!(matches!((to_bob, to_eva), (200, 409) | (409, 200)), "{to_bob} {to_eva}");
+    let heir = if to_bob == 200 { &office.bob } else { &eva };
+    let plan = "/dav/personal-files/Files%20of%20ana/plans/plan.txt";
+    assert_eq!(office.send(heir, "GET", plan).await.status, 200);
     office.close().await;
 }
