@@ -11,9 +11,11 @@ use skep_raft::fair_share;
 use crate::error_code::{ErrorCode, Failure};
 
 /// Names the account of the current request, unless it has too many requests in flight.
-pub(crate) fn admit(account: RecordId) -> Result<(), Failure> {
+pub(crate) async fn admit(account: RecordId) -> Result<(), Failure> {
     fair_share::admit(account)
-        .map_err(|refusal| Failure::new(ErrorCode::TooBusy, refusal.to_string()))
+        .map_err(|refusal| Failure::new(ErrorCode::TooBusy, refusal.to_string()))?;
+    fair_share::wait_for_turn().await;
+    Ok(())
 }
 
 /// Returns the account's id. Operators and the cluster's own work share the default id.

@@ -392,7 +392,7 @@ impl App {
         }
         if !who.is_operator() {
             let account = view.account_of(who.identity())?;
-            account::admit(account)?;
+            account::admit(account).await?;
             fair_share::pause().await;
             // Anybody can visit a link, so a visitor's connection keeps a stranger's limits. Only
             // its time is charged to the link.

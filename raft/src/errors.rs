@@ -124,6 +124,9 @@ pub enum QueryError {
     /// There is no such group.
     #[error("there is no group {0}")]
     NoSuchGroup(GroupId),
+    /// The query was stopped at its limit of memory. Every replica would stop it too.
+    #[error("the query needs too much memory; ask for less at once")]
+    TooLarge,
 }
 
 /// The end of the error text with which the calls of a removed node are refused.

@@ -4,15 +4,15 @@
 //! and its work on blocking threads, and charges them to one account. No route declares a cost, so
 //! a new route cannot forget to. An account that has used more than its share is slowed down in
 //! [`pause`], which is called on every read of the metadata. The meters of requests and sockets
-//! also count their memory (`held_memory.rs`).
+//! also count their memory (`held_memory.rs`), and make them take turns (`turns.rs`).
 //!
 //! Invariants:
 //! - A pause never fails a request. It ends early enough for the request to meet its deadline.
 //! - A poll cannot be interrupted, so one that reads too much of the system group fails instead.
 //!   Users decide how many cells, members and links there are, and thus how long any loop over them
 //!   runs.
-//! - A request never pauses while it holds a sequence number of a Raft client session. All accounts
-//!   share the session, so their commands would have to wait too.
+//! - A request never pauses or waits for a turn while it holds a sequence number of a Raft client
+//!   session. All accounts share the session, so their commands would have to wait too.
 //! - A request waits for a pause or a thread in a task of its own. Its future may stay unpolled for
 //!   any time, such as for a stalled client, and must not block its account's queue meanwhile.
 //!
@@ -25,15 +25,15 @@ mod connection_meter;
 mod held_memory;
 mod ledger;
 mod peer_calls;
-mod stream_turns;
 #[cfg(test)]
 mod tests;
+mod turns;
 
 use std::cell::Cell;
 use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
 use std::sync::{Arc, OnceLock};
 use std::task::Poll;
 use std::time::Duration;
@@ -51,7 +51,8 @@ pub use self::held_memory::OutOfMemory;
 use self::ledger::{AccountShare, WorkKind};
 pub use self::ledger::{FairShares, StrangerWork};
 pub use self::peer_calls::PeerCall;
-pub use self::stream_turns::MeteredStream;
+pub(crate) use self::turns::Urgency;
+pub use self::turns::{MeteredStream, wait_for_turn};
 use crate::consensus::limits;
 
 tokio::task_local! {
@@ -81,6 +82,8 @@ struct MeterState {
     uncharged_nanos: AtomicU64,
     is_in_flight: AtomicBool,
     may_read_freely: AtomicBool,
+    /// The number of live [`Urgency`] values.
+    urgencies: AtomicUsize,
 }
 
 /// The account already has [`limits::ACCOUNT_REQUESTS_MAX`] requests in flight on this node.
@@ -121,6 +124,7 @@ impl Meter {
             uncharged_nanos: AtomicU64::new(0),
             is_in_flight: AtomicBool::new(false),
             may_read_freely: AtomicBool::new(false),
+            urgencies: AtomicUsize::new(0),
         }))
     }
 
@@ -164,18 +168,22 @@ impl Meter {
         poll_fn(|context| self.measure(|| work.as_mut().poll(context))).await
     }
 
-    /// Like [`Meter::run`], but stops polling the future if the node needs its memory.
+    /// Like [`Meter::run`], but takes turns with the account's other requests, and stops polling
+    /// the future if the node needs its memory.
     ///
     /// # Errors
     /// The caller must drop the future. The work may have been done in part or in full.
     pub async fn run_while_it_fits<F: Future>(&self, work: F) -> Result<F::Output, OutOfMemory> {
-        let mut work = pin!(work);
-        poll_fn(|context| match (self.measure(|| work.as_mut().poll(context)), &self.0.holding) {
-            (Poll::Ready(output), _) => Poll::Ready(Ok(output)),
-            (Poll::Pending, Some(holding)) => {
-                holding.check(context.waker()).map(|()| Poll::Pending)?
+        let (mut work, mut turn) = (pin!(work), None);
+        poll_fn(|context| {
+            let polled = self.poll_in_turn(&mut turn, context, |it| work.as_mut().poll(it));
+            match (polled, &self.0.holding) {
+                (Poll::Ready(output), _) => Poll::Ready(Ok(output)),
+                (Poll::Pending, Some(holding)) => {
+                    holding.check(context.waker()).map(|()| Poll::Pending)?
+                }
+                (Poll::Pending, None) => Poll::Pending,
             }
-            (Poll::Pending, None) => Poll::Pending,
         })
         .await
     }
@@ -193,6 +201,7 @@ impl Meter {
         METERED_NANOS.set(metered + length);
         match share.get() {
             Some(share) => {
+                share.turns.note_poll(length);
                 let earlier = uncharged_nanos.swap(0, Relaxed);
                 shares.charge(share, started.saturating_sub(earlier), WorkKind::Poll);
             }

@@ -23,6 +23,7 @@ impl From<QueryError> for Failure {
                 format!("the metadata cannot be read now: {why}; try again"),
             )
             .retry_after(retry_after),
+            QueryError::TooLarge => Self::new(ErrorCode::TooLarge, error.to_string()),
             QueryError::NoSuchGroup(group) => Self::new(
                 ErrorCode::NotFound,
                 format!("there is no datasource with the number {group}"),

@@ -116,7 +116,7 @@ impl Visit {
                 Ok::<_, Failure>(link)
             });
             link = if known.is_some() {
-                account::admit(payer)?;
+                account::admit(payer).await?;
                 opening.await?
             } else {
                 Meter::of_account(service.metadata().shares(), payer).run(opening).await?

@@ -32,11 +32,12 @@ pub const POLL_READS_MAX: usize = 500_000;
 /// than this allows one thread per processor.
 pub const ACCOUNT_THREADS_MIN: usize = 4;
 
-/// The number of streamed responses that one account may have open before they must take turns.
-pub const ACCOUNT_STREAMS_FREE: usize = 4;
+/// An account's requests and streams take turns if the processors would need longer than this to
+/// poll each of them once.
+pub const ACCOUNT_ROUND_MAX: Duration = Duration::from_millis(25);
 
-/// The time after which a streamed response loses a turn that it has not used.
-pub const ACCOUNT_STREAM_TURN_MAX: Duration = Duration::from_secs(1);
+/// The time after which a request or stream loses a turn that it has not used.
+pub const ACCOUNT_TURN_MAX: Duration = Duration::from_secs(1);
 
 /// The share of the processors, in eighths, that an account may use while no other is active.
 pub const ACCOUNT_EIGHTHS_ALONE: u64 = 7;

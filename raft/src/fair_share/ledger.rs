@@ -21,6 +21,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::held_memory::HeldMemory;
 use super::peer_calls::PeerCallQueues;
+use super::turns::TurnQueue;
 use crate::consensus::limits;
 
 /// The first place in a queue of paused tasks.
@@ -62,9 +63,7 @@ pub(super) struct AccountShare {
     pub(super) account: RecordId,
     pub(super) requests: AtomicUsize,
     pub(super) threads: Arc<Semaphore>,
-    /// The number of open streamed responses.
-    pub(super) streams: AtomicUsize,
-    pub(super) stream_turns: Semaphore,
+    pub(super) turns: TurnQueue,
     pub(super) peer_calls: PeerCallQueues,
     /// The time at which all work so far will have been paid off.
     paid_at: AtomicU64,
@@ -319,8 +318,7 @@ impl AccountShare {
             account,
             requests: AtomicUsize::new(0),
             threads: Arc::new(Semaphore::new(processors.max(limits::ACCOUNT_THREADS_MIN))),
-            streams: AtomicUsize::new(0),
-            stream_turns: Semaphore::new(processors),
+            turns: TurnQueue::new(processors),
             peer_calls: PeerCallQueues::default(),
             paid_at: AtomicU64::new(0),
             paused: tokio::sync::Mutex::default(),

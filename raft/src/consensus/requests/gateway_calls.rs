@@ -219,6 +219,7 @@ impl MetadataCalls for MetadataService {
             Ok(answer) => QueryReply { answer: answer.encode_to_vec().into(), ..reply(Status::Ok) },
             Err(QueryError::Unavailable { .. }) => reply(Status::Unavailable),
             Err(QueryError::NoSuchGroup(_)) => reply(Status::NoReplica),
+            Err(QueryError::TooLarge) => reply(Status::TooLarge),
         };
         Ok(Response::new(reply))
     }

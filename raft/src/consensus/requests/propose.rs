@@ -21,6 +21,7 @@ use crate::consensus::replica::batcher::NoOutcome;
 use crate::consensus::replica::leader_of;
 use crate::consensus::transport::codec::optional_node;
 use crate::errors::{ProposeError, QueryError};
+use crate::fair_share::{Urgency, wait_for_turn};
 use crate::metrics as names;
 use crate::wire::raft::v1::Status;
 
@@ -87,6 +88,7 @@ impl Context {
             Err(QueryError::Unavailable { why, retry_after }) => {
                 return Err(ProposeError::Unavailable { why, retry_after });
             }
+            Err(QueryError::TooLarge) => return Err(ProposeError::TooBusy),
         }
         // An account's command is turned away without effect if the account has had its share of a
         // queue or a log entry. It is then proposed again, under a new number.
@@ -99,6 +101,8 @@ impl Context {
             // Repeated attempts must not use up the session's numbers, which all accounts share.
             if pause == limits::RETRY_PAUSE || self.sessions.has_spare_numbers(group) {
                 result = self.propose_with_new_number(group, proposal, deadline).await;
+                // The outcomes of a whole batch arrive at once, and none of them needed a turn.
+                wait_for_turn().await;
             }
             let next = Instant::now() + pause;
             let is_deferred = is_of_account && matches!(result, Err(ProposeError::TooBusy));
@@ -115,6 +119,7 @@ impl Context {
         proposal: &mut Proposal,
         deadline: Instant,
     ) -> Result<Outcome, ProposeError> {
+        let _urgency = Urgency::begin();
         let ticket =
             self.sessions.allocate(group, || Box::pin(self.open_session(group, deadline))).await?;
         (proposal.session, proposal.number) = (ticket.id, ticket.number);

@@ -4,6 +4,7 @@
 //! If this node has no replica, the query is sent to a node that has one. A timeout is an error,
 //! and never falls back to stale data.
 
+use std::fmt::Display;
 use std::sync::{Arc, PoisonError};
 
 use futures_util::StreamExt;
@@ -141,8 +142,8 @@ impl Context {
             }
             if !holders.is_empty() {
                 match Box::pin(self.query_in_turn(holders, group, &query, deadline)).await {
-                    Ok(answer) => return Ok(answer),
-                    Err(failed) => why = failed,
+                    Err(QueryError::Unavailable { why: failed, .. }) => why = failed,
+                    answered => return answered,
                 }
             }
             tokio::time::sleep_until((Instant::now() + limits::RETRY_PAUSE).min(deadline)).await;
@@ -183,7 +184,7 @@ impl Context {
         };
         let mut found = answered.map_err(|error| {
             if error == StateError::TooManyReads {
-                return QueryError::unavailable("the query needs too much memory; ask for less");
+                return QueryError::TooLarge;
             }
             replica.alarm.raise(Severity::Unreadable, &error);
             QueryError::unavailable(error.to_string())
@@ -208,17 +209,19 @@ impl Context {
         group: GroupId,
         query: &Arc<Query>,
         deadline: Instant,
-    ) -> Result<Answer, String> {
+    ) -> Result<Answer, QueryError> {
         let call =
             if is_cheap_query(query) { PeerCall::Lookup(group) } else { PeerCall::Scan(group) };
         let (context, query, mut task) = (Arc::clone(self), Arc::clone(query), JoinSet::new());
         task.spawn(fair_share::inherit(async move {
-            let _turn = tokio::time::timeout_at(deadline, call.turn())
-                .await
-                .map_err(|_elapsed| "the account's earlier queries are still running")?;
+            let _turn =
+                tokio::time::timeout_at(deadline, call.turn()).await.map_err(|_elapsed| {
+                    QueryError::unavailable("the account's earlier queries are running")
+                })?;
             context.query_any(nodes, group, &query, deadline).await
         }));
-        task.join_next().await.and_then(Result::ok).ok_or("the query was interrupted")?
+        let answered = task.join_next().await.and_then(Result::ok);
+        answered.ok_or_else(|| QueryError::unavailable("the query was interrupted"))?
     }
 
     /// Asks the nodes in turn, beginning with the one that answered last, and returns the first
@@ -230,7 +233,7 @@ impl Context {
         group: GroupId,
         query: &Query,
         deadline: Instant,
-    ) -> Result<Answer, String> {
+    ) -> Result<Answer, QueryError> {
         let answered_by = || self.answered_by.lock().unwrap_or_else(PoisonError::into_inner);
         let last = answered_by().get(&group).copied();
         nodes.sort_by_key(|node| Some(*node) != last);
@@ -246,8 +249,9 @@ impl Context {
                     answered_by().insert(group, node);
                     return Ok(answer);
                 }
-                Ok(Some((_, Err(failed)))) => why = failed,
-                Ok(None) => return Err(why),
+                Ok(Some((_, Err(QueryError::Unavailable { why: failed, .. })))) => why = failed,
+                Ok(Some((_, Err(lasting)))) => return Err(lasting),
+                Ok(None) => return Err(QueryError::unavailable(why)),
                 Err(_elapsed) => {}
             }
         }
@@ -259,8 +263,9 @@ impl Context {
         group: GroupId,
         query: Query,
         deadline: Instant,
-    ) -> Result<Answer, String> {
-        let channel = self.peers.channel_for_clients(node).map_err(|error| error.to_string())?;
+    ) -> Result<Answer, QueryError> {
+        let failed = |why: &dyn Display| QueryError::unavailable(format!("node {node}: {why}"));
+        let channel = self.peers.channel_for_clients(node).map_err(|error| failed(&error))?;
         let left = deadline.saturating_duration_since(Instant::now());
         let request = QueryRequest {
             envelope: Some(self.envelope(group, RaftId(0), RaftId(0))),
@@ -276,16 +281,15 @@ impl Context {
             MetadataClient::new(channel).max_decoding_message_size(limits::MESSAGE_BYTES_MAX);
         let reply = match tokio::time::timeout_at(deadline, client.query(request)).await {
             Ok(Ok(reply)) => reply.into_inner(),
-            Ok(Err(status)) => return Err(format!("node {node}: {}", status.message())),
-            Err(_elapsed) => return Err(format!("node {node} did not answer in time")),
+            Ok(Err(status)) => return Err(failed(&status.message())),
+            Err(_elapsed) => return Err(failed(&"no answer in time")),
         };
         match reply.status() {
             // Decoding from a slice copies each field. Otherwise an id that somebody keeps, such as
             // in a cache, would keep the whole reply alive.
-            Status::Ok => {
-                Answer::decode(&reply.answer[..]).map_err(|error| format!("node {node}: {error}"))
-            }
-            status => Err(format!("node {node}: {}", status.as_str_name())),
+            Status::Ok => Answer::decode(&reply.answer[..]).map_err(|error| failed(&error)),
+            Status::TooLarge => Err(QueryError::TooLarge),
+            status => Err(failed(&status.as_str_name())),
         }
     }
 }
