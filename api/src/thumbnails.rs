@@ -126,6 +126,7 @@ impl Thumbnails {
             return Err(Failure::new(ErrorCode::Conflict, why));
         }
         let queued = worker.enqueue();
+        let _urgency = skep_raft::fair_share::Urgency::begin();
         let _turn = self.converters.wait(RecordId(job.requester)).await;
         if let Some(made_meanwhile) = self.made.get(&job.key) {
             return Ok(made_meanwhile);

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, Weak};
 
+use skep_raft::fair_share::Urgency;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// The slots, and a queue for each holder who is waiting.
@@ -20,6 +21,8 @@ pub(crate) struct Turns<K> {
 pub(crate) struct Turn {
     _slot: OwnedSemaphorePermit,
     _head_of_queue: OwnedSemaphorePermit,
+    /// Others wait for the slot, so its user must not wait behind its account's other requests.
+    _urgency: Urgency,
 }
 
 impl<K: Ord> Turns<K> {
@@ -30,8 +33,9 @@ impl<K: Ord> Turns<K> {
     /// Waits for the holder's turn. The caller must set a timeout.
     pub(crate) async fn wait(&self, holder: K) -> Turn {
         let head = self.queue_of(holder).acquire_owned().await.expect("it is never closed");
+        let urgency = Urgency::begin();
         let slot = Arc::clone(&self.slots).acquire_owned().await.expect("it is never closed");
-        Turn { _slot: slot, _head_of_queue: head }
+        Turn { _slot: slot, _head_of_queue: head, _urgency: urgency }
     }
 
     fn queue_of(&self, holder: K) -> Arc<Semaphore> {

@@ -51,8 +51,7 @@ pub use self::held_memory::OutOfMemory;
 use self::ledger::{AccountShare, WorkKind};
 pub use self::ledger::{FairShares, StrangerWork};
 pub use self::peer_calls::PeerCall;
-pub(crate) use self::turns::Urgency;
-pub use self::turns::{MeteredStream, wait_for_turn};
+pub use self::turns::{MeteredStream, Urgency, wait_for_turn};
 use crate::consensus::limits;
 
 tokio::task_local! {

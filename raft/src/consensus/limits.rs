@@ -36,6 +36,9 @@ pub const ACCOUNT_THREADS_MIN: usize = 4;
 /// poll each of them once.
 pub const ACCOUNT_ROUND_MAX: Duration = Duration::from_millis(25);
 
+/// If an account's polls are longer than this on average, its requests yield once they are counted.
+pub const ACCOUNT_POLL_LONG: Duration = Duration::from_micros(200);
+
 /// The time after which a request or stream loses a turn that it has not used.
 pub const ACCOUNT_TURN_MAX: Duration = Duration::from_secs(1);
 

@@ -46,22 +46,30 @@ impl TurnQueue {
         let mean = self.poll_nanos_mean.load(Relaxed);
         self.poll_nanos_mean.store(mean - mean / MEAN_POLLS + nanos / MEAN_POLLS, Relaxed);
     }
+
+    fn poll_mean(&self) -> Duration {
+        Duration::from_nanos(self.poll_nanos_mean.load(Relaxed))
+    }
 }
 
 /// Returns true if the account's tasks would delay others noticeably if all of them were runnable.
 fn is_crowded(share: &AccountShare) -> bool {
     let queue = &share.turns;
     let tasks = share.requests.load(Relaxed) + queue.streams.load(Relaxed);
-    let others = (tasks.saturating_sub(1) / queue.processors.max(1)) as u64;
-    let round = Duration::from_nanos(queue.poll_nanos_mean.load(Relaxed).saturating_mul(others));
-    round > limits::ACCOUNT_ROUND_MAX
+    let others = u32::try_from(tasks.saturating_sub(1) / queue.processors.max(1));
+    queue.poll_mean().saturating_mul(others.unwrap_or(u32::MAX)) > limits::ACCOUNT_ROUND_MAX
 }
 
-/// Ends the current poll if the request must take turns. Call this in a poll that may have begun
-/// without a turn, such as after [`super::admit`].
+/// Ends the current poll if the request may have to take turns. Call this in a poll that may have
+/// begun without a turn, such as after [`super::admit`].
+///
+/// Requests that ended in their first poll would never be in flight together, however many of them
+/// are runnable. So this also yields if the account's polls are long, which gets them counted.
 pub async fn wait_for_turn() {
-    if METER.try_with(|Meter(meter)| meter.share.get().is_some_and(|it| is_crowded(it))) == Ok(true)
-    {
+    let is_heavy = |share: &Arc<AccountShare>| {
+        share.turns.poll_mean() > limits::ACCOUNT_POLL_LONG || is_crowded(share)
+    };
+    if METER.try_with(|Meter(meter)| meter.share.get().is_some_and(is_heavy)) == Ok(true) {
         yield_now().await;
     }
 }
@@ -69,10 +77,12 @@ pub async fn wait_for_turn() {
 /// Exempts the current request from turns until it is dropped. Hold it together with anything that
 /// other accounts may wait for.
 #[derive(Debug)]
-pub(crate) struct Urgency(Option<Meter>);
+pub struct Urgency(Option<Meter>);
 
 impl Urgency {
-    pub(crate) fn begin() -> Self {
+    /// Begins the exemption. Outside of a request, it has no effect.
+    #[must_use]
+    pub fn begin() -> Self {
         let meter = METER.try_with(Meter::clone).ok();
         if let Some(Meter(meter)) = &meter {
             meter.urgencies.fetch_add(1, Relaxed);
@@ -223,7 +233,7 @@ mod tests {
             let (meter, steps) = (Meter::new(&shares), Arc::clone(&steps));
             let request = async move {
                 admit(EVE).unwrap();
-                yield_now().await;
+                wait_for_turn().await;
                 work(&steps);
             };
             tokio::spawn(async move { meter.run_while_it_fits(request).await.unwrap() })
