@@ -5,7 +5,7 @@
 //! are sent through `proposal` and its queries through `queries`. Both attach the proof's *reach*:
 //! the rights that the caller has in each folder.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 
@@ -110,8 +110,9 @@ impl std::fmt::Debug for ServiceParts {
 #[derive(Clone, Debug)]
 pub struct Service {
     parts: Arc<ServiceParts>,
-    /// The home folders that are known to exist, as (user, workspace) pairs.
-    homes: Arc<Mutex<BTreeSet<(RecordId, RecordId)>>>,
+    /// The home folders that are known to exist, by user and workspace. Each is valid for one
+    /// revision of its user, because a hand-over moves the folder away.
+    homes: Arc<Mutex<BTreeMap<(RecordId, RecordId), u64>>>,
     page_hints: Arc<page_hints::PageHints>,
     creations: Arc<RateLimit<RecordId>>,
     sign_ins: Arc<RateLimit<(RecordId, IpAddr)>>,

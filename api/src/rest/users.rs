@@ -37,11 +37,9 @@ pub(crate) async fn delete(
         }
         return Ok(answer(DoneResponse { success: true, message: format!("{login} was deleted") }));
     }
-    super::sharing::hand_over::before_deletion(&caller, &login, &uri).await?;
-    caller
-        .service()
-        .delete_user(caller.administer()?, caller.view(), &login, &caller.context().continued())
-        .await?;
+    let revision = super::sharing::hand_over::before_deletion(&caller, &login, &uri).await?;
+    let (proof, context) = (caller.administer()?, caller.context().continued());
+    caller.service().delete_user(proof, caller.view(), &login, revision, &context).await?;
     Ok(answer(DoneResponse {
         success: true,
         message: format!("{login} was deleted; the user's files are kept"),

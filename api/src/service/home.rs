@@ -53,8 +53,11 @@ impl Service {
         proof: &mut Authorized<A, Place>,
         context: &RequestContext,
     ) -> Result<(), Failure> {
+        let revision = proof.who().identity().revision;
         match proof.subject().home() {
-            Some(home) if !self.home_is_known(home) => self.create_home(proof, context).await,
+            Some(home) if !self.home_is_known(home, revision) => {
+                self.create_home(proof, context).await
+            }
             _ => Ok(()),
         }
     }
@@ -107,21 +110,21 @@ impl Service {
         // Without the box, this large future would enlarge that of every read.
         Box::pin(self.propose_jointly(proof, what, &context.aside(), &unrestricted)).await?;
         if let Some(home) = proof.subject().home() {
-            self.remember_home(home);
+            self.remember_home(home, proof.who().identity().revision);
         }
         Ok(())
     }
 
-    fn home_is_known(&self, home: (RecordId, RecordId)) -> bool {
-        self.homes.lock().expect("no holder of this lock panics").contains(&home)
+    fn home_is_known(&self, home: (RecordId, RecordId), revision: u64) -> bool {
+        self.homes.lock().expect("no holder of this lock panics").get(&home) == Some(&revision)
     }
 
-    fn remember_home(&self, home: (RecordId, RecordId)) {
+    fn remember_home(&self, home: (RecordId, RecordId), revision: u64) {
         let mut homes = self.homes.lock().expect("no holder of this lock panics");
         if homes.len() >= limits::HOMES_REMEMBERED {
             homes.pop_first();
         }
-        homes.insert(home);
+        homes.insert(home, revision);
     }
 
     pub(crate) fn forget_home(&self, home: (RecordId, RecordId)) {

@@ -186,15 +186,18 @@ impl Service {
         }
     }
 
-    /// Deletes a user with their grants and tokens. Their files are kept.
+    /// Deletes a user with their grants and tokens. Their files are kept. After a hand-over, pass
+    /// the revision that it returned.
     ///
     /// # Errors
-    /// [`ErrorCode::NotFound`]; [`ErrorCode::Unknown`].
+    /// [`ErrorCode::NotFound`]; [`ErrorCode::Conflict`] if the user has another revision;
+    /// [`ErrorCode::Unknown`].
     pub async fn delete_user(
         &self,
         proof: Authorized<Administer, Cluster>,
         view: &SystemView,
         login: &str,
+        revision_was: Option<u64>,
         context: &RequestContext,
     ) -> Result<(), Failure> {
         let user = by_login(view, login)?;
@@ -204,7 +207,7 @@ impl Service {
                 "you cannot delete the account you are signed in with",
             ));
         }
-        let delete = DeleteUser { user: user.id };
+        let delete = DeleteUser { user: user.id, revision_was: revision_was.unwrap_or(0) };
         self.propose_identity(&proof, identity_command::What::DeleteUser(delete), context).await
     }
 

@@ -162,8 +162,6 @@ test('deleting a person says which of their cells expire @long', async ({ page, 
   await page.getByLabel('Filter people').fill(ana.login);
   await chooseAction(page, ana.name, 'Delete account');
   await pick(page, ben.name);
-  await expect(page.getByRole('dialog')).toContainText(
-    `if ${ana.name} had a restriction that ${ben.name} doesn’t have`,
-  );
+  await expect(page.getByRole('dialog')).toContainText(`if ${ana.name} had less than full access`);
   await checkAccessibility(page);
 });

@@ -90,7 +90,7 @@ impl AdminParts {
         let deleted = self
             .app
             .service()
-            .delete_user(call.proof()?, &call.view, &request.login, &call.context)
+            .delete_user(call.proof()?, &call.view, &request.login, None, &call.context)
             .await;
         deleted.map(|()| DeleteUserReply {}).map_err(status)
     }

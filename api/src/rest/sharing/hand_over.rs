@@ -44,18 +44,20 @@ struct DeletionQuery {
 }
 
 /// Carries out `?heir=` or `?shares=end` before a user is deleted. Without either, refuses the
-/// deletion of a user who owns shares.
+/// deletion of a user who owns shares. Returns the revision that the user must still have.
 pub(crate) async fn before_deletion(
     caller: &Caller,
     login: &str,
     uri: &Uri,
-) -> Result<(), Failure> {
+) -> Result<Option<u64>, Failure> {
     let Query(query) = Query::<DeletionQuery>::try_from_uri(uri)
         .map_err(|rejection| bad(rejection.body_text()))?;
     let heir = query.heir.as_deref().map(|login| Heir { login, keeps_links: query.keep_links });
     match (heir, query.shares.as_deref()) {
-        (heir @ Some(_), None) | (heir @ None, Some("end")) => run(caller, login, heir).await,
-        (None, None) => refuse_owner(caller, login),
+        (heir @ Some(_), None) | (heir @ None, Some("end")) => {
+            run(caller, login, heir).await.map(Some)
+        }
+        (None, None) => refuse_owner(caller, login).map(|()| None),
         _ => Err(bad("send either ?heir=<login> or ?shares=end")),
     }
 }

@@ -96,7 +96,7 @@ pub(crate) async fn withdraw(caller: &Caller, login: &str) -> Result<(), Failure
         if !viewer.looks_after(&user) || user.first_sign_in != 0 {
             return Err(forbidden("only an administrator can delete this user"));
         }
-        Ok(Some(What::DeleteUser(DeleteUser { user: user.id })))
+        Ok(Some(What::DeleteUser(DeleteUser { user: user.id, revision_was: 0 })))
     };
     change(caller, plan).await.map(drop)
 }

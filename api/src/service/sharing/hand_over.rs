@@ -40,11 +40,12 @@ pub(crate) struct Heir<'a> {
 }
 
 /// Disables a user and gives everything to `heir`. Without an heir, ends the user's shares.
+/// Returns the user's revision, which has stayed the same since the user was disabled.
 pub(crate) async fn run(
     caller: &Caller,
     login: &str,
     heir: Option<Heir<'_>>,
-) -> Result<(), Failure> {
+) -> Result<u64, Failure> {
     let proof = caller.administer()?;
     let user = by_login(caller.view(), login)?;
     let keeps_links = heir.is_some_and(|heir| heir.keeps_links);
@@ -63,7 +64,9 @@ pub(crate) async fn run(
     service.change_user(proof, login, disable, &context).await?;
     // The user could still change shares until now, so an older view must not judge them.
     let caller = &caller.refreshed(caller.context()).await?;
+    let disabled = caller.view().user(record_id(&user.id))?.filter(|user| user.disabled);
     let mut step = HandOver {
+        revision_was: disabled.ok_or_else(overtaken)?.revision,
         user: user.id.clone(),
         limit: limits::PAGE_ENTRIES,
         keeps_links,
@@ -71,8 +74,8 @@ pub(crate) async fn run(
     };
     if let Some(heir) = &heir {
         step.heir.clone_from(&heir.id);
-        let kept = rights::cells_that_keep_their_limits(caller.view(), &user, heir)?;
-        step.kept_cells = kept.into_iter().map(|cell| id_bytes(cell.0)).collect();
+        let kept = rights::shares_that_keep_their_limits(caller.view(), &user, heir)?;
+        step.kept_shares = kept.into_iter().map(|share| id_bytes(share.0)).collect();
         if !keeps_links {
             close_links(caller, &step).await?;
         }
@@ -89,7 +92,12 @@ pub(crate) async fn run(
         step.strayed = strayed_shares(caller, &step).await?;
     }
     while propose_step(caller, step.clone()).await? > 0 {}
-    Ok(())
+    Ok(step.revision_was)
+}
+
+fn overtaken() -> Failure {
+    let why = "the user has meanwhile been enabled, deleted or given another heir";
+    Failure::new(ErrorCode::Conflict, why)
 }
 
 /// Returns the id of a user's home folder below `homes`, or `None` if there is none.
@@ -150,13 +158,12 @@ async fn close_heir_strayed(
 /// home folder. If that root is now in the heir's home folder, the hand-over would make the share
 /// work again and expose it.
 async fn strayed_shares(caller: &Caller, step: &HandOver) -> Result<Vec<Bytes>, Failure> {
-    let mut open: Vec<_> = step.kept_cells.iter().map(|cell| record_id(cell)).collect();
-    if step.keeps_links {
-        open.extend(caller.view().owned(record_id(&step.user), OwnedKind::Link)?);
-    }
     let mut strayed = Vec::new();
-    for id in open {
-        let Some(share) = caller.view().workspace(id)? else { continue };
+    for id in &step.kept_shares {
+        let Some(share) = caller.view().workspace(record_id(id))? else { continue };
+        if share.link.is_some() && !step.keeps_links {
+            continue;
+        }
         for root in &share.roots {
             let is_personal = step.homes.iter().any(|home| home.workspace == root.from_workspace);
             if is_personal && ancestors(caller, root).await?.is_some_and(|it| is_outside(root, &it))
@@ -250,8 +257,7 @@ async fn change_tree(
         command.rights_revision = view.rights_revision()?;
         if !view.user(record_id(&step.user))?.is_some_and(|it| it.disabled && it.heir == step.heir)
         {
-            let why = "the user has meanwhile been enabled, deleted or given another heir";
-            return Err(Failure::new(ErrorCode::Conflict, why));
+            return Err(overtaken());
         }
         match view.user(record_id(&step.heir))? {
             Some(heir) if !heir.disabled => Ok(()),

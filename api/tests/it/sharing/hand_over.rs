@@ -236,3 +236,28 @@ async fn of_two_simultaneous_hand_overs_only_the_one_that_moves_the_files_succee
     assert_eq!(office.send(heir, "GET", plan).await.status, 200);
     office.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_user_who_is_enabled_again_has_a_new_home_and_no_heir() {
+    let office = Office::open().await;
+    let eva = office.node.person("eva").await;
+    office.administer("POST", "/a/skep/user/ana/hand-over", json!({"Heir": "bob"})).await;
+    office.administer("PUT", "/a/user/ana", json!({"Attributes": {"locks": "[]"}})).await;
+    assert_eq!(office.send(&office.ana, "PUT", "/dav/personal-files/new").await.status, 201);
+    let disable = json!({"Attributes": {"locks": r#"["logout"]"#}});
+    office.administer("PUT", "/a/user/ana", disable).await;
+    office.administer("DELETE", "/a/user/ana?heir=eva", Value::Null).await;
+    let inherited = "/dav/personal-files/Files%20of%20ana/new";
+    assert_eq!(office.send(&eva, "GET", inherited).await.status, 200);
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn keeping_links_does_not_reopen_one_that_a_denial_has_closed() {
+    let office = Office::open().await;
+    let link = office.link(PLAN, json!({})).await;
+    office.deny(&office.ana, PLAN).await;
+    office.administer("DELETE", "/a/user/ana?heir=bob&keep_links=true", Value::Null).await;
+    assert_eq!(office.stranger("GET", &link, "/download").await.status, 404);
+    office.close().await;
+}

@@ -13,12 +13,14 @@ use crate::state::transaction::Transaction;
 use crate::state::{limits, people, read};
 use crate::store::{Direction, StateError};
 use crate::wire::meta::v1::{
-    DeleteWorkspace, Done, HandOver, HeirHome, RejectionCode, WorkspaceRecord, WorkspaceRoot,
+    DeleteWorkspace, Done, HandOver, HeirHome, RejectionCode, UserRecord, WorkspaceRecord,
+    WorkspaceRoot,
 };
 
 /// Runs one step. The outcome counts the records that changed.
 pub(super) fn step(transaction: &mut Transaction<'_>, command: &HandOver) -> Result<Done, Stop> {
-    let (leaving, _) = user::existing(transaction, &command.user)?;
+    let (leaving, record) = user::existing(transaction, &command.user)?;
+    check_unchanged(&record, command.revision_was)?;
     let limit = usize::try_from(command.limit).unwrap_or(usize::MAX).clamp(1, limits::PAGE_MAX);
     let shares = shares_of(transaction, leaving.user, limit)?;
     let count = if command.heir.is_empty() {
@@ -40,6 +42,15 @@ pub(super) fn step(transaction: &mut Transaction<'_>, command: &HandOver) -> Res
         rights_revision::raise(transaction);
     }
     Ok(Done { count: u64::try_from(count).unwrap_or(u64::MAX), ..Done::default() })
+}
+
+/// Rejects a step of a hand-over if the user may have been enabled, and have stored new files,
+/// since it began.
+pub(super) fn check_unchanged(user: &UserRecord, revision_was: u64) -> Result<(), Stop> {
+    if revision_was == 0 || revision_was == user.revision {
+        return Ok(());
+    }
+    Err(refuse(RejectionCode::Stale, "the account has changed since the hand-over began"))
 }
 
 /// Rejects the deletion of a user who still owns a share.
@@ -108,12 +119,9 @@ fn give(
     share.owner.clone_from(&command.heir);
     // End a public link by default: the former owner knows its URL, and the link would now use the
     // heir's rights, which may reveal more files.
-    // The same holds for a cell, unless the gateway has found that its members gain nothing.
-    let is_kept = if share.link.is_some() {
-        command.keeps_links
-    } else {
-        command.kept_cells.contains(&share.id)
-    };
+    // Any share ends unless the gateway has found that nothing restricts its former owner.
+    let is_kept =
+        (share.link.is_none() || command.keeps_links) && command.kept_shares.contains(&share.id);
     if !is_kept || command.strayed.contains(&share.id) {
         close(&mut share, transaction.stamp());
     }

@@ -56,6 +56,7 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutUser) -> Resul
         awaits_invitation: was.awaits_invitation,
         disabled_with_owner: was.disabled_with_owner && given.disabled_with_owner && given.disabled,
         profile: profile_of(given).into(),
+        heir: Some(given.heir.clone()).filter(|_| given.disabled).unwrap_or_default(),
         ..given.clone()
     };
     if is_taken_from_creator {
@@ -214,6 +215,7 @@ pub(super) fn delete(
     command: &DeleteUser,
 ) -> Result<Done, Stop> {
     let (key, user) = existing(transaction, &command.user)?;
+    super::hand_over::check_unchanged(&user, command.revision_was)?;
     super::hand_over::check_none_left(transaction, key.user)?;
     count_administrators(transaction, Some(&user), None)?;
     membership::forget_user(transaction, &user)?;

@@ -168,7 +168,7 @@ fn the_last_administrator_cannot_be_removed() {
         code(put_user(&mut group, UserRecord { disabled: true, ..admin.clone() })),
         forbidden
     );
-    let delete = identity_command::What::DeleteUser(DeleteUser { user: admin.id });
+    let delete = identity_command::What::DeleteUser(DeleteUser { user: admin.id, revision_was: 0 });
     assert_eq!(code(identity(&mut group, delete.clone())), forbidden);
     put_user(&mut group, UserRecord { admin: true, ..user(20, "ann") }).unwrap();
     identity(&mut group, delete).unwrap();
@@ -183,7 +183,11 @@ fn deleting_a_user_deletes_grants_and_tokens() {
     put_token(&mut group, token(40, 20, TokenKind::Personal), 60).unwrap();
     assert_eq!(group.view().grants_on(record_id(30)).unwrap().len(), 1);
     let rows = group.rows().len();
-    identity(&mut group, identity_command::What::DeleteUser(DeleteUser { user: id(20) })).unwrap();
+    identity(
+        &mut group,
+        identity_command::What::DeleteUser(DeleteUser { user: id(20), revision_was: 0 }),
+    )
+    .unwrap();
     let view = group.view();
     assert!(
         view.grants_on(record_id(30)).unwrap().is_empty()
@@ -360,7 +364,11 @@ fn concurrent_updates_are_not_lost() {
     assert_eq!(group.view().workspace(record_id(30)).unwrap().unwrap().quota_bytes, 7);
 
     // A stale update does not resurrect a deleted record.
-    identity(&mut group, identity_command::What::DeleteUser(DeleteUser { user: id(20) })).unwrap();
+    identity(
+        &mut group,
+        identity_command::What::DeleteUser(DeleteUser { user: id(20), revision_was: 0 }),
+    )
+    .unwrap();
     workspace(
         &mut group,
         workspace_command::What::DeleteWorkspace(DeleteWorkspace { workspace: id(30) }),
@@ -399,7 +407,11 @@ fn a_user_with_any_number_of_sign_ins_can_be_deleted() {
         RejectionCode::LimitReached
     );
     put_token(&mut group, token(30_001, 20, TokenKind::Session), 60).unwrap();
-    identity(&mut group, identity_command::What::DeleteUser(DeleteUser { user: id(20) })).unwrap();
+    identity(
+        &mut group,
+        identity_command::What::DeleteUser(DeleteUser { user: id(20), revision_was: 0 }),
+    )
+    .unwrap();
     assert!(group.view().tokens_of(record_id(20)).unwrap().is_empty());
 }
 

@@ -128,7 +128,7 @@ fn random_step(group: &mut Group, [step, a, b]: [u8; 3]) -> Result<Done, Rejecti
     let (a, b) = (u64::from(a % 4), u64::from(b % 4));
     let members = SetMembers { team: id(300 + b), ..SetMembers::default() };
     match step % 24 {
-        0 => run(group, What::DeleteUser(DeleteUser { user: id(200 + a) })),
+        0 => run(group, What::DeleteUser(DeleteUser { user: id(200 + a), revision_was: 0 })),
         1 => run(group, What::DeleteRole(DeleteRole { role: id(300 + a) })),
         2 => run(group, What::DeleteUserGroup(DeleteUserGroup { group: id(100 + a) })),
         3..6 => put_group(group, 100 + a, if a == 0 { 0 } else { 100 + b }),

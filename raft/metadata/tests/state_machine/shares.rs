@@ -144,7 +144,8 @@ fn an_owner_can_be_deleted_only_after_the_last_step_of_a_hand_over() {
         for share in [cell(1), cell(2), link(3, "twelve-letters", bits::READ)] {
             put(&mut group, share).unwrap();
         }
-        let delete = || identity_command::What::DeleteUser(DeleteUser { user: id(ANA) });
+        let delete =
+            || identity_command::What::DeleteUser(DeleteUser { user: id(ANA), revision_was: 0 });
         let step = HandOver { user: id(ANA), heir: heir.into(), limit: 2, ..HandOver::default() };
         for count in [2, 1] {
             assert_eq!(code(identity(&mut group, delete())), RejectionCode::Forbidden);
@@ -153,6 +154,15 @@ fn an_owner_can_be_deleted_only_after_the_last_step_of_a_hand_over() {
         identity(&mut group, delete()).unwrap();
         assert_eq!(group.view().workspaces().unwrap().len(), workspaces_left);
     }
+}
+
+#[test]
+fn a_hand_over_stops_once_its_user_has_another_revision() {
+    let (mut group, revision_was) = (with_ana(), 99);
+    let step = HandOver { user: id(ANA), revision_was, ..HandOver::default() };
+    assert_eq!(code(run(&mut group, What::HandOver(step))), RejectionCode::Stale);
+    let delete = identity_command::What::DeleteUser(DeleteUser { user: id(ANA), revision_was });
+    assert_eq!(code(identity(&mut group, delete)), RejectionCode::Stale);
 }
 
 #[test]

@@ -199,7 +199,7 @@ fn identity(verb: &str, words: &Words<'_>, view: &SystemView) -> Option<command:
                 changed_at_was: changed_at(words, known.map(|known| known.changed_at)),
             })
         }
-        "delete-user" => What::DeleteUser(DeleteUser { user: record(number(0)) }),
+        "delete-user" => What::DeleteUser(DeleteUser { user: record(number(0)), revision_was: 0 }),
         "password" => What::SetPassword(SetPassword {
             user: record(number(0)),
             password_phc: "phc".to_owned(),

@@ -33,7 +33,7 @@
   <Outcome icon="warn">
     {#if heir}<b class="strong">{t`${heir.Label} takes over`}</b>
       {t`their personal files, cells, teams and external contacts.`}
-      {t`A cell expires if its members could gain access, which happens if ${partyOf(user).Label} had a restriction that ${heir.Label} doesn’t have.`}
+      {t`A cell or public link expires if ${partyOf(user).Label} had less than full access to the workspace that it was shared from.`}
       {#if !keepsLinks}{t`Their public links stop working.`}{/if}
       {t`A cell or public link also expires if one of its items has left their personal files.`}
       {t`${heir.Label} can open them again by changing the expiry date.`}

@@ -1,10 +1,10 @@
-//! Finds the cells that can be transferred to an heir (the user who takes over from a departing
+//! Finds the shares that can be transferred to an heir (the user who takes over from a departing
 //! owner) without giving their members more rights.
 //!
-//! A cell's members never have more rights than its owner. Invariant: a cell qualifies only if
-//! nothing restricts its current owner, except for security policies that name everybody. It is
-//! not enough that the heir has the same restriction, because the heir may lose it tomorrow. In
-//! case of doubt, the cell does not qualify.
+//! A share's members never have more rights than its owner. Invariant: a share qualifies only if
+//! nothing restricts its current owner, except for security policies that name the heir and the
+//! owner's whole profile. It is not enough that the heir has the same restriction, because the heir
+//! may lose it tomorrow. In case of doubt, the share does not qualify.
 
 use skep_placement::ids::RecordId;
 
@@ -15,13 +15,13 @@ use crate::keys::OwnedKind;
 use crate::state::{people, read};
 use crate::store::StateError;
 use crate::system_view::SystemView;
-use crate::wire::meta::v1::{Layer, UserRecord, WorkspaceRoot};
+use crate::wire::meta::v1::{Layer, UserRecord, WorkspaceRoot, WorkspaceScope};
 
-/// Returns those cells of `owner` in which no member would gain a right if they belonged to `heir`.
+/// Returns the shares of `owner` in which nobody would gain a right if they belonged to `heir`.
 ///
 /// # Errors
 /// [`StateError`] if the state cannot be read.
-pub fn cells_that_keep_their_limits(
+pub fn shares_that_keep_their_limits(
     view: &SystemView,
     owner: &UserRecord,
     heir: &UserRecord,
@@ -43,8 +43,11 @@ pub fn cells_that_keep_their_limits(
         rules,
         explains: false,
     };
-    for id in view.owned(read::stored_id(&owner.id, "a user id")?, OwnedKind::Cell)? {
-        let Some(cell) = view.workspace(id)? else { continue };
+    let owned = |kind| view.owned(read::stored_id(&owner.id, "a user id")?, kind);
+    for id in [owned(OwnedKind::Cell)?, owned(OwnedKind::Link)?].concat() {
+        let Some(mut cell) = view.workspace(id)? else { continue };
+        // Judge a link like a cell, because the owner has been disabled for the hand-over.
+        cell.set_scope(WorkspaceScope::Room);
         let mut is_kept = true;
         for root in &cell.roots {
             let mut layers = Layers::default();

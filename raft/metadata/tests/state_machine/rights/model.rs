@@ -325,7 +325,7 @@ impl WorldPair {
             user: id(user),
             heir: id(heir),
             keeps_links: true,
-            kept_cells: SHARES.map(id).to_vec(),
+            kept_shares: SHARES.map(id).to_vec(),
             limit: 100,
             ..Default::default()
         };
