@@ -51,6 +51,7 @@ pub use self::held_memory::OutOfMemory;
 use self::ledger::{AccountShare, WorkKind};
 pub use self::ledger::{FairShares, StrangerWork};
 pub use self::peer_calls::PeerCall;
+use self::turns::LastingTask;
 pub use self::turns::{MeteredStream, Urgency, wait_for_turn};
 use crate::consensus::limits;
 
@@ -80,6 +81,8 @@ struct MeterState {
     /// The work that was done before the account was known.
     uncharged_nanos: AtomicU64,
     is_in_flight: AtomicBool,
+    /// Set once a socket has left flight, but still counts as one of its account's tasks.
+    lasting: OnceLock<LastingTask>,
     may_read_freely: AtomicBool,
     /// The number of live [`Urgency`] values.
     urgencies: AtomicUsize,
@@ -122,6 +125,7 @@ impl Meter {
             holding,
             uncharged_nanos: AtomicU64::new(0),
             is_in_flight: AtomicBool::new(false),
+            lasting: OnceLock::new(),
             may_read_freely: AtomicBool::new(false),
             urgencies: AtomicUsize::new(0),
         }))
@@ -285,6 +289,7 @@ pub fn admit(account: RecordId) -> Result<(), TooManyRequests> {
 pub fn leave_flight() {
     let _unmetered = METER.try_with(|Meter(meter)| {
         if let Some(share) = meter.share.get().filter(|_| meter.is_in_flight.swap(false, Relaxed)) {
+            meter.lasting.get_or_init(|| LastingTask::new(share));
             share.requests.fetch_sub(1, Relaxed);
         }
     });

@@ -1,4 +1,4 @@
-//! Lets the requests and streamed responses of one account take turns on the runtime's threads.
+//! Lets the requests, streams and sockets of one account take turns on the runtime's threads.
 //!
 //! Pauses limit how much an account does in a second, but not how many of its tasks are runnable at
 //! once. A newcomer's request would wait behind all of them at each of its steps.
@@ -31,14 +31,15 @@ const MEAN_POLLS: u64 = 16;
 pub(super) struct TurnQueue {
     processors: usize,
     turns: Semaphore,
-    streams: AtomicUsize,
+    /// The number of live [`LastingTask`] values.
+    lasting: AtomicUsize,
     poll_nanos_mean: AtomicU64,
 }
 
 impl TurnQueue {
     pub(super) fn new(processors: usize) -> Self {
-        let (streams, poll_nanos_mean) = Default::default();
-        Self { processors, turns: Semaphore::new(processors), streams, poll_nanos_mean }
+        let (lasting, poll_nanos_mean) = Default::default();
+        Self { processors, turns: Semaphore::new(processors), lasting, poll_nanos_mean }
     }
 
     /// Updates the moving mean. Two threads may lose one of their updates, which does no harm.
@@ -55,7 +56,7 @@ impl TurnQueue {
 /// Returns true if the account's tasks would delay others noticeably if all of them were runnable.
 fn is_crowded(share: &AccountShare) -> bool {
     let queue = &share.turns;
-    let tasks = share.requests.load(Relaxed) + queue.streams.load(Relaxed);
+    let tasks = share.requests.load(Relaxed) + queue.lasting.load(Relaxed);
     let others = u32::try_from(tasks.saturating_sub(1) / queue.processors.max(1));
     queue.poll_mean().saturating_mul(others.unwrap_or(u32::MAX)) > limits::ACCOUNT_ROUND_MAX
 }
@@ -141,12 +142,29 @@ impl Meter {
     }
 }
 
+/// Counts a stream or a socket as one of its account's tasks, although it is not in flight.
+#[derive(Debug)]
+pub(super) struct LastingTask(Arc<AccountShare>);
+
+impl LastingTask {
+    pub(super) fn new(share: &Arc<AccountShare>) -> Self {
+        share.turns.lasting.fetch_add(1, Relaxed);
+        Self(Arc::clone(share))
+    }
+}
+
+impl Drop for LastingTask {
+    fn drop(&mut self) {
+        self.0.turns.lasting.fetch_sub(1, Relaxed);
+    }
+}
+
 /// A stream that is polled under a [`Meter`], in turns with the other tasks of its account.
 #[derive(Debug)]
 pub struct MeteredStream<S> {
     stream: S,
     meter: Meter,
-    counted_in: Option<Arc<AccountShare>>,
+    _counted: Option<LastingTask>,
     turn: Option<Turn>,
 }
 
@@ -154,11 +172,8 @@ impl<S> MeteredStream<S> {
     /// Counts the stream as one of the account's tasks until it is dropped.
     #[must_use]
     pub fn new(meter: Meter, stream: S) -> Self {
-        let counted_in = meter.0.share.get().cloned();
-        if let Some(share) = &counted_in {
-            share.turns.streams.fetch_add(1, Relaxed);
-        }
-        Self { stream, meter, counted_in, turn: None }
+        let counted = meter.0.share.get().map(LastingTask::new);
+        Self { stream, meter, _counted: counted, turn: None }
     }
 }
 
@@ -171,14 +186,6 @@ impl<S: Stream + Unpin> Stream for MeteredStream<S> {
     }
 }
 
-impl<S> Drop for MeteredStream<S> {
-    fn drop(&mut self) {
-        if let Some(share) = &self.counted_in {
-            share.turns.streams.fetch_sub(1, Relaxed);
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use futures_util::future::join_all;
@@ -188,7 +195,7 @@ mod tests {
     use tokio::time::Instant;
 
     use super::*;
-    use crate::fair_share::{FairShares, admit};
+    use crate::fair_share::{FairShares, admit, leave_flight};
 
     const EVE: RecordId = RecordId([1; 16]);
 
@@ -240,6 +247,21 @@ mod tests {
         };
         let longest = longest_wait(&steps, (0..200).map(send).collect()).await;
         assert!(longest < 50 && steps.load(Relaxed) == 200, "{longest}");
+    }
+
+    #[test]
+    fn sockets_count_until_they_close() {
+        let shares = FairShares::for_processors(1, 0);
+        let open = |_| {
+            let meter = Meter::of_socket(&shares);
+            meter.measure(|| admit(EVE).map(|()| leave_flight())).unwrap();
+            meter
+        };
+        let sockets: Vec<_> = (0..3).map(open).collect();
+        shares.of(EVE).turns.note_poll(u64::MAX);
+        assert!(is_crowded(&shares.of(EVE)));
+        drop(sockets);
+        assert!(!is_crowded(&shares.of(EVE)));
     }
 
     #[tokio::test]
