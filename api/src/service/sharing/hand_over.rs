@@ -40,7 +40,7 @@ pub(crate) struct Heir<'a> {
 }
 
 /// Disables a user and gives everything to `heir`. Without an heir, ends the user's shares.
-/// Returns the user's revision, which has stayed the same since the user was disabled.
+/// Returns the revision that the user had after being disabled.
 pub(crate) async fn run(
     caller: &Caller,
     login: &str,

@@ -98,3 +98,18 @@ async fn a_cell_stays_closed_if_the_heir_loses_a_restriction_that_its_owner_had_
     assert_eq!(read().await, 404);
     office.node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_personal_cell_ends_if_a_hand_over_could_move_it_out_of_a_rule_on_paths() {
+    let office = Office::with(&["personal-files/pay/a.txt"]).await;
+    let Office { node, admin, bob, .. } = &office;
+    let (cell, _heir) =
+        (office.share(&["personal-files/pay"], "r").await, node.person("eva").await);
+    let read = async || office.dav(bob, "GET", &format!("{cell}/a.txt"), "").await.status;
+    assert_eq!(read().await, 200);
+    office.rule("read", "NodeMetaPath", "[0-9a-f]{12}/pay/").await;
+    assert_eq!(read().await, 404);
+    node.call_as(admin, "POST", "/a/skep/user/ana/hand-over", json!({"Heir": "eva"})).await;
+    assert_eq!(read().await, 404);
+    office.node.stop().await;
+}

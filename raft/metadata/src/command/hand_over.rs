@@ -20,7 +20,10 @@ use crate::wire::meta::v1::{
 /// Runs one step. The outcome counts the records that changed.
 pub(super) fn step(transaction: &mut Transaction<'_>, command: &HandOver) -> Result<Done, Stop> {
     let (leaving, record) = user::existing(transaction, &command.user)?;
-    check_unchanged(&record, command.revision_was)?;
+    // Once the files have moved, their shares must follow, even if the user is enabled again.
+    if command.heir.is_empty() || !(record.heir.is_empty() || record.heir == command.heir) {
+        check_unchanged(&record, command.revision_was)?;
+    }
     let limit = usize::try_from(command.limit).unwrap_or(usize::MAX).clamp(1, limits::PAGE_MAX);
     let shares = shares_of(transaction, leaving.user, limit)?;
     let count = if command.heir.is_empty() {
@@ -44,8 +47,8 @@ pub(super) fn step(transaction: &mut Transaction<'_>, command: &HandOver) -> Res
     Ok(Done { count: u64::try_from(count).unwrap_or(u64::MAX), ..Done::default() })
 }
 
-/// Rejects a step of a hand-over if the user may have been enabled, and have stored new files,
-/// since it began.
+/// Rejects a step if the user may have been enabled, and have stored or shared new files, since the
+/// hand-over began.
 pub(super) fn check_unchanged(user: &UserRecord, revision_was: u64) -> Result<(), Stop> {
     if revision_was == 0 || revision_was == user.revision {
         return Ok(());

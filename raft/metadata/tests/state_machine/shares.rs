@@ -157,10 +157,13 @@ fn an_owner_can_be_deleted_only_after_the_last_step_of_a_hand_over() {
 }
 
 #[test]
-fn a_hand_over_stops_once_its_user_has_another_revision() {
+fn a_user_with_another_revision_is_not_deleted_but_shares_still_reach_the_heir() {
     let (mut group, revision_was) = (with_ana(), 99);
     let step = HandOver { user: id(ANA), revision_was, ..HandOver::default() };
-    assert_eq!(code(run(&mut group, What::HandOver(step))), RejectionCode::Stale);
+    put(&mut group, cell(1)).unwrap();
+    assert_eq!(code(run(&mut group, What::HandOver(step.clone()))), RejectionCode::Stale);
+    let to_heir = HandOver { heir: vec![1; 16].into(), ..step };
+    assert_eq!(run(&mut group, What::HandOver(to_heir)).unwrap().count, 1);
     let delete = identity_command::What::DeleteUser(DeleteUser { user: id(ANA), revision_was });
     assert_eq!(code(identity(&mut group, delete)), RejectionCode::Stale);
 }

@@ -54,23 +54,25 @@ pub fn shares_that_keep_their_limits(
             // The first layer holds the owner's grants and denials.
             is_kept &= evaluation.add_owner_layers(&mut layers, &cell, root)?
                 && layers.reach.layers.first().is_some_and(is_open)
-                && !has_policy(view, root, owner)?;
+                && !may_escape_policy(&evaluation, root, owner)?;
         }
         kept.extend(is_kept.then_some(id));
     }
     Ok(kept)
 }
 
-/// Returns true if a policy limits a grant of `owner` in a root's parent workspace. The layers
-/// cannot show this, because they assume that every policy allows.
-fn has_policy(
-    view: &SystemView,
+/// Returns true if a root could escape a policy that the layers do not show. They assume that the
+/// policy of a grant allows, and do not know that the paths of personal files are about to change.
+fn may_escape_policy(
+    Evaluation { view, rules, .. }: &Evaluation<'_>,
     root: &WorkspaceRoot,
     owner: &UserRecord,
 ) -> Result<bool, StateError> {
     let parent = read::stored_id(&root.from_workspace, "a workspace id")?;
     let Some(parent) = view.shared_workspace(parent)? else { return Ok(false) };
-    Ok(cache::grants(view, owner, &parent)?.iter().any(|grant| !grant.policy_group.is_empty()))
+    let moves = parent.roots.iter().any(|root| root.folder_per_user);
+    let grants = cache::grants(view, owner, &parent)?;
+    Ok((moves && rules.test_paths()) || grants.iter().any(|grant| !grant.policy_group.is_empty()))
 }
 
 fn is_open(layer: &Layer) -> bool {

@@ -92,6 +92,12 @@ impl Rules {
         self.files.iter().any(|rule| !rule.allows && rule.names(one) && !rule.names(other))
     }
 
+    /// Returns true if a rule has a condition on the paths of files.
+    pub(crate) fn test_paths(&self) -> bool {
+        let mut tests = self.files.iter().flat_map(|rule| &rule.entry_tests);
+        tests.any(|test| test.property() == EntryProperty::Path)
+    }
+
     /// Returns true if a rule on files has a condition on cookies.
     #[must_use]
     pub fn need_cookies_for_files(&self) -> bool {
