@@ -1,4 +1,4 @@
-//! The runner behind `cargo xtask chaos`, which `docs/chaos.md` describes.
+//! The runner behind `cargo xtask chaos`, which `docs/developing/chaos.md` describes.
 //!
 //! A *series* starts a new cluster and takes it through several *runs*. In each run, clients work
 //! while one to four faults overlap. The faults then end, and the oracle gives its verdict.

@@ -17,8 +17,8 @@ const INTRODUCTION: &str = "\
 # Results of the chaos runs
 
 `cargo xtask chaos` writes this page from [runs.jsonl](runs.jsonl).
-[docs/chaos.md](../docs/chaos.md) explains the faults and the verdicts. Only answered operations are
-counted. A run with overlapping faults appears in the row of each.
+[Chaos runs](../docs/developing/chaos.md) explains the faults and the verdicts. Only answered
+operations are counted. A run with overlapping faults appears in the row of each.
 ";
 
 /// The runs on one cluster.

@@ -20,7 +20,7 @@ const FILES: [(&str, &str, u32); 9] = [
     ("deploy/config/skep.example.toml", "etc/skep/skep.toml", 0o644),
     ("deploy/systemd/skep.service", "usr/lib/systemd/system/skep.service", 0o644),
     ("deploy/HANDBOOK.md", "usr/share/doc/skep/HANDBOOK.md", 0o644),
-    ("docs/backup.md", "usr/share/doc/skep/backup.md", 0o644),
+    ("docs/operating/backup.md", "usr/share/doc/skep/backup.md", 0o644),
     ("CHANGELOG.md", "usr/share/doc/skep/CHANGELOG.md", 0o644),
     ("LICENSE", "usr/share/doc/skep/copyright", 0o644),
 ];
