@@ -11,7 +11,7 @@ use crate::web::Npm;
 /// A step that needs Node.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum PageStep {
-    /// Builds the page, and checks its sizes and types.
+    /// Builds the page, checks its sizes and types, and lints it.
     Build,
     /// Runs Playwright against the binary that an earlier step has built.
     Browser,
@@ -27,6 +27,7 @@ pub(super) fn run(
         PageStep::Build => {
             npm.build()?;
             npm.run(&["run", "check"])?;
+            npm.run(&["run", "lint"])?;
             Ok(StepStatus::Passed)
         }
         PageStep::Browser => {
