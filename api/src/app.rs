@@ -7,42 +7,45 @@ use std::sync::{Arc, Mutex};
 use bytes::Bytes;
 use http::HeaderMap;
 use ipnet::IpNet;
+use skep_admission::budget::{Budget, BudgetPermit};
+use skep_admission::fair_share;
+use skep_admission::slots::{Slot, Slots};
 use skep_metadata::state::rights::Facts;
 use skep_metadata::system_view::SystemView;
 use skep_placement::ids::RecordId;
-use skep_raft::fair_share;
 use skep_raft::handle::Metadata;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::account;
+use crate::app::peer_assets::PeerAssets;
+use crate::app::presence::ChatPresence;
+use crate::app::refusals::Refusals;
 use crate::auth::authenticator::{
     Authenticator, LinkSession, SignInContext, SignedIn, looks_like_token,
 };
 use crate::auth::credentials::Credentials;
 use crate::auth::gate;
 use crate::auth::sign_in_queue::SignInQueues;
-use crate::budget::{Budget, BudgetPermit};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::page::peer_assets::PeerAssets;
 use crate::ports::{ChunkIo, Clock, NodePort, Random};
-use crate::refusals::Refusals;
-use crate::request_context::RequestContext;
+use crate::request::account;
+use crate::request::context::RequestContext;
+use crate::request::upload_buffers::UploadBuffers;
 use crate::search::Search;
 use crate::service::{Service, ServiceParts};
-use crate::slots::{Slot, Slots};
 use crate::thumbnails::Thumbnails;
-use crate::upload_buffers::UploadBuffers;
-use crate::ws::presence::ChatPresence;
 
 mod caller;
 mod errands;
+pub(crate) mod peer_assets;
+pub(crate) mod presence;
+pub mod refusals;
 mod sign_in;
+pub(crate) mod visit;
 
 pub use caller::Caller;
 pub(crate) use caller::Proofs;
-pub(crate) use sign_in::OperatorCall;
 
 /// API settings, which the node fills in from its configuration.
 #[derive(Clone, Debug)]
@@ -318,7 +321,7 @@ impl App {
         let credentials = Credentials::from_headers(headers)?;
         // A browser remembers a password, and also sends it with the forms of other sites.
         if matches!(credentials, Credentials::Basic { .. }) {
-            crate::web::same_site::check(headers)?;
+            crate::auth::same_site::check(headers)?;
         }
         self.caller_by(&credentials, context).await
     }
@@ -364,7 +367,7 @@ impl App {
     pub(crate) async fn caller_by_password(
         &self,
         login: &str,
-        password: &crate::auth::secret::Secret,
+        password: &crate::secret::Secret,
         context: &RequestContext,
     ) -> Result<Caller, Failure> {
         context.asked_as(login);

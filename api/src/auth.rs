@@ -12,9 +12,12 @@ pub mod password;
 pub(crate) mod password_checks;
 pub(crate) mod remembered;
 pub mod rights;
-pub mod secret;
+pub(crate) mod same_site;
 pub(crate) mod sign_in_queue;
 pub(crate) mod steps;
 pub(crate) mod ticket;
 pub mod token;
 pub(crate) mod totp;
+
+// These paths are part of release 0.1.0.
+pub use crate::secret;

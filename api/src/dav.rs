@@ -13,22 +13,20 @@ use http::header::{ALLOW, CACHE_CONTROL, CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTI
 use http::request::Parts;
 use http::{HeaderValue, Method, StatusCode};
 
+use crate::app::refusals::Refused;
 use crate::app::{App, Caller};
 use crate::auth::credentials::Credentials;
 use crate::auth::rights::ReadTree;
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::wire::log;
 use crate::limits;
-use crate::refusals::Refused;
-use crate::request_context::RequestContext;
-use crate::rest::body::read_whole;
-use crate::rest::wire::log;
-use crate::service::locks::ConditionCheck;
-use crate::service::user_path::UserPath;
+use crate::request::body::read_whole;
+use crate::request::context::RequestContext;
+use crate::service::files::locks::ConditionCheck;
+use crate::service::paths::user_path::UserPath;
 
-pub(crate) mod conditions;
 mod entry;
 mod folder;
-pub(crate) mod http_date;
 mod if_header;
 pub(crate) mod link;
 mod live;
@@ -38,7 +36,6 @@ mod path;
 mod propfind;
 mod proppatch;
 pub(crate) mod put;
-pub(crate) mod range;
 mod transfer;
 mod transfer_job;
 mod xml;

@@ -16,47 +16,33 @@
 //!
 //! [`ports`] defines what this crate needs from the node that runs it. [`limits`] lists its bounds.
 
-mod account;
 pub mod app;
-mod archive;
 pub mod auth;
-pub mod budget;
 mod byte_cache;
-mod client_address;
-pub mod client_connection;
-pub mod convert;
 pub mod dav;
-pub(crate) mod download;
-pub mod drain_estimate;
 pub mod error_code;
-mod form_upload;
-pub mod growth;
-pub mod health;
-mod language;
+mod exchange;
 pub mod limits;
 pub mod metrics;
-pub mod openapi;
-pub mod page;
-pub mod peer_requests;
+pub mod pages;
 pub mod ports;
-pub mod protocols;
-mod public;
 mod qr;
-pub mod refusals;
-pub mod request_conditions;
-pub mod request_context;
-mod request_facts;
+pub mod request;
 pub mod rest;
 pub mod search;
+pub mod secret;
 pub mod server;
 pub mod service;
-mod sign_in;
-pub mod slots;
 mod thumbnails;
-mod time_shares;
-pub mod tolerance;
-pub mod transfer_retry;
-mod turns;
-mod upload_buffers;
-pub mod web;
-pub(crate) mod ws;
+
+// These paths are part of release 0.1.0.
+pub use self::app::refusals;
+pub use self::pages::{page, web};
+pub use self::ports::{drain_estimate, growth, peer_requests, protocols, tolerance};
+pub use self::request::{
+    conditions as request_conditions, context as request_context, transfer_retry,
+};
+pub use self::rest::openapi;
+pub use self::server::health;
+pub use skep_admission::{budget, client_connection, slots};
+pub use skep_convert as convert;

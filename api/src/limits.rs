@@ -291,13 +291,9 @@ pub const CONTENT_LOCK_SECONDS: u64 = 24 * 3_600;
 
 /// The duration above which even a successful request is logged.
 pub const SLOW_REQUEST: Duration = Duration::from_secs(2);
-/// The most failed or slow requests that are logged in a second. Further ones are only counted.
-pub(crate) const REQUESTS_LOGGED_PER_SECOND: u32 = 50;
 
 /// The maximum size of an image file that gets a thumbnail.
 pub(crate) const THUMBNAIL_SOURCE_BYTES: u64 = 32 << 20;
-/// The maximum size of an image's decoded pixels.
-pub(crate) const THUMBNAIL_DECODED_BYTES: u64 = 96 << 20;
 /// The time that a request waits for its thumbnail.
 pub(crate) const THUMBNAIL_WAIT: Duration = Duration::from_secs(30);
 /// The number of thumbnails that a node makes at once, each for a different person.

@@ -9,10 +9,15 @@
 //! acknowledged.
 
 mod cluster;
+pub mod drain_estimate;
+pub mod growth;
 mod node_details;
+pub mod peer_requests;
 mod proposal;
+pub mod protocols;
 mod scrub;
 mod status;
+pub mod tolerance;
 mod workers;
 
 use std::fmt;
@@ -22,6 +27,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::Stream;
 use futures_util::future::BoxFuture;
+use skep_convert::Conversion;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     Actor, Command, ContentAnswer, NewContent, TreeCommand, command, content_command, new_content,
@@ -33,10 +39,9 @@ use skep_raft::handle::Proposed;
 pub use skep_raft::options::Clock;
 use tokio::time::Instant;
 
-use crate::convert::Conversion;
 use crate::error_code::Failure;
-use crate::peer_requests::{LiveNodes, PeerRequest};
-use crate::protocols::ProtocolMeters;
+use crate::ports::peer_requests::{LiveNodes, PeerRequest};
+use crate::ports::protocols::ProtocolMeters;
 pub use cluster::{ActionMode, ClusterAction, NewDatasource, PreparedAction};
 pub use node_details::{NodeSetup, ProtocolStatus, TransferStatus};
 pub use proposal::Proposal;
@@ -209,7 +214,7 @@ pub struct ReadRequest {
     /// The id of the account whose memory share is charged. Empty for the cluster's own reads.
     pub reader: Bytes,
     /// The connection that receives the bytes. It is closed if the read's memory is reclaimed.
-    pub connection: Option<crate::client_connection::ClientConnection>,
+    pub connection: Option<skep_admission::client_connection::ClientConnection>,
     /// The first manifest page for the requested range. Further pages are fetched by its content
     /// id.
     pub first: ContentAnswer,

@@ -10,10 +10,8 @@ use crate::error_code::{ErrorCode, Failure};
 pub(crate) mod acl;
 pub(crate) mod activity;
 pub(crate) mod batch;
-pub(crate) mod body;
 pub(crate) mod bulk;
 pub(crate) mod changes;
-pub(crate) mod charged_response;
 pub(crate) mod cluster;
 mod compressed;
 pub(crate) mod datasources;
@@ -23,6 +21,7 @@ pub(crate) mod locks;
 pub(crate) mod messages;
 pub(crate) mod namespaces;
 pub(crate) mod node;
+pub mod openapi;
 pub(crate) mod page;
 pub(crate) mod people;
 pub(crate) mod placement;
@@ -40,10 +39,10 @@ pub(crate) mod tree;
 pub(crate) mod user_meta;
 pub(crate) mod users;
 pub(crate) mod versions;
-pub(crate) mod wire;
 pub(crate) mod workspaces;
+pub(crate) mod ws;
 
-use wire::RestFailure;
+use crate::exchange::wire::RestFailure;
 
 pub(crate) fn routes() -> Router<App> {
     Router::new()

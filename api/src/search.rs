@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use skep_admission::turns::Turns;
 use skep_placement::ids::RecordId;
 use skep_raft::workers::WorkerName;
 use tokio::sync::watch;
@@ -20,7 +21,6 @@ use tokio_util::sync::CancellationToken;
 
 use crate::error_code::{ErrorCode, Failure};
 use crate::service::Service;
-use crate::turns::Turns;
 
 mod disk_room;
 mod follower;
@@ -199,7 +199,7 @@ impl Search {
         count: usize,
     ) -> Result<Vec<SearchHit>, Failure> {
         let Some(index) = self.index.borrow().clone() else { return Ok(Vec::new()) };
-        let turn = timeout(limits::TURN_WAIT, self.turns.wait(crate::account::id()))
+        let turn = timeout(limits::TURN_WAIT, self.turns.wait(crate::request::account::id()))
             .await
             .map_err(|_elapsed| {
                 Failure::new(ErrorCode::TooBusy, "too many searches are waiting; try again")

@@ -10,80 +10,53 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
+use skep_admission::budget::Budget;
 use skep_metadata::wire::meta::v1::{Actor, Command, TreeCommand, command, tree_command};
 use skep_placement::ids::{EntryId, RecordId, VersionId};
 use skep_raft::handle::Metadata;
 use tokio::time::Instant;
 
+use self::content::arriving_bytes;
+use self::files::page_hints;
 use self::rate_limit::RateLimit;
-use crate::budget::Budget;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits::{SIGN_INS, SIGN_INS_PERIOD, USER_CREATIONS, USER_CREATIONS_PERIOD};
 use crate::ports::{ChunkIo, Clock, NodePort, Random};
-use crate::request_context::RequestContext;
+use crate::request::context::RequestContext;
 use crate::service::collected_size::CollectedSize;
 
 pub(crate) mod access;
 pub(crate) mod activity;
-mod arriving_bytes;
 pub(crate) mod audit;
-pub mod batch;
-pub(crate) mod by_id;
-pub(crate) mod chat;
-mod checked_download;
-mod cluster;
+pub(crate) mod cluster;
 mod cluster_reads;
 pub(crate) mod collected_size;
 pub mod content;
-pub mod datasources;
-pub mod feed;
-pub(crate) mod forecast;
-mod home;
-pub mod identity;
-pub mod instant;
+pub mod files;
+pub mod history;
 pub mod jobs;
-pub mod listing;
-pub mod locks;
 pub(crate) mod lookup;
 pub(crate) mod mail;
-pub mod metadata;
-pub(crate) mod name;
-mod new_readers;
-pub(crate) mod page_hints;
-mod past_copy;
+pub mod paths;
 pub(crate) mod people;
-pub mod place;
-pub(crate) mod placement_group;
-pub mod policies;
-pub mod properties;
 mod proposal;
 mod queries;
-pub(crate) mod quota;
 mod rate_limit;
-pub(crate) mod recent_changes;
-pub mod recycle;
-pub mod restore;
-mod restrictions;
-pub(crate) mod resumable;
 pub(crate) mod revision;
-mod roots;
 pub(crate) mod scan_turns;
 mod sealing;
-pub(crate) mod search;
-pub(crate) mod security;
-pub mod sessions;
 pub(crate) mod sharing;
 pub(crate) mod sign_in;
 mod system_turns;
-mod top_level;
-pub mod transfer;
-pub mod tree;
-mod tree_walk;
-mod upload_pin;
-pub(crate) mod usage;
-pub mod user_path;
-pub mod versions;
 pub mod workspaces;
+
+// These paths are part of release 0.1.0.
+pub use self::cluster::datasources;
+pub use self::files::{batch, listing, locks, metadata, properties, transfer, tree};
+pub use self::history::{feed, policies, recycle, restore, versions};
+pub use self::paths::{instant, place, user_path};
+pub use self::people::identity;
+pub use self::sign_in::sessions;
 
 /// The dependencies of the service.
 #[derive(Clone)]
@@ -150,7 +123,7 @@ impl Service {
 
     /// Starts counting the results of a request against its account's share of the node's memory.
     pub(crate) fn collected_size(&self) -> CollectedSize {
-        CollectedSize::new(self.collected.clone(), crate::account::bytes())
+        CollectedSize::new(self.collected.clone(), crate::request::account::bytes())
     }
 
     pub(crate) fn scan_turns(&self) -> &scan_turns::ScanTurns {
@@ -229,7 +202,7 @@ pub(crate) fn command_of(
     let request_id = context.request_id.to_string();
     let mut command = Command {
         actor: Some(actor),
-        account: crate::account::bytes(),
+        account: crate::request::account::bytes(),
         rights_index,
         request_id,
         from,

@@ -11,19 +11,18 @@ mod converters;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
+use skep_admission::fair_share::PeerCall;
+use skep_convert::Conversion;
 use skep_metadata::wire::meta::v1::ContentQuery;
 use skep_placement::ids::{DatasourceId, RecordId};
-use skep_raft::fair_share::PeerCall;
 use skep_raft::workers::WorkerName;
 use tokio::time::timeout;
 
 use self::converters::Converters;
 use crate::byte_cache::ByteCache;
-use crate::convert::Conversion;
 use crate::error_code::{ErrorCode, Failure};
-use crate::peer_requests::{LiveNodes, PeerRequest};
-use crate::request_context::RequestContext;
+use crate::ports::peer_requests::{LiveNodes, PeerRequest, ThumbnailJob, ThumbnailKey};
+use crate::request::context::RequestContext;
 use crate::service::Service;
 use crate::service::content::OpenFile;
 use crate::{limits, metrics};
@@ -33,22 +32,6 @@ use crate::{limits, metrics};
 pub(crate) struct Thumbnail {
     pub(crate) bytes: Bytes,
     pub(crate) media_type: &'static str,
-}
-
-/// A request to make one thumbnail. Any node can carry it out.
-#[derive(Clone, Debug, Deserialize, Serialize)]
-pub struct ThumbnailJob {
-    key: ThumbnailKey,
-    source_bytes: u64,
-    /// The account that the thumbnail is charged to in fair scheduling.
-    requester: [u8; 16],
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Deserialize, Serialize)]
-struct ThumbnailKey {
-    datasource: u64,
-    content: u64,
-    pixels: u32,
 }
 
 /// The node's thumbnails.
@@ -87,7 +70,7 @@ impl Thumbnails {
         let job = ThumbnailJob {
             key: ThumbnailKey { datasource, content: file.version.content, pixels },
             source_bytes: file.size(),
-            requester: crate::account::id().0,
+            requester: crate::request::account::id().0,
         };
         // The timeout also cancels the call to another node, and with it the work there.
         let bytes =
@@ -126,7 +109,7 @@ impl Thumbnails {
             return Err(Failure::new(ErrorCode::Conflict, why));
         }
         let queued = worker.enqueue();
-        let _urgency = skep_raft::fair_share::Urgency::begin();
+        let _urgency = skep_admission::fair_share::Urgency::begin();
         let _turn = self.converters.wait(RecordId(job.requester)).await;
         if let Some(made_meanwhile) = self.made.get(&job.key) {
             return Ok(made_meanwhile);

@@ -253,6 +253,7 @@ mod tests {
     fn every_name_in_the_sources_has_a_help_text() {
         let sources = [
             include_str!("../../raft/src/metrics.rs"),
+            include_str!("../../raft/admission/src/metrics.rs"),
             include_str!("../../raft/src/log/metrics.rs"),
             include_str!("../../api/src/metrics.rs"),
             include_str!("chunk_io/metrics.rs"),

@@ -32,7 +32,6 @@
 
 pub mod consensus;
 pub mod errors;
-pub mod fair_share;
 pub mod format;
 pub mod handle;
 pub mod log;
@@ -43,3 +42,5 @@ pub mod store;
 pub mod types;
 pub mod wire;
 pub mod workers;
+
+pub use skep_admission::fair_share;

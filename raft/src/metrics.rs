@@ -2,6 +2,7 @@
 //! values.
 
 use metrics::{Unit, describe_counter, describe_gauge, describe_histogram};
+pub use skep_admission::metrics::REQUESTS_ENDED_TOTAL;
 
 /// Commands proposed by this process, by `group` and `result` (done, rejected, unavailable,
 /// unknown, busy, other).
@@ -50,12 +51,10 @@ pub const REPLICAS_REBUILT_TOTAL: &str = "skep_raft_replicas_rebuilt_total";
 pub const LOGS_ABANDONED_TOTAL: &str = "skep_raft_logs_abandoned_total";
 /// Seconds that this node's clock is ahead of its peers' median.
 pub const CLOCK_OFFSET_SECONDS: &str = "skep_raft_clock_offset_seconds";
-/// Requests and sockets that were ended to free their memory.
-pub const REQUESTS_ENDED_TOTAL: &str = "skep_memory_ended_requests_total";
 
 /// Registers the help text of every metric in this crate. The node calls this once.
 pub fn describe() {
-    describe_counter!(REQUESTS_ENDED_TOTAL, "Requests and sockets ended to free their memory.");
+    skep_admission::metrics::describe();
     describe_counter!(COMMANDS_TOTAL, "Commands proposed by this node, by group and result.");
     describe_histogram!(
         COMMAND_SECONDS,

@@ -7,6 +7,7 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
+use skep_admission::turns::Turn;
 use skep_metadata::state::rights::{self, Facts, Identity};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::WorkspaceRecord;
@@ -19,17 +20,17 @@ use crate::auth::rights::{
 };
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits::ROOTS_NAMED_MAX;
-use crate::request_conditions::RequestConditions;
-use crate::request_context::RequestContext;
+use crate::request::conditions::RequestConditions;
+use crate::request::context::RequestContext;
+use crate::service::Service;
 use crate::service::collected_size::CollectedSize;
-use crate::service::identity::record_id;
-use crate::service::metadata::{Namespace, VisibleNotes};
-use crate::service::place::Place;
+use crate::service::files::metadata::{Namespace, VisibleNotes};
+use crate::service::paths::instant;
+use crate::service::paths::place::Place;
+use crate::service::paths::user_path::UserPath;
+use crate::service::people::identity::record_id;
 use crate::service::scan_turns::ScanKind;
-use crate::service::user_path::UserPath;
 use crate::service::workspaces::{SeenWorkspace, seen_by};
-use crate::service::{Service, instant};
-use crate::turns::Turn;
 
 /// The estimated memory of a proof for one root.
 const PROOF_BYTES: usize = 1_024;
@@ -259,10 +260,12 @@ impl Caller {
             return Ok(proof);
         }
         let memory =
-            self.app.inner.proofs.try_take(&crate::account::id(), bytes).ok_or_else(|| {
-                let why = "too many requests that name many paths are in progress; try again";
-                Failure::new(ErrorCode::TooBusy, why)
-            })?;
+            self.app.inner.proofs.try_take(&crate::request::account::id(), bytes).ok_or_else(
+                || {
+                    let why = "too many requests that name many paths are in progress; try again";
+                    Failure::new(ErrorCode::TooBusy, why)
+                },
+            )?;
         Ok(proof.holding(memory))
     }
 

@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::{Mutex, MutexGuard};
 
+use skep_admission::budget::{network_of, subnet_of};
 use skep_placement::ids::RecordId;
 use tokio::time::Instant;
 
-use crate::budget::{network_of, subnet_of};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 

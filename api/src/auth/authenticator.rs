@@ -24,10 +24,10 @@ use crate::auth::credentials::Credentials;
 use crate::auth::password::Passwords;
 use crate::auth::password_checks::{PasswordAttempt, PasswordChecks, PasswordVerdict};
 use crate::auth::remembered::StoredPassword;
-use crate::auth::secret::Secret;
 use crate::auth::token;
 use crate::error_code::{ErrorCode, Failure};
 use crate::ports::{Clock, Random};
+use crate::secret::Secret;
 use crate::{limits, metrics};
 
 /// The method by which a user was authenticated.

@@ -5,9 +5,9 @@ use base64::engine::general_purpose::STANDARD;
 use http::HeaderMap;
 use http::header::{AUTHORIZATION, COOKIE};
 
-use crate::auth::secret::Secret;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
+use crate::secret::Secret;
 
 /// The cookie that holds a browser's session token.
 pub const SESSION_COOKIE: &str = "skep_session";

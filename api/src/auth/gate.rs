@@ -15,7 +15,7 @@ use skep_metadata::wire::meta::v1::{Command, UserRecord};
 use super::authenticator::SignedIn;
 use crate::app::App;
 use crate::error_code::{ErrorCode, Failure};
-use crate::request_context::RequestContext;
+use crate::request::context::RequestContext;
 
 /// Lets a user or a link visitor in, and returns the name of the caller's profile. No rule applies
 /// to an operator.

@@ -12,9 +12,9 @@ use ring::digest::{SHA256, digest};
 use serde::Deserialize;
 use skep_metadata::wire::meta::v1::TicketDetails;
 
-use super::secret::Secret;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
+use crate::secret::Secret;
 
 /// The OAuth scopes. They select claims and tokens, and have no effect on rights.
 pub(crate) const SCOPES: [&str; 6] =

@@ -5,15 +5,16 @@ use std::sync::Arc;
 
 use argon2::password_hash::phc::{Output, PasswordHash, Salt};
 use argon2::{Argon2, Params};
+use skep_admission::turns::Turns;
 use skep_placement::ids::RecordId;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::auth::attempts::Standing;
-use crate::auth::secret::Secret;
 use crate::error_code::{ErrorCode, Failure};
+use crate::limits;
 use crate::ports::Random;
-use crate::turns::Turns;
-use crate::{account, limits};
+use crate::request::account;
+use crate::secret::Secret;
 
 mod memory;
 
@@ -217,11 +218,11 @@ mod tests {
     use argon2::password_hash::PasswordHasher;
     use argon2::password_hash::phc::PasswordHash;
     use futures_util::FutureExt;
-    use skep_raft::fair_share::{FairShares, Meter};
+    use skep_admission::fair_share::{FairShares, Meter};
     use tokio::task::unconstrained;
 
     use super::{DUMMY_HASH, Passwords, RecordId, Standing, hash_password, limits};
-    use crate::auth::secret::Secret;
+    use crate::secret::Secret;
 
     fn secret(text: &str) -> Secret {
         Secret::new(text.to_owned())

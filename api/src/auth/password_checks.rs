@@ -10,18 +10,18 @@
 
 use std::net::IpAddr;
 
+use skep_admission::budget::{network_of, subnet_of};
+use skep_admission::turns::Turns;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::auth::attempts::{Attempts, Pace, Standing};
 use crate::auth::password::{Passwords, too_many_checks};
 use crate::auth::remembered::{Recall, RememberedPasswords, StoredPassword};
-use crate::auth::secret::Secret;
 use crate::auth::sign_in_queue::SignInQueues;
-use crate::budget::{network_of, subnet_of};
 use crate::error_code::Failure;
 use crate::limits;
 use crate::ports::Random;
-use crate::turns::Turns;
+use crate::secret::Secret;
 
 /// A password that a client has sent.
 #[derive(Clone, Copy, Debug)]

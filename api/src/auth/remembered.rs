@@ -12,13 +12,13 @@ use std::net::IpAddr;
 use std::sync::{Mutex, MutexGuard};
 
 use ring::hmac;
+use skep_admission::budget::subnet_of;
 use skep_placement::ids::RecordId;
 use tokio::time::Instant;
 
-use crate::auth::secret::Secret;
-use crate::budget::subnet_of;
 use crate::limits;
 use crate::ports::Random;
+use crate::secret::Secret;
 
 /// The stored password of a user or a link.
 #[derive(Clone, Copy, Debug)]
@@ -28,7 +28,7 @@ pub(crate) struct StoredPassword<'a> {
     pub(crate) phc: &'a str,
     /// The revision of the user or link, as read for this request.
     pub(crate) revision: u64,
-    /// The [account](crate::account) that is charged for the room in the cache.
+    /// The [account](crate::request::account) that is charged for the room in the cache.
     pub(crate) payer: RecordId,
 }
 

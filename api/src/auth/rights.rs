@@ -15,6 +15,7 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use skep_admission::budget::BudgetPermit;
 use skep_metadata::state::rights::{self, Decision, Denial};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{Actor, Command, Query, QuotaLimit, Reach, ReadPurpose, query};
@@ -29,11 +30,10 @@ pub use self::action::{
 };
 use crate::auth::authenticator::SignedIn;
 use crate::auth::gate;
-use crate::budget::BudgetPermit;
 use crate::error_code::{AuditRule, ErrorCode, Failure};
 use crate::limits;
-use crate::service::place::Place;
-use crate::service::user_path::UserPath;
+use crate::service::paths::place::Place;
+use crate::service::paths::user_path::UserPath;
 
 /// The object of an authorization decision, such as a place or an account.
 pub trait Subject: Send + Sync {

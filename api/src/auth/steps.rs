@@ -8,7 +8,7 @@ use skep_metadata::wire::meta::v1::{TokenKind, TokenRecord, UserRecord};
 use skep_placement::ids::RecordId;
 
 use crate::error_code::{ErrorCode, Failure};
-use crate::service::identity::record_id;
+use crate::service::people::identity::record_id;
 
 /// A step between the password and the session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -7,13 +7,16 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use bytes::Bytes;
 use ring::digest::{SHA256, digest};
-use skep_metadata::wire::meta::v1::{TicketDetails, TokenRecord};
+use skep_metadata::wire::meta::v1::{TicketDetails, TokenKind, TokenRecord};
 use skep_placement::ids::RecordId;
 
-use super::secret::Secret;
 use super::token;
 use crate::error_code::{ErrorCode, Failure};
 use crate::ports::Random;
+use crate::secret::Secret;
+
+/// The kinds of tickets that arrive by mail.
+pub(crate) const MAILED_KINDS: &[TokenKind] = &[TokenKind::Reset, TokenKind::Invitation];
 
 /// A ticket that was valid when it was looked up.
 #[derive(Clone, Debug)]

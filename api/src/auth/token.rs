@@ -5,8 +5,8 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use ring::digest::{SHA256, digest};
 use ring::hmac;
 
-use crate::auth::secret::Secret;
 use crate::ports::Random;
+use crate::secret::Secret;
 
 const HALF_BYTES: usize = 32;
 
@@ -47,8 +47,8 @@ pub fn form_proof_holds(session: &Secret, sent: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::{draw, form_proof, form_proof_holds, hash};
-    use crate::auth::secret::Secret;
     use crate::ports::Random;
+    use crate::secret::Secret;
 
     struct Counting;
 

@@ -8,8 +8,8 @@ use ring::digest::{SHA256, digest};
 use ring::hmac;
 use zeroize::Zeroizing;
 
-use super::secret::Secret;
 use crate::ports::Random;
+use crate::secret::Secret;
 
 const SEED_BYTES: usize = 20;
 

@@ -5,16 +5,16 @@ use axum::response::Response;
 use http::request::Parts;
 use serde::Deserialize;
 
-use super::range;
 use crate::app::Caller;
 use crate::auth::rights::ReadContent;
-use crate::download::{Disposition, file_response};
 use crate::error_code::{ErrorCode, Failure};
-use crate::rest::batch::version_id;
+use crate::exchange::conditions::version_id;
+use crate::exchange::download::{Disposition, file_response};
+use crate::exchange::range;
 use crate::service::content::OpenRequest;
-use crate::service::user_path::UserPath;
+use crate::service::paths::user_path::UserPath;
 
-pub(super) use crate::download::DownloadMode;
+pub(super) use crate::exchange::download::DownloadMode;
 
 /// The query parameters that select a version of a file. The default is the current version.
 #[derive(Clone, Debug, Default, Deserialize)]

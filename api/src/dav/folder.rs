@@ -5,14 +5,15 @@ use axum::response::{IntoResponse, Response};
 use http::{HeaderMap, StatusCode};
 use skep_metadata::wire::meta::v1::Precondition;
 
-use super::{conditions, context, refuse_root};
+use super::{context, refuse_root};
 use crate::app::Caller;
 use crate::auth::rights::WriteTree;
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::conditions;
 use crate::limits;
-use crate::rest::body::read_whole;
-use crate::service::tree::FolderRequest;
-use crate::service::user_path::UserPath;
+use crate::request::body::read_whole;
+use crate::service::files::tree::FolderRequest;
+use crate::service::paths::user_path::UserPath;
 
 /// Creates a folder. A request body (extended MKCOL) is not supported.
 pub(super) async fn create(

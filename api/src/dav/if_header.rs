@@ -17,9 +17,9 @@ use crate::app::Caller;
 use crate::auth::rights::ReadTree;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::request_conditions::{RequestConditions, token_of};
-use crate::service::place::Place;
-use crate::service::user_path::UserPath;
+use crate::request::conditions::{RequestConditions, token_of};
+use crate::service::paths::place::Place;
+use crate::service::paths::user_path::UserPath;
 
 const NAME: &str = "if";
 

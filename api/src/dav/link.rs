@@ -9,12 +9,12 @@ use http::request::Parts;
 use http::{HeaderValue, Method};
 
 use super::{entry, error_response, folder, propfind, put};
-use crate::download::DownloadMode;
+use crate::app::visit::Visit;
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::download::DownloadMode;
 use crate::limits;
-use crate::public::visit::Visit;
-use crate::rest::body::read_whole;
-use crate::service::user_path::UserPath;
+use crate::request::body::read_whole;
+use crate::service::paths::user_path::UserPath;
 
 const ALLOWED: &str = "OPTIONS, GET, HEAD, PUT, MKCOL, PROPFIND";
 

@@ -6,14 +6,15 @@ use skep_metadata::wire::meta::v1::Entry;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
+use super::lock_xml;
 use super::xml::{DAV, element, escaped};
-use super::{http_date, lock_xml};
-use crate::rest::node::media_type;
-use crate::rest::wire::seconds;
-use crate::service::locks::SeenLock;
-use crate::service::properties::PropertyName;
-use crate::service::quota::Usage;
-use crate::service::tree::is_folder;
+use crate::exchange::http_date;
+use crate::exchange::media_type::media_type;
+use crate::exchange::wire::seconds;
+use crate::service::content::quota::Usage;
+use crate::service::files::locks::SeenLock;
+use crate::service::files::properties::PropertyName;
+use crate::service::files::tree::is_folder;
 
 /// The XML namespace of Windows file properties.
 pub(super) const MICROSOFT: &str = "urn:schemas-microsoft-com:";

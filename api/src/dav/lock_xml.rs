@@ -10,9 +10,9 @@ use super::href;
 use super::xml::{DAV, bad, elements, escaped, is_dav, standalone};
 use crate::error_code::Failure;
 use crate::limits;
-use crate::request_conditions::shown;
-use crate::service::locks::SeenLock;
-use crate::service::user_path::UserPath;
+use crate::request::conditions::shown;
+use crate::service::files::locks::SeenLock;
+use crate::service::paths::user_path::UserPath;
 
 /// The placeholder for a token that the caller may not see. Source: RFC 4918, section 10.4.8.
 const NO_TOKEN: &str = "DAV:no-lock";
@@ -140,8 +140,8 @@ mod tests {
     use skep_metadata::wire::meta::v1::{Actor, LockRecord};
 
     use super::{ListingLocks, LockInfo, lock_response_xml};
-    use crate::service::locks::SeenLock;
-    use crate::service::user_path::UserPath;
+    use crate::service::files::locks::SeenLock;
+    use crate::service::paths::user_path::UserPath;
 
     fn info(text: &str) -> Option<LockInfo> {
         LockInfo::of(Document::parse(text).expect("good XML").root_element()).ok()

@@ -11,14 +11,15 @@ use http::{HeaderMap, HeaderValue, StatusCode};
 
 use super::if_header::IfHeader;
 use super::lock_xml::{LockInfo, lock_response_xml};
-use super::{conditions, context, refuse_workspace, xml};
+use super::{context, refuse_workspace, xml};
 use crate::app::Caller;
 use crate::auth::rights::{ReadTree, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::conditions;
 use crate::limits;
-use crate::request_conditions::{FENCE_HEADER, shown, token_of};
-use crate::service::locks::{LockRequest, Locked, LocksBelow};
-use crate::service::user_path::UserPath;
+use crate::request::conditions::{FENCE_HEADER, shown, token_of};
+use crate::service::files::locks::{LockRequest, Locked, LocksBelow};
+use crate::service::paths::user_path::UserPath;
 
 const LOCK_TOKEN: &str = "lock-token";
 

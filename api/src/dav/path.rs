@@ -6,8 +6,8 @@ use http::{HeaderMap, Uri};
 use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
 
 use crate::error_code::{ErrorCode, Failure};
-use crate::service::name::name_of;
-use crate::service::user_path::UserPath;
+use crate::service::paths::name::name_of;
+use crate::service::paths::user_path::UserPath;
 
 const PREFIX: &str = "/dav";
 /// The ASCII characters that are percent-encoded in a path segment. Source: RFC 3986.

@@ -27,14 +27,14 @@ use super::{context, href};
 use crate::app::Caller;
 use crate::auth::rights::ReadTree;
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::charged_response::charged;
 use crate::ports::BodyError;
-use crate::rest::charged_response::charged;
-use crate::service::listing::{FolderReader, ListRequest};
-use crate::service::locks::LocksBelow;
-use crate::service::properties::{PropertyName, properties_of};
-use crate::service::quota::Usage;
-use crate::service::tree::{StatRequest, is_folder};
-use crate::service::user_path::UserPath;
+use crate::service::content::quota::Usage;
+use crate::service::files::listing::{FolderReader, ListRequest};
+use crate::service::files::locks::LocksBelow;
+use crate::service::files::properties::{PropertyName, properties_of};
+use crate::service::files::tree::{StatRequest, is_folder};
+use crate::service::paths::user_path::UserPath;
 
 /// The start of a multistatus document.
 pub(super) const BEGIN: &str =
@@ -375,7 +375,7 @@ impl MultistatusStream {
             match listing.next_piece().await {
                 Ok(piece) => Ok(piece.map(|piece| (piece, listing))),
                 Err(failure) => {
-                    crate::rest::wire::log(&failure);
+                    crate::exchange::wire::log(&failure);
                     Err(BodyError::Broken(failure.to_string()))
                 }
             }

@@ -16,14 +16,15 @@ use roxmltree::Node;
 use super::live::LiveProperty;
 use super::propfind::{BEGIN, END, propstat};
 use super::xml::{self, bad, elements, is_dav, name_of, standalone};
-use super::{conditions, context, href, http_date, refuse_workspace};
+use super::{context, href, refuse_workspace};
 use crate::app::Caller;
 use crate::auth::rights::{ReadTree, WriteTree};
 use crate::error_code::Failure;
-use crate::service::locks::{ConditionCheck, LockAccess};
-use crate::service::properties::{PropertyChange, PropertyName, PropertyPatch};
-use crate::service::tree::StatRequest;
-use crate::service::user_path::UserPath;
+use crate::exchange::{conditions, http_date};
+use crate::service::files::locks::{ConditionCheck, LockAccess};
+use crate::service::files::properties::{PropertyChange, PropertyName, PropertyPatch};
+use crate::service::files::tree::StatRequest;
+use crate::service::paths::user_path::UserPath;
 
 const PROTECTED: &str = "<D:error><D:cannot-modify-protected-property/></D:error>";
 

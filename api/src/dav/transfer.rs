@@ -8,13 +8,14 @@ use http::request::Parts;
 use http::{HeaderMap, HeaderValue, StatusCode};
 
 use super::transfer_job::{TransferMethod, transfer_as_job};
-use super::{conditions, context, href, path, refuse_workspace};
+use super::{context, href, path, refuse_workspace};
 use crate::app::Caller;
 use crate::auth::rights::{ReadContent, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
-use crate::service::transfer::{TransferRequest, Transferred};
-use crate::service::tree::DeleteRequest;
-use crate::service::user_path::UserPath;
+use crate::exchange::conditions;
+use crate::service::files::transfer::{TransferRequest, Transferred};
+use crate::service::files::tree::DeleteRequest;
+use crate::service::paths::user_path::UserPath;
 
 /// The `Depth` header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

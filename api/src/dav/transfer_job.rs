@@ -18,12 +18,12 @@ use crate::app::Caller;
 use crate::auth::rights::{ReadContent, ReadTree, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::request_conditions::RequestConditions;
-use crate::request_context::RequestContext;
+use crate::request::conditions::RequestConditions;
+use crate::request::context::RequestContext;
+use crate::service::files::locks::{ConditionCheck, LockAccess};
+use crate::service::files::tree::StatRequest;
 use crate::service::jobs::{TransferSources, failure_of, job_id, job_name, was_refused_for_room};
-use crate::service::locks::{ConditionCheck, LockAccess};
-use crate::service::tree::StatRequest;
-use crate::service::user_path::UserPath;
+use crate::service::paths::user_path::UserPath;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum TransferMethod {

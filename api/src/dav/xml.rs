@@ -12,7 +12,7 @@ use roxmltree::{Document, Node};
 
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::service::properties::PropertyName;
+use crate::service::files::properties::PropertyName;
 
 /// The WebDAV namespace. Responses bind it to the prefix `D`.
 pub(super) const DAV: &str = "DAV:";
@@ -24,7 +24,7 @@ pub(super) async fn read<T: Send + 'static>(
     read: impl FnOnce(Node<'_, '_>) -> Result<T, Failure> + Send + 'static,
 ) -> Result<T, Failure> {
     refuse_costly(&xml)?;
-    let reading = skep_raft::fair_share::run_blocking(move || {
+    let reading = skep_admission::fair_share::run_blocking(move || {
         let text = std::str::from_utf8(&xml).map_err(|_not_utf8| bad("it is not in UTF-8"))?;
         let document = Document::parse(text).map_err(|error| bad(&error.to_string()))?;
         if document.descendants().any(undeclares_prefix) {

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use skep_metadata::wire::meta::v1::cluster_command;
 use utoipa::ToSchema;
 
-use crate::auth::secret::Secret;
+use crate::secret::Secret;
 
 /// An administrator's change to nodes, devices, datasources or workers.
 #[derive(Clone, Debug, Deserialize, Serialize, ToSchema)]

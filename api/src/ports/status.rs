@@ -4,7 +4,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::{NodeSetup, ProgressStatus, ProtocolStatus, ScrubStatus, TransferStatus, WorkerStatus};
-use crate::growth::StorageGrowth;
+use crate::ports::growth::StorageGrowth;
 
 /// A node's readiness to serve requests.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]

@@ -9,10 +9,10 @@ use skep_placement::chunk::FileHasher;
 use skep_placement::ids::RecordId;
 use utoipa::ToSchema;
 
-use super::messages::RestError;
 use super::node::hex;
-use super::wire::{RestRequest, RestResult, answer, number};
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{RestRequest, RestResult, answer, number};
 use crate::limits;
 use crate::service::access::acl::{NewAclRow, admin_workspace};
 use crate::service::access::acl_rows::{AclAction, AclFilter, AclRow};

@@ -7,16 +7,16 @@ use skep_metadata::wire::meta::v1::InboxQuery;
 use skep_placement::ids::EntryId;
 use utoipa::ToSchema;
 
-use super::messages::RestError;
-use super::wire::{RestRequest, RestResult, answer, number};
 use crate::app::{App, Caller};
 use crate::auth::rights::if_allowed;
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{RestRequest, RestResult, answer, number};
 use crate::limits;
 use crate::service::activity::shown::{self, ActivityItem};
 use crate::service::activity::{self, WatchedEvents};
-use crate::service::by_id::entry_finder::ReadableEntry;
-use crate::service::identity::record_id;
+use crate::service::paths::by_id::entry_finder::ReadableEntry;
+use crate::service::people::identity::record_id;
 use crate::service::people::{Viewer, malformed};
 use crate::service::scan_turns::ScanKind;
 

@@ -6,19 +6,20 @@ use axum::extract::State;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use skep_metadata::wire::meta::v1::Precondition;
-use skep_placement::ids::VersionId;
 use utoipa::ToSchema;
 
-use super::messages::{RestError, TreeNode};
+use super::messages::TreeNode;
 use super::node::entry_nodes;
-use super::wire::{RestRequest, RestResult, answer, number};
 use crate::app::{App, Proofs};
 use crate::auth::rights::{WriteContent, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::conditions::version_id;
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{RestRequest, RestResult, answer, number};
 use crate::limits;
-use crate::service::batch::{Step, check_step_count};
-use crate::service::tree::same_entry;
-use crate::service::user_path::UserPath;
+use crate::service::files::batch::{Step, check_step_count};
+use crate::service::files::tree::same_entry;
+use crate::service::paths::user_path::UserPath;
 
 /// A batch of changes to one datasource.
 #[derive(Clone, Debug, Default, Deserialize, ToSchema)]
@@ -152,14 +153,6 @@ fn step_of(
     }
 }
 
-/// Parses a version id.
-pub(crate) fn version_id(text: &str) -> Result<VersionId, Failure> {
-    let id = uuid::Uuid::parse_str(text).map_err(|_no_uuid| {
-        Failure::new(ErrorCode::BadRequest, format!("VersionId: {text:?} is not a version id"))
-    })?;
-    Ok(VersionId(id.into_bytes()))
-}
-
 fn condition_of(operation: &BatchOperation) -> Result<Option<Precondition>, Failure> {
     let etags = |text: &str| {
         if matches!(text, "" | "*") { Vec::new() } else { vec![text.trim_matches('"').to_owned()] }
@@ -176,7 +169,8 @@ fn condition_of(operation: &BatchOperation) -> Result<Option<Precondition>, Fail
 
 #[cfg(test)]
 mod tests {
-    use super::{BatchOperation, condition_of, version_id};
+    use super::{BatchOperation, condition_of};
+    use crate::exchange::conditions::version_id;
 
     #[test]
     fn conditions_are_parsed_like_http_headers() {

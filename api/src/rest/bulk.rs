@@ -15,23 +15,24 @@ use http::HeaderValue;
 use http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use skep_metadata::wire::meta::v1::{Entry, EntryKind};
 
-use super::charged_response::charged;
-use super::messages::{BulkRequest, BulkResponse, Pagination, RestError, TreeNode};
+use super::messages::{BulkRequest, BulkResponse, Pagination, TreeNode};
 use super::node::{NodeFolder, root_node, version_node, workspace_node};
 use super::tree::{is_writable, stat_node};
 use super::versions::VersionWindow;
-use super::wire::{RestRequest, RestResult, answer};
 use crate::app::{App, Caller};
 use crate::auth::rights::ReadTree;
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::charged_response::charged;
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::limits;
 use crate::ports::BodyError;
 use crate::service::collected_size::CollectedSize;
-use crate::service::listing::{FolderReader, ListRequest};
-use crate::service::metadata::VisibleNotes;
+use crate::service::files::listing::{FolderReader, ListRequest};
+use crate::service::files::metadata::VisibleNotes;
+use crate::service::files::tree::{StatRequest, is_folder};
+use crate::service::paths::user_path::UserPath;
 use crate::service::required;
-use crate::service::tree::{StatRequest, is_folder};
-use crate::service::user_path::UserPath;
 
 /// The typical size of a file node in JSON, used to preallocate buffers.
 const NODE_BYTES_USUAL: usize = 1_024;
@@ -92,7 +93,7 @@ pub(crate) async fn bulk(State(_app): State<App>, request: RestRequest) -> RestR
         .collect::<Result<Vec<NodeSelector>, Failure>>()?;
     let mut results = BulkResults::of(&caller);
     for one in &selectors {
-        skep_raft::fair_share::pause().await;
+        skep_admission::fair_share::pause().await;
         match one {
             NodeSelector::Node(path) if message.versions => {
                 results.versions(&caller, path, &page).await?;
@@ -389,7 +390,7 @@ impl BulkStream {
     async fn next(mut self) -> Result<Option<(Bytes, Self)>, BodyError> {
         let nodes = self.results.next().await.and_then(|nodes| Ok((joined(&nodes)?, nodes.len())));
         let (text, count) = nodes.map_err(|failure| {
-            super::wire::log(&failure);
+            crate::exchange::wire::log(&failure);
             BodyError::Broken(failure.to_string())
         })?;
         if count > 0 {

@@ -17,19 +17,20 @@ use futures_util::stream;
 use http::header::{ACCEPT, CACHE_CONTROL, CONTENT_TYPE};
 use http::{HeaderMap, HeaderValue};
 use serde::Deserialize;
+use skep_admission::budget::BudgetPermit;
 use skep_placement::ids::RecordId;
 use tokio_util::sync::CancellationToken;
 
-use super::messages::{ChangeMessage, ChangedNode, ChangesResponse, RestError};
-use super::wire::{Context, RestResult, answer, log, seconds};
+use super::messages::{ChangeMessage, ChangedNode, ChangesResponse};
 use crate::app::App;
 use crate::auth::rights::ReadTree;
-use crate::budget::BudgetPermit;
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{Context, RestResult, answer, log, seconds};
 use crate::limits;
-use crate::service::feed::{FeedEvent, FeedEventKind, FeedPoll, FeedPosition, Follower};
-use crate::service::place::Place;
-use crate::service::user_path::UserPath;
+use crate::service::history::feed::{FeedEvent, FeedEventKind, FeedPoll, FeedPosition, Follower};
+use crate::service::paths::place::Place;
+use crate::service::paths::user_path::UserPath;
 
 /// The header in which a reconnecting client sends the id of the last event it received.
 const LAST_EVENT_ID: &str = "last-event-id";

@@ -6,13 +6,13 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::compressed::compressed_answer;
-use super::messages::RestError;
-use super::wire::{Context, RestRequest, RestResult, answer, seconds};
 use crate::app::App;
-use crate::drain_estimate::DrainEstimate;
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{Context, RestRequest, RestResult, answer, seconds};
+use crate::ports::drain_estimate::DrainEstimate;
+use crate::ports::tolerance::Tolerance;
 use crate::ports::{ActionMode, ClusterAction, ClusterStatus, Readiness};
-use crate::tolerance::Tolerance;
 
 /// The state of the cluster and of the responding node.
 #[derive(Debug, Serialize, ToSchema)]

@@ -10,8 +10,8 @@ use http::HeaderMap;
 use http::header::{ACCEPT_ENCODING, CACHE_CONTROL, CONTENT_ENCODING, CONTENT_TYPE};
 use serde::Serialize;
 
-use super::wire::answer;
-use crate::page::accepts;
+use crate::exchange::media_type::accepts;
+use crate::exchange::wire::answer;
 
 /// Like [`answer`], but uses gzip if the client accepts it.
 pub(super) fn compressed_answer(request: &HeaderMap, message: impl Serialize) -> Response {

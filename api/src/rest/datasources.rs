@@ -12,13 +12,13 @@ use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::DatasourceRecord;
 use utoipa::ToSchema;
 
-use super::messages::RestError;
-use super::wire::{Context, RestRequest, RestResult, answer, seconds};
 use crate::app::App;
 use crate::error_code::{ErrorCode, Failure};
-use crate::service::datasources::DatasourceChange;
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{Context, RestRequest, RestResult, answer, seconds};
+use crate::service::cluster::datasources::DatasourceChange;
+use crate::service::history::policies::uuid_of_policy;
 use crate::service::lookup::datasource_named;
-use crate::service::policies::uuid_of_policy;
 
 const QUOTA_BYTES: &str = "skep:quota_bytes";
 const QUOTA_ENTRIES: &str = "skep:quota_entries";
@@ -225,7 +225,7 @@ fn message(view: &SystemView, record: &DatasourceRecord) -> Result<DatasourceMes
 mod tests {
     use super::{ChangeRequest, parse_change};
     use crate::error_code::ErrorCode;
-    use crate::service::datasources::DatasourceChange;
+    use crate::service::cluster::datasources::DatasourceChange;
 
     fn read(json: &str) -> Result<DatasourceChange, crate::error_code::Failure> {
         parse_change(&serde_json::from_str::<ChangeRequest>(json).expect("read"))

@@ -8,14 +8,15 @@ use axum::Extension;
 use axum::extract::State;
 use axum::response::IntoResponse;
 use http::HeaderMap;
-use http::header::{CACHE_CONTROL, CONTENT_TYPE, HOST};
+use http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use super::wire::{Context, RestResult, answer};
 use crate::app::{App, Caller};
 use crate::error_code::{ErrorCode, Failure};
-use crate::request_context::Transport;
+use crate::exchange::site::url_of;
+use crate::exchange::wire::{Context, RestResult, answer};
+use crate::request::context::Transport;
 use crate::service::workspaces::SeenWorkspace;
 
 /// The server's identity and endpoints.
@@ -168,16 +169,10 @@ pub(crate) fn escaped(text: &str) -> String {
     out
 }
 
-/// Reconstructs the server's base URL from the `Host` header.
-pub(crate) fn url_of(headers: &HeaderMap, secure: bool) -> String {
-    let host = headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or("localhost");
-    format!("{}://{host}", if secure { "https" } else { "http" })
-}
-
 #[cfg(test)]
 mod tests {
     use super::{escaped, user_xml};
-    use crate::service::place::tests::workspace;
+    use crate::service::paths::place::tests::workspace;
     use crate::service::workspaces::SeenWorkspace;
 
     #[test]

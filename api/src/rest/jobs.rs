@@ -6,20 +6,21 @@ use serde::de::IgnoredAny;
 use skep_metadata::wire::meta::v1::{JobRecord, JobState};
 
 use super::messages::{
-    ControlJobRequest, ControlJobResponse, JobMessage, JobsCollection, ListJobsRequest, RestError,
+    ControlJobRequest, ControlJobResponse, JobMessage, JobsCollection, ListJobsRequest,
     StartJobRequest, StartJobResponse, TaskMessage,
 };
-use super::wire::{RestRequest, RestResult, answer, seconds};
-use crate::account::run_blocking;
 use crate::app::{App, Caller};
 use crate::auth::rights::{Action, Authorized, ReadContent, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{RestRequest, RestResult, answer, seconds};
 use crate::limits;
+use crate::request::account::run_blocking;
+use crate::service::history::restore::RestorePoint;
 use crate::service::jobs::{
     TransferParameters, TransferSources, has_ended, job_name, parse_job_name,
 };
-use crate::service::place::Place;
-use crate::service::restore::RestorePoint;
+use crate::service::paths::place::Place;
 
 pub(crate) mod details;
 
@@ -47,7 +48,7 @@ pub(crate) async fn start(
     let message: StartJobRequest = request.json()?;
     let caller = request.caller().await?;
     super::tree::refuse_conditional_headers(&request)?;
-    super::wire::check_value_count(message.json_parameters.as_bytes())?;
+    crate::exchange::wire::check_value_count(message.json_parameters.as_bytes())?;
     if name == "restore-instant" {
         return restore(&caller, &message.json_parameters).await;
     }
@@ -116,7 +117,7 @@ async fn restore(caller: &Caller, parameters: &str) -> RestResult {
         )
     };
     let request: RestoreJobRequest = serde_json::from_str(parameters).map_err(bad)?;
-    let at = crate::service::instant::parse(&request.at)?;
+    let at = crate::service::paths::instant::parse(&request.at)?;
     let proof = caller.at::<WriteTree>(&request.node.parse()?)?;
     let point = RestorePoint { at, into_shares: request.into_shares };
     let job = caller.service().queue_restore(proof, point, caller.context()).await?;

@@ -6,14 +6,14 @@ use serde::{Deserialize, Serialize};
 use skep_metadata::wire::meta::v1::LockKind;
 use utoipa::ToSchema;
 
-use super::messages::RestError;
-use super::wire::{Context, RestResult, answer, seconds};
 use crate::app::App;
 use crate::auth::rights::{ReadTree, WriteTree, if_allowed};
 use crate::error_code::{ErrorCode, Failure};
-use crate::request_conditions::shown;
-use crate::service::locks::{LocksBelow, SeenLock};
-use crate::service::user_path::UserPath;
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{Context, RestResult, answer, seconds};
+use crate::request::conditions::shown;
+use crate::service::files::locks::{LocksBelow, SeenLock};
+use crate::service::paths::user_path::UserPath;
 
 /// The query parameters of a lock listing.
 #[derive(Clone, Debug, Default, Deserialize)]

@@ -7,8 +7,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::wire::number;
-use crate::error_code::Failure;
+use crate::exchange::wire::number;
 
 mod accounts;
 mod changes;
@@ -32,35 +31,6 @@ pub(crate) use user_meta::{
     UpdateNamespacesRequest, UpdateUserMetaRequest, UpdateUserMetaResponse, UserMetaCollection,
     UserMetaMessage,
 };
-
-/// The body of an error response.
-#[derive(Clone, Debug, Default, Serialize, ToSchema)]
-#[serde(rename_all = "PascalCase")]
-#[schema(as = restError)]
-pub(crate) struct RestError {
-    /// The HTTP status.
-    pub code: String,
-    /// A short summary of the error.
-    pub title: String,
-    /// The location and cause of the error, and how to fix it.
-    pub detail: String,
-    /// The service that reports the error. Always `skep`.
-    pub source: String,
-    /// Additional fields. `code` is the machine-readable name of the error.
-    pub meta: BTreeMap<String, String>,
-}
-
-impl RestError {
-    pub(crate) fn of(failure: &Failure) -> Self {
-        Self {
-            code: failure.code.rest_status().as_u16().to_string(),
-            title: failure.code.title().to_owned(),
-            detail: failure.detail.clone(),
-            source: "skep".to_owned(),
-            meta: BTreeMap::from([("code".to_owned(), failure.code.name().to_owned())]),
-        }
-    }
-}
 
 /// A node in a request.
 #[derive(Clone, Debug, Default, Deserialize, Serialize, ToSchema)]
@@ -245,8 +215,9 @@ pub(crate) struct BackgroundJob {
 
 #[cfg(test)]
 mod tests {
-    use super::{BulkRequest, CreateNodesRequest, Pagination, RestError, SessionRequest, TreeNode};
+    use super::{BulkRequest, CreateNodesRequest, Pagination, SessionRequest, TreeNode};
     use crate::error_code::{ErrorCode, Failure};
+    use crate::exchange::rest_error::RestError;
 
     #[test]
     fn pages_are_counted_also_at_and_past_the_end() {

@@ -6,15 +6,16 @@ use http::HeaderMap;
 use skep_metadata::wire::meta::v1::{NamespaceRecord, ResourcePolicy};
 
 use super::messages::{
-    NamespaceCollection, NamespaceMessage, PolicyMessage, PutTagRequest, RestError,
-    TagsChangedResponse, TagsResponse, UpdateNamespacesRequest,
+    NamespaceCollection, NamespaceMessage, PolicyMessage, PutTagRequest, TagsChangedResponse,
+    TagsResponse, UpdateNamespacesRequest,
 };
-use super::wire::{Context, RestRequest, RestResult, answer};
 use crate::app::{App, Caller};
 use crate::auth::rights::{ReadNamespace, WriteNamespace};
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{Context, RestRequest, RestResult, answer};
 use crate::limits;
-use crate::service::metadata::SeenNamespace;
+use crate::service::files::metadata::SeenNamespace;
 use crate::service::people::Viewer;
 
 /// Lists the namespaces that the caller may read.

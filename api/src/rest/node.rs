@@ -8,12 +8,13 @@ use skep_metadata::wire::meta::v1::{Entry, VersionRecord};
 use skep_placement::ids::{EntryId, VersionId};
 
 use super::messages::{AppearsIn, MetaStore, Text, TreeNode};
-use super::wire::seconds;
 use crate::error_code::Failure;
-use crate::service::name::check_name;
-use crate::service::place::{Place, has_named_roots};
-use crate::service::tree::is_folder;
-use crate::service::user_path::UserPath;
+use crate::exchange::media_type::guessed;
+use crate::exchange::wire::seconds;
+use crate::service::files::tree::is_folder;
+use crate::service::paths::name::check_name;
+use crate::service::paths::place::{Place, has_named_roots};
+use crate::service::paths::user_path::UserPath;
 use crate::service::workspaces::SeenWorkspace;
 
 const LEAF: &str = "LEAF";
@@ -269,15 +270,6 @@ fn below(path: &UserPath) -> String {
     path.below().join("/")
 }
 
-/// Returns the media type that the client sent, or guesses it from the file name.
-pub(crate) fn media_type(sent: &str, name: &str) -> String {
-    if sent.is_empty() { guessed(name).to_owned() } else { sent.to_owned() }
-}
-
-fn guessed(name: &str) -> &'static str {
-    mime_guess::from_path(name).first_raw().unwrap_or("application/octet-stream")
-}
-
 /// Encodes a string as JSON.
 fn text(value: &str) -> String {
     Value::String(value.to_owned()).to_string()
@@ -304,9 +296,10 @@ mod tests {
     use bytes::Bytes;
     use skep_metadata::wire::meta::v1::{Entry, EntryKind};
 
-    use super::{entry_node, entry_nodes, media_type, root_node, workspace_node};
+    use super::{entry_node, entry_nodes, root_node, workspace_node};
     use crate::auth::authenticator::SignedIn;
-    use crate::service::place::{Place, tests::workspace};
+    use crate::service::paths::place::Place;
+    use crate::service::paths::place::tests::workspace;
     use crate::service::workspaces::SeenWorkspace;
 
     fn place(path: &str) -> Place {
@@ -380,12 +373,5 @@ mod tests {
         );
         assert_eq!(root.uuid, node.uuid, "listing and stat return the same workspace id");
         assert_eq!((root_node().path.as_str(), root_node().kind), ("", "COLLECTION"));
-    }
-
-    #[test]
-    fn media_types_are_guessed_from_names_unless_sent() {
-        assert_eq!(media_type("text/x", "a.pdf"), "text/x");
-        assert_eq!(media_type("", "a.pdf"), "application/pdf");
-        assert_eq!(media_type("", "noending"), "application/octet-stream");
     }
 }

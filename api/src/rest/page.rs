@@ -5,8 +5,8 @@ use axum::routing::{get, post, put};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use super::wire::{RestRequest, RestResult, answer};
 use crate::app::App;
+use crate::exchange::wire::{RestRequest, RestResult, answer};
 
 pub(crate) mod item_path;
 pub(crate) mod listing;
@@ -91,6 +91,6 @@ pub(crate) async fn start(request: RestRequest) -> RestResult {
         is_admin: caller.is_admin(),
         quota_bytes: caller.who().quota().0.to_string(),
         workspaces: workspaces.collect(),
-        nodes: crate::page::peers::origins(caller.app()),
+        nodes: crate::exchange::peers::origins(caller.app()),
     }))
 }

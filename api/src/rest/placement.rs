@@ -7,10 +7,10 @@ use serde::Serialize;
 use skep_placement::ids::{PgId, PoolId};
 use utoipa::ToSchema;
 
-use super::messages::RestError;
-use super::wire::{RestRequest, RestResult, answer};
 use crate::error_code::Failure;
-use crate::service::placement_group::PlacementContents;
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{RestRequest, RestResult, answer};
+use crate::service::cluster::placement_group::PlacementContents;
 
 /// The placement groups of a pool.
 #[derive(Debug, Serialize, ToSchema)]

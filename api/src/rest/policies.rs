@@ -8,10 +8,11 @@ use serde::{Deserialize, Serialize};
 use skep_metadata::wire::meta::v1::{DeletedStrategy, KeepPeriod, VersioningPolicyRecord};
 use utoipa::ToSchema;
 
-use super::messages::{DoneResponse, RestError};
-use super::wire::{Context, RestRequest, RestResult, answer, number};
+use super::messages::DoneResponse;
 use crate::app::App;
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{Context, RestRequest, RestResult, answer, number};
 use crate::service::lookup::policy_named;
 
 /// The value that disables a limit.
@@ -257,7 +258,9 @@ pub(crate) async fn preview(
         versions: preview.versions.to_string(),
         bytes: preview.bytes.to_string(),
         bytes_freed: preview.bytes_freed.to_string(),
-        oldest_kept: preview.oldest_kept.map(|stamp| super::wire::seconds(stamp).to_string()),
+        oldest_kept: preview
+            .oldest_kept
+            .map(|stamp| crate::exchange::wire::seconds(stamp).to_string()),
         files_protected: preview.files_protected.to_string(),
     }))
 }

@@ -9,15 +9,15 @@ use skep_metadata::state::people::role_text;
 use skep_metadata::state::rights::{Facts, bits};
 use utoipa::ToSchema;
 
-use super::messages::RestError;
 use super::security::policies::PolicyGroupMessage;
-use super::wire::{RestRequest, RestResult, answer};
 use crate::app::Caller;
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::limits;
 use crate::service::access::explanation::Inquiry;
 use crate::service::access::holders::SeenHolder;
-use crate::service::instant;
+use crate::service::paths::instant;
 
 /// A question about the rights at a path.
 #[derive(Debug, Default, Deserialize, ToSchema)]

@@ -8,20 +8,21 @@ use skep_metadata::state::namespace::TAGS;
 use skep_metadata::wire::meta::v1::EntryKind;
 use utoipa::ToSchema;
 
-use super::charged_response::charged;
-use super::messages::{RestError, TreeNode};
+use super::messages::TreeNode;
 use super::node::entry_node;
-use super::wire::{RestRequest, RestResult, answer, number};
 use crate::app::Caller;
 use crate::auth::rights::{Authorized, ReadTree, WriteTree, if_allowed};
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::charged_response::charged;
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{RestRequest, RestResult, answer, number};
 use crate::search::{SearchTerms, limits};
-use crate::service::identity::record_id;
-use crate::service::instant;
-use crate::service::place::Place;
+use crate::service::files::search::{SearchOutcome, past, search};
+use crate::service::paths::instant;
+use crate::service::paths::place::Place;
+use crate::service::paths::user_path::UserPath;
+use crate::service::people::identity::record_id;
 use crate::service::scan_turns::ScanKind;
-use crate::service::search::{SearchOutcome, past, search};
-use crate::service::user_path::UserPath;
 
 mod facets;
 

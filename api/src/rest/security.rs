@@ -8,9 +8,9 @@ pub(crate) mod policies;
 use axum::Router;
 use axum::routing::{delete, get, post};
 
-use super::wire::RestRequest;
 use crate::app::{App, Caller};
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::wire::RestRequest;
 
 pub(super) fn routes() -> Router<App> {
     Router::new()

@@ -7,20 +7,21 @@ use axum::response::IntoResponse;
 use http::header::SET_COOKIE;
 use skep_metadata::wire::meta::v1::TokenKind;
 
-use super::messages::{AuthToken, RestError, SessionRequest, SessionResponse};
-use super::wire::{RestRequest, RestResult, answer, seconds};
+use super::messages::{AuthToken, SessionRequest, SessionResponse};
 use crate::app::App;
 use crate::auth::credentials::Credentials;
 use crate::auth::oauth::Authorization;
-use crate::auth::secret::Secret;
+use crate::auth::same_site;
 use crate::auth::steps::SignInStep;
 use crate::auth::totp::Seed;
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::rest_error::RestError;
+use crate::exchange::site::Site;
+use crate::exchange::wire::{RestRequest, RestResult, answer, seconds};
 use crate::limits;
-use crate::service::sessions::NewToken;
+use crate::secret::Secret;
+use crate::service::sign_in::sessions::NewToken;
 use crate::service::sign_in::{SignInFor, SignInProgress, StepInput};
-use crate::sign_in::site::Site;
-use crate::web::same_site;
 
 /// Opens or closes a session. The token in `JWT` is opaque. Send it as `Authorization: Bearer`.
 #[utoipa::path(

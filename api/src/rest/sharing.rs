@@ -19,9 +19,9 @@ use skep_placement::ids::RecordId;
 use utoipa::OpenApi;
 
 use super::messages::{DoneResponse, SentNode};
-use super::wire::{RestResult, answer};
 use crate::app::{App, Caller};
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::wire::{RestResult, answer};
 use crate::limits;
 use crate::service::revision::check_revision;
 use crate::service::sharing::roots::Selected;

@@ -15,11 +15,11 @@ use skep_placement::ids::RecordId;
 use utoipa::{IntoParams, OpenApi};
 
 use super::messages::DoneResponse;
-use super::wire::answer;
 use crate::app::{App, Caller};
 use crate::auth::rights::Account;
 use crate::error_code::{ErrorCode, Failure};
-use crate::service::identity::{by_login, record_id};
+use crate::exchange::wire::answer;
+use crate::service::people::identity::{by_login, record_id};
 use crate::service::sign_in::AccountProof;
 
 /// The description of these calls.

@@ -3,9 +3,9 @@
 use axum::extract::State;
 use http::HeaderMap;
 
-use super::messages::RestError;
-use super::wire::{Context, RestResult, answer};
 use crate::app::App;
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{Context, RestResult, answer};
 use crate::ports::ClusterStatus;
 
 /// Returns the state of nodes, devices, groups, placement, queues and jobs. For administrators

@@ -5,11 +5,11 @@ use axum::response::IntoResponse;
 use http::header::{CACHE_CONTROL, CONTENT_TYPE, ETAG, IF_NONE_MATCH};
 use http::{HeaderMap, StatusCode};
 
-use super::messages::RestError;
-use super::wire::{Context, RestResult};
 use crate::app::App;
 use crate::auth::rights::PreviewContent;
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{Context, RestResult};
 use crate::service::content::OpenRequest;
 use crate::thumbnails::etag;
 

@@ -8,14 +8,15 @@ use skep_metadata::wire::meta::v1::TokenRecord;
 use skep_placement::ids::RecordId;
 
 use super::messages::{
-    DoneResponse, PersonalTokenRequest, PersonalTokenResponse, RestError, TokenMessage,
-    TokensRequest, TokensResponse,
+    DoneResponse, PersonalTokenRequest, PersonalTokenResponse, TokenMessage, TokensRequest,
+    TokensResponse,
 };
-use super::wire::{Context, RestRequest, RestResult, answer, seconds};
 use crate::app::App;
 use crate::error_code::{ErrorCode, Failure};
-use crate::service::identity::{by_login, record_id};
-use crate::service::sessions::TokenRequest;
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{Context, RestRequest, RestResult, answer, seconds};
+use crate::service::people::identity::{by_login, record_id};
+use crate::service::sign_in::sessions::TokenRequest;
 
 /// Creates a personal access token. Its secret is returned only in this response.
 #[utoipa::path(

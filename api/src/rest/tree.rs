@@ -10,22 +10,23 @@ use skep_placement::limits::INLINE_LENGTH_BYTES_MAX;
 
 use super::messages::{
     BackgroundJob, CreateNodesRequest, DeleteNodesRequest, DeleteNodesResponse, HeadNodeResponse,
-    NodesCollection, RestError, RestoreNodesRequest, RestoreNodesResponse, SentNode, TreeNode,
+    NodesCollection, RestoreNodesRequest, RestoreNodesResponse, SentNode, TreeNode,
 };
 use super::node::{entry_node, entry_nodes, root_node};
-use super::wire::{Context, RestRequest, RestResult, answer};
 use crate::app::{App, Caller};
 use crate::auth::rights::{ReadTree, WriteContent, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{Context, RestRequest, RestResult, answer};
 use crate::limits;
 use crate::ports::ByteStream;
-use crate::request_context::RequestContext;
-use crate::service::batch::Step;
+use crate::request::context::RequestContext;
 use crate::service::content::PutRequest;
+use crate::service::files::batch::Step;
+use crate::service::files::tree::{DeleteRequest, FolderRequest, StatRequest, same_entry};
 use crate::service::jobs::{JobKind, job_name};
-use crate::service::place::Place;
-use crate::service::tree::{DeleteRequest, FolderRequest, StatRequest, same_entry};
-use crate::service::user_path::UserPath;
+use crate::service::paths::place::Place;
+use crate::service::paths::user_path::UserPath;
 
 /// Returns the virtual root, whose members are the workspaces.
 #[utoipa::path(
@@ -277,7 +278,7 @@ async fn create_file(
 
 /// Refuses `If-Match` and similar headers in a request that can name several entries.
 pub(super) fn refuse_conditional_headers(request: &RestRequest) -> Result<(), Failure> {
-    if crate::dav::conditions::for_change(&request.headers)?.is_some() {
+    if crate::exchange::conditions::for_change(&request.headers)?.is_some() {
         let why = "conditional headers do not apply here; use IfMatch in /a/tree/batch";
         return Err(Failure::new(ErrorCode::BadRequest, why));
     }
@@ -310,7 +311,7 @@ pub(crate) async fn delete(State(_app): State<App>, request: RestRequest) -> Res
         let note = |failure| after_items(failure, "the items before it were deleted:", done);
         let deleted = deleted.map_err(note)?;
         if node_uuid.is_empty() {
-            node_uuid = crate::service::tree::entry_id(&deleted.entry).to_string();
+            node_uuid = crate::service::files::tree::entry_id(&deleted.entry).to_string();
         }
     }
     let delete_jobs = match first {
@@ -365,7 +366,7 @@ pub(crate) async fn restore(State(_app): State<App>, request: RestRequest) -> Re
     let Some((place, entry)) = restored.first() else {
         return Ok(answer(RestoreNodesResponse::default()));
     };
-    let node_uuid = crate::service::tree::entry_id(entry).to_string();
+    let node_uuid = crate::service::files::tree::entry_id(entry).to_string();
     let restore_jobs =
         record_finished_job(&caller, place.clone(), JobKind::Recycled, restored.len(), node_uuid)
             .await;

@@ -13,26 +13,27 @@ use skep_metadata::state::namespace::BOOKMARK;
 use skep_metadata::wire::meta::v1::{Entry, EntryMeta};
 use skep_placement::ids::EntryId;
 
-use super::charged_response::charged;
 use super::messages::{
-    BookmarksRequest, BulkResponse, MetaNamesRequest, MetaValuesRequest, Pagination, RestError,
+    BookmarksRequest, BulkResponse, MetaNamesRequest, MetaValuesRequest, Pagination,
     SearchUserMetaRequest, TreeNode, UpdateUserMetaRequest, UpdateUserMetaResponse,
     UserMetaCollection, UserMetaMessage,
 };
 use super::node::entry_node;
 use super::tree::is_writable;
-use super::wire::{RestRequest, RestResult, answer};
 use crate::app::{App, Caller};
 use crate::auth::rights::{ReadNamespace, ReadTree, WriteNamespace, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::charged_response::charged;
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::limits;
-use crate::service::batch::Step;
-use crate::service::by_id::{place_of_text, readable_roots};
 use crate::service::collected_size::CollectedSize;
-use crate::service::metadata::{FoundNote, Namespace, dedup_by_entry};
-use crate::service::place::Place;
-use crate::service::tree::StatRequest;
-use crate::service::user_path::UserPath;
+use crate::service::files::batch::Step;
+use crate::service::files::metadata::{FoundNote, Namespace, dedup_by_entry};
+use crate::service::files::tree::StatRequest;
+use crate::service::paths::by_id::{place_of_text, readable_roots};
+use crate::service::paths::place::Place;
+use crate::service::paths::user_path::UserPath;
 
 /// A note to set or remove.
 struct NoteUpdate {

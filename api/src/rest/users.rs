@@ -4,11 +4,12 @@ use axum::extract::{Path, State};
 use http::HeaderMap;
 use skep_metadata::wire::meta::v1::Permission;
 
-use super::messages::{DoneResponse, GrantRequest, RestError};
-use super::wire::{Context, RestRequest, RestResult, answer};
+use super::messages::{DoneResponse, GrantRequest};
 use crate::app::App;
 use crate::error_code::{ErrorCode, Failure};
-use crate::service::identity::WorkspaceGrant;
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{Context, RestRequest, RestResult, answer};
+use crate::service::people::identity::WorkspaceGrant;
 use crate::service::people::{groups, users};
 
 /// Deletes a user, or an empty user group if its path ends with a slash.

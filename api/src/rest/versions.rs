@@ -9,17 +9,18 @@ use skep_metadata::wire::meta::v1::VersionRecord;
 use skep_placement::ids::VersionId;
 use utoipa::ToSchema;
 
-use super::batch::version_id;
-use super::messages::{RestError, TreeNode};
+use super::messages::TreeNode;
 use super::node::{entry_node, hex};
-use super::wire::{Context, RestRequest, RestResult, answer, seconds};
 use crate::app::App;
 use crate::auth::rights::{ReadTree, WriteContent};
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::conditions::version_id;
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{Context, RestRequest, RestResult, answer, seconds};
 use crate::limits;
-use crate::service::by_id::place_of_text;
-use crate::service::forecast::removals;
-use crate::service::place::Place;
+use crate::service::history::forecast::removals;
+use crate::service::paths::by_id::place_of_text;
+use crate::service::paths::place::Place;
 use crate::service::required;
 
 /// The paging options of a version listing.
@@ -168,7 +169,7 @@ pub(crate) async fn promote(
     let caller = request.caller().await?;
     let place = place_of_text(&caller, &uuid).await?;
     let proof = caller.authorize::<WriteContent, _>(place.clone())?;
-    let condition = crate::dav::conditions::for_change(&request.headers)?;
+    let condition = crate::exchange::conditions::for_change(&request.headers)?;
     let done = caller
         .service()
         .revert(

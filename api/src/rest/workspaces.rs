@@ -17,16 +17,17 @@ use skep_placement::ids::{EntryId, RecordId};
 use utoipa::ToSchema;
 
 use self::search::WorkspaceSearch;
-use super::messages::{DoneResponse, RestError, SentNode};
-use super::wire::{Context, RestRequest, RestResult, answer, seconds};
-use crate::account::run_blocking;
+use super::messages::{DoneResponse, SentNode};
 use crate::app::App;
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{Context, RestRequest, RestResult, answer, seconds};
 use crate::limits;
+use crate::request::account::run_blocking;
 use crate::service::access::acl_rows::DATASOURCE_ROOT;
 use crate::service::lookup::workspace_named;
-use crate::service::place::has_named_roots;
-use crate::service::user_path::UserPath;
+use crate::service::paths::place::has_named_roots;
+use crate::service::paths::user_path::UserPath;
 use crate::service::workspaces::{RootFolder, RootsChange, WorkspaceChange, WorkspaceRequest};
 
 const SKIP_RECYCLE: &str = "SKIP_RECYCLE";

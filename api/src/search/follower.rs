@@ -30,7 +30,7 @@ use super::rescan_queue::RescanQueue;
 use super::tree_reader::{FetchedText, TreeReader, descendants_of};
 use super::{IndexingError, limits, on_blocking_thread};
 use crate::service::Service;
-use crate::service::tree::entry_id;
+use crate::service::files::tree::entry_id;
 
 /// The point up to which one datasource is indexed.
 #[derive(Debug, Default, Deserialize, Serialize)]

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+pub(crate) use skep_convert::limits::TEXT_BYTES_MAX;
+
 /// The maximum total length of the words in one search.
 pub(crate) const WORDS_BYTES_MAX: usize = 256;
 
@@ -70,21 +72,8 @@ pub(super) const TAGS_BYTES_MAX: usize = 1 << 10;
 /// The memory that a word or prefix takes on average while it waits for the index's writer.
 pub(super) const TERM_BYTES: usize = 16;
 
-/// The amount of a document's text that is indexed.
-pub(crate) const TEXT_BYTES_MAX: usize = 256 << 10;
-
 /// The maximum size of an office or PDF document whose text is indexed.
 pub(super) const DOCUMENT_BYTES_MAX: u64 = 64 << 20;
-
-/// The amount of an office document's markup that is unpacked.
-pub(crate) const OFFICE_MARKUP_BYTES_MAX: u64 = 16 << 20;
-
-/// The amount of a PDF's drawing instructions after which no further page or form is read. A form
-/// counts each time that it is drawn.
-pub(crate) const PDF_CONTENT_BYTES_MAX: usize = 32 << 20;
-
-/// The maximum nesting of the forms on a PDF page.
-pub(crate) const PDF_FORM_DEPTH_MAX: usize = 8;
 
 /// The maximum number of documents whose texts are added to the index together.
 pub(super) const TEXTS_PER_BATCH: usize = 32;
@@ -97,9 +86,6 @@ pub(super) const TEXT_RETRY_SECONDS: u64 = 300;
 
 /// The number of letters up to which word prefixes are indexed as terms of their own.
 pub(super) const PREFIX_LETTERS_MAX: usize = 12;
-
-/// The number of times that the bytes of an office document may be read while it is unpacked.
-pub(crate) const OFFICE_PASSES_MAX: usize = 5;
 
 /// The maximum number of folders that wait in one queue for a rescan.
 pub(super) const WAITING_RESCANS_MAX: usize = 4_096;

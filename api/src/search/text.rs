@@ -1,13 +1,13 @@
 //! Reads the text of files for the index.
 
 use futures_util::TryStreamExt;
+use skep_convert::Conversion;
 use skep_metadata::wire::meta::v1::{ContentQuery, Entry, EntryKind, EntryPath};
 use skep_placement::ids::DatasourceId;
 use skep_placement::limits::INLINE_LENGTH_BYTES_MAX;
 
 use super::limits;
 use super::request::extension_of;
-use crate::convert::Conversion;
 use crate::error_code::Failure;
 use crate::service::Service;
 

@@ -6,12 +6,12 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use skep_admission::time_shares::TimeShares;
 use skep_metadata::state::rights::Identity;
 use skep_metadata::system_view::SystemView;
 use skep_placement::ids::RecordId;
 
 use super::limits;
-use crate::time_shares::TimeShares;
 
 /// The random half of an account's id, which fits a column of the index.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]

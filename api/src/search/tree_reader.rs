@@ -14,7 +14,7 @@ use super::index::{IndexUpdate, IndexedEntry, SearchHit, SubtreeKey};
 use super::text::TextSource;
 use super::text_turns::TextAccount;
 use super::{IndexingError, limits, tags_of};
-use crate::service::tree::entry_id;
+use crate::service::files::tree::entry_id;
 use crate::service::{Service, id_bytes, required};
 
 /// Reads one datasource.

@@ -14,9 +14,9 @@ use bytes::Buf;
 use http_body::{Body, Frame, SizeHint};
 use tokio::time::{Instant, sleep_until};
 
-use super::queue_tables::TableEntries;
-use super::unread_bytes::BodyWatch;
 use crate::limits;
+use crate::server::http2::queue_tables::TableEntries;
+use crate::server::http2::unread_bytes::BodyWatch;
 
 /// How long a connection may go without progress.
 #[derive(Clone, Copy, Debug)]
@@ -214,9 +214,9 @@ mod tests {
     use tokio::time::Instant;
 
     use super::{Activity, CountedBody, ProgressTimeouts};
-    use crate::budget::Budget;
-    use crate::client_connection::ClientConnection;
-    use crate::server::unread_bytes::UnreadBytes;
+    use crate::server::http2::unread_bytes::UnreadBytes;
+    use skep_admission::budget::Budget;
+    use skep_admission::client_connection::ClientConnection;
 
     const TIMEOUTS: ProgressTimeouts =
         ProgressTimeouts { idle: Duration::from_millis(20), open: Duration::from_millis(200) };

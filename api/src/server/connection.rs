@@ -20,26 +20,27 @@ use http::header::UPGRADE;
 use http::{HeaderMap, StatusCode, Version};
 use hyper::body::{Body as _, Incoming};
 use ipnet::IpNet;
-use skep_raft::fair_share::FairShares;
+use skep_admission::budget::Budget;
+use skep_admission::client_connection::ClientConnection;
+use skep_admission::fair_share::FairShares;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use super::ServerOptions;
 use super::activity::{Activity, CountedBody, ProgressTimeouts};
-use super::header_guard::HeaderGuard;
 use super::pooled_request::PooledRequest;
 use super::protocols::Protocols;
-use super::read_pacer::ReadPacer;
-use super::request_line::FragmentScanner;
-use super::unread_bytes::UnreadBytes;
-use super::write_timeout::WriteTimeout;
-use super::{ServerOptions, stream_budget};
-use crate::budget::Budget;
-use crate::client_address::client_address;
-use crate::client_connection::ClientConnection;
+use crate::exchange::charged_response::hold_until_sent;
+use crate::exchange::read_pacer::ReadPacer;
 use crate::limits;
-use crate::request_context::Transport;
-use crate::rest::charged_response::hold_until_sent;
+use crate::request::client_address::client_address;
+use crate::request::context::Transport;
+use crate::server::http2::header_guard::HeaderGuard;
+use crate::server::http2::stream_budget;
+use crate::server::http2::unread_bytes::UnreadBytes;
+use crate::server::socket::request_line::FragmentScanner;
+use crate::server::socket::write_timeout::WriteTimeout;
 
 const NO_FRAGMENTS: &str = "the URL must not have a fragment: write # in a name as %23\n";
 
@@ -221,12 +222,12 @@ mod tests {
     use futures_util::FutureExt;
     use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
 
-    use super::super::header_blocks::tests::{frame, opening};
     use super::{
         Budget, CancellationToken, ClientConnection, ConnectionHandler, Duration, FairShares,
         IpAddr, Router, ServerOptions, SocketAddr, Transport, limits,
     };
-    use crate::request_context::REQUEST_ID_HEADER;
+    use crate::request::context::REQUEST_ID_HEADER;
+    use crate::server::http2::header_blocks::tests::{frame, opening};
 
     /// The header block of `GET /`.
     const GET: &[u8] = b"\x82\x86\x84\x01\x01x";

@@ -18,10 +18,10 @@ use bytes::Bytes;
 use http::header::CONNECTION;
 use http::{HeaderValue, Version};
 use http_body::{Body as _, Frame, SizeHint};
+use skep_admission::client_connection::ClientConnection;
 
-use crate::client_connection::ClientConnection;
 use crate::error_code::{ErrorCode, Failure};
-use crate::rest::wire::RestFailure;
+use crate::exchange::wire::RestFailure;
 
 const EVICTED: &str = "the request was ended, because the node has too many connections";
 

@@ -16,8 +16,8 @@ use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
 use tokio_util::sync::CancellationToken;
 
-use super::header_blocks::PREFACE;
 use crate::limits;
+use crate::server::http2::header_blocks::PREFACE;
 
 /// The settings of both protocols.
 #[derive(Clone)]

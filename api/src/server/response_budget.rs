@@ -12,14 +12,14 @@ use futures_util::{StreamExt, stream};
 use http::Method;
 use http::header::CONTENT_LENGTH;
 use http_body::Body as _;
+use skep_admission::budget::Budget;
+use skep_admission::fair_share::{Meter, MeteredStream, pause};
 use skep_placement::ids::RecordId;
-use skep_raft::fair_share::{Meter, MeteredStream, pause};
 
-use crate::budget::Budget;
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::charged_response::{charged_piece, hold_until_sent};
+use crate::exchange::wire::RestFailure;
 use crate::limits;
-use crate::rest::charged_response::{charged_piece, hold_until_sent};
-use crate::rest::wire::RestFailure;
 
 const REFUSAL: &str =
     "the response was dropped, because too many large ones are waiting to be read";
@@ -94,7 +94,7 @@ fn charge_pieces(budget: Budget<RecordId>, account: RecordId, meter: Meter, body
 #[cfg(test)]
 mod tests {
     use futures_util::{FutureExt, StreamExt, stream};
-    use skep_raft::fair_share::FairShares;
+    use skep_admission::fair_share::FairShares;
 
     use super::{Body, Budget, Meter, Method, RecordId, Response, charge};
 

@@ -4,16 +4,17 @@ use skep_metadata::state::rights::Target;
 use skep_metadata::wire::meta::v1::{Query, StatQuery, answer, query};
 
 use super::Service;
-use super::place::Place;
-use super::tree::entry_id;
 use crate::error_code::Failure;
-use crate::request_context::RequestContext;
+use crate::request::context::RequestContext;
+use crate::service::files::tree::entry_id;
+use crate::service::paths::place::Place;
 
 mod abandoned_locks;
 pub(crate) mod acl;
 pub(crate) mod acl_rows;
 pub(crate) mod explanation;
 pub(crate) mod holders;
+pub(crate) mod security;
 
 impl Service {
     /// Finds a place's ancestors without checking rights, to work out who has access to it.

@@ -6,6 +6,7 @@
 //! A *watch* is a user's subscription to the changes or reads of an entry. A *notice* is the stored
 //! record of one event, and is shown to clients as an *activity*.
 
+pub(crate) mod chat;
 pub(crate) mod digest;
 mod notify;
 pub(crate) mod reads;
@@ -23,14 +24,14 @@ use skep_metadata::wire::meta::v1::{
 use skep_placement::ids::{DatasourceId, EntryId, RecordId};
 use tokio::time::Instant;
 
-use super::by_id::entry_finder::{EntryFinder, ReadableEntry};
 use super::jobs::worker::cluster_context;
 use super::{Service, command_of, id_bytes, required};
 use crate::app::Caller;
 use crate::auth::rights::{Action, Authorized, ChangeAccount, ReadAccount, Subject};
 use crate::error_code::Failure;
 use crate::limits;
-use crate::request_context::RequestContext;
+use crate::request::context::RequestContext;
+use crate::service::paths::by_id::entry_finder::{EntryFinder, ReadableEntry};
 
 /// The answers of several datasources to one query.
 pub(crate) type PeopleAnswers = Vec<(DatasourceId, PeopleAnswer)>;

@@ -22,8 +22,8 @@ use super::{Service, id_bytes, required};
 use crate::auth::rights::{Action, Administer, Authorized, Cluster, Subject};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::request_context::RequestContext;
-use crate::request_facts::for_the_record;
+use crate::request::context::RequestContext;
+use crate::request::facts::for_the_record;
 
 /// The log index and sequence number of an audit line. Zeros stand for the start of a search.
 type LinePosition = (u64, u32);

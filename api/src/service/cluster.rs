@@ -8,7 +8,10 @@ use super::Service;
 use crate::auth::rights::{Administer, Authorized, Cluster};
 use crate::error_code::Failure;
 use crate::ports::{ActionMode, ClusterAction, PreparedAction};
-use crate::request_context::RequestContext;
+use crate::request::context::RequestContext;
+
+pub mod datasources;
+pub(crate) mod placement_group;
 
 impl Service {
     /// Checks an action, and commits it unless this is a dry run.

@@ -2,11 +2,11 @@
 //! results is not enough, because an entry can have large notes and a long path.
 
 use bytes::Bytes;
+use skep_admission::budget::{Budget, BudgetPermit};
+use skep_admission::client_connection::ClientConnection;
 use skep_metadata::query::{notes_bytes, path_bytes};
 use skep_metadata::wire::meta::v1::Entry;
 
-use crate::budget::{Budget, BudgetPermit};
-use crate::client_connection::ClientConnection;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 

@@ -13,18 +13,24 @@ use skep_metadata::wire::meta::v1::{
 use skep_placement::ids::{DatasourceId, VersionId};
 use tokio::time::Instant;
 
+use self::checked_download::with_rights_checks;
+use self::upload_pin::{UploadPin, arrives_promptly};
 use super::audit::reads::AuditedRead;
-use super::checked_download::with_rights_checks;
-use super::tree::{StatRequest, absent_or_fault, is_folder, parent_fault};
-use super::upload_pin::{UploadPin, arrives_promptly};
 use super::{Service, id_bytes, required};
 use crate::auth::rights::{Action, Authorized, ContentAction, PreviewContent, WriteContent};
 use crate::error_code::{ErrorCode, Failure};
 use crate::ports::{ByteStream, ContentWriteRequest, ReadRequest, Written};
-use crate::request_context::RequestContext;
-use crate::service::place::Place;
-use crate::service::quota::Growth;
+use crate::request::context::RequestContext;
+use crate::service::content::quota::Growth;
+use crate::service::files::tree::{StatRequest, absent_or_fault, is_folder, parent_fault};
+use crate::service::paths::place::Place;
 use crate::{limits, metrics};
+
+pub(super) mod arriving_bytes;
+pub(super) mod checked_download;
+pub(crate) mod quota;
+pub(crate) mod resumable;
+pub(super) mod upload_pin;
 
 /// Bodies up to this length are stored inline in the metadata.
 const INLINE_LENGTH_BYTES_MAX: u64 = skep_placement::limits::INLINE_LENGTH_BYTES_MAX as u64;
@@ -183,7 +189,7 @@ impl Service {
         let writing = ContentWriteRequest {
             datasource: proof.subject().datasource(),
             actor: proof.actor(),
-            account: crate::account::bytes(),
+            account: crate::request::account::bytes(),
             expected_length: request.expected_length,
             want_md5: request.expected_md5.is_some(),
             is_part: false,
@@ -226,7 +232,7 @@ impl Service {
         let proposed = self.commit_content(proof, put, written, context).await;
         let proposed = proposed.map_err(|failure| failure.at(&place.path().to_string()))?;
         let created = proposed.done.created;
-        let mut entry = super::tree::entry_of(proposed, &place)?;
+        let mut entry = crate::service::files::tree::entry_of(proposed, &place)?;
         if place.workspace().link.is_some() {
             Box::pin(self.after_visitor_upload(&place, &mut entry)).await;
         }
@@ -420,12 +426,13 @@ impl OpenFile {
                 Box::pin(self.service.query_content(&mut self.proof, request, context)).await?;
         }
         self.audit_read(context);
-        let read = (super::tree::entry_id(&self.entry), self.proof.who().identity().user);
+        let read =
+            (crate::service::files::tree::entry_id(&self.entry), self.proof.who().identity().user);
         self.service.waiting_reads.add(datasource, read);
         if length == 0 {
             return Ok(Box::pin(stream::empty()));
         }
-        let reader = crate::account::bytes();
+        let reader = crate::request::account::bytes();
         let bytes = self.service.chunks().read(ReadRequest {
             datasource,
             reader,

@@ -10,9 +10,7 @@ use skep_metadata::wire::meta::v1::{
 use skep_placement::ids::{GroupId, RecordId};
 use tokio::time::Instant;
 
-use super::transfer::check_move;
 use super::{Service, id_bytes};
-use crate::account;
 use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::{
     Account, Action, Administer, Authorized, ChangeJob, Cluster, Job, ReadAccount, ReadContent,
@@ -20,13 +18,15 @@ use crate::auth::rights::{
 };
 use crate::error_code::{AuditRule, ErrorCode, Failure};
 use crate::limits;
-use crate::request_context::RequestContext;
-use crate::request_facts::for_the_record;
-use crate::service::identity::record_id;
-use crate::service::place::Place;
-use crate::service::restore::RestorePoint;
+use crate::request::account;
+use crate::request::context::RequestContext;
+use crate::request::facts::for_the_record;
+use crate::service::files::transfer::TransferRequest;
+use crate::service::files::transfer::check_move;
+use crate::service::history::restore::RestorePoint;
+use crate::service::paths::place::Place;
+use crate::service::people::identity::record_id;
 use crate::service::scan_turns::ScanKind;
-use crate::service::transfer::TransferRequest;
 
 mod carried_notes;
 mod claimed_job;
@@ -113,7 +113,7 @@ impl Service {
         if !node_ids.is_empty() && node_ids.len() != sources.places().len() {
             return Err(Failure::new(ErrorCode::BadRequest, "nodeIds: send one for each node"));
         }
-        node_ids.iter().try_for_each(|id| super::tree::same_entry(id).map(drop))?;
+        node_ids.iter().try_for_each(|id| crate::service::files::tree::same_entry(id).map(drop))?;
         let parameters =
             TransferParameters { target_parent, node_ids, ..TransferParameters::default() };
         Ok(self.queue(target, sources, parameters, context).await?.job)
@@ -221,7 +221,7 @@ impl Service {
     ) -> Result<JobRecord, Failure> {
         self.check_restore_instant(proof.subject(), at).await?;
         let path = proof.subject().path().to_string();
-        let label = format!("Restoring {path} to {}", super::instant::show(at));
+        let label = format!("Restoring {path} to {}", crate::service::paths::instant::show(at));
         let parameters = RestoreParameters {
             node: path,
             at,

@@ -19,10 +19,10 @@ use skep_placement::ids::RecordId;
 use super::system_turns::CommandLane;
 use super::{Service, id_bytes};
 use crate::auth::rights::{Administer, Authorized, Cluster};
-use crate::auth::secret::Secret;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::request_context::RequestContext;
+use crate::request::context::RequestContext;
+use crate::secret::Secret;
 
 const MESSAGE_PURPOSE: &str = "mail";
 const PASSWORD_PURPOSE: &str = "SMTP password";
@@ -56,7 +56,7 @@ impl Service {
             let deadline = context.continued().deadline();
             let mut turn = self
                 .system_turns
-                .wait(crate::account::id(), CommandLane::General, deadline)
+                .wait(crate::request::account::id(), CommandLane::General, deadline)
                 .await?;
             turn.note_sent();
             let queued = self.propose_for_cluster(What::QueueMails(queue), context).await;

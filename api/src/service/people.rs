@@ -6,6 +6,7 @@
 
 pub(crate) mod attributes;
 pub(crate) mod groups;
+pub mod identity;
 mod policies;
 pub(crate) mod roles;
 pub(crate) mod users;

@@ -20,16 +20,17 @@ use skep_raft::errors::ProposeError;
 use skep_raft::handle::Proposed;
 use tokio::time::Instant;
 
-use super::place::Place;
-use super::restrictions::confine_notes;
 use super::system_turns::{CommandLane, SystemTurn};
 use super::{Service, command_of};
 use crate::auth::gate;
 use crate::auth::rights::{Action, Authorized, Subject, is_write};
 use crate::error_code::{AuditRule, ErrorCode, Failure};
+use crate::limits;
 use crate::ports::{Proposal, Written};
-use crate::request_context::RequestContext;
-use crate::{account, limits};
+use crate::request::account;
+use crate::request::context::RequestContext;
+use crate::service::files::restrictions::confine_notes;
+use crate::service::paths::place::Place;
 
 impl Service {
     /// Proposes a command under a proof.

@@ -8,11 +8,11 @@ use skep_metadata::wire::meta::v1::{Answer, answer, query};
 use skep_placement::ids::GroupId;
 
 use super::Service;
-use super::place::Place;
-use super::tree::{StatRequest, absent_or_fault};
 use crate::auth::rights::{Action, Authorized, Subject};
 use crate::error_code::Failure;
-use crate::request_context::RequestContext;
+use crate::request::context::RequestContext;
+use crate::service::files::tree::{StatRequest, absent_or_fault};
+use crate::service::paths::place::Place;
 
 impl Service {
     /// Queries the place's datasource. Never writes. If rights have changed between the proof's

@@ -5,13 +5,14 @@ use std::collections::BTreeMap;
 use std::pin::pin;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use skep_admission::turns::{Turn, Turns};
 use skep_placement::ids::{DatasourceId, RecordId};
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep_until, timeout};
 
 use crate::error_code::{ErrorCode, Failure};
-use crate::turns::{Turn, Turns};
-use crate::{account, limits};
+use crate::limits;
+use crate::request::account;
 
 /// A kind of expensive read. Reads of different kinds do not wait for each other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -61,7 +62,7 @@ impl ScanTurns {
         datasource: DatasourceId,
         query: impl Future<Output = T>,
     ) -> T {
-        skep_raft::fair_share::pause().await;
+        skep_admission::fair_share::pause().await;
         let queries = {
             let processors =
                 || std::thread::available_parallelism().map_or(2, |it| it.get().max(2));
@@ -113,7 +114,7 @@ impl ScanTurns {
 #[cfg(test)]
 mod tests {
     use futures_util::FutureExt;
-    use skep_raft::fair_share::{FairShares, Meter};
+    use skep_admission::fair_share::{FairShares, Meter};
 
     use super::{RecordId, ScanKind, ScanTurns};
 

@@ -34,14 +34,14 @@ use skep_metadata::wire::meta::v1::{
 };
 use skep_placement::ids::{GroupId, RecordId};
 
-use super::identity::record_id;
 use super::people::Viewer;
 use super::{Service, id_bytes};
 use crate::app::Caller;
 use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::{Administer, Authorized, ChangeAccount, Cluster, Subject};
 use crate::error_code::{ErrorCode, Failure};
-use crate::request_context::RequestContext;
+use crate::request::context::RequestContext;
+use crate::service::people::identity::record_id;
 
 /// The rights of a cell's members, by role. A value of 0 excludes that person.
 pub(crate) type Members = BTreeMap<RecordId, u32>;

@@ -9,24 +9,25 @@ pub(crate) mod id_token;
 mod issue;
 mod mailed;
 pub(crate) mod oauth;
+pub mod sessions;
 
+use skep_admission::budget::subnet_of;
 use skep_metadata::wire::meta::v1::{TokenKind, TokenRecord, UserRecord};
 
 use self::factors::NewFactor;
 use self::issue::DrawnToken;
-use super::sessions::NewToken;
+use self::sessions::NewToken;
 use super::{Service, id_bytes};
 use crate::auth::oauth::{Authorization, WEB_CLIENT};
 use crate::auth::password::Passwords;
 use crate::auth::rights::{Account, Authorized, ChangeAccount};
-use crate::auth::secret::Secret;
 use crate::auth::steps::{self, SignInStep};
 use crate::auth::ticket::{Lineage, Ticket};
 use crate::auth::totp::Seed;
-use crate::budget::subnet_of;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::request_context::RequestContext;
+use crate::request::context::RequestContext;
+use crate::secret::Secret;
 
 /// The proof that the caller may change an account's credentials.
 pub(crate) type AccountProof = Authorized<ChangeAccount, Account>;

@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use skep_admission::turns::{Turn, Turns};
 use skep_metadata::wire::meta::v1::{
     Command, PutToken, TokenKind, command, identity_command, sign_in_command,
 };
@@ -21,7 +22,6 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::turns::{Turn, Turns};
 
 /// One of an account's queues. They are separate so that the thief of a token cannot hold up the
 /// command that shuts them out.

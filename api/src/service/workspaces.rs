@@ -10,17 +10,18 @@ use skep_metadata::wire::meta::v1::{
 };
 use skep_placement::ids::{DatasourceId, GroupId, RecordId};
 
-use super::name::check_name;
 use super::revision::check_revision;
 use super::{Service, id_bytes, is_outdated};
 use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::{Account, Administer, Authorized, Cluster, ReadAccount};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::request_context::RequestContext;
+use crate::request::context::RequestContext;
 use crate::service::lookup::workspace_named;
+use crate::service::paths::name::check_name;
 
 mod root_folders;
+pub(super) mod roots;
 
 use root_folders::named_uniquely;
 pub use root_folders::{RootFolder, RootsChange};

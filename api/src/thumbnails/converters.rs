@@ -9,13 +9,13 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard};
 
+use skep_admission::time_shares::TimeShares;
 use skep_metadata::system_view::SystemView;
 use skep_placement::ids::RecordId;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use crate::limits;
-use crate::time_shares::TimeShares;
 
 /// The converters, and the requests that use or await them.
 #[derive(Debug, Default)]

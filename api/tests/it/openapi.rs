@@ -91,7 +91,8 @@ fn served() -> BTreeSet<(&'static str, String)> {
     let source = Path::new("src").to_owned();
     let mut texts = vec![std::fs::read_to_string(source.join("rest.rs")).expect("rest.rs exists")];
     sources(&source.join("rest"), &mut texts);
-    texts.iter().flat_map(|text| routes_of(text)).collect()
+    let is_call = |path: &str| !path.starts_with("/ws") && path != "/openapi.json";
+    texts.iter().flat_map(|text| routes_of(text)).filter(|(_, path)| is_call(path)).collect()
 }
 
 fn described(document: &Value) -> BTreeSet<(String, String)> {
@@ -146,7 +147,7 @@ async fn every_route_is_described() {
         !PREFIXES.iter().any(|prefix| is_described(method, &format!("{prefix}{path}")))
     };
     let missing: Vec<_> = served.iter().filter(is_missing).collect();
-    assert!(missing.is_empty(), "name these in api/src/openapi.rs: {missing:?}");
+    assert!(missing.is_empty(), "name these in api/src/rest/openapi.rs: {missing:?}");
     node.stop().await;
 }
 

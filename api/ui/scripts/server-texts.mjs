@@ -10,7 +10,7 @@ const filesIn = (folder, ending) =>
     .filter((name) => name.endsWith(ending))
     .map((name) => [`${folder}/${name}`, readFileSync(`${folder}/${name}`, 'utf8')]);
 
-const sources = ['api', 'node', 'raft/metadata']
+const sources = ['api', 'node', 'raft/admission', 'raft/metadata']
   .flatMap((crate) => filesIn(`../../${crate}/src`, '.rs'))
   .map(([, source]) => source.replace(/\\\n\s*/g, ''));
 const all = sources.join();
@@ -34,8 +34,8 @@ function check(file, patterns) {
 for (const [file, json] of filesIn('src/language/server', '.json'))
   for (const patterns of Object.values(JSON.parse(json))) check(file, patterns);
 
-const pages = sources.filter((source) => source.includes('use crate::language::')).join();
-for (const [file, json] of filesIn('../src/language', '.json')) {
+const pages = sources.filter((source) => source.includes('use crate::pages::language::')).join();
+for (const [file, json] of filesIn('../src/pages/language', '.json')) {
   const catalogue = JSON.parse(json);
   check(file, catalogue);
   for (const [, key] of pages.matchAll(/\btext(?:_with)?\(\s*"(.*?)"/g))

@@ -3,7 +3,7 @@ import Favourites from './files/Favourites.svelte';
 import Files from './files/Files.svelte';
 import Search from './files/Search.svelte';
 
-/** The screens by first path segment. `SCREENS` in `api/src/page.rs` must list them too. */
+/** The screens by first path segment. `SCREENS` in `api/src/pages/page.rs` must list them too. */
 export const screens: Record<string, () => Promise<{ default: Component }>> = {
   f: async () => ({ default: Files }),
   favourites: async () => ({ default: Favourites }),

@@ -17,9 +17,9 @@ use tokio::time::Instant;
 use super::{Authenticator, SignInContext, SignInMethod, SignedIn};
 use crate::auth::password_checks::{PasswordAttempt, PasswordVerdict};
 use crate::auth::remembered::StoredPassword;
-use crate::auth::secret::Secret;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
+use crate::secret::Secret;
 use crate::service::Service;
 
 const TOKEN_PREFIX: &str = "link.";

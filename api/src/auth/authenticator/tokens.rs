@@ -7,8 +7,8 @@ use skep_metadata::wire::meta::v1::{TokenKind, TokenRecord};
 use skep_placement::ids::{RecordId, Stamp};
 
 use super::{AccessSession, IdentityBinding, SignInMethod, SignedIn, identity_of, quota_of};
-use crate::auth::secret::Secret;
 use crate::error_code::{ErrorCode, Failure};
+use crate::secret::Secret;
 
 /// Authenticates a token by its hash.
 pub(super) fn by_token_hash(
@@ -120,9 +120,9 @@ mod tests {
     use skep_placement::ids::Stamp;
 
     use super::{looks_like_token, wants_extension};
-    use crate::auth::secret::Secret;
     use crate::auth::token;
     use crate::ports::Random;
+    use crate::secret::Secret;
 
     struct Nines;
 

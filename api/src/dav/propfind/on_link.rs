@@ -11,11 +11,11 @@ use super::{
     ListedEntry, ListingLocks, MultistatusStream, PropertySelection, PropertyWriter, has_members,
     open_folder, refuse_infinity,
 };
+use crate::app::visit::Visit;
 use crate::dav::xml;
 use crate::error_code::Failure;
-use crate::public::visit::Visit;
-use crate::service::tree::StatRequest;
-use crate::service::user_path::UserPath;
+use crate::service::files::tree::StatRequest;
+use crate::service::paths::user_path::UserPath;
 
 /// Lists an entry of a link. A drop box (a link that allows only uploads) looks like an empty
 /// folder.

@@ -9,8 +9,9 @@ use utoipa::ToSchema;
 use super::job_message;
 use crate::app::Caller;
 use crate::error_code::{ErrorCode, Failure};
-use crate::rest::messages::{JobMessage, RestError, StartJobResponse};
-use crate::rest::wire::{RestRequest, RestResult, answer, seconds};
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{RestRequest, RestResult, answer, seconds};
+use crate::rest::messages::{JobMessage, StartJobResponse};
 use crate::service::jobs::{StepState, job_name, parse_job_name, plan_of};
 
 /// A job with its steps and its log.

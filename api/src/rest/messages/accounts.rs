@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::rest::wire::number;
+use crate::exchange::wire::number;
 
 /// A request to sign in or out.
 #[derive(Clone, Default, Deserialize, ToSchema)]

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::rest::wire::number;
+use crate::exchange::wire::number;
 
 /// The filters of a job listing.
 #[derive(Clone, Debug, Default, Deserialize, ToSchema)]

@@ -4,9 +4,9 @@ use axum::extract::Path;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::rest::messages::RestError;
-use crate::rest::wire::{RestRequest, RestResult, answer};
-use crate::service::by_id::place_of_text;
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{RestRequest, RestResult, answer};
+use crate::service::paths::by_id::place_of_text;
 
 /// The path of an entry, starting with the slug of a workspace.
 #[derive(Debug, Serialize, ToSchema)]

@@ -17,16 +17,16 @@ use skep_metadata::wire::meta::v1::{Entry, EntryKind};
 
 use crate::auth::rights::ReadTree;
 use crate::error_code::Failure;
-use crate::rest::messages::RestError;
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{RestRequest, RestResult, answer, log, seconds};
 use crate::rest::tree::is_writable;
-use crate::rest::wire::{RestRequest, RestResult, answer, log, seconds};
-use crate::service::listing::{FolderReader, ListRequest};
-use crate::service::metadata::VisibleNotes;
+use crate::service::files::listing::{FolderReader, ListRequest};
+use crate::service::files::metadata::VisibleNotes;
+use crate::service::files::tree::{entry_id, is_folder};
+use crate::service::files::usage::FolderUsage;
+use crate::service::history::recent_changes::{RecentChanges, recent_changes};
 use crate::service::people::malformed;
-use crate::service::recent_changes::{RecentChanges, recent_changes};
 use crate::service::scan_turns::ScanKind;
-use crate::service::tree::{entry_id, is_folder};
-use crate::service::usage::FolderUsage;
 
 /// The query parameters of a listing.
 #[derive(Debug, Default, Deserialize)]

@@ -14,15 +14,15 @@ use utoipa::ToSchema;
 use crate::app::Caller;
 use crate::auth::credentials::Credentials;
 use crate::auth::rights::ReadContent;
-use crate::dav::range::{parse_range, prefetch_range};
-use crate::download::{Disposition, DownloadMode, file_response};
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::conditions::version_id;
+use crate::exchange::download::{Disposition, DownloadMode, file_response};
+use crate::exchange::range::{parse_range, prefetch_range};
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{RestRequest, RestResult, answer, seconds};
 use crate::limits;
-use crate::rest::batch::version_id;
-use crate::rest::messages::RestError;
-use crate::rest::wire::{RestRequest, RestResult, answer, seconds};
 use crate::service::content::{OpenFile, OpenRequest};
-use crate::service::user_path::UserPath;
+use crate::service::paths::user_path::UserPath;
 
 const PURPOSE: &str = "signed content path";
 
@@ -121,7 +121,7 @@ pub(crate) async fn content(
         let folder: UserPath = wanted.path.parse()?;
         let members = names.iter().map(|name| folder.child(name)).collect::<Result<Vec<_>, _>>()?;
         let paths = if members.is_empty() { vec![folder] } else { members };
-        return Ok(crate::archive::response(&caller, &paths).await?);
+        return Ok(crate::exchange::archive::response(&caller, &paths).await?);
     }
     let file = open(&caller, &wanted, prefetch_range(parse_range(&request.headers))).await?;
     let mode = if method == Method::HEAD { DownloadMode::HeadOnly } else { DownloadMode::Body };

@@ -13,13 +13,13 @@ use utoipa::ToSchema;
 
 use crate::app::App;
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{Context, RestRequest, RestResult, answer, number};
 use crate::limits;
-use crate::rest::messages::RestError;
-use crate::rest::wire::{Context, RestRequest, RestResult, answer, number};
 use crate::service::content::PutRequest;
+use crate::service::content::resumable::{PartRequest, ResumableId, UploadProgress};
+use crate::service::files::tree::parse_entry_id;
 use crate::service::id_bytes;
-use crate::service::resumable::{PartRequest, ResumableId, UploadProgress};
-use crate::service::tree::parse_entry_id;
 
 /// The file for which to open an upload.
 #[derive(Debug, Default, Deserialize, ToSchema)]
@@ -168,7 +168,8 @@ pub(crate) async fn abort(
 }
 
 fn put_request(headers: &HeaderMap) -> Result<PutRequest, Failure> {
-    let mut request = PutRequest { recursive: true, ..crate::dav::put::request_of(headers)? };
+    let mut request =
+        PutRequest { recursive: true, ..crate::exchange::put_headers::request_of(headers)? };
     for value in headers.get_all("x-skep-within") {
         for id in String::from_utf8_lossy(value.as_bytes()).split(',') {
             let id = parse_entry_id(id.trim()).map_err(|failure| failure.at("X-Skep-Within"))?;

@@ -9,13 +9,14 @@ use utoipa::ToSchema;
 
 use super::messages::UserMessage;
 use super::{policies_of, role_id};
-use crate::auth::secret::Secret;
 use crate::error_code::Failure;
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::limits;
-use crate::rest::messages::{PolicyMessage, RestError};
-use crate::rest::wire::{RestRequest, RestResult, answer};
-use crate::service::identity::by_login;
+use crate::rest::messages::PolicyMessage;
+use crate::secret::Secret;
 use crate::service::people::groups::{self, GroupForm};
+use crate::service::people::identity::by_login;
 use crate::service::people::users::{self, UserForm};
 use crate::service::people::{Viewer, attributes, malformed, roles};
 

@@ -10,9 +10,9 @@ use utoipa::ToSchema;
 
 use super::policies_json;
 use crate::error_code::Failure;
+use crate::exchange::wire::seconds;
 use crate::rest::messages::PolicyMessage;
-use crate::rest::wire::seconds;
-use crate::service::identity::record_id;
+use crate::service::people::identity::record_id;
 use crate::service::people::{Viewer, attributes, roles};
 
 /// A user or a user group.

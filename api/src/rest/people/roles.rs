@@ -10,8 +10,9 @@ use utoipa::ToSchema;
 use super::messages::RoleMessage;
 use super::{policies_of, role_id};
 use crate::error_code::Failure;
-use crate::rest::messages::{PolicyMessage, RestError};
-use crate::rest::wire::{RestRequest, RestResult, answer};
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{RestRequest, RestResult, answer};
+use crate::rest::messages::PolicyMessage;
 use crate::service::people::roles::{self, RoleForm, TeamChange};
 use crate::service::people::{Viewer, malformed};
 

@@ -11,13 +11,13 @@ use skep_placement::ids::RecordId;
 use utoipa::ToSchema;
 
 use super::messages::{RoleMessage, UserMessage};
-use crate::account::run_blocking;
 use crate::app::Caller;
 use crate::error_code::Failure;
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{RestRequest, RestResult, answer, number};
 use crate::limits;
-use crate::rest::messages::RestError;
-use crate::rest::wire::{RestRequest, RestResult, answer, number};
-use crate::service::identity::record_id;
+use crate::request::account::run_blocking;
+use crate::service::people::identity::record_id;
 use crate::service::people::{Viewer, attributes, malformed};
 
 /// The fields that both searches have.

@@ -9,9 +9,9 @@ use skep_metadata::wire::meta::v1::UserRecord;
 use utoipa::ToSchema;
 
 use crate::error_code::Failure;
-use crate::rest::messages::RestError;
-use crate::rest::wire::{RestRequest, RestResult, answer};
-use crate::service::identity::by_login;
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{RestRequest, RestResult, answer};
+use crate::service::people::identity::by_login;
 
 /// The facts about a user that are not in the user's record.
 #[derive(Serialize, ToSchema)]

@@ -15,8 +15,8 @@ use utoipa::ToSchema;
 
 use crate::error_code::Failure;
 use crate::search::{limits, tags_of};
-use crate::service::place::Place;
-use crate::service::tree::is_folder;
+use crate::service::files::tree::is_folder;
+use crate::service::paths::place::Place;
 
 const SIZES_BYTES: [u64; 3] = [1_000_000, 100_000_000, 1_000_000_000];
 const AGES_DAYS: [u64; 4] = [1, 7, 31, 365];

@@ -11,9 +11,9 @@ use super::log_message::LogMessage;
 use super::{administrator, auditor, bad};
 use crate::app::Caller;
 use crate::error_code::Failure;
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::limits;
-use crate::rest::messages::RestError;
-use crate::rest::wire::{RestRequest, RestResult, answer};
 use crate::service::audit::{archive, export, syntax};
 
 const XLSX_TYPE: &str = "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet";

@@ -6,8 +6,8 @@ use time::{Duration, OffsetDateTime};
 use utoipa::ToSchema;
 
 use super::{auditor, bad};
-use crate::rest::messages::RestError;
-use crate::rest::wire::{RestRequest, RestResult, answer, seconds};
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{RestRequest, RestResult, answer, seconds};
 use crate::service::audit::syntax;
 
 /// Each unit, the number of its buckets in a chart, and the most hours that one bucket can have.

@@ -4,7 +4,7 @@ use serde::Serialize;
 use skep_metadata::state::audit::event;
 use utoipa::ToSchema;
 
-use crate::rest::wire::seconds;
+use crate::exchange::wire::seconds;
 use crate::service::audit::export::uuid_text;
 use crate::service::audit::reader::FoundLine;
 

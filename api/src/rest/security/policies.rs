@@ -20,11 +20,12 @@ use super::log_message::LogMessage;
 use super::{administrator, auditor, bad};
 use crate::app::Caller;
 use crate::error_code::Failure;
-use crate::rest::messages::{DoneResponse, RestError};
-use crate::rest::wire::{RestRequest, RestResult, answer, number, seconds};
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{RestRequest, RestResult, answer, number, seconds};
+use crate::rest::messages::DoneResponse;
+use crate::service::access::security::dry_run::JudgedLines;
 use crate::service::audit::export::uuid_text;
 use crate::service::audit::syntax;
-use crate::service::security::dry_run::JudgedLines;
 
 const KINDS: [(&str, ResourceGroup); 3] =
     [("rest", ResourceGroup::Rest), ("acl", ResourceGroup::Acl), ("oidc", ResourceGroup::Oidc)];

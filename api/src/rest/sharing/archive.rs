@@ -4,11 +4,11 @@ use axum::extract::Query;
 use http::{Method, Uri};
 
 use super::bad;
-use crate::archive::Archive;
-use crate::download::DownloadMode;
-use crate::rest::messages::RestError;
-use crate::rest::wire::{RestRequest, RestResult};
-use crate::service::user_path::UserPath;
+use crate::exchange::archive::Archive;
+use crate::exchange::download::DownloadMode;
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{RestRequest, RestResult};
+use crate::service::paths::user_path::UserPath;
 
 /// Streams a zip archive of what the caller may download of the given files and folders.
 #[utoipa::path(

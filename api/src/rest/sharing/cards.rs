@@ -18,13 +18,13 @@ use super::messages::{
 };
 use crate::app::Caller;
 use crate::error_code::Failure;
+use crate::exchange::wire::seconds;
 use crate::rest::messages::TreeNode;
 use crate::rest::node::entry_node;
 use crate::rest::people::policies_json;
 use crate::rest::tree::is_writable;
-use crate::rest::wire::seconds;
-use crate::service::identity::record_id;
 use crate::service::people::Viewer;
+use crate::service::people::identity::record_id;
 use crate::service::sharing::links::broken_rules;
 use crate::service::sharing::{Share, recipients, roots, viewer};
 

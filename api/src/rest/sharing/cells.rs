@@ -14,10 +14,11 @@ use super::{
     bad, card_response, check_sent_revision, done, reread, selection_of, share_to_change, stamp_of,
 };
 use crate::error_code::Failure;
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::limits;
-use crate::rest::messages::{DoneResponse, RestError};
+use crate::rest::messages::DoneResponse;
 use crate::rest::people::policies_of;
-use crate::rest::wire::{RestRequest, RestResult, answer};
 use crate::service::sharing::cells::{self, CellRequest};
 use crate::service::sharing::{Members, Share};
 

@@ -9,9 +9,10 @@ use super::messages::HandOverRequest;
 use super::{bad, done};
 use crate::app::Caller;
 use crate::error_code::{ErrorCode, Failure};
-use crate::rest::messages::{DoneResponse, RestError};
-use crate::rest::wire::{RestRequest, RestResult};
-use crate::service::identity::record_id;
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{RestRequest, RestResult};
+use crate::rest::messages::DoneResponse;
+use crate::service::people::identity::record_id;
 use crate::service::sharing::hand_over::{Heir, run};
 
 /// Disables a user, and hands over or ends the user's shares. It is safe to repeat.

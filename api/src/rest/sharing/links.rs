@@ -13,15 +13,16 @@ use super::{
     bad, card_response, cards, check_sent_revision, done, reread, selection_of, share_to_change,
     stamp_of,
 };
-use crate::auth::secret::Secret;
+use crate::app::visit::{Arrival, Visit};
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::rest_error::RestError;
+use crate::exchange::site::url_of;
+use crate::exchange::wire::{RestRequest, RestResult, answer, number, seconds};
 use crate::limits;
-use crate::public::visit::{Arrival, Visit};
 use crate::qr;
-use crate::request_context::Transport;
-use crate::rest::frontend::url_of;
-use crate::rest::messages::{DoneResponse, RestError, SessionRequest};
-use crate::rest::wire::{RestRequest, RestResult, answer, number, seconds};
+use crate::request::context::Transport;
+use crate::rest::messages::{DoneResponse, SessionRequest};
+use crate::secret::Secret;
 use crate::service::sharing::Share;
 use crate::service::sharing::links::{self, LinkPassword, LinkRequest};
 

@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Deserializer, Serialize};
 use utoipa::ToSchema;
 
+use crate::exchange::wire::number;
 use crate::rest::messages::{PolicyMessage, SentNode, TreeNode};
-use crate::rest::wire::number;
 
 /// Reads `null` as an empty list, because clients written in Go send that.
 fn or_empty<'de, D, T>(deserializer: D) -> Result<T, D::Error>

@@ -4,11 +4,11 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
+use skep_admission::fair_share::pause;
 use skep_metadata::keys::OwnedKind;
 use skep_metadata::state::resource_policy::Subjects;
 use skep_metadata::wire::meta::v1::WorkspaceScope;
 use skep_placement::ids::{EntryId, RecordId};
-use skep_raft::fair_share::pause;
 
 use super::messages::{
     ListSharesRequest, SharePoliciesRequest, SharePoliciesResponse, SharedResource, SharesResponse,
@@ -16,12 +16,12 @@ use super::messages::{
 use super::{bad, cards, check_if_match, check_sent_revision, reread};
 use crate::app::Caller;
 use crate::error_code::Failure;
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::limits;
-use crate::rest::messages::RestError;
 use crate::rest::people::policies_of;
-use crate::rest::wire::{RestRequest, RestResult, answer};
-use crate::service::by_id::place_of_text;
-use crate::service::identity::record_id;
+use crate::service::paths::by_id::place_of_text;
+use crate::service::people::identity::record_id;
 use crate::service::sharing::{Share, no_share, viewer};
 
 /// Lists the shares that a user owns or is a member of, or the shares of one entry.

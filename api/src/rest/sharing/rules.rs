@@ -7,8 +7,8 @@ use super::messages::SharingRulesMessage;
 use crate::app::Caller;
 use crate::auth::rights::ReadAccount;
 use crate::error_code::{ErrorCode, Failure};
-use crate::rest::messages::RestError;
-use crate::rest::wire::{RestRequest, RestResult, answer};
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{RestRequest, RestResult, answer};
 
 /// Returns the sharing rules, so that a dialog can lock the settings that they fix.
 #[utoipa::path(

@@ -11,13 +11,14 @@ use utoipa::ToSchema;
 use super::{AccountQuery, account, done, uuid_of};
 use crate::app::Caller;
 use crate::auth::rights::ChangeAccount;
-use crate::auth::secret::Secret;
 use crate::auth::totp::Seed;
 use crate::auth::{steps, token};
 use crate::error_code::{ErrorCode, Failure};
-use crate::rest::messages::{DoneResponse, RestError};
-use crate::rest::wire::{RestRequest, RestResult, answer, seconds};
-use crate::service::identity::record_id;
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{RestRequest, RestResult, answer, seconds};
+use crate::rest::messages::DoneResponse;
+use crate::secret::Secret;
+use crate::service::people::identity::record_id;
 use crate::service::sign_in::factors::NewFactor;
 
 /// The second factors of an account.

@@ -9,10 +9,11 @@ use utoipa::ToSchema;
 
 use super::done;
 use crate::app::Caller;
-use crate::auth::secret::Secret;
 use crate::error_code::{ErrorCode, Failure};
-use crate::rest::messages::{DoneResponse, RestError};
-use crate::rest::wire::{RestRequest, RestResult, answer};
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{RestRequest, RestResult, answer};
+use crate::rest::messages::DoneResponse;
+use crate::secret::Secret;
 use crate::service::mail::share_mail::{Recipient, ShareMail};
 
 /// The protection of the connection to the SMTP server.

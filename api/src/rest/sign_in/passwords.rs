@@ -5,11 +5,12 @@ use serde::Deserialize;
 use utoipa::ToSchema;
 
 use super::done;
-use crate::auth::secret::Secret;
 use crate::auth::ticket;
-use crate::rest::messages::{DoneResponse, RestError};
-use crate::rest::wire::{RestRequest, RestResult};
-use crate::sign_in::MAILED_KINDS;
+use crate::auth::ticket::MAILED_KINDS;
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{RestRequest, RestResult};
+use crate::rest::messages::DoneResponse;
+use crate::secret::Secret;
 
 /// Mails a link for choosing a new password. Needs no authentication, and answers alike for all
 /// logins.

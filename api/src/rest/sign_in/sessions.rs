@@ -9,13 +9,14 @@ use utoipa::ToSchema;
 use super::{AccountQuery, account, done, uuid_of};
 use crate::auth::oauth::client_name;
 use crate::auth::rights::{ReadTree, WriteContent};
-use crate::auth::secret::Secret;
 use crate::auth::token;
 use crate::error_code::{ErrorCode, Failure};
-use crate::rest::messages::{DoneResponse, PersonalTokenResponse, RestError};
-use crate::rest::wire::{RestRequest, RestResult, answer, seconds};
-use crate::service::identity::record_id;
-use crate::service::tree::StatRequest;
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{RestRequest, RestResult, answer, seconds};
+use crate::rest::messages::{DoneResponse, PersonalTokenResponse};
+use crate::secret::Secret;
+use crate::service::files::tree::StatRequest;
+use crate::service::people::identity::record_id;
 
 /// The open sessions of an account, most recently renewed first.
 #[derive(Serialize, ToSchema)]

@@ -7,9 +7,9 @@ use utoipa::ToSchema;
 
 use super::{WorkspaceMessage, WorkspacesResponse};
 use crate::error_code::Failure;
+use crate::exchange::wire::number;
 use crate::limits;
 use crate::rest::people::search::is_like;
-use crate::rest::wire::number;
 use crate::service::people::malformed;
 
 /// A search for workspaces. `CountOnly` is ignored, because Cells' command line client sends it

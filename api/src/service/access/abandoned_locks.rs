@@ -6,11 +6,11 @@ use skep_metadata::wire::meta::v1::{LocksQuery, RemoveLock, answer, query, tree_
 
 use crate::auth::rights::{Authorized, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
-use crate::request_context::RequestContext;
+use crate::request::context::RequestContext;
 use crate::service::Service;
-use crate::service::identity::record_id;
-use crate::service::place::Place;
-use crate::service::tree::absent_or_fault;
+use crate::service::files::tree::absent_or_fault;
+use crate::service::paths::place::Place;
+use crate::service::people::identity::record_id;
 
 impl Service {
     /// Removes the abandoned locks on an entry, and returns their number.
@@ -39,7 +39,7 @@ impl Service {
         if !locks.is_empty() {
             let view = self.metadata().system(context.deadline()).await?;
             let now = self.now_micros();
-            let editors = crate::account::run_blocking(move || {
+            let editors = crate::request::account::run_blocking(move || {
                 let question = Question { target: &target, needs: bits::CHANGE, draft: None };
                 rights::who_may(&view, now, &question).map_err(Failure::from)
             })

@@ -17,10 +17,10 @@ use super::acl_rows::{AclAction, AclFilter, AclNode, AclRow, AclRows, DATASOURCE
 use crate::auth::rights::{Administer, Authorized, Cluster};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::request_context::RequestContext;
-use crate::service::identity::record_id;
+use crate::request::context::RequestContext;
 use crate::service::lookup::datasource_named;
-use crate::service::place::RECYCLE_BIN;
+use crate::service::paths::place::RECYCLE_BIN;
+use crate::service::people::identity::record_id;
 use crate::service::workspaces::WorkspaceChange;
 use crate::service::{Service, id_bytes, is_outdated};
 

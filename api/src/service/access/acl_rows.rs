@@ -10,7 +10,7 @@ use skep_metadata::wire::meta::v1::{GrantRecord, WorkspaceRecord};
 use skep_placement::ids::{EntryId, RecordId};
 
 use crate::error_code::Failure;
-use crate::service::identity::record_id;
+use crate::service::people::identity::record_id;
 
 /// The prefix with which clients refer to the root of a datasource.
 pub(crate) const DATASOURCE_ROOT: &str = "DATASOURCE:";

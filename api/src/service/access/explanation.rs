@@ -15,11 +15,11 @@ use crate::app::Caller;
 use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::{Authorized, ReadAccount, ReadTree, if_allowed};
 use crate::error_code::{ErrorCode, Failure};
-use crate::service::instant;
+use crate::service::files::tree::StatRequest;
+use crate::service::paths::instant;
+use crate::service::paths::place::Place;
+use crate::service::paths::user_path::UserPath;
 use crate::service::people::Viewer;
-use crate::service::place::Place;
-use crate::service::tree::StatRequest;
-use crate::service::user_path::UserPath;
 
 const HIDDEN: &str = "A rule that you may not see applies.";
 const BY_ENTRY: &str = "A rule about the file itself applies, or the shared folder was deleted.";

@@ -44,7 +44,7 @@ impl Inquiry {
         let target = caller.service().target_at(&place, caller.context()).await?;
         let (state, now, needs, draft) =
             (view.clone(), caller.facts().now_micros, self.needs, self.draft.clone());
-        let holders = crate::account::run_blocking(move || {
+        let holders = crate::request::account::run_blocking(move || {
             let question = rights::Question { target: &target, needs, draft: draft.as_ref() };
             rights::who_may(&state, now, &question).map_err(Failure::from)
         })
@@ -52,7 +52,7 @@ impl Inquiry {
         let open = caller.workspaces()?;
         let mut seen = SeenHolders { groups_only: holders.groups_only, ..SeenHolders::default() };
         for line in holders.lines {
-            skep_raft::fair_share::pause().await;
+            skep_admission::fair_share::pause().await;
             let mut through = Vec::new();
             for id in line.through {
                 if through.len() == WAYS_NAMED_MAX {

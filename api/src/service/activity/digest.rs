@@ -13,10 +13,10 @@ use crate::app::App;
 use crate::error_code::Failure;
 use crate::limits;
 use crate::service::id_bytes;
-use crate::service::identity::record_id;
 use crate::service::jobs::worker::cluster_context;
 use crate::service::mail::Mail;
 use crate::service::people::attributes::NOTICE_MAILS;
+use crate::service::people::identity::record_id;
 
 /// Queues the mails that are due in the datasources which this node leads.
 pub(crate) async fn queue_due(app: &App) -> Result<(), Failure> {

@@ -47,7 +47,8 @@ impl Service {
         let view = self.metadata().system(context.deadline()).await?;
         let (state, record, roles) = (view.clone(), share.clone(), roles.to_vec());
         let mut users =
-            crate::account::run_blocking(move || recipients(&state, &record, &roles)).await?;
+            crate::request::account::run_blocking(move || recipients(&state, &record, &roles))
+                .await?;
         users.retain(|user| user.id.as_ref() != actor.0);
         let notice = NoticeRecord {
             kind: kind.into(),

@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::error_code::Failure;
 use crate::limits;
-use crate::service::identity::record_id;
+use crate::service::people::identity::record_id;
 use crate::service::{Service, id_bytes};
 
 /// A file, and the user or link that has read it.

@@ -16,10 +16,10 @@ use crate::app::Caller;
 use crate::auth::rights::if_allowed;
 use crate::error_code::Failure;
 use crate::limits;
-use crate::service::by_id::entry_finder::{EntryFinder, ReadableEntry};
-use crate::service::identity::record_id;
-use crate::service::instant;
+use crate::service::paths::by_id::entry_finder::{EntryFinder, ReadableEntry};
+use crate::service::paths::instant;
 use crate::service::people::Viewer;
+use crate::service::people::identity::record_id;
 
 /// Something that somebody did.
 #[derive(Debug, Serialize, ToSchema)]

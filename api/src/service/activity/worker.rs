@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep};
 use crate::error_code::Failure;
 use crate::limits;
 use crate::service::Service;
-use crate::service::identity::record_id;
+use crate::service::people::identity::record_id;
 
 /// Runs until the future is dropped.
 pub(crate) async fn run(service: &Service) {

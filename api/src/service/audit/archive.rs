@@ -18,10 +18,11 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::ports::BodyError;
 use crate::service::content::PutRequest;
-use crate::service::identity::record_id;
-use crate::service::tree::{StatRequest, is_folder};
-use crate::service::user_path::UserPath;
-use crate::service::{id_bytes, instant};
+use crate::service::files::tree::{StatRequest, is_folder};
+use crate::service::id_bytes;
+use crate::service::paths::instant;
+use crate::service::paths::user_path::UserPath;
+use crate::service::people::identity::record_id;
 
 const DAY_MICROS: u64 = 24 * 3_600 * 1_000_000;
 

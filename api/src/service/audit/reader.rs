@@ -13,7 +13,7 @@ use skep_placement::ids::GroupId;
 use super::LinePosition;
 use crate::auth::rights::{Administer, Authorized, Cluster};
 use crate::error_code::{ErrorCode, Failure};
-use crate::request_context::RequestContext;
+use crate::request::context::RequestContext;
 use crate::service::{Service, required};
 
 /// The positions at which a search continues. A group without a position is read from the start.

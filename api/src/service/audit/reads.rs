@@ -12,9 +12,9 @@ use tokio::time::Instant;
 
 use crate::auth::rights::{Action, Authorized};
 use crate::limits;
-use crate::request_context::RequestContext;
+use crate::request::context::RequestContext;
 use crate::service::Service;
-use crate::service::place::Place;
+use crate::service::paths::place::Place;
 
 /// The kind of a read.
 #[derive(Clone, Copy, Debug)]

@@ -23,7 +23,7 @@ use super::{Service, job_id};
 use crate::app::remote_or_unspecified;
 use crate::error_code::Failure;
 use crate::limits;
-use crate::request_context::RequestContext;
+use crate::request::context::RequestContext;
 use crate::service::{command_of, id_bytes};
 
 /// The progress to include in the next report.

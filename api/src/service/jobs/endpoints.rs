@@ -15,12 +15,12 @@ use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::{Authorized, ReadContent, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::service::content::may_hold;
+use crate::service::files::transfer::{check_copy, check_move};
+use crate::service::files::tree::absent_or_fault;
+use crate::service::history::recycle::{bin_root, note_of_place};
 use crate::service::id_bytes;
-use crate::service::place::Place;
-use crate::service::recycle::{bin_root, note_of_place};
-use crate::service::transfer::{check_copy, check_move};
-use crate::service::tree::absent_or_fault;
-use crate::service::user_path::UserPath;
+use crate::service::paths::place::Place;
+use crate::service::paths::user_path::UserPath;
 
 /// The source and target of a transfer, with their proofs and preconditions.
 pub(super) struct TransferEndpoints {

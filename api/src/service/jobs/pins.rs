@@ -10,10 +10,10 @@ use std::sync::Arc;
 use super::{TransferParameters, TransferSources};
 use crate::auth::rights::{Action, Authorized, WriteTree};
 use crate::error_code::Failure;
-use crate::request_context::RequestContext;
+use crate::request::context::RequestContext;
 use crate::service::Service;
-use crate::service::place::Place;
-use crate::service::tree::{StatRequest, entry_id, is_folder};
+use crate::service::files::tree::{StatRequest, entry_id, is_folder};
+use crate::service::paths::place::Place;
 
 impl Service {
     /// Adds the ids of the source folders and of the target's folder to `parameters`, and keeps

@@ -16,9 +16,9 @@ use super::{JobKind, TransferParameters, has_ended, job_id, transfer_label};
 use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::{Administer, Authorized, Cluster, ReadTree};
 use crate::error_code::{ErrorCode, Failure};
-use crate::request_context::RequestContext;
-use crate::service::place::Place;
-use crate::service::tree::{StatRequest, entry_id};
+use crate::request::context::RequestContext;
+use crate::service::files::tree::{StatRequest, entry_id};
+use crate::service::paths::place::Place;
 use crate::service::{Service, id_bytes};
 
 impl Service {

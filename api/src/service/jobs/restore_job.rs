@@ -18,10 +18,10 @@ use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::{Authorized, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::service::place::Place;
-use crate::service::restore::{
+use crate::service::history::restore::{
     RestorePoint, RestoreSettings, Restored, unknown_outcome, unrestored,
 };
+use crate::service::paths::place::Place;
 
 /// Runs the restore with the rights of the job's user.
 pub(super) async fn run(running: &ClaimedJob) -> Result<(), Failure> {

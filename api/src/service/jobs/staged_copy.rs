@@ -29,11 +29,11 @@ use super::steps::{step, transfer_step};
 use super::{carried_notes, switch_over};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
+use crate::service::files::tree::{entry_id, is_folder};
+use crate::service::history::new_readers::KeptLineages;
+use crate::service::history::past_copy::{check_downloadable, is_of_bin};
 use crate::service::id_bytes;
-use crate::service::new_readers::KeptLineages;
-use crate::service::past_copy::{check_downloadable, is_of_bin};
-use crate::service::place::RECYCLE_BIN;
-use crate::service::tree::{entry_id, is_folder};
+use crate::service::paths::place::RECYCLE_BIN;
 
 mod catch_up;
 mod completeness;

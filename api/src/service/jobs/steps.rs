@@ -11,8 +11,8 @@ use super::endpoints::TransferEndpoints;
 use crate::auth::rights::{Action, Authorized};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::request_context::RequestContext;
-use crate::service::place::Place;
+use crate::request::context::RequestContext;
+use crate::service::paths::place::Place;
 
 /// Proposes one command of a job, retrying while the cluster is unavailable. The command must be
 /// idempotent.

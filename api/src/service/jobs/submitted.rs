@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use skep_metadata::wire::meta::v1::{EntryPath, Precondition, StateList, StateTest};
 use skep_placement::ids::EntryId;
 
-use crate::request_conditions::{RequestConditions, shown, token_of};
+use crate::request::conditions::{RequestConditions, shown, token_of};
 use crate::service::id_bytes;
 
 /// Lock tokens, a fencing number and state lists (the conditions of a WebDAV `If` header). This is
@@ -153,7 +153,7 @@ mod tests {
     use skep_metadata::wire::meta::v1::{EntryPath, StateList, StateTest};
 
     use super::StoredConditions;
-    use crate::request_conditions::RequestConditions;
+    use crate::request::conditions::RequestConditions;
 
     #[test]
     fn conditions_round_trip_through_job_parameters() {

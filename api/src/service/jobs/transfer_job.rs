@@ -26,11 +26,11 @@ use super::{leftovers, recoveries};
 use crate::auth::rights::{Authorized, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
+use crate::service::files::tree::{StatRequest, check_same_entry, entry_id, is_folder};
+use crate::service::history::past_copy::keeps_lineage;
 use crate::service::id_bytes;
-use crate::service::past_copy::keeps_lineage;
-use crate::service::place::Place;
-use crate::service::tree::{StatRequest, check_same_entry, entry_id, is_folder};
-use crate::service::user_path::UserPath;
+use crate::service::paths::place::Place;
+use crate::service::paths::user_path::UserPath;
 
 /// The maximum number of attempts at a move to another datasource while its source keeps changing.
 const MOVE_TRIES: usize = 8;

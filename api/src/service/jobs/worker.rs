@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
+use skep_admission::fair_share::Meter;
 use skep_metadata::system_view::JobFilter;
 use skep_metadata::wire::meta::v1::{
     Actor, ClaimJob, ExpireTokens, IdentityCommand, JobCommand, JobRecord, JobState, PruneJobs,
     command, identity_command, job_command,
 };
 use skep_placement::ids::{GroupId, NodeId, RecordId};
-use skep_raft::fair_share::Meter;
 use skep_raft::workers::WorkerName;
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::Instant;
@@ -21,7 +21,7 @@ use super::record::JobKind;
 use super::schedule::JobSchedule;
 use super::{Service, job_id, leftovers, restore_job, transfer_job};
 use crate::error_code::{ErrorCode, Failure};
-use crate::request_context::RequestContext;
+use crate::request::context::RequestContext;
 use crate::service::command_of;
 use crate::{limits, metrics};
 

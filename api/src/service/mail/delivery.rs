@@ -21,7 +21,7 @@ use tokio_util::sync::CancellationToken;
 use super::{MESSAGE_PURPOSE, PASSWORD_PURPOSE};
 use crate::error_code::Failure;
 use crate::limits;
-use crate::request_context::RequestContext;
+use crate::request::context::RequestContext;
 use crate::service::Service;
 
 type Smtp = AsyncSmtpTransport<Tokio1Executor>;

@@ -12,7 +12,7 @@ use skep_metadata::wire::meta::v1::{QueueMails, WorkspaceRecord, WorkspaceScope}
 use super::{Mail, bad_request, may_mail, sender_name, settings_of};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::request_context::RequestContext;
+use crate::request::context::RequestContext;
 use crate::service::Service;
 use crate::service::people::Viewer;
 use crate::service::sharing::recipients;

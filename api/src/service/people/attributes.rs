@@ -14,7 +14,7 @@ use skep_metadata::wire::meta::v1::{UserProfile, UserRecord};
 
 use super::{Viewer, check_label, forbidden, malformed, require};
 use crate::error_code::{ErrorCode, Failure};
-use crate::service::identity::record_id;
+use crate::service::people::identity::record_id;
 
 pub(crate) const DISPLAY_NAME: &str = "displayName";
 pub(crate) const EMAIL: &str = "email";

@@ -12,8 +12,8 @@ use super::{Viewer, change, check_label, malformed};
 use crate::app::Caller;
 use crate::error_code::Failure;
 use crate::service::id_bytes;
-use crate::service::identity::record_id;
-use crate::service::name::check_name;
+use crate::service::paths::name::check_name;
+use crate::service::people::identity::record_id;
 
 /// The fields that a client sent for a user group. Those that are absent stay unchanged.
 #[derive(Debug)]

@@ -8,7 +8,7 @@ use skep_metadata::wire::meta::v1::{ResourcePolicy, UserProfile};
 
 use super::{Viewer, forbidden, malformed, require};
 use crate::error_code::Failure;
-use crate::service::identity::record_id;
+use crate::service::people::identity::record_id;
 
 impl Viewer {
     /// Returns the list to store if the viewer replaces the object's rows by `sent`, or `None` if

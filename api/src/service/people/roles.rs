@@ -17,7 +17,7 @@ use super::{Viewer, change, check_label, forbidden, malformed, require};
 use crate::app::Caller;
 use crate::error_code::{ErrorCode, Failure};
 use crate::service::id_bytes;
-use crate::service::identity::record_id;
+use crate::service::people::identity::record_id;
 use crate::service::revision::check_revision;
 
 /// The fields that a client sent for a role or team. Those that are absent stay unchanged.

@@ -15,12 +15,12 @@ use skep_placement::ids::RecordId;
 use super::attributes::AttributeEdit;
 use super::{Viewer, change, forbidden, groups, malformed, require, roles};
 use crate::app::Caller;
-use crate::auth::secret::Secret;
 use crate::error_code::{ErrorCode, Failure};
+use crate::secret::Secret;
 use crate::service::id_bytes;
-use crate::service::identity::record_id;
 use crate::service::mail::Mail;
-use crate::service::name::check_login;
+use crate::service::paths::name::check_login;
+use crate::service::people::identity::record_id;
 
 /// The fields that a client sent for a user. Those that are absent stay unchanged.
 #[derive(Debug)]

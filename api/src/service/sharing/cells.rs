@@ -21,10 +21,10 @@ use crate::app::Caller;
 use crate::auth::rights::WriteTree;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
+use crate::service::files::tree::FolderRequest;
 use crate::service::id_bytes;
-use crate::service::identity::record_id;
 use crate::service::people::Viewer;
-use crate::service::tree::FolderRequest;
+use crate::service::people::identity::record_id;
 
 /// The folder in the owner's personal files that holds the folders of cells created empty.
 const CELLS_FOLDER: &str = "Cells";

@@ -18,8 +18,8 @@ use super::link_ended;
 use crate::auth::rights::{Action, Authorized};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::request_context::RequestContext;
-use crate::service::place::Place;
+use crate::request::context::RequestContext;
+use crate::service::paths::place::Place;
 use crate::service::{Service, command_of, required};
 
 impl Service {

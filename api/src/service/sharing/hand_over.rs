@@ -25,8 +25,8 @@ use super::{bad, forbidden};
 use crate::app::Caller;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::service::identity::{UserChange, by_login, record_id};
-use crate::service::place::home_name;
+use crate::service::paths::place::home_name;
+use crate::service::people::identity::{UserChange, by_login, record_id};
 use crate::service::{id_bytes, required};
 
 const NO_HEIR: &str = "the heir must be another enabled user who is not external";

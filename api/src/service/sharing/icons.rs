@@ -9,9 +9,9 @@ use skep_metadata::wire::meta::v1::{Entry, EntryMeta};
 use super::Share;
 use crate::auth::authenticator::SignedIn;
 use crate::error_code::Failure;
+use crate::service::files::tree::entry_id;
+use crate::service::paths::place::Place;
 use crate::service::people::Viewer;
-use crate::service::place::Place;
-use crate::service::tree::entry_id;
 
 /// The maximum number of an entry's shares that are read for its note.
 const SHARES_EXAMINED: usize = 64;
@@ -36,7 +36,7 @@ pub(crate) fn mark(
     {
         // Others decide how many shares there are, and that must not fail a listing.
         if shown.len() < SHARES_SHOWN
-            && !skep_raft::fair_share::is_short_of_reads()
+            && !skep_admission::fair_share::is_short_of_reads()
             && let subjects = Viewer::asking(view, who)?.subjects
             && let Some(share) = Share::read_for(view, id, &subjects)?
             && share.allows(&subjects, ObjectAction::Read)

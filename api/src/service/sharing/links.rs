@@ -6,8 +6,8 @@ use skep_placement::ids::RecordId;
 use super::roots::{self, Selected};
 use super::{Share, authorize, bad, draw_text, forbidden, recipients, viewer};
 use crate::app::Caller;
-use crate::auth::secret::Secret;
 use crate::error_code::Failure;
+use crate::secret::Secret;
 
 /// The length of a random hash, which gives 100 bits.
 const HASH_CHARACTERS: usize = 20;

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use skep_metadata::wire::meta::v1::{LinkRecipient, LinkRecord, WorkspaceRecord};
 
 use crate::app::Caller;
-use crate::service::identity::record_id;
+use crate::service::people::identity::record_id;
 
 /// The character between the hash and the recipient's id in an address. A hash cannot contain it.
 const SEPARATOR: char = '.';

@@ -10,11 +10,11 @@ use super::{Share, bad, forbidden, no_share};
 use crate::app::Caller;
 use crate::auth::rights::ReadTree;
 use crate::error_code::{ErrorCode, Failure};
-use crate::service::by_id::{place_of_text, place_of_uuid};
-use crate::service::identity::record_id;
-use crate::service::place::{Place, RECYCLE_BIN};
-use crate::service::tree::{StatRequest, entry_id, is_folder};
-use crate::service::user_path::UserPath;
+use crate::service::files::tree::{StatRequest, entry_id, is_folder};
+use crate::service::paths::by_id::{place_of_text, place_of_uuid};
+use crate::service::paths::place::{Place, RECYCLE_BIN};
+use crate::service::paths::user_path::UserPath;
+use crate::service::people::identity::record_id;
 use crate::service::{Service, id_bytes};
 
 /// An entry that a client names by id, by path or by both. The id takes precedence.

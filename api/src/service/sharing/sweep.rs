@@ -16,9 +16,9 @@ use skep_raft::workers::WorkerName;
 use super::roots::{entry_of, trial_cell};
 use crate::error_code::Failure;
 use crate::limits;
-use crate::service::identity::record_id;
 use crate::service::jobs::worker::cluster_context;
-use crate::service::place::RECYCLE_BIN;
+use crate::service::paths::place::RECYCLE_BIN;
+use crate::service::people::identity::record_id;
 use crate::service::{Service, command_of};
 
 /// Checks a page of shares at intervals while this node leads the system group. It runs until the

@@ -8,8 +8,8 @@ use skep_metadata::wire::meta::v1::{Entry, NoticeKind};
 use super::forbidden;
 use crate::error_code::Failure;
 use crate::service::Service;
-use crate::service::identity::record_id;
-use crate::service::place::{Place, RECYCLE_BIN};
+use crate::service::paths::place::{Place, RECYCLE_BIN};
+use crate::service::people::identity::record_id;
 
 /// Refuses a name that a visitor may not create. In a drop box (a link that allows only uploads), a
 /// path through a folder would reveal whether that folder exists.

@@ -7,10 +7,10 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 use ring::digest::{SHA256, digest};
+use skep_admission::budget::subnet_of;
 use skep_placement::ids::RecordId;
 use tokio::time::Instant;
 
-use crate::budget::subnet_of;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 

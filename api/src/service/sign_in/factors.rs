@@ -13,10 +13,10 @@ use skep_placement::ids::RecordId;
 
 use super::AccountProof;
 use crate::auth::rights::{Administer, Authorized, Cluster};
-use crate::auth::secret::Secret;
 use crate::auth::totp::{self, Seed};
 use crate::error_code::{AuditRule, ErrorCode, Failure};
-use crate::request_context::RequestContext;
+use crate::request::context::RequestContext;
+use crate::secret::Secret;
 use crate::service::mail::Mail;
 use crate::service::{Service, id_bytes};
 

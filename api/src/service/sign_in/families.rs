@@ -18,8 +18,8 @@ use crate::auth::authenticator::keeps_session_open;
 use crate::auth::{steps, ticket};
 use crate::error_code::Failure;
 use crate::limits;
-use crate::request_context::RequestContext;
-use crate::service::sessions::NewToken;
+use crate::request::context::RequestContext;
+use crate::service::sign_in::sessions::NewToken;
 use crate::service::{Service, id_bytes};
 
 impl Service {

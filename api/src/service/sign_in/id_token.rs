@@ -19,8 +19,8 @@ use crate::auth::steps;
 use crate::auth::ticket::Ticket;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::request_context::RequestContext;
-use crate::service::identity::record_id;
+use crate::request::context::RequestContext;
+use crate::service::people::identity::record_id;
 use crate::service::{Service, required};
 
 const PURPOSE: &str = "signing key";

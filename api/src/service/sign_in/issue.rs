@@ -19,13 +19,13 @@ use skep_placement::ids::{GroupId, Stamp};
 
 use super::AccountProof;
 use crate::auth::rights::{Action, Authorized, Subject};
-use crate::auth::secret::Secret;
 use crate::auth::ticket::{self, Ticket};
 use crate::auth::token;
 use crate::error_code::{ErrorCode, Failure};
-use crate::request_context::RequestContext;
-use crate::service::identity::record_id;
-use crate::service::sessions::{NewToken, expiry};
+use crate::request::context::RequestContext;
+use crate::secret::Secret;
+use crate::service::people::identity::record_id;
+use crate::service::sign_in::sessions::{NewToken, expiry};
 use crate::service::{Service, command_of, id_bytes};
 
 /// A token or ticket that has not been stored yet.

@@ -13,11 +13,11 @@ use skep_metadata::wire::meta::v1::{
 use super::AccountProof;
 use crate::auth::authenticator::Authenticator;
 use crate::auth::password::Passwords;
-use crate::auth::secret::Secret;
 use crate::auth::ticket::Ticket;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::request_context::RequestContext;
+use crate::request::context::RequestContext;
+use crate::secret::Secret;
 use crate::service::Service;
 use crate::service::mail::{Mail, sender_name, settings_of};
 use crate::service::people::Viewer;

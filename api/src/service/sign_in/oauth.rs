@@ -12,14 +12,14 @@ use skep_metadata::wire::meta::v1::{Actor, EndSessions, TicketDetails, TokenKind
 use super::issue::sign_in_command;
 use super::{AccountProof, id_token};
 use crate::auth::oauth::{WEB_CLIENT, verifier_fits};
-use crate::auth::secret::Secret;
 use crate::auth::ticket::{self, Lineage, Ticket};
 use crate::auth::{steps, token};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::request_context::RequestContext;
-use crate::service::identity::record_id;
-use crate::service::sessions::NewToken;
+use crate::request::context::RequestContext;
+use crate::secret::Secret;
+use crate::service::people::identity::record_id;
+use crate::service::sign_in::sessions::NewToken;
 use crate::service::system_turns::CommandLane;
 use crate::service::{Service, command_of};
 
@@ -91,7 +91,7 @@ impl Service {
         secret: &Secret,
         context: &RequestContext,
     ) -> Result<(), Failure> {
-        skep_raft::fair_share::pause_as_stranger().await;
+        skep_admission::fair_share::pause_as_stranger().await;
         let deadline = context.continued().deadline();
         let view = self.metadata().system(deadline).await?;
         let member = match (view.token_by_hash(&token::hash(secret))?, Lineage::of(secret)) {

@@ -13,9 +13,9 @@ use super::{WorkspaceChange, admin_workspace_named};
 use crate::auth::rights::{Administer, Authorized, Cluster};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::request_context::RequestContext;
+use crate::request::context::RequestContext;
 use crate::service::lookup::datasource_named;
-use crate::service::user_path::UserPath;
+use crate::service::paths::user_path::UserPath;
 use crate::service::{Service, id_bytes, required};
 
 /// A folder that is to become a root.

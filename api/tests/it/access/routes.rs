@@ -181,9 +181,9 @@ async fn invalid_callers(office: &Office) -> [Person; 4] {
 /// Reads the routes that `/openapi.json` does not describe from the source of their routers.
 fn undocumented_routes() -> Vec<(String, &'static str)> {
     let sources = [
-        include_str!("../../../src/sign_in.rs"),
-        include_str!("../../../src/sign_in/oidc.rs"),
-        include_str!("../../../src/ws.rs"),
+        include_str!("../../../src/pages/sign_in.rs"),
+        include_str!("../../../src/pages/sign_in/oidc.rs"),
+        include_str!("../../../src/rest/ws.rs"),
     ];
     let mut routes = Vec::new();
     for line in sources.into_iter().flat_map(str::lines) {

@@ -51,7 +51,8 @@ async fn the_page_lists_a_folder_without_script_and_leads_nowhere_else() {
     }
     assert_eq!(page.text().matches("<script").count(), 1, "only the page's own script");
     assert!(page.body.len() < 25_000, "{}", page.text());
-    let script = STANDARD.encode(digest(&SHA256, include_bytes!("../../../src/public/script.js")));
+    let script =
+        STANDARD.encode(digest(&SHA256, include_bytes!("../../../src/pages/public/script.js")));
     let allowed = format!("script-src 'sha256-{script}';");
     assert!(page.header("content-security-policy").contains(&allowed));
     assert_eq!(page.header("referrer-policy"), "no-referrer");

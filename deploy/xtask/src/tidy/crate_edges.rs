@@ -4,17 +4,37 @@ use super::{Finding, SourceFile};
 use toml::{Table, Value};
 
 /// Each workspace crate and the workspace crates that it may depend on.
-const EDGES: [(&str, &[&str]); 12] = [
+const EDGES: [(&str, &[&str]); 14] = [
     ("skep-heap", &[]),
     ("skep-placement", &[]),
+    ("skep-convert", &[]),
+    ("skep-admission", &["skep-heap", "skep-placement"]),
     ("base2histogram", &[]),
     ("skep-metadata", &["skep-placement"]),
-    ("skep-raft", &["skep-heap", "skep-metadata", "skep-placement"]),
-    ("skep-api", &["skep-heap", "skep-raft", "skep-metadata", "skep-placement"]),
+    ("skep-raft", &["skep-admission", "skep-heap", "skep-metadata", "skep-placement"]),
+    (
+        "skep-api",
+        &[
+            "skep-admission",
+            "skep-convert",
+            "skep-heap",
+            "skep-raft",
+            "skep-metadata",
+            "skep-placement",
+        ],
+    ),
     ("skep-frames", &["skep-placement"]),
     (
         "skep",
-        &["skep-api", "skep-heap", "skep-frames", "skep-raft", "skep-metadata", "skep-placement"],
+        &[
+            "skep-admission",
+            "skep-api",
+            "skep-heap",
+            "skep-frames",
+            "skep-raft",
+            "skep-metadata",
+            "skep-placement",
+        ],
     ),
     (
         "skep-chaos-tests",

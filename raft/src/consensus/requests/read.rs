@@ -78,7 +78,9 @@ impl Context {
             Some((of, view)) if *of == key => view.clone(),
             earlier => {
                 let state = Arc::new(CachedState::over(replica.watched_state()));
-                let state = CheckedState::over(state, fair_share::count_reads);
+                let state = CheckedState::over(state, |reads| {
+                    fair_share::count_reads(reads).map_err(|_too_many| StateError::TooManyReads)
+                });
                 let mut view = SystemView::new(Box::new(state));
                 if let Some((_, earlier)) = earlier.as_ref().filter(|(of, _)| of.0 == replica.id) {
                     view = view.succeeding(earlier);

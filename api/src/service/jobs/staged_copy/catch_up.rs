@@ -13,11 +13,11 @@ use skep_placement::ids::EntryId;
 use super::StagedCopy;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
+use crate::service::files::tree::{absent_or_fault, entry_id};
 use crate::service::id_bytes;
 use crate::service::jobs::position::JobPosition;
 use crate::service::jobs::remove_source::source_changed;
 use crate::service::jobs::steps::step;
-use crate::service::tree::{absent_or_fault, entry_id};
 
 /// The maximum number of catch-up rounds before the copy is linked.
 const ROUNDS: usize = 4;

@@ -10,7 +10,7 @@ use skep_metadata::wire::meta::v1::{DiffQuery, Entry, EntryPath, Query, StatQuer
 use super::StagedCopy;
 use crate::error_code::{ErrorCode, Failure};
 use crate::service::jobs::position::JobPosition;
-use crate::service::place::Place;
+use crate::service::paths::place::Place;
 
 impl StagedCopy<'_> {
     /// Fails unless the staged folder has as many files, folders and bytes as its source.

@@ -17,8 +17,8 @@ use crate::auth::rights::{Authorized, ReadContent, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::ports::{ByteStream, ContentWriteRequest, ReadRequest, Written};
-use crate::service::place::Place;
-use crate::service::tree::absent_or_fault;
+use crate::service::files::tree::absent_or_fault;
+use crate::service::paths::place::Place;
 use crate::service::{id_bytes, required};
 
 impl StagedCopy<'_> {
@@ -57,7 +57,7 @@ impl StagedCopy<'_> {
         let writing = ContentWriteRequest {
             datasource: self.endpoints.target.subject().datasource(),
             actor: self.endpoints.target.actor(),
-            account: crate::account::bytes(),
+            account: crate::request::account::bytes(),
             expected_length: Some(length),
             want_md5: entry.md5.len() == 16,
             is_part: false,
@@ -130,7 +130,7 @@ impl StagedCopy<'_> {
         match answer.what {
             Some(answer::What::Content(first)) => {
                 let version = required(first.version.clone(), "version")?;
-                let reader = crate::account::bytes();
+                let reader = crate::request::account::bytes();
                 Ok((
                     ReadRequest {
                         datasource: place.datasource(),

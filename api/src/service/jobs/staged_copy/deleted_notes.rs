@@ -14,10 +14,10 @@ use skep_metadata::wire::meta::v1::{
 
 use super::StagedCopy;
 use crate::error_code::Failure;
+use crate::service::files::tree::absent_or_fault;
 use crate::service::id_bytes;
 use crate::service::jobs::carried_notes::ENTRIES_PER_QUERY;
 use crate::service::jobs::steps::step;
-use crate::service::tree::absent_or_fault;
 
 impl StagedCopy<'_> {
     /// Deletes the outdated notes of the staged root.

@@ -13,11 +13,11 @@ use skep_placement::ids::EntryId;
 use super::{StagedCopy, staged_path};
 use crate::auth::rights::{Authorized, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
+use crate::service::files::tree::entry_id;
 use crate::service::jobs::claimed_job::ClaimedJob;
 use crate::service::jobs::position::JobPosition;
 use crate::service::jobs::steps::{step, step_as};
-use crate::service::place::{Place, RECYCLE_BIN};
-use crate::service::tree::entry_id;
+use crate::service::paths::place::{Place, RECYCLE_BIN};
 use crate::service::{id_bytes, required};
 
 impl StagedCopy<'_> {

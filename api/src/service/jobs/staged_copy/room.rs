@@ -8,8 +8,8 @@ use skep_metadata::wire::meta::v1::{Entry, WalkEntry};
 
 use super::StagedCopy;
 use crate::error_code::Failure;
-use crate::service::quota::Growth;
-use crate::service::tree::is_folder;
+use crate::service::content::quota::Growth;
+use crate::service::files::tree::is_folder;
 
 /// The size of the entries that this run of the job has staged or is about to stage. It is a lower
 /// bound on the size of the copy, because a resumed job counts from zero.

@@ -1,0 +1,40 @@
+//! Parses the files that users upload, for their text or a thumbnail.
+//!
+//! A crafted file can make a parser panic, loop or exhaust memory. A node therefore runs this code
+//! only in a child process, through `NodePort::convert`.
+
+use serde::{Deserialize, Serialize};
+
+use crate::limits::TEXT_BYTES_MAX;
+
+pub mod limits;
+mod office;
+mod pdf;
+mod picture;
+
+/// The result to derive from a file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Conversion {
+    /// The beginning of an office document's text, in UTF-8.
+    OfficeText,
+    /// The beginning of a PDF document's text, in UTF-8.
+    PdfText,
+    /// A JPEG or PNG image that fits a square of this many pixels.
+    Thumbnail(u32),
+}
+
+impl Conversion {
+    /// Converts a file in this process. The result is empty if the file is malformed.
+    #[must_use]
+    pub fn run(self, source: Vec<u8>) -> Vec<u8> {
+        let text = match self {
+            Self::OfficeText => office::text(&source),
+            Self::PdfText => pdf::text(source),
+            Self::Thumbnail(pixels) => return picture::scale(&source, pixels).unwrap_or_default(),
+        };
+        let mut text = text.unwrap_or_default();
+        text.truncate(text.floor_char_boundary(TEXT_BYTES_MAX));
+        text.into_bytes()
+    }
+}

@@ -1,0 +1,20 @@
+//! The bounds on what one conversion reads and produces.
+
+/// The amount of a document's text that is indexed.
+pub const TEXT_BYTES_MAX: usize = 256 << 10;
+
+/// The amount of an office document's markup that is unpacked.
+pub(crate) const OFFICE_MARKUP_BYTES_MAX: u64 = 16 << 20;
+
+/// The number of times that the bytes of an office document may be read while it is unpacked.
+pub(crate) const OFFICE_PASSES_MAX: usize = 5;
+
+/// The amount of a PDF's drawing instructions after which no further page or form is read. A form
+/// counts each time that it is drawn.
+pub(crate) const PDF_CONTENT_BYTES_MAX: usize = 32 << 20;
+
+/// The maximum nesting of the forms on a PDF page.
+pub(crate) const PDF_FORM_DEPTH_MAX: usize = 8;
+
+/// The maximum size of an image's decoded pixels.
+pub(crate) const THUMBNAIL_DECODED_BYTES: u64 = 96 << 20;

@@ -1,0 +1,346 @@
+//! Streams files and folders as a zip archive, without compression and without temporary files.
+//!
+//! All names are listed first, so that a selection that is too large is refused with an HTTP error
+//! status. The archive contains the entries that the caller may download, and leaves out recycle
+//! bins.
+//!
+//! Invariant: an archive that cannot be finished is aborted before its central directory, so it
+//! never looks complete.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::io::{self, Write};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use axum::body::Body;
+use axum::response::{IntoResponse, Response};
+use bytes::Bytes;
+use futures_util::{TryStreamExt, stream};
+use http::header::{CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_TYPE};
+use skep_metadata::query::path_bytes;
+use skep_metadata::wire::meta::v1::{Entry, WalkQuery, answer, query};
+use skep_placement::chunk::FileHasher;
+use skep_placement::ids::EntryId;
+use time::OffsetDateTime;
+use zip::write::{SimpleFileOptions, StreamWriter};
+use zip::{CompressionMethod, DateTime, ZipWriter};
+
+use crate::app::Caller;
+use crate::auth::rights::{Authorized, ReadContent};
+use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::download::{DownloadMode, attachment};
+use crate::limits;
+use crate::ports::{BodyError, ByteStream};
+use crate::request::context::RequestContext;
+use crate::request::transfer_retry::TransferRetry;
+use crate::service::Service;
+use crate::service::collected_size::CollectedSize;
+use crate::service::content::OpenRequest;
+use crate::service::files::tree::{StatRequest, absent_or_fault, entry_id, is_folder};
+use crate::service::paths::place::{Place, RECYCLE_BIN};
+use crate::service::paths::user_path::UserPath;
+
+/// The memory that the zip writer keeps for each entry, apart from its name.
+const DIRECTORY_ENTRY_BYTES: usize = 300;
+
+/// The maximum number of bytes that are copied at once. The rest of a chunk stays charged to the
+/// budget for reads.
+const PIECE_BYTES: usize = 128 * 1024;
+
+const WIDE_BACKSLASH: char = '\u{ff3c}';
+const WIDE_COLON: char = '\u{ff1a}';
+
+type DownloadProof = Authorized<ReadContent, Place>;
+
+/// Answers with an archive of the given files and folders.
+pub(crate) async fn response(caller: &Caller, paths: &[UserPath]) -> Result<Response, Failure> {
+    Archive::plan(caller, paths).await?.into_response(DownloadMode::Body).await
+}
+
+/// The list of entries of an archive.
+pub(crate) struct Archive {
+    service: Service,
+    context: RequestContext,
+    /// The selected items, each with its name in the archive.
+    selected: Vec<(DownloadProof, String)>,
+    entries: VecDeque<ArchiveEntry>,
+    /// The hash of all versions, by which a repeated download is recognised.
+    versions: FileHasher,
+    memory: CollectedSize,
+}
+
+struct ArchiveEntry {
+    /// The index of the selected item, and the path below it.
+    selected: usize,
+    below: Vec<String>,
+    id: EntryId,
+    is_folder: bool,
+    mtime: u64,
+}
+
+impl Archive {
+    /// Lists the selected items and everything below them.
+    pub(crate) async fn plan(caller: &Caller, paths: &[UserPath]) -> Result<Self, Failure> {
+        if !(1..=limits::ARCHIVE_SELECTION).contains(&paths.len()) {
+            let why = format!("path: select 1 to {} items", limits::ARCHIVE_SELECTION);
+            return Err(Failure::new(ErrorCode::BadRequest, why));
+        }
+        let mut archive = Self {
+            service: caller.service().clone(),
+            context: caller.context().clone(),
+            selected: Vec::new(),
+            entries: VecDeque::new(),
+            versions: FileHasher::new(),
+            memory: caller.service().collected_size(),
+        };
+        // Charge the output buffers to the memory budget, which limits the number of open archives.
+        archive.memory.add(limits::COLLECTED_BYTES_FREE)?;
+        let mut names = BTreeSet::new();
+        for path in paths {
+            for mut proof in proofs_at(caller, path)? {
+                let (service, context) = (&archive.service, archive.context.continued());
+                let top = service.stat_if_exists(&mut proof, StatRequest::default(), &context);
+                let (top, place) = (top.await?, proof.subject());
+                let Some(top) = top else {
+                    // Like a listing, leave out a hidden root that the caller has not named.
+                    if place.path().below().len() > path.below().len() {
+                        continue;
+                    }
+                    return Err(Failure::not_found(&path.to_string()));
+                };
+                let root = Some(place.root_record().name.as_str()).filter(|_| place.is_share());
+                let name = place.path().below().last().map(String::as_str).or(root);
+                let name = name.unwrap_or(&place.workspace().slug).to_owned();
+                if !names.insert(name.clone()) {
+                    let why = format!("path: two of the selected items are named {name:?}");
+                    return Err(Failure::new(ErrorCode::BadRequest, why));
+                }
+                archive.select(proof, name, &top).await?;
+            }
+        }
+        archive.check_names_differ()?;
+        Ok(archive)
+    }
+
+    /// Refuses names that [`name_in_archive`] makes equal, which the writer would notice too late.
+    fn check_names_differ(&self) -> Result<(), Failure> {
+        let mut hashes = BTreeSet::new();
+        for entry in &self.entries {
+            let name = name_in_archive(&self.selected[entry.selected].1, &entry.below);
+            if !name.contains([WIDE_BACKSLASH, WIDE_COLON]) {
+                continue;
+            }
+            let mut hasher = FileHasher::new();
+            hasher.update(name.as_bytes());
+            if !hashes.insert(hasher.hash()) {
+                let why = format!("path: two items would be named {name:?}; rename one of them");
+                return Err(Failure::new(ErrorCode::BadRequest, why));
+            }
+        }
+        Ok(())
+    }
+
+    async fn select(
+        &mut self,
+        mut proof: DownloadProof,
+        name: String,
+        top: &Entry,
+    ) -> Result<(), Failure> {
+        let (place, context) = (proof.subject().clone(), self.context.continued());
+        self.memory.add(2 * path_bytes(place.path().names()))?;
+        self.add(Vec::new(), top)?;
+        let (mut after, mut has_more) = (Vec::new(), is_folder(top));
+        while has_more {
+            let (path, at) = (Some(place.entry()), place.instant());
+            let walk = query::What::Walk(WalkQuery { path, after, at, ..WalkQuery::default() });
+            let page = match self.service.query(&mut proof, walk, &context.continued()).await?.what
+            {
+                Some(answer::What::Walk(page)) => page,
+                other => return Err(absent_or_fault(&place, other)),
+            };
+            after = page.entries.last().map(|last| last.names.clone()).unwrap_or_default();
+            has_more = page.more && !after.is_empty();
+            for found in page.entries {
+                if found.names.iter().all(|name| name != RECYCLE_BIN) {
+                    self.add(found.names, &found.entry.unwrap_or_default())?;
+                }
+            }
+        }
+        self.selected.push((proof, name));
+        Ok(())
+    }
+
+    fn add(&mut self, below: Vec<String>, entry: &Entry) -> Result<(), Failure> {
+        self.memory.add(DIRECTORY_ENTRY_BYTES + 2 * path_bytes(&below))?;
+        self.versions.update(&entry.entry);
+        self.versions.update(&entry.version);
+        let (selected, is_folder) = (self.selected.len(), is_folder(entry));
+        let (id, mtime) = (entry_id(entry), entry.mtime);
+        self.entries.push_back(ArchiveEntry { selected, below, id, is_folder, mtime });
+        Ok(())
+    }
+
+    /// Starts the archive. For a link visitor, it counts as one download.
+    pub(crate) async fn into_response(mut self, mode: DownloadMode) -> Result<Response, Failure> {
+        let name = if let [(_, name)] = self.selected.as_slice() { name.as_str() } else { "files" };
+        let headers = [
+            (CONTENT_TYPE, "application/zip".to_owned()),
+            (CACHE_CONTROL, "no-store".to_owned()),
+            (CONTENT_DISPOSITION, attachment(&format!("{name}.zip"))),
+        ];
+        if mode == DownloadMode::HeadOnly {
+            return Ok(headers.into_response());
+        }
+        if let Some((proof, _)) = self.selected.first() {
+            self.service.take_download(proof, &self.versions.hash(), &self.context).await?;
+        }
+        self.memory.lend_to(self.context.connection.as_ref());
+        let output = PendingBytes::default();
+        let writer = Some(ZipWriter::new_stream(output.clone()));
+        let zip = ZipStream { archive: self, writer, output, file: None, rest: Bytes::new() };
+        let pieces = stream::try_unfold(zip, |mut zip| async move {
+            match zip.next_piece().await {
+                Ok(piece) => Ok(piece.map(|piece| (piece, zip))),
+                Err(failure) => {
+                    crate::exchange::wire::log(&failure);
+                    Err(BodyError::Broken(failure.to_string()))
+                }
+            }
+        });
+        Ok((headers, Body::from_stream(pieces)).into_response())
+    }
+
+    /// Opens a file with the rights that the caller has now, and returns its size and its bytes.
+    async fn open(&mut self, entry: &ArchiveEntry) -> Result<(u64, ByteStream), Failure> {
+        let mut retry = TransferRetry::default();
+        loop {
+            match self.try_open(entry).await {
+                Ok(opened) => return Ok(opened),
+                Err(failure) => retry.wait_after(failure).await?,
+            }
+        }
+    }
+
+    async fn try_open(&mut self, entry: &ArchiveEntry) -> Result<(u64, ByteStream), Failure> {
+        let (service, context) = (&self.service, self.context.continued());
+        let (proof, _) = &mut self.selected[entry.selected];
+        if proof.is_old() {
+            proof
+                .renew_in_place(service.metadata(), service.now_micros(), context.deadline())
+                .await?;
+        }
+        let path = proof.subject().path().descendant(&entry.below)?;
+        let proof = proof.also_at(&path).ok_or_else(|| Failure::not_found(&path.to_string()))?;
+        let file = service.open_file(proof, OpenRequest::default(), &context).await?;
+        // The listed file may have moved to a name that the archive has already passed.
+        if entry_id(&file.entry) != entry.id {
+            return Err(Failure::not_found(&path.to_string()));
+        }
+        let size = file.size();
+        Ok((size, file.read_uncounted(0, size, &context).await?))
+    }
+}
+
+/// Authorizes a path. The top level of a workspace stands for all roots that the caller may see.
+fn proofs_at(caller: &Caller, path: &UserPath) -> Result<Vec<DownloadProof>, Failure> {
+    let proof = caller.at::<ReadContent>(path)?;
+    if !proof.subject().is_top_level() {
+        return Ok(vec![proof]);
+    }
+    let roots = proof.subject().workspace().roots.iter();
+    let proofs = roots.map(|root| caller.at(&path.child(&root.name)?));
+    proofs.filter(|proof| !proof.as_ref().is_err_and(|it| it.code == ErrorCode::NotFound)).collect()
+}
+
+/// An archive that is being sent.
+struct ZipStream {
+    archive: Archive,
+    /// The writer, or `None` after the central directory.
+    writer: Option<ZipWriter<StreamWriter<PendingBytes>>>,
+    output: PendingBytes,
+    /// The rest of the current file.
+    file: Option<ByteStream>,
+    /// The bytes that were read from `file` but not written yet.
+    rest: Bytes,
+}
+
+impl ZipStream {
+    async fn next_piece(&mut self) -> Result<Option<Bytes>, Failure> {
+        self.archive.memory.renew();
+        let piece = match &mut self.file {
+            _ if !self.rest.is_empty() => Some(std::mem::take(&mut self.rest)),
+            Some(file) => file.try_next().await?,
+            None => None,
+        };
+        let Some(writer) = &mut self.writer else { return Ok(None) };
+        if let Some(mut piece) = piece {
+            if piece.len() > PIECE_BYTES {
+                self.rest = piece.split_off(PIECE_BYTES);
+            }
+            writer.write_all(&piece).map_err(zip_failure)?;
+            return Ok(Some(self.output.drain()));
+        }
+        self.file = None;
+        let Some(entry) = self.archive.entries.pop_front() else {
+            self.writer.take().map(ZipWriter::finish).transpose().map_err(zip_failure)?;
+            return Ok(Some(self.output.drain()));
+        };
+        let name = name_in_archive(&self.archive.selected[entry.selected].1, &entry.below);
+        if entry.is_folder {
+            writer.add_directory(name, options(entry.mtime)).map_err(zip_failure)?;
+        } else {
+            let (size, bytes) = self.archive.open(&entry).await?;
+            let options = options(entry.mtime).large_file(size >= zip::ZIP64_BYTES_THR);
+            writer.start_file(name, options).map_err(zip_failure)?;
+            self.file = Some(bytes);
+        }
+        Ok(Some(self.output.drain()))
+    }
+}
+
+/// Joins names. Backslashes and colons are replaced by their full-width forms. Windows treats them
+/// as path syntax, so a name could otherwise escape the folder into which the archive is unpacked.
+fn name_in_archive(top: &str, below: &[String]) -> String {
+    let names: Vec<&str> = [top].into_iter().chain(below.iter().map(String::as_str)).collect();
+    let safe = |character| match character {
+        '\\' => WIDE_BACKSLASH,
+        ':' => WIDE_COLON,
+        other => other,
+    };
+    names.join("/").chars().map(safe).collect()
+}
+
+fn options(mtime: u64) -> SimpleFileOptions {
+    let time = OffsetDateTime::from_unix_timestamp_nanos(i128::from(mtime) * 1_000).ok();
+    let time = time.and_then(|time| {
+        let (year, (hour, minute, second)) = (time.year().try_into().ok()?, time.to_hms());
+        DateTime::from_date_and_time(year, time.month().into(), time.day(), hour, minute, second)
+            .ok()
+    });
+    SimpleFileOptions::default()
+        .compression_method(CompressionMethod::Stored)
+        .last_modified_time(time.unwrap_or_default())
+}
+
+fn zip_failure(error: impl std::fmt::Display) -> Failure {
+    Failure::new(ErrorCode::Internal, format!("the archive could not be written: {error}"))
+}
+
+/// The bytes that the zip writer has produced and that have not been sent yet.
+#[derive(Clone, Default)]
+struct PendingBytes(Arc<Mutex<Vec<u8>>>);
+
+impl PendingBytes {
+    fn drain(&self) -> Bytes {
+        std::mem::take(&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner)).into()
+    }
+}
+
+impl Write for PendingBytes {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}

@@ -1,0 +1,37 @@
+//! The JSON body of an error, with the field names that Cells clients expect.
+
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+use utoipa::ToSchema;
+
+use crate::error_code::Failure;
+
+/// The body of an error response.
+#[derive(Clone, Debug, Default, Serialize, ToSchema)]
+#[serde(rename_all = "PascalCase")]
+#[schema(as = restError)]
+pub(crate) struct RestError {
+    /// The HTTP status.
+    pub code: String,
+    /// A short summary of the error.
+    pub title: String,
+    /// The location and cause of the error, and how to fix it.
+    pub detail: String,
+    /// The service that reports the error. Always `skep`.
+    pub source: String,
+    /// Additional fields. `code` is the machine-readable name of the error.
+    pub meta: BTreeMap<String, String>,
+}
+
+impl RestError {
+    pub(crate) fn of(failure: &Failure) -> Self {
+        Self {
+            code: failure.code.rest_status().as_u16().to_string(),
+            title: failure.code.title().to_owned(),
+            detail: failure.detail.clone(),
+            source: "skep".to_owned(),
+            meta: BTreeMap::from([("code".to_owned(), failure.code.name().to_owned())]),
+        }
+    }
+}

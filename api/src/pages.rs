@@ -1,0 +1,7 @@
+//! The front ends for browsers: the web page, and the pages that work without JavaScript.
+
+pub(crate) mod language;
+pub mod page;
+pub(crate) mod public;
+pub(crate) mod sign_in;
+pub mod web;

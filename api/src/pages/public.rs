@@ -1,0 +1,224 @@
+//! `/public/<hash>`: the page, the downloads and the WebDAV folder of a public link.
+//!
+//! The page needs no script. A user's own session is never used here, and a visitor's cookie is
+//! valid only below the link's path. It is `SameSite=Lax`, so other sites cannot post with it.
+//!
+//! Invariant: on a link with a download limit, merely following the page's hyperlinks, as a mail
+//! scanner does, never uses up a download.
+
+mod content;
+mod layout;
+mod pages;
+mod scripted;
+
+use axum::Router;
+use axum::body::Body;
+use axum::extract::{Extension, Form, FromRequest, Path, Query, Request, State};
+use axum::response::{IntoResponse, Redirect, Response};
+use axum::routing::any;
+use http::header::{COOKIE, REFERRER_POLICY, SET_COOKIE};
+use http::request::Parts;
+use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
+use serde::Deserialize;
+use skep_metadata::state::rights::bits;
+
+use self::layout::FolderLayout;
+use crate::app::App;
+use crate::app::visit::{Arrival, OpenLink, Visit};
+use crate::auth::credentials::Credentials;
+use crate::auth::same_site;
+use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::charged_response::{charged, reserve_page};
+use crate::exchange::form_upload;
+use crate::exchange::media_type::accepts;
+use crate::request::body::read_whole;
+use crate::request::context::{RequestContext, Transport};
+use crate::secret::Secret;
+use crate::service::files::listing::ListRequest;
+use crate::service::files::tree::{StatRequest, is_folder};
+use crate::service::paths::user_path::UserPath;
+use crate::{dav, limits};
+
+const COOKIE_NAME: &str = "skep_link";
+
+pub(crate) fn routes() -> Router<App> {
+    Router::new().route("/public/{*address}", any(handle))
+}
+
+/// The parts of `/public/<hash>/<action>/<path>`.
+#[derive(Clone, Copy)]
+struct LinkAddress<'a> {
+    hash: &'a str,
+    action: &'a str,
+    below: &'a str,
+}
+
+async fn handle(
+    State(app): State<App>,
+    Extension(context): Extension<RequestContext>,
+    Path(address): Path<String>,
+    request: Request,
+) -> Response {
+    let (hash, rest) = address.split_once('/').unwrap_or((&address, ""));
+    let (action, below) = rest.split_once('/').unwrap_or((rest, ""));
+    let address = LinkAddress { hash, action, below };
+    let (parts, body) = request.into_parts();
+    let mut response = match Box::pin(serve(&app, address, &parts, body, &context)).await {
+        Ok(response) => response,
+        Err(failure) if action == "dav" => dav::link::refusal(&failure, &parts.method, hash),
+        Err(failure) => pages::failure(failure, hash, &context.facts.host),
+    };
+    let headers = response.headers_mut();
+    headers.insert(REFERRER_POLICY, HeaderValue::from_static("no-referrer"));
+    headers.insert("x-robots-tag", HeaderValue::from_static("noindex, nofollow"));
+    response
+}
+
+async fn serve(
+    app: &App,
+    address: LinkAddress<'_>,
+    parts: &Parts,
+    mut body: Body,
+    context: &RequestContext,
+) -> Result<Response, Failure> {
+    let is_webdav = address.action == "dav";
+    if is_webdav && parts.method == Method::OPTIONS {
+        return Ok(dav::link::options());
+    }
+    let password = match Credentials::from_headers(&parts.headers) {
+        Ok(Credentials::Basic { password, .. }) if is_webdav => Some(password),
+        _ if address.action == "unlock" && parts.method == Method::POST => {
+            Some(form_password(parts, std::mem::take(&mut body)).await?)
+        }
+        _ => None,
+    };
+    let arrival = Arrival {
+        hash: address.hash,
+        token: cookie_of(&parts.headers, COOKIE_NAME).unwrap_or_default(),
+        password: password.as_ref(),
+        wants_content: matches!(address.action, "download" | "view")
+            || (is_webdav && parts.method == Method::GET),
+        is_webdav,
+        is_embedded: same_site::is_embedded(&parts.headers),
+    };
+    let visit = Visit::begin(app, arrival, &context.continued()).await?;
+    let acted = act(&visit, address, parts, body).await;
+    let mut response = acted.map_err(|failure| for_strangers(failure, &visit.link))?;
+    if !visit.has_returned {
+        let is_secure = parts.extensions.get::<Transport>().is_some_and(|used| used.secure);
+        let cookie = format!(
+            "{COOKIE_NAME}={}; Path=/public/{}; Max-Age={}; HttpOnly; SameSite=Lax{}",
+            visit.session.token(app.service()).expose(),
+            visit.link.address,
+            limits::LINK_SESSION_LIFETIME.as_secs(),
+            if app.is_https(is_secure) { "; Secure" } else { "" }
+        );
+        let cookie = HeaderValue::from_str(&cookie).expect("tokens and hashes are plain ASCII");
+        response.headers_mut().append(SET_COOKIE, cookie);
+    }
+    Ok(response)
+}
+
+async fn act(
+    visit: &Visit,
+    address: LinkAddress<'_>,
+    parts: &Parts,
+    body: Body,
+) -> Result<Response, Failure> {
+    let below: UserPath = address.below.parse()?;
+    let to_page =
+        |query: &str| Redirect::to(&(pages::href(visit, "browse", &below) + query)).into_response();
+    match (address.action, parts.method.as_str()) {
+        ("dav", _) => Box::pin(dav::link::serve(visit, &below, parts, body)).await,
+        ("" | "browse", "GET" | "HEAD") => browse(visit, &below, parts).await,
+        ("unlock", "GET" | "POST") | ("upload", "GET") => Ok(to_page("")),
+        ("download" | "view", "GET") if !content::is_deliberate(visit, parts) => Ok(to_page("")),
+        ("download", "GET" | "HEAD" | "POST") => content::download(visit, &below, parts).await,
+        ("view", "GET" | "HEAD" | "POST") => content::view(visit, &below, parts).await,
+        ("thumbnail", "GET" | "HEAD") => content::thumbnail(visit, &below).await,
+        ("upload", "POST") => {
+            let (folder, form) = (visit.path(&below)?, Request::from_parts(parts.clone(), body));
+            let stored = form_upload::store_files(&visit.caller, &folder, form, None).await?;
+            if stored == 0 {
+                return Err(Failure::new(ErrorCode::BadRequest, "choose a file to upload"));
+            }
+            // The page's script sends one file per request, and needs no page (RFC 7240).
+            if accepts(&parts.headers, HeaderName::from_static("prefer"), "return=minimal") {
+                return Ok(StatusCode::NO_CONTENT.into_response());
+            }
+            Ok(to_page(&format!("?sent={stored}")))
+        }
+        _ => Err(Failure::not_found("the page")),
+    }
+}
+
+/// Removes details that name a link's people or workspace, or say how much they store.
+fn for_strangers(mut failure: Failure, link: &OpenLink) -> Failure {
+    let slug = &link.share.slug;
+    let below = failure.detail.replace(&format!("{slug}/"), "").replace(slug, &link.label);
+    let detail = match failure.code {
+        ErrorCode::QuotaExceeded | ErrorCode::NoSpace => "there is no room for more files here",
+        ErrorCode::Locked => "this folder is locked; try again later",
+        ErrorCode::ParentNotFound => "this folder does not exist; it may have been moved",
+        _ => &below,
+    };
+    detail.clone_into(&mut failure.detail);
+    failure
+}
+
+fn cookie_of<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
+    let lines = headers.get_all(COOKIE).iter().filter_map(|value| value.to_str().ok());
+    let mut pairs = lines.flat_map(|line| line.split(';'));
+    pairs.find_map(|pair| pair.trim().strip_prefix(name)?.strip_prefix('='))
+}
+
+async fn form_password(parts: &Parts, body: Body) -> Result<Secret, Failure> {
+    #[derive(Deserialize)]
+    struct LinkPasswordForm {
+        password: String,
+    }
+    let body = Body::from(read_whole(body, limits::ANONYMOUS_BODY_BYTES).await?);
+    let request = Request::from_parts(parts.clone(), body);
+    match Form::<LinkPasswordForm>::from_request(request, &()).await {
+        Ok(Form(form)) => Ok(Secret::new(form.password)),
+        Err(rejection) => Err(Failure::new(ErrorCode::BadRequest, rejection.body_text())),
+    }
+}
+
+#[derive(Clone, Copy, Default, Deserialize)]
+#[serde(default)]
+struct BrowseQuery {
+    /// The number of entries to skip.
+    from: u32,
+    /// The number of files that the visitor has just uploaded.
+    sent: u64,
+    /// The layout that the visitor has just chosen.
+    layout: Option<FolderLayout>,
+}
+
+async fn browse(visit: &Visit, below: &UserPath, parts: &Parts) -> Result<Response, Failure> {
+    let Query(query) = Query::<BrowseQuery>::try_from_uri(&parts.uri)
+        .map_err(|rejection| Failure::new(ErrorCode::BadRequest, rejection.body_text()))?;
+    if !visit.link.allows(bits::READ) {
+        return pages::drop_box(visit, query);
+    }
+    let (caller, path) = (&visit.caller, visit.target(below)?);
+    let (service, context) = (caller.service(), caller.context());
+    let entry = service.stat(caller.at(&path)?, StatRequest::default(), context).await?;
+    if !is_folder(&entry) {
+        let size = reserve_page(caller, below, &[])?;
+        return Ok(charged(pages::file(visit, below, &entry)?, size));
+    }
+    let limit = Some(limits::LINK_PAGE_ENTRIES);
+    let wanted = ListRequest { skip: query.from, limit, count_total: true, ..Default::default() };
+    let mut reader = service.open_folder(caller.at(&path)?, wanted, context).await?;
+    let members = reader.next_page().await?.unwrap_or_default();
+    let layout = query.layout.unwrap_or_else(|| FolderLayout::of(&visit.link, &parts.headers));
+    let listing = pages::Listing { size: entry.size, members, total: reader.total, query, layout };
+    let size = reserve_page(caller, below, &listing.members)?;
+    let mut response = pages::folder(visit, below, &listing)?;
+    if query.layout.is_some() {
+        response.headers_mut().append(SET_COOKIE, layout.cookie(&visit.link));
+    }
+    Ok(charged(response, size))
+}

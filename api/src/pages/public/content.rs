@@ -1,0 +1,98 @@
+//! Sends files, archives and thumbnails to a visitor. The service counts the downloads.
+
+use axum::response::{IntoResponse, Response};
+use http::header::{
+    CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_SECURITY_POLICY, CONTENT_TYPE, RANGE,
+};
+use http::request::Parts;
+use http::{HeaderValue, Method};
+
+use crate::app::visit::Visit;
+use crate::auth::rights::{ContentAction, PreviewContent, ReadContent, ViewContent};
+use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::archive::Archive;
+use crate::exchange::download::{Disposition, DownloadMode, file_response};
+use crate::service::content::{OpenFile, OpenRequest};
+use crate::service::files::tree::{StatRequest, is_folder};
+use crate::service::paths::user_path::UserPath;
+
+const THUMBNAIL_PIXELS: u32 = 1_024;
+
+/// Returns true if a GET may count as a download. On a link with a download limit, the GET must
+/// come from a media player or a resumed download. This keeps mail scanners, which follow every
+/// URL, from using up downloads.
+pub(super) fn is_deliberate(visit: &Visit, parts: &Parts) -> bool {
+    !visit.link.is_limited() || (visit.has_returned && parts.headers.contains_key(RANGE))
+}
+
+/// Sends a file as an attachment, or a folder as an archive.
+pub(super) async fn download(
+    visit: &Visit,
+    below: &UserPath,
+    parts: &Parts,
+) -> Result<Response, Failure> {
+    let (caller, path) = (&visit.caller, visit.target(below)?);
+    let stat = caller.service().stat(caller.at(&path)?, StatRequest::default(), caller.context());
+    if is_folder(&stat.await?) {
+        return Archive::plan(caller, &[path]).await?.into_response(mode_of(parts)).await;
+    }
+    send(visit, open::<ReadContent>(visit, below).await?, parts).await
+}
+
+/// Returns the media type under which a browser can show a file without running it.
+pub(super) fn viewable_type(name: &str) -> Option<&'static str> {
+    let guessed = mime_guess::from_path(name).first_raw()?;
+    match guessed.split_once('/')? {
+        ("text", _) | ("application", "json") => Some("text/plain; charset=utf-8"),
+        (_, subtype) if subtype.ends_with("xml") => None,
+        ("image", "jpeg" | "png" | "gif" | "webp")
+        | ("video" | "audio", _)
+        | ("application", "pdf") => Some(guessed),
+        _ => None,
+    }
+}
+
+/// Shows a file in the browser. The media type that its uploader sent is ignored.
+pub(super) async fn view(
+    visit: &Visit,
+    below: &UserPath,
+    parts: &Parts,
+) -> Result<Response, Failure> {
+    let file = open::<ViewContent>(visit, below).await?;
+    let kind = viewable_type(&file.entry.name).ok_or_else(|| {
+        Failure::new(ErrorCode::Forbidden, "this kind of file cannot be shown in the browser")
+    })?;
+    let mut response = send(visit, file, parts).await?;
+    let headers = response.headers_mut();
+    headers.remove(CONTENT_DISPOSITION);
+    headers.insert(CONTENT_TYPE, HeaderValue::from_static(kind));
+    if kind == "application/pdf" {
+        // Browsers refuse to start their PDF viewer in a sandbox. The viewer has a sandbox of its
+        // own.
+        let policy = "script-src 'none'; frame-ancestors 'none'";
+        headers.insert(CONTENT_SECURITY_POLICY, HeaderValue::from_static(policy));
+    }
+    Ok(response)
+}
+
+/// Sends a picture that the server has scaled down, which does not count as a download.
+pub(super) async fn thumbnail(visit: &Visit, below: &UserPath) -> Result<Response, Failure> {
+    let (caller, file) = (&visit.caller, open::<PreviewContent>(visit, below).await?);
+    let made = caller.app().thumbnails().of(file, THUMBNAIL_PIXELS, caller.context()).await?;
+    let headers = [(CONTENT_TYPE, made.media_type), (CACHE_CONTROL, "private, no-cache")];
+    Ok((headers, made.bytes).into_response())
+}
+
+async fn open<A: ContentAction>(visit: &Visit, below: &UserPath) -> Result<OpenFile, Failure> {
+    let proof = visit.caller.at::<A>(&visit.target(below)?)?;
+    visit.caller.service().open_file(proof, OpenRequest::default(), visit.caller.context()).await
+}
+
+async fn send(visit: &Visit, file: OpenFile, parts: &Parts) -> Result<Response, Failure> {
+    let context = visit.caller.context();
+    file_response(file, &parts.headers, mode_of(parts), Disposition::Attachment, context).await
+}
+
+fn mode_of(parts: &Parts) -> DownloadMode {
+    if parts.method == Method::HEAD { DownloadMode::HeadOnly } else { DownloadMode::Body }
+}

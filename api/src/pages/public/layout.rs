@@ -1,0 +1,50 @@
+//! The layouts of a link's page. The owner chooses one under the template names of Cells, and a
+//! visitor can switch between list and grid. A layout never changes what a visitor may do.
+
+use http::{HeaderMap, HeaderValue};
+use serde::Deserialize;
+use skep_metadata::state::rights::bits;
+
+use super::cookie_of;
+use crate::app::visit::OpenLink;
+
+const COOKIE_NAME: &str = "skep_layout";
+const GRID_TEMPLATE: &str = "pydio_film_strip";
+const DOWNLOAD_TEMPLATE: &str = "pydio_unique_dl";
+
+/// The way in which the members of a folder are shown.
+#[derive(Clone, Copy, Debug, Deserialize, PartialEq, Eq)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum FolderLayout {
+    List,
+    Grid,
+}
+
+impl FolderLayout {
+    /// Returns the visitor's earlier choice, or else the owner's.
+    pub(super) fn of(link: &OpenLink, headers: &HeaderMap) -> Self {
+        let cookie = cookie_of(headers, COOKIE_NAME);
+        let chosen = [Self::List, Self::Grid].into_iter().find(|one| Some(one.name()) == cookie);
+        let is_grid = link.settings.template == GRID_TEMPLATE;
+        chosen.unwrap_or(if is_grid { Self::Grid } else { Self::List })
+    }
+
+    /// Returns the `Set-Cookie` value that keeps this choice for the other folders of the link.
+    pub(super) fn cookie(self, link: &OpenLink) -> HeaderValue {
+        let (name, address) = (self.name(), &link.address);
+        let cookie = format!("{COOKIE_NAME}={name}; Path=/public/{address}; SameSite=Lax");
+        HeaderValue::from_str(&cookie).expect("addresses are plain ASCII")
+    }
+
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::List => "list",
+            Self::Grid => "grid",
+        }
+    }
+}
+
+/// Returns false if the page of a file offers only its download.
+pub(super) fn shows_preview(link: &OpenLink) -> bool {
+    link.settings.template != DOWNLOAD_TEMPLATE || !link.allows(bits::DOWNLOAD)
+}

@@ -1,0 +1,392 @@
+//! Renders the pages of a public link. `maud` escapes all text, and the content security policy
+//! allows no script but the page's own.
+
+use std::sync::LazyLock;
+
+use axum::response::{IntoResponse, Response};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use http::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, RETRY_AFTER};
+use maud::{DOCTYPE, Markup, PreEscaped, html};
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use ring::digest::{SHA256, digest};
+use skep_metadata::state::rights::bits;
+use skep_metadata::wire::meta::v1::Entry;
+use time::OffsetDateTime;
+
+use super::BrowseQuery;
+use super::content::viewable_type;
+use super::layout::{FolderLayout, shows_preview};
+use super::scripted::{self, SCRIPT};
+use crate::app::refusals::Refused;
+use crate::app::visit::{Visit, password_needed};
+use crate::error_code::{ErrorCode, Failure};
+use crate::limits::LINK_PAGE_ENTRIES;
+use crate::pages::language::{self, text, text_with};
+use crate::pages::web::pages::bytes;
+use crate::service::files::tree::is_folder;
+use crate::service::paths::user_path::UserPath;
+use crate::service::people::identity::record_id;
+use crate::service::sharing::link_ended;
+
+const STYLE: &str = include_str!("style.css");
+const ICONS: &str = include_str!("icons.svg");
+/// The number of pictures above a listing.
+const TILES: usize = 4;
+
+static POLICY: LazyLock<String> = LazyLock::new(|| {
+    let [style, script] =
+        [STYLE, SCRIPT].map(|source| STANDARD.encode(digest(&SHA256, source.as_bytes())));
+    format!(
+        "default-src 'none'; style-src 'sha256-{style}'; script-src 'sha256-{script}'; \
+         img-src 'self'; media-src 'self'; connect-src 'self'; form-action 'self'; \
+         base-uri 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; \
+         trusted-types 'none'"
+    )
+});
+
+/// One page of a folder's members.
+pub(super) struct Listing {
+    /// The bytes below the folder, or 0 if they are not known.
+    pub(super) size: u64,
+    pub(super) members: Vec<Entry>,
+    pub(super) total: u64,
+    pub(super) query: BrowseQuery,
+    pub(super) layout: FolderLayout,
+}
+
+pub(super) fn folder(
+    visit: &Visit,
+    below: &UserPath,
+    listing: &Listing,
+) -> Result<Response, Failure> {
+    let mut rows = Vec::new();
+    for member in &listing.members {
+        rows.push((below.child(&member.name)?, member));
+    }
+    rows.sort_by_key(|(_, member)| !is_folder(member));
+    let (from, next) = (listing.query.from, listing.query.from.saturating_add(LINK_PAGE_ENTRIES));
+    let has_next = u64::from(next) < listing.total;
+    let main = html! {
+        (receipt(listing.query))
+        @if rows.is_empty() {
+            p.soft { (text("This folder is empty.")) }
+        } @else {
+            (layouts(listing))
+            @match listing.layout {
+                FolderLayout::List => (list(visit, &rows)),
+                FolderLayout::Grid => (grid(visit, &rows)),
+            }
+        }
+        @if from > 0 || has_next {
+            nav.pages aria-label=(text("Pages")) {
+                @if from > 0 {
+                    a href={ "?from=" (from.saturating_sub(LINK_PAGE_ENTRIES)) } {
+                        (text("Previous"))
+                    }
+                }
+                @if has_next { a href={ "?from=" (next) } { (text("Next")) } }
+            }
+        }
+        @if visit.link.allows(bits::ADD) { (upload_form(visit, below)) }
+    };
+    shared(visit, below, &download_button(visit, below, text("Download all"), listing.size), &main)
+}
+
+fn layouts(listing: &Listing) -> Markup {
+    let choices = [(FolderLayout::List, text("List")), (FolderLayout::Grid, text("Grid"))];
+    html! {
+        nav.layouts aria-label=(text("Layout")) {
+            @for (layout, label) in choices {
+                a.btn-icon href={ "?layout=" (layout.name()) "&from=" (listing.query.from) }
+                    aria-label=(label) aria-current=[(layout == listing.layout).then_some("true")] {
+                    (icon(layout.name()))
+                }
+            }
+        }
+    }
+}
+
+fn list(visit: &Visit, rows: &[(UserPath, &Entry)]) -> Markup {
+    let pictures: Vec<_> = rows.iter().filter(|row| kind(row.1) == "image").take(TILES).collect();
+    html! {
+        @if !pictures.is_empty() {
+            ul.tiles aria-label=(text("Pictures")) {
+                @for (path, picture) in pictures {
+                    li { a href=(href(visit, "browse", path)) {
+                        img src=(href(visit, "thumbnail", path)) alt=(picture.name);
+                    } }
+                }
+            }
+        }
+        table {
+            thead { tr {
+                th { (text("Name")) } th.num { (text("Size")) } th.when { (text("Changed")) }
+                th { span.unseen { (text("Download")) } }
+            } }
+            tbody { @for (path, member) in rows { (row(visit, path, member)) } }
+        }
+    }
+}
+
+fn grid(visit: &Visit, rows: &[(UserPath, &Entry)]) -> Markup {
+    html! {
+        ul.tiles { @for (path, member) in rows {
+            li { a.item href=(href(visit, "browse", path)) {
+                @if kind(member) == "image" {
+                    img loading="lazy" src=(href(visit, "thumbnail", path)) alt="";
+                } @else {
+                    span.blank { (icon(kind(member))) }
+                }
+                bdi { (member.name) }
+            } }
+        } }
+    }
+}
+
+fn row(visit: &Visit, path: &UserPath, member: &Entry) -> Markup {
+    let download = html! {
+        (icon("download")) span.unseen { (text_with("Download {0}", &member.name)) }
+    };
+    html! {
+        tr {
+            td { a.name.item href=(href(visit, "browse", path)) {
+                (icon(kind(member))) bdi { (member.name) }
+            } }
+            td.soft.num {
+                @if !is_folder(member) {
+                    (bytes(member.size))
+                } @else if let Some(sums) = &member.sums {
+                    (files(sums.files))
+                }
+            }
+            td.soft.when { (date(member.mtime)) }
+            td.num { @if visit.link.allows(bits::DOWNLOAD) {
+                (counted(visit, &href(visit, "download", path), "btn-icon", &download))
+            } }
+        }
+    }
+}
+
+pub(super) fn file(visit: &Visit, below: &UserPath, entry: &Entry) -> Result<Response, Failure> {
+    let (view, media_type) = (href(visit, "view", below), viewable_type(&entry.name));
+    let is = |family: &str| media_type.is_some_and(|kind| kind.starts_with(family));
+    let facts = html! {
+        div.name {
+            (icon(kind(entry)))
+            bdi.grow { (entry.name) }
+            span.soft { (bytes(entry.size)) " · " (date(entry.mtime)) }
+        }
+    };
+    let preview = html! {
+        @if is("video/") {
+            video controls preload="none" src=(view) {}
+        } @else if is("audio/") {
+            audio controls preload="none" src=(view) {}
+        } @else if media_type.is_some() {
+            @if is("image/") { img src=(href(visit, "thumbnail", below)) alt=(entry.name); }
+            (counted(visit, &view, "name", &html! { u { (text("View in the browser")) } }))
+        } @else {
+            p.soft { (text("This kind of file has no preview.")) }
+        }
+        @if media_type.is_some() && visit.link.is_limited() {
+            p.soft.small { (text("Viewing or playing this file counts as a download.")) }
+        }
+    };
+    let main = html! { (facts) @if shows_preview(&visit.link) { (preview) } };
+    shared(visit, below, &download_button(visit, below, text("Download"), entry.size), &main)
+}
+
+pub(super) fn drop_box(visit: &Visit, query: BrowseQuery) -> Result<Response, Failure> {
+    let top = UserPath::default();
+    shared(visit, &top, &html! {}, &html! { (receipt(query)) (upload_form(visit, &top)) })
+}
+
+fn receipt(query: BrowseQuery) -> Markup {
+    let receipt = text_with("{0} uploaded.", files(query.sent));
+    html! { @if query.sent > 0 { p.good role="status" { (receipt) } } }
+}
+
+fn upload_form(visit: &Visit, below: &UserPath) -> Markup {
+    let action = href(visit, "upload", below);
+    html! {
+        form.upload method="post" action=(action) enctype="multipart/form-data" {
+            label for="files" { (text("Choose files to upload")) }
+            @if !visit.link.allows(bits::READ) {
+                p.soft { (text("People who upload can't see each other's files.")) }
+            }
+            input id="files" type="file" name="file" multiple required;
+            p.drop.soft hidden { (text("Or drop them on this page.")) }
+            button.btn { (text("Upload")) }
+        }
+        (scripted::tray())
+    }
+}
+
+fn download_button(visit: &Visit, below: &UserPath, text: &str, size: u64) -> Markup {
+    let label = html! {
+        (icon("download")) (text) @if size > 0 { " " span.small { (bytes(size)) } }
+    };
+    html! {
+        @if visit.link.allows(bits::DOWNLOAD) {
+            (counted(visit, &href(visit, "download", below), "btn", &label))
+        }
+    }
+}
+
+/// Renders a control that counts as a download. If downloads are limited, the control is a form
+/// instead of a link, because mail scanners do not submit forms.
+fn counted(visit: &Visit, address: &str, class: &str, label: &Markup) -> Markup {
+    html! {
+        @if visit.link.is_limited() {
+            form method="post" action=(address) { button class=(class) { (label) } }
+        } @else {
+            a class=(class) href=(address) { (label) }
+        }
+    }
+}
+
+/// Wraps content in the link's heading. The owner's login is never shown.
+fn shared(
+    visit: &Visit,
+    below: &UserPath,
+    button: &Markup,
+    main: &Markup,
+) -> Result<Response, Failure> {
+    let (share, label) = (&visit.link.share, &visit.link.label);
+    let owner = visit.caller.view().user(record_id(&share.owner))?.unwrap_or_default().display_name;
+    let above: Vec<UserPath> = std::iter::successors(below.parent(), UserPath::parent).collect();
+    let body = html! {
+        header {
+            div.grow {
+                h1 { bdi { (label) } }
+                p.soft {
+                    @if owner.is_empty() { (text("Shared with you")) }
+                    @else { (text_with("Shared by {0}", &owner)) }
+                    @if share.access_end != 0 {
+                        " · " (text_with("expires {0}", date(share.access_end)))
+                    }
+                }
+            }
+            (button)
+        }
+        main {
+            @if !share.description.is_empty() { p { (share.description) } }
+            @if let Some(name) = below.last() {
+                nav.trail.soft aria-label=(text("Folders")) {
+                    @for folder in above.iter().rev() {
+                        a href=(href(visit, "browse", folder)) { (folder.last().unwrap_or(label)) }
+                        " / "
+                    }
+                    bdi { (name) }
+                }
+            }
+            (main)
+            (scripted::shortcuts(&visit.link))
+        }
+    };
+    Ok(page(label, &visit.caller.context().facts.host, &body))
+}
+
+/// Renders a failure. Before the password is known, the page says nothing about the link.
+pub(super) fn failure(failure: Failure, hash: &str, host: &str) -> Response {
+    crate::exchange::wire::log(&failure);
+    let detail = language::message(&failure.detail);
+    let (title, main) = match failure.code {
+        ErrorCode::Unauthorized => (
+            text("This link needs a password"),
+            html! {
+                form.password method="post" action={ "/public/" (hash) "/unlock" } {
+                    @if failure != password_needed() { p.bad role="alert" { (detail) } }
+                    label for="password" { (text("Password")) }
+                    input id="password" type="password" name="password" required autofocus
+                        autocomplete="off";
+                    button.btn { (text("Open")) }
+                }
+            },
+        ),
+        _ if failure == link_ended() => (
+            detail.as_str(),
+            html! { p.soft { (text("Ask the person who sent it for a new one.")) } },
+        ),
+        ErrorCode::NotFound => {
+            (text("Not found"), html! { p { (text("There is no such file or folder.")) } })
+        }
+        code => (text(code.title()), html! { p { (detail) } }),
+    };
+    let mut response = page(title, host, &html! { header { h1 { (title) } } main { (main) } });
+    *response.status_mut() = failure.code.rest_status();
+    if let Some(seconds) = failure.retry_after_seconds() {
+        response.headers_mut().insert(RETRY_AFTER, seconds.into());
+    }
+    response.extensions_mut().insert(Refused(failure));
+    response
+}
+
+fn page(title: &str, host: &str, body: &Markup) -> Response {
+    let document = html! {
+        (DOCTYPE)
+        html lang=(language::current()) {
+            head {
+                meta charset="utf-8";
+                meta name="viewport" content="width=device-width, initial-scale=1";
+                title { (title) }
+                style { (PreEscaped(STYLE)) }
+            }
+            body {
+                (body)
+                footer { (icon("skep")) (text_with("{0} runs on Skep", host)) }
+                (PreEscaped(ICONS))
+            }
+        }
+    };
+    let headers = [
+        (CONTENT_TYPE, "text/html; charset=utf-8"),
+        (CACHE_CONTROL, "no-store"),
+        (CONTENT_SECURITY_POLICY, POLICY.as_str()),
+    ];
+    (headers, document.into_string()).into_response()
+}
+
+/// Returns the URL path of an action on an entry of the link.
+pub(super) fn href(visit: &Visit, action: &str, below: &UserPath) -> String {
+    let mut href = format!("/public/{}", visit.link.address);
+    if action != "browse" || !below.names().is_empty() {
+        for name in [action].into_iter().chain(below.names().iter().map(String::as_str)) {
+            href.push('/');
+            href.extend(utf8_percent_encode(name, NON_ALPHANUMERIC));
+        }
+    }
+    href
+}
+
+pub(super) fn icon(name: &str) -> Markup {
+    html! { svg class={ "icon " (name) } aria-hidden="true" { use href={ "#" (name) } {} } }
+}
+
+fn kind(entry: &Entry) -> &'static str {
+    match viewable_type(&entry.name) {
+        _ if is_folder(entry) => "folder",
+        Some("application/pdf") => "pdf",
+        Some(kind) if kind.starts_with("image/") => "image",
+        _ => "file",
+    }
+}
+
+fn files(count: u64) -> String {
+    if count == 1 { text("1 file").to_owned() } else { text_with("{0} files", count) }
+}
+
+/// Formats the day of a time in UTC, because the visitor's time zone is not known.
+fn date(micros: u64) -> String {
+    let time = OffsetDateTime::from_unix_timestamp_nanos(i128::from(micros) * 1_000);
+    time.map(|time| {
+        let month = time.month().to_string();
+        match language::current() {
+            "en" => format!("{} {month:.3} {}", time.day(), time.year()),
+            // The ISO 8601 format has no month names to translate.
+            _ => time.date().to_string(),
+        }
+    })
+    .unwrap_or_default()
+}

@@ -1,0 +1,55 @@
+//! The optional script of a link's page, and the parts of the page that only the script uses. These
+//! parts stay hidden if the script does not run. They also contain all texts that the script
+//! displays.
+//!
+//! The script is part of the page, so that the two always come from the same release.
+
+use maud::{Markup, PreEscaped, html};
+use skep_metadata::state::rights::bits;
+
+use super::pages::icon;
+use crate::app::visit::OpenLink;
+use crate::pages::language::text;
+
+pub(super) const SCRIPT: &str = include_str!("script.js");
+
+/// Renders the list of keyboard shortcuts, and the script.
+pub(super) fn shortcuts(link: &OpenLink) -> Markup {
+    let keys = [
+        ("↑ ↓ ← →", text("Move between items"), bits::READ),
+        ("Backspace", text("Go to the parent folder"), bits::READ),
+        ("v", text("Switch between list and grid"), bits::READ),
+        ("d", text("Download"), bits::DOWNLOAD),
+        ("u", text("Upload"), bits::ADD),
+    ];
+    html! {
+        details.keys.soft.small hidden {
+            summary { (text("Keyboard shortcuts")) " " kbd { "?" } }
+            dl { @for (key, effect, right) in keys { @if link.allows(right) {
+                dt { kbd { (key) } } dd { (effect) }
+            } } }
+        }
+        script type="module" { (PreEscaped(SCRIPT)) }
+    }
+}
+
+/// Renders the empty upload tray, and the pattern of its lines.
+pub(super) fn tray() -> Markup {
+    html! {
+        section.tray hidden aria-label=(text("Uploads"))
+            data-progress=(text("Uploaded: {0}"))
+            data-interrupted=(text("The connection was interrupted."))
+            data-folder=(text("Folders can’t be uploaded. Drop the files in them.")) {
+            p role="status" {}
+            progress aria-label=(text("Uploads")) {}
+            ul {}
+            template { li {
+                bdi.grow {}
+                span.soft.num {}
+                button.btn-icon.retry hidden aria-label=(text("Try again")) { (icon("retry")) }
+                button.btn-icon.cancel aria-label=(text("Cancel")) { (icon("close")) }
+                p.bad.small hidden role="alert" {}
+            } }
+        }
+    }
+}

@@ -1,0 +1,43 @@
+//! The requests that one node's API makes of another's.
+//!
+//! They arrive only over the RPC port, from nodes of the cluster. The sending node has already
+//! checked the user's rights.
+
+use serde::{Deserialize, Serialize};
+use skep_placement::ids::NodeId;
+
+/// A request to another node. That node never passes it on.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+pub enum PeerRequest {
+    /// Asks for a file of the web page, by its path.
+    Asset(String),
+    /// Asks who is in the chat of the cell with this id.
+    ChatPresence([u8; 16]),
+    /// Asks for a thumbnail.
+    Thumbnail(ThumbnailJob),
+}
+
+/// The nodes that are responding.
+#[derive(Clone, Debug)]
+pub struct LiveNodes {
+    /// This node.
+    pub own: NodeId,
+    /// All others.
+    pub others: Vec<NodeId>,
+}
+
+/// A request to make one thumbnail. Any node can carry it out.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+pub struct ThumbnailJob {
+    pub(crate) key: ThumbnailKey,
+    pub(crate) source_bytes: u64,
+    /// The account that the thumbnail is charged to in fair scheduling.
+    pub(crate) requester: [u8; 16],
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Deserialize, Serialize)]
+pub(crate) struct ThumbnailKey {
+    pub(crate) datasource: u64,
+    pub(crate) content: u64,
+    pub(crate) pixels: u32,
+}

@@ -1,0 +1,10 @@
+//! The facts, the context and the body of one request, whichever protocol it uses.
+
+pub(crate) mod account;
+pub(crate) mod body;
+pub(crate) mod client_address;
+pub mod conditions;
+pub mod context;
+pub(crate) mod facts;
+pub mod transfer_retry;
+pub(crate) mod upload_buffers;

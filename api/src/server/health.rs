@@ -1,0 +1,65 @@
+//! The monitoring endpoints `/healthz`, `/readyz` and `/metrics`.
+//!
+//! They reveal no secrets and need no authentication, unless the metrics are configured as private.
+
+use std::net::{IpAddr, SocketAddr};
+
+use axum::extract::{Request, State};
+use axum::response::{IntoResponse, Response};
+use axum::routing::get;
+use axum::{Json, Router};
+use http::header::{CACHE_CONTROL, CONTENT_TYPE};
+use http::{HeaderMap, StatusCode};
+
+use crate::app::App;
+use crate::exchange::wire::RestFailure;
+use crate::ports::Readiness;
+use crate::request::context::RequestContext;
+
+pub(crate) fn routes() -> Router<App> {
+    Router::new()
+        .route("/healthz", get(healthz))
+        .route("/readyz", get(readyz))
+        .route("/metrics", get(metrics))
+}
+
+/// Returns true for a health check that `client` has sent itself, not through a proxy. It must not
+/// queue behind other strangers, or a load balancer would take a working node out of service. A
+/// flood of them is still slowed down, by the pacing of its connections.
+pub(crate) fn is_probe(request: &Request, client: IpAddr) -> bool {
+    let peer = request.extensions().get::<SocketAddr>().map(|peer| peer.ip().to_canonical());
+    matches!(request.uri().path(), "/healthz" | "/readyz") && peer == Some(client.to_canonical())
+}
+
+/// Reports that the process is alive.
+async fn healthz() -> impl IntoResponse {
+    ([(CACHE_CONTROL, "no-store")], "ok\n")
+}
+
+/// Reports whether a load balancer should send requests here. If not, returns 503 with the reasons.
+async fn readyz(State(app): State<App>) -> Response {
+    let mut readiness: Readiness = app.service().node().ready();
+    if app.draining().is_cancelled() {
+        readiness.ready = false;
+        readiness.reasons.push("this node is stopping".to_owned());
+    }
+    let status = if readiness.ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
+    (status, [(CACHE_CONTROL, "no-store")], Json(readiness)).into_response()
+}
+
+async fn metrics(
+    State(app): State<App>,
+    context: axum::Extension<RequestContext>,
+    headers: HeaderMap,
+) -> Result<Response, RestFailure> {
+    if !app.options().metrics_public {
+        let caller = app.caller(&headers, &context).await?;
+        let _proof = caller.administer()?;
+    }
+    let text = app.metrics();
+    Ok((
+        [(CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8"), (CACHE_CONTROL, "no-store")],
+        text,
+    )
+        .into_response())
+}

@@ -1,0 +1,85 @@
+//! Rechecks the caller's rights while a download runs.
+//!
+//! Invariant: once a check is due, no byte is sent until it has succeeded.
+
+use bytes::Bytes;
+use futures_util::{StreamExt, stream};
+use skep_metadata::wire::meta::v1::{ContentQuery, Entry, EntryPath, query};
+
+use crate::auth::rights::{Authorized, PreviewContent};
+use crate::error_code::Failure;
+use crate::metrics;
+use crate::ports::{BodyError, ByteStream};
+use crate::request::context::RequestContext;
+use crate::request::transfer_retry::TransferRetry;
+use crate::service::Service;
+use crate::service::paths::place::Place;
+
+/// Wraps the bytes of `file` in a stream that fails once the caller may no longer read them.
+pub(in crate::service) fn with_rights_checks(
+    bytes: ByteStream,
+    service: Service,
+    proof: Authorized<PreviewContent, Place>,
+    file: &Entry,
+    context: RequestContext,
+) -> ByteStream {
+    let file = file.entry.clone();
+    let download = CheckedDownload { bytes, service, proof, file, context, is_due: false };
+    Box::pin(stream::try_unfold(download, CheckedDownload::next))
+}
+
+struct CheckedDownload {
+    bytes: ByteStream,
+    service: Service,
+    proof: Authorized<PreviewContent, Place>,
+    file: Bytes,
+    context: RequestContext,
+    /// True from a renewal of the proof until the file has been checked against it.
+    is_due: bool,
+}
+
+impl CheckedDownload {
+    async fn next(mut self) -> Result<Option<(Bytes, Self)>, BodyError> {
+        let Some(piece) = self.bytes.next().await.transpose()? else { return Ok(None) };
+        if let Err(failure) = self.check().await {
+            tracing::info!(
+                request_id = %self.context.request_id,
+                code = failure.code.name(),
+                "aborted a download that could not be reauthorized"
+            );
+            return Err(BodyError::Broken(
+                "read access was revoked or could not be checked".to_owned(),
+            ));
+        }
+        metrics::sent(u64::try_from(piece.len()).unwrap_or(u64::MAX));
+        Ok(Some((piece, self)))
+    }
+
+    async fn check(&mut self) -> Result<(), Failure> {
+        let mut retry = TransferRetry::default();
+        while let Err(failure) = self.try_check().await {
+            retry.wait_after(failure).await?;
+        }
+        self.is_due = false;
+        Ok(())
+    }
+
+    async fn try_check(&mut self) -> Result<(), Failure> {
+        self.is_due |= self.service.renew_if_due(&mut self.proof, &self.context).await?;
+        if !self.is_due || self.proof.reach().is_none() {
+            return Ok(());
+        }
+        // The file may have been renamed, so only its Raft group can tell whether the caller's
+        // rights still cover it.
+        let (place, at) = (self.proof.subject(), self.proof.subject().instant());
+        let by_id = EntryPath { base: self.file.clone(), names: Vec::new() };
+        let path = Some(if at == 0 { by_id } else { place.entry() });
+        let question = query::What::Content(ContentQuery {
+            path,
+            at,
+            chunks_max: 1,
+            ..ContentQuery::default()
+        });
+        self.service.ask(&mut self.proof, question, &self.context.continued()).await.map(drop)
+    }
+}

@@ -1,0 +1,14 @@
+//! The use cases on today's files and folders, apart from their contents.
+
+pub mod batch;
+pub mod listing;
+pub mod locks;
+pub mod metadata;
+pub(crate) mod page_hints;
+pub mod properties;
+pub(super) mod restrictions;
+pub(crate) mod search;
+pub mod transfer;
+pub mod tree;
+pub(super) mod tree_walk;
+pub(crate) mod usage;

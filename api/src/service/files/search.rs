@@ -1,0 +1,161 @@
+//! Finds entries by the words in their names, tags and texts.
+//!
+//! Invariant: every result is read with the caller's rights at search time. Candidates that the
+//! caller may not see are neither returned nor counted.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures_util::future::join_all;
+use skep_metadata::wire::meta::v1::Entry;
+use skep_placement::ids::DatasourceId;
+
+use crate::app::Caller;
+use crate::auth::rights::{Authorized, ReadTree};
+use crate::error_code::{ErrorCode, Failure};
+use crate::ports::Random;
+use crate::search::{SearchHit, SearchTerms, limits};
+use crate::service::collected_size::CollectedSize;
+use crate::service::paths::place::Place;
+
+mod folder;
+pub(crate) mod past;
+
+use folder::SearchedFolder;
+
+/// The results of a search.
+#[derive(Debug, Default)]
+pub(crate) struct SearchOutcome {
+    pub(crate) found: Vec<(Entry, Place)>,
+    /// True if the index was behind or a datasource did not answer, so that entries may be missing.
+    pub(crate) is_incomplete: bool,
+    /// True if a part of the past was not searched, and trying again will not help.
+    pub(crate) is_cut_short: bool,
+    /// The datasources that did not answer, with the slugs of the workspaces that lack results.
+    pub(crate) silent: BTreeMap<DatasourceId, BTreeSet<String>>,
+}
+
+impl SearchOutcome {
+    /// Records that the datasource of a place did not answer. Any other failure is returned.
+    fn tolerate<T>(
+        &mut self,
+        place: &Place,
+        read: Result<T, Failure>,
+    ) -> Result<Option<T>, Failure> {
+        match read {
+            Err(failure) if failure.code == ErrorCode::Unavailable => {
+                let slug = place.workspace().slug.clone();
+                self.silent.entry(place.datasource()).or_default().insert(slug);
+                self.is_incomplete = true;
+                Ok(None)
+            }
+            other => other.map(Some),
+        }
+    }
+}
+
+/// Returns the best `count` entries in the given folders.
+pub(crate) async fn search(
+    caller: &Caller,
+    proofs: Vec<Authorized<ReadTree, Place>>,
+    terms: SearchTerms,
+    count: usize,
+    memory: &mut CollectedSize,
+) -> Result<SearchOutcome, Failure> {
+    let index = caller.app().search();
+    let places: Vec<Place> = proofs.iter().map(|proof| proof.subject().clone()).collect();
+    let (is_current, located) = tokio::join!(index.catch_up(&terms), locate_all(caller, proofs));
+    let mut outcome = SearchOutcome { is_incomplete: !is_current, ..SearchOutcome::default() };
+    let mut folders = Vec::new();
+    for (place, folder) in places.into_iter().zip(located) {
+        folders.extend(outcome.tolerate(&place, folder)?.flatten());
+    }
+    let mut examined = BTreeSet::new();
+    // The first, small round is enough unless security policies hide many of the candidates.
+    for wanted in [2 * count, count + draw_hidden_max(caller.app().random())] {
+        let scopes = folders.iter().map(SearchedFolder::scope).collect();
+        let mut hits = index.candidates(terms.clone(), scopes, wanted).await?;
+        let are_all = hits.len() < wanted;
+        hits.retain(|hit| examined.insert(hit.key));
+        for some in hits.chunks(limits::LOCATED_AT_ONCE) {
+            let seen = verify(caller, &mut folders, some, &terms).await?;
+            for (entry, place) in &seen {
+                memory.add_entry(entry, place.path().names())?;
+            }
+            outcome.found.extend(seen.into_iter().filter(|(entry, _)| terms.admit(entry)));
+            if outcome.found.len() >= count {
+                outcome.found.truncate(count);
+                return Ok(outcome);
+            }
+        }
+        if are_all {
+            break;
+        }
+    }
+    Ok(outcome)
+}
+
+/// Draws the number of hidden candidates after which a search gives up.
+///
+/// If the number were known, a user could store that many hidden matches, and learn whether someone
+/// else's file matches too from whether a last, visible one is found. The sum of two draws has no
+/// sharp edge either, so one more hidden match shows only in millions of searches.
+fn draw_hidden_max(random: &dyn Random) -> usize {
+    let draw = || {
+        let mut bytes = [0; size_of::<usize>()];
+        random.fill(&mut bytes);
+        usize::from_le_bytes(bytes) % limits::HIDDEN_CANDIDATES_SPREAD
+    };
+    limits::HIDDEN_CANDIDATES_MIN + draw() + draw()
+}
+
+/// Locates the folders a few at a time, because each query takes a thread.
+async fn locate_all(
+    caller: &Caller,
+    proofs: Vec<Authorized<ReadTree, Place>>,
+) -> Vec<Result<Option<SearchedFolder>, Failure>> {
+    let (mut proofs, mut located) = (proofs.into_iter(), Vec::new());
+    while !proofs.as_slice().is_empty() {
+        let mut some = Vec::new();
+        for proof in proofs.by_ref().take(limits::FOLDERS_MAX) {
+            some.push(SearchedFolder::locate(caller.service(), proof));
+        }
+        located.extend(join_all(some).await);
+    }
+    located
+}
+
+/// Reads each candidate through the first folder in which the caller can see it.
+async fn verify(
+    caller: &Caller,
+    folders: &mut [SearchedFolder],
+    hits: &[SearchHit],
+    terms: &SearchTerms,
+) -> Result<Vec<(Entry, Place)>, Failure> {
+    let mut seen = BTreeMap::new();
+    for folder in folders {
+        let mut open: Vec<&SearchHit> = hits.iter().collect();
+        open.retain(|hit| folder.held(hit) && !seen.contains_key(&hit.key));
+        if !open.is_empty() {
+            seen.append(&mut folder.read(caller, &open, terms).await?);
+        }
+    }
+    Ok(hits.iter().filter_map(|hit| seen.remove(&hit.key)).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{BTreeMap, BTreeSet, ErrorCode, Failure, SearchOutcome};
+    use crate::service::paths::place::tests::place;
+
+    #[test]
+    fn only_a_silent_datasource_is_tolerated_and_it_names_its_workspaces() {
+        let (mut outcome, place) = (SearchOutcome::default(), place(false, "files/a"));
+        let failed = |code| Err::<(), _>(Failure::new(code, "why"));
+        assert!(outcome.tolerate(&place, failed(ErrorCode::Internal)).is_err());
+        assert!(outcome.silent.is_empty() && !outcome.is_incomplete);
+        assert_eq!(outcome.tolerate(&place, failed(ErrorCode::Unavailable)).unwrap(), None);
+        let slugs = BTreeSet::from([place.workspace().slug.clone()]);
+        assert_eq!(outcome.silent, BTreeMap::from([(place.datasource(), slugs)]));
+        assert!(outcome.is_incomplete);
+    }
+}

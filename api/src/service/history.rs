@@ -1,0 +1,11 @@
+//! The use cases on the past: versions, the recycle bin, restores and the change feed.
+
+pub mod feed;
+pub(crate) mod forecast;
+pub(super) mod new_readers;
+pub(super) mod past_copy;
+pub mod policies;
+pub(crate) mod recent_changes;
+pub mod recycle;
+pub mod restore;
+pub mod versions;

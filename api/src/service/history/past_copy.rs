@@ -1,0 +1,285 @@
+//! Copies a file or folder as it was at a past instant into the current tree. Contents are shared,
+//! so no bytes are copied.
+//!
+//! Invariant: the copy is atomic and reflects exactly that instant. Notes have no history, so files
+//! get their latest ones. A copy to its source's own path is a restore: its entries keep the
+//! lineage of the originals (the id prefix to which access restrictions are tied), so all
+//! restrictions still apply. Under another name in the same folder, the restricted entries do.
+
+use bytes::Bytes;
+use skep_metadata::query::path_bytes;
+use skep_metadata::state::lineage;
+use skep_metadata::wire::meta::v1::{
+    BatchStep, CreateFolder, DeleteEntry, Entry, EntryPath, HoldsStill, Precondition, TreeBatch,
+    UseVersion, WalkEntry, WalkPage, WalkQuery, answer, batch_step, query, tree_command,
+};
+
+use super::new_readers::is_own_past;
+use super::recycle::{bin_root, note_of_place};
+use crate::auth::rights::{Authorized, ReadContent, WriteTree};
+use crate::error_code::{ErrorCode, Failure};
+use crate::limits;
+use crate::request::context::RequestContext;
+use crate::service::collected_size::CollectedSize;
+use crate::service::content::may_hold;
+use crate::service::files::transfer::{TransferRequest, Transferred};
+use crate::service::files::tree::{StatRequest, absent_or_fault, is_folder};
+use crate::service::paths::place::{Place, RECYCLE_BIN};
+use crate::service::{Service, id_bytes, required};
+
+/// The maximum number of attempts while the target keeps changing.
+const TRIES: usize = 8;
+
+impl Service {
+    /// Copies an entry from a past instant, within one datasource.
+    pub(in crate::service) async fn copy_from_past(
+        &self,
+        mut from: Authorized<ReadContent, Place>,
+        mut to: Authorized<WriteTree, Place>,
+        request: TransferRequest,
+        context: &RequestContext,
+    ) -> Result<Transferred, Failure> {
+        let was = self.past_entry(&mut from, context).await?;
+        if request.condition.as_ref().is_some_and(|condition| !may_hold(condition, &was)) {
+            let why = format!(
+                "{}: the entry at that instant does not match the request's condition",
+                from.subject().path()
+            );
+            return Err(Failure::new(ErrorCode::PreconditionFailed, why));
+        }
+        let mut size = self.collected_size();
+        let below = if is_folder(&was) && !request.shallow {
+            self.past_descendants(&mut from, &mut size, context).await?
+        } else {
+            Vec::new()
+        };
+        self.check_return_of_copy(&mut from, to.subject(), context).await?;
+        for _ in 0..TRIES {
+            let context = context.continued();
+            let there = self.stat_if_exists(&mut to, StatRequest::default(), &context).await?;
+            if there.is_some() && !request.overwrite {
+                return Err(Failure::new(
+                    ErrorCode::AlreadyExists,
+                    format!("{}: this name is already in use", to.subject().path()),
+                ));
+            }
+            let (steps, at) = self.steps(
+                (from.subject(), &to),
+                &was,
+                &below,
+                there.as_ref(),
+                request.target_condition.as_ref(),
+            )?;
+            let steps = steps.into_iter().map(|what| BatchStep { what: Some(what) }).collect();
+            match self
+                .propose_transfer(
+                    &from,
+                    &to,
+                    tree_command::What::Batch(TreeBatch { steps }),
+                    &context.in_one_step(),
+                )
+                .await
+            {
+                // The stored outcome belongs to other steps than those just planned.
+                Ok(proposed) if proposed.done.replayed => {
+                    let first = proposed.done.steps.into_iter().find_map(|done| done.entry);
+                    let entry = required(there.or(first), "entry")?;
+                    return Ok(Transferred { entry, created: false });
+                }
+                Ok(proposed) => {
+                    let root = proposed.done.steps.into_iter().nth(at);
+                    let entry = required(root.and_then(|done| done.entry), "entry")?;
+                    return Ok(Transferred { entry, created: there.is_none() });
+                }
+                Err(failure) if failure.code == ErrorCode::VersionNotFound => {
+                    return Err(self.pruned(from.subject()));
+                }
+                // The target was created, changed or removed since it was read. Retry.
+                Err(failure) if is_race(&failure) && request.target_condition.is_none() => {}
+                Err(failure) => return Err(failure),
+            }
+        }
+        let why = format!(
+            "{}: the target kept changing; nothing was copied. Try again.",
+            to.subject().path()
+        );
+        Err(Failure::new(ErrorCode::Conflict, why))
+    }
+
+    async fn past_entry(
+        &self,
+        from: &mut Authorized<ReadContent, Place>,
+        context: &RequestContext,
+    ) -> Result<Entry, Failure> {
+        match self.stat_creating_home(from, StatRequest::default(), context).await? {
+            Ok(entry) => Ok(entry),
+            Err(absence) if absence.horizon != 0 => {
+                Err(absent_or_fault(from.subject(), Some(answer::What::Absence(absence))))
+            }
+            Err(_absence) => Err(Failure::not_found(&from.subject().path().to_string())),
+        }
+    }
+
+    /// Returns all of a folder's descendants at the instant, parents first. Fails if they do not
+    /// fit into one command.
+    async fn past_descendants(
+        &self,
+        from: &mut Authorized<ReadContent, Place>,
+        size: &mut CollectedSize,
+        context: &RequestContext,
+    ) -> Result<Vec<WalkEntry>, Failure> {
+        let mut all: Vec<WalkEntry> = Vec::new();
+        loop {
+            let after = all.last().map(|last| last.names.clone()).unwrap_or_default();
+            let (path, at) = (from.subject().entry(), from.subject().instant());
+            let page = self.walk_page(from, path, at, after, &context.continued()).await?;
+            check_downloadable(&page).map_err(|it| it.at(&from.subject().path().to_string()))?;
+            let bytes = |walked: &WalkEntry| size_of_val(walked) + path_bytes(&walked.names);
+            size.add(page.entries.iter().map(bytes).sum())?;
+            all.extend(page.entries);
+            if all.len() >= limits::BATCH_STEPS {
+                let why = format!(
+                    "{}: it had more than the {} entries that one change can create; use a copy \
+                     job",
+                    from.subject().path(),
+                    limits::BATCH_STEPS
+                );
+                return Err(Failure::new(ErrorCode::TooLarge, why));
+            }
+            if !page.more {
+                return Ok(all);
+            }
+        }
+    }
+
+    /// Reads one page of a recursive listing of `path` at the instant `at`. The path may be
+    /// id-based, so that it survives renames.
+    pub(in crate::service) async fn walk_page(
+        &self,
+        from: &mut Authorized<ReadContent, Place>,
+        path: EntryPath,
+        at: u64,
+        after: Vec<String>,
+        context: &RequestContext,
+    ) -> Result<WalkPage, Failure> {
+        let question = WalkQuery { path: Some(path), after, limit: limits::PAGE_ENTRIES, at };
+        match self.query(from, query::What::Walk(question), context).await?.what {
+            Some(answer::What::Walk(page)) => Ok(page),
+            other => Err(absent_or_fault(from.subject(), other)),
+        }
+    }
+
+    /// Returns the steps that recreate the tree, and the index of the step that creates its root.
+    fn steps(
+        &self,
+        (source, to): (&Place, &Authorized<WriteTree, Place>),
+        was: &Entry,
+        below: &[WalkEntry],
+        there: Option<&Entry>,
+        condition: Option<&Precondition>,
+    ) -> Result<(Vec<batch_step::What>, usize), Failure> {
+        let (target, path) = (to.subject(), to.subject().entry());
+        let is_restore = keeps_lineage((source, target), was, there);
+        let kept = self.kept_lineages(source, to)?;
+        let id_for = |of: &Entry| {
+            let (drawn, is_kept) = (self.draw_entry().0, is_restore || kept.contains(&of.entry));
+            id_bytes(if is_kept { lineage::successor(&of.entry, drawn) } else { drawn })
+        };
+        let mut steps = Vec::with_capacity(below.len() + 3);
+        if let Some(condition) = condition {
+            let still = HoldsStill {
+                path: Some(path.clone()),
+                condition: Some(condition.clone()),
+                ..HoldsStill::default()
+            };
+            steps.push(batch_step::What::HoldsStill(still));
+        }
+        if let Some(there) = there {
+            let recycle_root = bin_root(target).filter(|_| !target.is_in_recycle_bin());
+            steps.push(batch_step::What::DeleteEntry(DeleteEntry {
+                path: Some(path.clone()),
+                permanently: recycle_root.is_none(),
+                recycle_note_json: if recycle_root.is_none() {
+                    String::new()
+                } else {
+                    note_of_place(target)
+                },
+                recycle_root,
+                bin: id_bytes(self.draw_entry().0),
+                condition: Some(Precondition {
+                    etags_any: vec![there.etag.clone()],
+                    ..Precondition::default()
+                }),
+                recursive_forbidden: false,
+                stays_in_bin: false,
+                replaced: true,
+                replaced_by: if is_restore { was.entry.clone() } else { Bytes::new() },
+            }));
+        }
+        let at = steps.len();
+        let item = id_for(was);
+        steps.push(self.recreate_step(path, item.clone(), was));
+        for walked in below.iter().filter(|walked| !is_of_bin(walked)) {
+            let Some(entry) = &walked.entry else { continue };
+            let path = EntryPath { base: item.clone(), names: walked.names.clone() };
+            steps.push(self.recreate_step(path, id_for(entry), entry));
+        }
+        Ok((steps, at))
+    }
+
+    fn recreate_step(&self, path: EntryPath, entry: Bytes, was: &Entry) -> batch_step::What {
+        if is_folder(was) {
+            return batch_step::What::CreateFolder(CreateFolder {
+                path: Some(path),
+                entry,
+                mtime: was.mtime,
+                ..CreateFolder::default()
+            });
+        }
+        batch_step::What::UseVersion(UseVersion {
+            path: Some(path),
+            entry,
+            version: id_bytes(self.draw_version().0),
+            of_entry: was.entry.clone(),
+            of_version: was.version.clone(),
+            condition: Some(Precondition { must_not_exist: true, ..Precondition::default() }),
+            keep_mtime: true,
+            mtime: was.mtime,
+            ..UseVersion::default()
+        })
+    }
+}
+
+/// Returns true if a copy of `was` is a restore: it comes from the past, and goes to its own path
+/// or replaces its relative `there`.
+pub(in crate::service) fn keeps_lineage(
+    (source, target): (&Place, &Place),
+    was: &Entry,
+    there: Option<&Entry>,
+) -> bool {
+    let replaces_relative = there.is_some_and(|it| lineage::are_related(&it.entry, &was.entry));
+    is_own_past(source, target) || (source.instant() != 0 && replaces_relative)
+}
+
+/// Fails if a page lacks an entry that the caller can see, so that a copy would seem complete
+/// without it.
+pub(in crate::service) fn check_downloadable(page: &WalkPage) -> Result<(), Failure> {
+    if page.has_withheld {
+        return Err(Failure::new(ErrorCode::Forbidden, "something in it may not be downloaded"));
+    }
+    Ok(())
+}
+
+/// Returns true for a recycle bin and the entries in it. Copies leave them out, because they would
+/// not record when and where these entries were deleted.
+pub(in crate::service) fn is_of_bin(walked: &WalkEntry) -> bool {
+    let own_name = usize::from(!walked.entry.as_ref().is_some_and(is_folder));
+    walked.names.iter().rev().skip(own_name).any(|name| name == RECYCLE_BIN)
+}
+
+fn is_race(failure: &Failure) -> bool {
+    matches!(
+        failure.code,
+        ErrorCode::PreconditionFailed | ErrorCode::AlreadyExists | ErrorCode::NotFound
+    )
+}

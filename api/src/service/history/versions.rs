@@ -1,0 +1,124 @@
+//! Reverts to, describes and deletes file versions. Also locates entries by id.
+//!
+//! To read versions, use [`Service::versions`] and [`Service::open_file`].
+
+use skep_metadata::wire::meta::v1::{
+    DeleteVersion, DescribeVersion, Entry, LocateQuery, Precondition, Query, UseVersion,
+    VersionRecord, answer, query, tree_command,
+};
+use skep_placement::ids::{EntryId, VersionId};
+
+use crate::auth::rights::{Authorized, WriteContent};
+use crate::error_code::{ErrorCode, Failure};
+use crate::request::context::RequestContext;
+use crate::service::files::tree::entry_of;
+use crate::service::paths::place::Place;
+use crate::service::{Service, id_bytes, required};
+
+/// The result of reverting to, describing or deleting a version.
+#[derive(Clone, Debug)]
+pub struct VersionChange {
+    /// The file after the change.
+    pub entry: Entry,
+    /// The version that was created, described or deleted.
+    pub version: VersionRecord,
+}
+
+impl Service {
+    /// Makes a version's content the current one again, as a new version that shares it. Nothing is
+    /// copied.
+    ///
+    /// # Errors
+    /// [`ErrorCode::NotFound`], [`ErrorCode::IsAFolder`], [`ErrorCode::VersionNotFound`],
+    /// [`ErrorCode::Gone`] for one that was pruned, [`ErrorCode::PreconditionFailed`], quota;
+    /// [`ErrorCode::Unknown`].
+    pub async fn revert(
+        &self,
+        proof: Authorized<WriteContent, Place>,
+        version: VersionId,
+        condition: Option<Precondition>,
+        context: &RequestContext,
+    ) -> Result<VersionChange, Failure> {
+        let command = UseVersion {
+            path: Some(proof.subject().entry()),
+            version: id_bytes(self.draw_version().0),
+            of_version: id_bytes(version.0),
+            condition: Some(Precondition { must_exist: true, ..condition.unwrap_or_default() }),
+            ..UseVersion::default()
+        };
+        self.change_version(proof, tree_command::What::UseVersion(command), context).await
+    }
+
+    /// Sets a version's description. An empty string removes it.
+    ///
+    /// # Errors
+    /// As [`Service::revert`].
+    pub async fn describe_version(
+        &self,
+        proof: Authorized<WriteContent, Place>,
+        version: VersionId,
+        description: String,
+        context: &RequestContext,
+    ) -> Result<VersionChange, Failure> {
+        let path = Some(proof.subject().entry());
+        let command = DescribeVersion { path, version: id_bytes(version.0), description };
+        self.change_version(proof, tree_command::What::DescribeVersion(command), context).await
+    }
+
+    /// Deletes a version that is not the current one.
+    ///
+    /// # Errors
+    /// As [`Service::revert`]; [`ErrorCode::AlreadyExists`] for the current version.
+    pub async fn delete_version(
+        &self,
+        proof: Authorized<WriteContent, Place>,
+        version: VersionId,
+        context: &RequestContext,
+    ) -> Result<VersionChange, Failure> {
+        let path = Some(proof.subject().entry());
+        let command = DeleteVersion { path, version: id_bytes(version.0) };
+        self.change_version(proof, tree_command::What::DeleteVersion(command), context).await
+    }
+
+    /// Returns an entry's path from the datasource root and its ancestors' ids, or `None` if it is
+    /// not linked into the tree. The result ignores all rights, so it must not reach a caller
+    /// unchecked.
+    pub(crate) async fn locate(
+        &self,
+        datasource: skep_placement::ids::DatasourceId,
+        entry: EntryId,
+        context: &RequestContext,
+    ) -> Result<Option<(Vec<String>, Vec<EntryId>)>, Failure> {
+        let question = Query {
+            what: Some(query::What::Locate(LocateQuery { entry: id_bytes(entry.0) })),
+            reach: None,
+        };
+        match self.metadata().query(datasource.into(), question, context.deadline()).await?.what {
+            Some(answer::What::Locate(found)) => {
+                let ancestors = found
+                    .ancestors
+                    .iter()
+                    .map(|id| EntryId::try_from(id.as_ref()).unwrap_or_default())
+                    .collect();
+                Ok(Some((found.names, ancestors)))
+            }
+            _ => Ok(None),
+        }
+    }
+
+    async fn change_version(
+        &self,
+        proof: Authorized<WriteContent, Place>,
+        what: tree_command::What,
+        context: &RequestContext,
+    ) -> Result<VersionChange, Failure> {
+        let proposed = self.propose_tree(&proof, what, context).await.map_err(|failure| {
+            match failure.code {
+                ErrorCode::Gone => self.pruned(proof.subject()),
+                _ => failure,
+            }
+        })?;
+        let version = required(proposed.done.version.clone(), "version")?;
+        Ok(VersionChange { entry: entry_of(proposed, proof.subject())?, version })
+    }
+}

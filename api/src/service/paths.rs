@@ -1,0 +1,9 @@
+//! Resolves what a client names (a path, an id or an instant) to a place in a datasource.
+
+pub(crate) mod by_id;
+pub(super) mod home;
+pub mod instant;
+pub(crate) mod name;
+pub mod place;
+pub(super) mod top_level;
+pub mod user_path;

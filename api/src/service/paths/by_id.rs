@@ -1,0 +1,212 @@
+//! Finds an entry by id in the caller's workspaces.
+//!
+//! Invariant: an id outside the caller's workspaces is indistinguishable from one that does not
+//! exist.
+
+pub(crate) mod entry_finder;
+
+use std::collections::BTreeMap;
+
+use futures_util::{StreamExt, stream};
+use skep_metadata::state::rights::bits;
+use skep_placement::ids::{DatasourceId, EntryId};
+
+use crate::app::Caller;
+use crate::auth::rights::{Authorized, ReadTree, WriteTree, if_allowed};
+use crate::error_code::{ErrorCode, Failure};
+use crate::limits;
+use crate::service::paths::place::Place;
+
+/// A workspace root as the caller sees it.
+struct VisibleRoot {
+    place: Place,
+    base: EntryId,
+}
+
+/// Counts the cells of each owner through which one entry has been looked up. Each attempt is a
+/// query, and anybody can share the same folder with a user hundreds of times.
+#[derive(Default)]
+struct ShareAttempts(BTreeMap<bytes::Bytes, usize>);
+
+impl ShareAttempts {
+    const PER_OWNER_MAX: usize = 8;
+
+    /// Returns false if this place is not worth another attempt.
+    fn admit(&mut self, place: &Place) -> bool {
+        let count = self.0.entry(place.workspace().owner.clone()).or_default();
+        *count += usize::from(place.is_share());
+        !place.is_share() || *count <= Self::PER_OWNER_MAX
+    }
+}
+
+/// Finds an entry in a workspace that the caller may read, preferring a writable one. A workspace's
+/// own id resolves to its root, because listings show the root under that id.
+///
+/// # Errors
+/// [`ErrorCode::NotFound`] if none of the caller's workspaces contains it;
+/// [`ErrorCode::Unavailable`] if a datasource that might contain it does not respond.
+pub(crate) async fn place_of_uuid(caller: &Caller, uuid: EntryId) -> Result<Place, Failure> {
+    skep_admission::fair_share::pause().await;
+    let caller = &caller.charged();
+    let roots = roots(caller)?;
+    if let Some(root) = roots.iter().find(|root| root.place.id().0 == uuid.0) {
+        return caller.place(root.place.path().prefix(1));
+    }
+    let mut by_datasource: BTreeMap<DatasourceId, Vec<VisibleRoot>> = BTreeMap::new();
+    for root in roots {
+        by_datasource.entry(root.place.datasource()).or_default().push(root);
+    }
+    let context = caller.context();
+    let mut answers = stream::iter(by_datasource)
+        .map(|(datasource, roots)| async move {
+            (caller.service().locate(datasource, uuid, context).await, roots)
+        })
+        .buffered(limits::DATASOURCE_LOOKUPS);
+    let mut silent = None;
+    while let Some((located, roots)) = answers.next().await {
+        match located {
+            Ok(Some((names, ancestors))) => {
+                if let Some(place) = best(caller, &roots, uuid, &names, &ancestors).await? {
+                    return Ok(place);
+                }
+            }
+            Ok(None) => {}
+            Err(failure) => silent = silent.or(Some(failure)),
+        }
+    }
+    Err(silent.unwrap_or_else(|| Failure::not_found(&uuid.to_string())))
+}
+
+/// Parses a UUID and calls [`place_of_uuid`].
+///
+/// # Errors
+/// As [`place_of_uuid`], and [`ErrorCode::BadRequest`] for a malformed UUID.
+pub(crate) async fn place_of_text(caller: &Caller, uuid: &str) -> Result<Place, Failure> {
+    let id = uuid::Uuid::parse_str(uuid).map_err(|_not_one| {
+        Failure::new(ErrorCode::BadRequest, format!("{uuid:?} is not a UUID"))
+    })?;
+    place_of_uuid(caller, EntryId(id.into_bytes())).await
+}
+
+/// Returns the roots of all workspaces that the caller may read.
+///
+/// # Errors
+/// [`ErrorCode::Unauthorized`], [`ErrorCode::Internal`].
+pub(crate) fn readable_roots(caller: &Caller) -> Result<Vec<Place>, Failure> {
+    Ok(roots(caller)?.into_iter().map(|root| root.place).collect())
+}
+
+/// Returns the caller's readable roots. Admin workspaces come before shares, because a share hides
+/// the history from before it was created.
+fn roots(caller: &Caller) -> Result<Vec<VisibleRoot>, Failure> {
+    let visible = |proof: &Authorized<ReadTree, Place>| {
+        Some(VisibleRoot { base: proof.subject().root_id()?, place: proof.subject().clone() })
+    };
+    let mut roots: Vec<VisibleRoot> = caller.roots()?.iter().filter_map(visible).collect();
+    roots.sort_by_key(|root| root.place.is_share());
+    Ok(roots)
+}
+
+/// Returns the entry's place under the first writable root that contains it, or else under the
+/// first readable one.
+async fn best(
+    caller: &Caller,
+    roots: &[VisibleRoot],
+    entry: EntryId,
+    names: &[String],
+    ancestors: &[EntryId],
+) -> Result<Option<Place>, Failure> {
+    let (mut found, mut attempts) = (None, ShareAttempts::default());
+    for root in roots {
+        let Some(below) = below_root(&root.place, root.base, entry, names, ancestors) else {
+            continue;
+        };
+        let path = root.place.path().descendant(below)?;
+        let place = root.place.with_path(path);
+        let is_no_better = found.is_some() && !caller.may::<WriteTree>(&place);
+        if is_no_better || !attempts.admit(&place) {
+            continue;
+        }
+        let mut proof = caller.authorize::<ReadTree, _>(place.clone())?;
+        let is_writable = if proof.reach().is_some() {
+            let rights = caller.service().rights_on(&mut proof, caller.context()).await;
+            let Some(rights) = if_allowed(rights)? else { continue };
+            rights & bits::WRITING != 0
+        } else {
+            caller.may::<WriteTree>(&place)
+        };
+        if is_writable {
+            return Ok(Some(place));
+        }
+        found = found.or(Some(place));
+    }
+    Ok(found)
+}
+
+/// Returns an entry's path relative to a workspace root, or `None` if it is outside the workspace.
+/// `names[n]` is a child of `ancestors[n]`.
+fn below_root<'a>(
+    place: &Place,
+    base: EntryId,
+    entry: EntryId,
+    names: &'a [String],
+    ancestors: &[EntryId],
+) -> Option<&'a [String]> {
+    let depth = if base == entry {
+        names.len()
+    } else {
+        ancestors.iter().position(|ancestor| *ancestor == base)?
+    };
+    names.get(depth..)?.strip_prefix(place.root().names.as_slice())
+}
+
+#[cfg(test)]
+mod tests {
+    use skep_placement::ids::EntryId;
+
+    use super::below_root;
+    use crate::auth::authenticator::SignedIn;
+    use crate::service::paths::place::tests::workspace;
+    use crate::service::paths::place::{Place, home_name};
+
+    fn names(text: &str) -> Vec<String> {
+        text.split('/').filter(|name| !name.is_empty()).map(str::to_owned).collect()
+    }
+
+    fn place(folder_per_user: bool) -> Place {
+        Place::in_workspace(
+            workspace("files", folder_per_user),
+            &SignedIn::operator(),
+            "files".parse().expect("a path"),
+        )
+        .expect("a place")
+    }
+
+    const FOLDER: EntryId = EntryId([8; 16]);
+    const ENTRY: EntryId = EntryId([9; 16]);
+
+    #[test]
+    fn names_begin_below_the_root_of_the_workspace() {
+        let all = names("a/b/c");
+        let ancestors = [EntryId::ROOT, FOLDER, EntryId([7; 16])];
+        let below = |base, entry| {
+            below_root(&place(false), base, entry, &all, &ancestors).map(<[String]>::to_vec)
+        };
+        assert_eq!(below(EntryId::ROOT, ENTRY), Some(names("a/b/c")));
+        assert_eq!(below(FOLDER, ENTRY), Some(names("b/c")));
+        assert_eq!(below(ENTRY, ENTRY), Some(Vec::new()), "the root itself");
+        assert_eq!(below(EntryId([6; 16]), ENTRY), None, "it is outside the workspace");
+    }
+
+    #[test]
+    fn folders_of_other_users_are_not_seen() {
+        let of = |text: &str| {
+            below_root(&place(true), EntryId::ROOT, ENTRY, &names(text), &[EntryId::ROOT, FOLDER])
+                .map(<[String]>::to_vec)
+        };
+        let own = home_name(SignedIn::operator().identity().user);
+        assert_eq!(of(&format!("{own}/x")), Some(names("x")));
+        assert_eq!(of("somebody/x"), None);
+        assert_eq!(of("x"), None, "it is outside the home folders");
+    }
+}

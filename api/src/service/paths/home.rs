@@ -1,0 +1,140 @@
+//! Creates and measures home folders, in workspaces that give each user one.
+//!
+//! A home folder is created on first use. A write calls [`Service::ensure_home`] beforehand. A read
+//! whose result depends on the folder existing uses [`Service::query_creating_home`]. All other
+//! reads use [`Service::query`], which never writes.
+
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::{
+    Answer, Command, CreateFolder, EntryPath, FolderSums, Query, StatQuery, UserRecord,
+    WorkspaceRecord, answer, query, tree_command,
+};
+use skep_placement::ids::{DatasourceId, RecordId};
+
+use super::place::{Place, home_name};
+use crate::auth::rights::{Action, Administer, Authorized, Cluster};
+use crate::error_code::Failure;
+use crate::limits;
+use crate::request::context::RequestContext;
+use crate::service::people::identity::record_id;
+use crate::service::{Service, id_bytes};
+
+impl Service {
+    /// Runs a query. If it finds the user's home folder missing, creates it and queries again.
+    ///
+    /// The query runs first so that reading an existing home folder never costs a write.
+    pub(crate) async fn query_creating_home<A: Action>(
+        &self,
+        proof: &mut Authorized<A, Place>,
+        what: query::What,
+        context: &RequestContext,
+    ) -> Result<Answer, Failure> {
+        if proof.subject().is_top_level() {
+            let what = self.query_top_level(proof, what, context).await?;
+            return Ok(Answer { what: Some(what), ..Answer::default() });
+        }
+        let answer = self.query(proof, what.clone(), context).await?;
+        if proof.subject().instant() != 0 || !home_is_missing(proof.subject(), &answer) {
+            return Ok(answer);
+        }
+        if proof.reach().is_some() {
+            // A hidden home folder looks like a missing one. `ensure_home` remembers that it
+            // exists, so this does not cost a write on every query.
+            self.ensure_home(proof, context).await?;
+        } else {
+            self.create_home(proof, context).await?;
+        }
+        self.query(proof, what, context).await
+    }
+
+    /// Creates the user's home folder before a change inside it, unless it is known to exist.
+    pub(crate) async fn ensure_home<A: Action>(
+        &self,
+        proof: &mut Authorized<A, Place>,
+        context: &RequestContext,
+    ) -> Result<(), Failure> {
+        let revision = proof.who().identity().revision;
+        match proof.subject().home() {
+            Some(home) if !self.home_is_known(home, revision) => {
+                self.create_home(proof, context).await
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns the size of a user's home folder in each workspace that gives users one.
+    pub(crate) async fn home_sizes(
+        &self,
+        _proof: Authorized<Administer, Cluster>,
+        view: &SystemView,
+        user: &UserRecord,
+        context: &RequestContext,
+    ) -> Result<Vec<(WorkspaceRecord, FolderSums)>, Failure> {
+        let mut sizes = Vec::new();
+        for workspace in view.admin_workspaces()? {
+            for root in workspace.roots.iter().filter(|root| root.folder_per_user) {
+                let names = vec![home_name(record_id(&user.id))];
+                let path = Some(EntryPath { base: root.entry.clone(), names });
+                let stat = query::What::Stat(StatQuery { path, ..StatQuery::default() });
+                let question = Query { what: Some(stat), reach: None };
+                let group = DatasourceId(root.datasource).into();
+                let found = self.metadata().query(group, question, context.deadline()).await?;
+                let sums = match found.what {
+                    Some(answer::What::Entry(entry)) => entry.sums.unwrap_or_default(),
+                    // The folder has not been used yet.
+                    _ => FolderSums::default(),
+                };
+                sizes.push((workspace.clone(), sums));
+            }
+        }
+        Ok(sizes)
+    }
+
+    async fn create_home<A: Action>(
+        &self,
+        proof: &Authorized<A, Place>,
+        context: &RequestContext,
+    ) -> Result<(), Failure> {
+        let command = CreateFolder {
+            path: Some(proof.subject().root()),
+            entry: id_bytes(self.draw_entry().0),
+            existing_ok: true,
+            ..CreateFolder::default()
+        };
+        // The user has no rights on the folder that contains all home folders.
+        let unrestricted = |_view: &SystemView, command: &mut Command| {
+            command.reach = None;
+            Ok(())
+        };
+        let what = tree_command::What::CreateFolder(command);
+        // Without the box, this large future would enlarge that of every read.
+        Box::pin(self.propose_jointly(proof, what, &context.aside(), &unrestricted)).await?;
+        if let Some(home) = proof.subject().home() {
+            self.remember_home(home, proof.who().identity().revision);
+        }
+        Ok(())
+    }
+
+    fn home_is_known(&self, home: (RecordId, RecordId), revision: u64) -> bool {
+        self.homes.lock().expect("no holder of this lock panics").get(&home) == Some(&revision)
+    }
+
+    fn remember_home(&self, home: (RecordId, RecordId), revision: u64) {
+        let mut homes = self.homes.lock().expect("no holder of this lock panics");
+        if homes.len() >= limits::HOMES_REMEMBERED {
+            homes.pop_first();
+        }
+        homes.insert(home, revision);
+    }
+
+    pub(crate) fn forget_home(&self, home: (RecordId, RecordId)) {
+        self.homes.lock().expect("no holder of this lock panics").remove(&home);
+    }
+}
+
+fn home_is_missing(place: &Place, answer: &Answer) -> bool {
+    let Some(answer::What::Absence(absence)) = &answer.what else { return false };
+    place.home().is_some()
+        && !absence.not_a_folder
+        && usize::try_from(absence.depth).is_ok_and(|depth| depth < place.root_depth())
+}
