@@ -7,6 +7,7 @@ mod crate_edges;
 mod crate_names;
 mod file_shape;
 mod licences;
+mod links;
 mod proofs;
 mod prose;
 mod words;
@@ -73,6 +74,7 @@ pub(crate) fn run() -> Result<ExitCode, Fault> {
     let mut files = Vec::new();
     collect(&root, "", &mut files)?;
     let mut findings = check_texts(&files);
+    findings.extend(links::check(&files, |path| root.join(path).exists()));
     findings.extend(check_licences(&root, &files)?);
     let broken = findings.iter().filter(|finding| !finding.only_a_warning).count();
     for finding in &findings {
