@@ -7,7 +7,9 @@ use std::sync::{Arc, Mutex};
 use bytes::Bytes;
 use http::HeaderMap;
 use ipnet::IpNet;
+use skep_admission::Limit;
 use skep_admission::budget::{Budget, BudgetPermit};
+use skep_admission::fair_queue::FairQueue;
 use skep_admission::fair_share;
 use skep_admission::slots::{Slot, Slots};
 use skep_metadata::state::rights::Facts;
@@ -17,6 +19,7 @@ use skep_raft::handle::Metadata;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use self::working_memory::WorkingMemory;
 use crate::app::peer_assets::PeerAssets;
 use crate::app::presence::ChatPresence;
 use crate::app::refusals::Refusals;
@@ -25,7 +28,6 @@ use crate::auth::authenticator::{
 };
 use crate::auth::credentials::Credentials;
 use crate::auth::gate;
-use crate::auth::sign_in_queue::SignInQueues;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::ports::{ChunkIo, Clock, NodePort, Random};
@@ -43,6 +45,7 @@ pub(crate) mod presence;
 pub mod refusals;
 mod sign_in;
 pub(crate) mod visit;
+mod working_memory;
 
 pub use caller::Caller;
 pub(crate) use caller::Proofs;
@@ -125,15 +128,8 @@ struct AppState {
     bodies: Budget<RecordId>,
     upload_buffers: UploadBuffers,
     /// The visitors of links who have no session yet, per address.
-    arrivals: SignInQueues,
-    /// Bytes of unread responses, per account.
-    responses: Budget<RecordId>,
-    /// Bytes of the messages that wait for the clients of sockets, per account.
-    socket_messages: Budget<RecordId>,
-    /// Bytes that sockets hold for the shares that they follow or chat in, per account.
-    socket_shares: Budget<RecordId>,
-    /// Bytes of the proofs of rights that requests hold, per account.
-    proofs: Budget<RecordId>,
+    arrivals: FairQueue<IpAddr>,
+    memory: WorkingMemory,
     /// Open change streams, sockets and long polls, per account.
     feeds: Budget<RecordId>,
     /// Sockets that have not authenticated yet, per address.
@@ -153,7 +149,9 @@ impl App {
         let AppParts { metadata, chunks, node, clock, random } = parts;
         metadata.shares().limit_memory(options.held_bytes);
         let authenticator = Authenticator::new(Arc::clone(&clock), random.as_ref());
-        let service = Service::from_parts(ServiceParts { metadata, chunks, node, clock, random });
+        let memory = WorkingMemory::new(&options);
+        let parts = ServiceParts { metadata, chunks, node, clock, random };
+        let service = Service::from_parts(parts, memory.results.clone());
         let refusals = Refusals::new(service.clone());
         let thumbnails = Thumbnails::new(service.clone());
         let inner = AppState {
@@ -161,27 +159,21 @@ impl App {
             authenticator,
             draining: CancellationToken::new(),
             bodies: Budget::new(options.bodies_bytes, options.json_body_bytes)
-                .with_allowance(limits::BODIES_BYTES_ALLOWANCE),
+                .with_allowance(limits::BODIES_BYTES_ALLOWANCE)
+                .named(Limit::RequestBodies),
             upload_buffers: UploadBuffers::new(
                 options.bodies_bytes.saturating_mul(limits::UPLOAD_BUFFERS_FACTOR),
             ),
-            arrivals: SignInQueues::default(),
-            responses: Budget::new(limits::RESPONSES_BYTES, 0)
-                .with_allowance(limits::RESULTS_BYTES_ALLOWANCE),
-            socket_messages: Budget::new(options.socket_messages_bytes, 0).with_allowance(
-                options.socket_messages_bytes / limits::SOCKET_MESSAGES_ALLOWANCE_DIVISOR,
-            ),
-            socket_shares: Budget::new(options.socket_shares_bytes, 0).with_allowance(
-                options.socket_shares_bytes / limits::SOCKET_MESSAGES_ALLOWANCE_DIVISOR,
-            ),
-            proofs: Budget::new(options.proofs_bytes, 0)
-                .with_allowance(options.proofs_bytes / limits::PROOFS_ALLOWANCE_DIVISOR),
+            arrivals: FairQueue::per_holder(Limit::LinkArrivals),
+            memory,
             feeds: Budget::new(limits::FEEDS_OPEN, limits::FEEDS_MODEST)
-                .with_allowance(limits::FEEDS_ALLOWANCE),
+                .with_allowance(limits::FEEDS_ALLOWANCE)
+                .named(Limit::Feeds),
             anonymous_sockets: Slots::new(
                 limits::ANONYMOUS_SOCKETS,
                 limits::ANONYMOUS_SOCKETS_MODEST,
-            ),
+            )
+            .named(Limit::AnonymousSockets),
             metrics: Mutex::default(),
             options,
             refusals,
@@ -234,19 +226,19 @@ impl App {
 
     /// Returns the memory budget for unread responses.
     pub(crate) fn responses(&self) -> &Budget<RecordId> {
-        &self.inner.responses
+        &self.inner.memory.responses
     }
 
     /// Charges the current account for memory that a socket holds for a share.
     pub(crate) fn hold_for_socket(&self, bytes: usize) -> Result<BudgetPermit<RecordId>, Failure> {
-        self.inner.socket_shares.try_take(&account::id(), bytes).ok_or_else(|| {
+        self.inner.memory.socket_shares.try_take(&account::id(), bytes).ok_or_else(|| {
             let why = "your account's sockets follow too much; close some of them";
             Failure::new(ErrorCode::LimitReached, why)
         })
     }
 
     pub(crate) fn socket_messages(&self) -> &Budget<RecordId> {
-        &self.inner.socket_messages
+        &self.inner.memory.socket_messages
     }
 
     /// Returns the memory budget for buffered request bodies.
@@ -258,7 +250,7 @@ impl App {
         &self.inner.upload_buffers
     }
 
-    pub(crate) fn arrivals(&self) -> &SignInQueues {
+    pub(crate) fn arrivals(&self) -> &FairQueue<IpAddr> {
         &self.inner.arrivals
     }
 

@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use http::StatusCode;
+use skep_admission::Limit;
 use skep_metadata::state::rights::gate::Closed;
 
 mod from_raft;
@@ -342,6 +343,12 @@ impl Failure {
             audit: AuditRule::ByCode,
             closed: None,
         }
+    }
+
+    /// Refuses a request because of load, and counts the refusal.
+    pub(crate) fn overloaded(limit: Limit, detail: impl Into<String>) -> Self {
+        limit.count_refusal();
+        Self::new(ErrorCode::TooBusy, detail)
     }
 
     /// Sets the delay after which the client may retry.

@@ -93,6 +93,9 @@ pub const PATH_BYTES: usize = 4_096;
 pub const PARSED_NAME_BYTES: usize = 96;
 /// The memory that all requests and sockets may hold together, beyond `memory.budget_mib`.
 pub const HELD_BYTES: usize = 256 << 20;
+/// The quarters of all that memory which are working memory: proofs, results, responses and the
+/// state of sockets together.
+pub(crate) const WORKING_QUARTERS: usize = 3;
 /// The maximum total size of the responses that users and link visitors have not read yet.
 pub const RESPONSES_BYTES: usize = 256 << 20;
 /// The size of responses, and of collected results, that an account gets even if others have used

@@ -11,7 +11,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use skep_admission::turns::Turns;
+use skep_admission::Limit;
+use skep_admission::fair_queue::FairQueue;
 use skep_placement::ids::RecordId;
 use skep_raft::workers::WorkerName;
 use tokio::sync::watch;
@@ -46,7 +47,7 @@ pub struct Search {
     /// follower) to catch up.
     requested: watch::Sender<u64>,
     progress: watch::Sender<IndexProgress>,
-    turns: Arc<Turns<RecordId>>,
+    turns: Arc<FairQueue<RecordId>>,
     /// The index, or `None` until it has been opened. Clearing it makes the follower rebuild it.
     index: watch::Sender<Option<Arc<SearchIndex>>>,
 }
@@ -54,7 +55,12 @@ pub struct Search {
 impl Default for Search {
     fn default() -> Self {
         let (requested, progress, index) = Default::default();
-        Self { requested, progress, turns: Arc::new(Turns::new(limits::SEARCHES_AT_ONCE)), index }
+        Self {
+            requested,
+            progress,
+            turns: Arc::new(FairQueue::new(Limit::Searches, limits::SEARCHES_AT_ONCE)),
+            index,
+        }
     }
 }
 
@@ -202,7 +208,7 @@ impl Search {
         let turn = timeout(limits::TURN_WAIT, self.turns.wait(crate::request::account::id()))
             .await
             .map_err(|_elapsed| {
-                Failure::new(ErrorCode::TooBusy, "too many searches are waiting; try again")
+                Failure::overloaded(Limit::Searches, "too many searches are waiting; try again")
             })?;
         let finding = on_blocking_thread(move || {
             // The thread keeps its search slot, even if the request is cancelled.

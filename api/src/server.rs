@@ -11,6 +11,7 @@ use std::time::Duration;
 use axum::Router;
 use axum::extract::DefaultBodyLimit;
 use axum::middleware::{from_fn, from_fn_with_state};
+use skep_admission::Limit;
 use skep_admission::budget::Budget;
 use skep_admission::slots::{Slot, Slots};
 use tokio::net::{TcpListener, TcpStream};
@@ -125,8 +126,9 @@ pub async fn serve(
         handler: ConnectionHandler::new(&options, routes(app.clone()), shares, ending.clone())
             .trusting(&app.options().trusted_proxies),
         tls: tls.map(TlsAcceptor::from),
-        slots: Slots::new(options.connections, limits::CONNECTIONS_MODEST),
-        buffers: Budget::new(limits::SOCKET_BUFFERS_BYTES, 0),
+        slots: Slots::new(options.connections, limits::CONNECTIONS_MODEST)
+            .named(Limit::Connections),
+        buffers: Budget::new(limits::SOCKET_BUFFERS_BYTES, 0).named(Limit::SocketBuffers),
         ending: ending.clone(),
     };
     let answered = CancellationToken::new();

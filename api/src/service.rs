@@ -10,7 +10,9 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
+use skep_admission::Limit;
 use skep_admission::budget::Budget;
+use skep_admission::rate::Rate;
 use skep_metadata::wire::meta::v1::{Actor, Command, TreeCommand, command, tree_command};
 use skep_placement::ids::{EntryId, RecordId, VersionId};
 use skep_raft::handle::Metadata;
@@ -18,7 +20,6 @@ use tokio::time::Instant;
 
 use self::content::arriving_bytes;
 use self::files::page_hints;
-use self::rate_limit::RateLimit;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits::{SIGN_INS, SIGN_INS_PERIOD, USER_CREATIONS, USER_CREATIONS_PERIOD};
 use crate::ports::{ChunkIo, Clock, NodePort, Random};
@@ -41,7 +42,6 @@ pub mod paths;
 pub(crate) mod people;
 mod proposal;
 mod queries;
-mod rate_limit;
 pub(crate) mod revision;
 pub(crate) mod scan_turns;
 mod sealing;
@@ -87,8 +87,8 @@ pub struct Service {
     /// revision of its user, because a hand-over moves the folder away.
     homes: Arc<Mutex<BTreeMap<(RecordId, RecordId), u64>>>,
     page_hints: Arc<page_hints::PageHints>,
-    creations: Arc<RateLimit<RecordId>>,
-    sign_ins: Arc<RateLimit<(RecordId, IpAddr)>>,
+    creations: Arc<Rate<RecordId>>,
+    sign_ins: Arc<Rate<(RecordId, IpAddr)>>,
     scan_turns: Arc<scan_turns::ScanTurns>,
     signals: Arc<activity::signals::Signals>,
     waiting_reads: Arc<activity::reads::WaitingReads>,
@@ -98,32 +98,36 @@ pub struct Service {
     arriving: arriving_bytes::ArrivingBytes,
     system_turns: Arc<system_turns::SystemTurns>,
     /// The memory for results that are not streamed, by account.
-    collected: Budget<Bytes>,
+    collected: Budget<RecordId>,
 }
 
 impl Service {
-    pub(crate) fn from_parts(parts: ServiceParts) -> Self {
+    pub(crate) fn from_parts(parts: ServiceParts, collected: Budget<RecordId>) -> Self {
         Self {
             audit_queue: Arc::new(audit::queue::AuditQueue::new(parts.metadata.clone())),
             recent_reads: Arc::default(),
             parts: Arc::new(parts),
             homes: Arc::default(),
             page_hints: Arc::default(),
-            creations: Arc::new(RateLimit::new(USER_CREATIONS, USER_CREATIONS_PERIOD)),
-            sign_ins: Arc::new(RateLimit::new(SIGN_INS, SIGN_INS_PERIOD)),
+            creations: Arc::new(Rate::new(
+                Limit::UserCreations,
+                USER_CREATIONS.into(),
+                USER_CREATIONS_PERIOD,
+            )),
+            sign_ins: Arc::new(Rate::new(Limit::SignIns, SIGN_INS.into(), SIGN_INS_PERIOD)),
             scan_turns: Arc::default(),
             signals: Arc::default(),
             waiting_reads: Arc::default(),
             visitors: Arc::default(),
             arriving: arriving_bytes::ArrivingBytes::default(),
             system_turns: Arc::default(),
-            collected: collected_size::budget_for_node(),
+            collected,
         }
     }
 
     /// Starts counting the results of a request against its account's share of the node's memory.
     pub(crate) fn collected_size(&self) -> CollectedSize {
-        CollectedSize::new(self.collected.clone(), crate::request::account::bytes())
+        CollectedSize::new(self.collected.clone(), crate::request::account::id())
     }
 
     pub(crate) fn scan_turns(&self) -> &scan_turns::ScanTurns {
@@ -175,6 +179,12 @@ impl Service {
     pub(crate) fn page_hints(&self) -> &page_hints::PageHints {
         &self.page_hints
     }
+}
+
+/// Counts an attempt, or refuses it with the given message.
+fn count_attempt<K: Ord>(rate: &Rate<K>, holder: K, refusal: &'static str) -> Result<(), Failure> {
+    rate.take(holder, 1, Instant::now())
+        .map_err(|wait| Failure::new(ErrorCode::TooManyAttempts, refusal).retry_after(wait))
 }
 
 /// Returns true if a read-modify-write lost to a concurrent change and there is time to retry.

@@ -11,6 +11,7 @@ mod converters;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
 use bytes::Bytes;
+use skep_admission::Limit;
 use skep_admission::fair_share::PeerCall;
 use skep_convert::Conversion;
 use skep_metadata::wire::meta::v1::ContentQuery;
@@ -75,7 +76,10 @@ impl Thumbnails {
         // The timeout also cancels the call to another node, and with it the work there.
         let bytes =
             timeout(limits::THUMBNAIL_WAIT, self.order(&job)).await.map_err(|_elapsed| {
-                Failure::new(ErrorCode::TooBusy, "too many thumbnails are being made; try again")
+                Failure::overloaded(
+                    Limit::Thumbnails,
+                    "too many thumbnails are being made; try again",
+                )
             })??;
         let format = image::guess_format(&bytes).ok().ok_or(unsuitable)?;
         file.audit_read(context);

@@ -21,6 +21,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use skep_admission::Limit;
 use skep_api::budget::{Budget, id_of_network, network_of, subnet_of};
 use skep_api::server::{LogAllowance, receive_buffer};
 use skep_api::slots::Slots;
@@ -150,8 +151,9 @@ impl RpcServer {
             shares: self.shares,
             node_networks: Mutex::new(self.node_addresses.into_iter().map(subnet_of).collect()),
             log: LogAllowance::default(),
-            connections: Budget::new(CONNECTIONS_MAX, CONNECTIONS_MAX),
-            joiners: Budget::new(JOINERS_MAX, JOINERS_MODEST),
+            connections: Budget::new(CONNECTIONS_MAX, CONNECTIONS_MAX)
+                .named(Limit::NodeConnections),
+            joiners: Budget::new(JOINERS_MAX, JOINERS_MODEST).named(Limit::NodeConnections),
         };
         let accepting = accept(listener, Arc::new(gate), stop.clone());
         let router = self.router.guarded_by(self.admission);
@@ -203,7 +205,8 @@ struct ConnectionGate {
 }
 
 async fn accept(listener: TcpListener, gate: Arc<ConnectionGate>, stop: CancellationToken) {
-    let [of_nodes, of_others] = [(); 2].map(|()| Slots::new(HANDSHAKES_MAX, HANDSHAKES_MODEST));
+    let [of_nodes, of_others] = [(); 2]
+        .map(|()| Slots::new(HANDSHAKES_MAX, HANDSHAKES_MODEST).named(Limit::NodeConnections));
     let mut tasks = JoinSet::new();
     loop {
         while tasks.try_join_next().is_some() {}

@@ -7,7 +7,7 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use skep_admission::turns::Turn;
+use skep_admission::fair_queue::Turn;
 use skep_metadata::state::rights::{self, Facts, Identity};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::WorkspaceRecord;
@@ -259,13 +259,16 @@ impl Caller {
         if is_early && bytes <= SMALL_PROOF_BYTES {
             return Ok(proof);
         }
-        let memory =
-            self.app.inner.proofs.try_take(&crate::request::account::id(), bytes).ok_or_else(
-                || {
-                    let why = "too many requests that name many paths are in progress; try again";
-                    Failure::new(ErrorCode::TooBusy, why)
-                },
-            )?;
+        let memory = self
+            .app
+            .inner
+            .memory
+            .proofs
+            .try_take(&crate::request::account::id(), bytes)
+            .ok_or_else(|| {
+            let why = "too many requests that name many paths are in progress; try again";
+            Failure::new(ErrorCode::TooBusy, why)
+        })?;
         Ok(proof.holding(memory))
     }
 

@@ -8,8 +8,9 @@ use std::net::IpAddr;
 use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
+use skep_admission::Limit;
 use skep_admission::budget::network_of;
-use skep_admission::turns::Turns;
+use skep_admission::fair_queue::FairQueue;
 use tokio::time::timeout;
 
 use crate::byte_cache::ByteCache;
@@ -24,13 +25,13 @@ pub(crate) const HASHED: &str = "_/a/";
 #[derive(Debug)]
 pub(crate) struct PeerAssets {
     /// Limits the calls to peers, because any anonymous client can trigger them.
-    turns: Turns<IpAddr>,
+    turns: FairQueue<IpAddr>,
     fetched: ByteCache<String>,
 }
 
 impl Default for PeerAssets {
     fn default() -> Self {
-        let turns = Turns::new(limits::PEER_ASSETS_AT_ONCE);
+        let turns = FairQueue::new(Limit::PeerAssets, limits::PEER_ASSETS_AT_ONCE);
         Self { turns, fetched: ByteCache::new(limits::PEER_ASSETS_KEPT_BYTES) }
     }
 }
@@ -57,7 +58,8 @@ impl PeerAssets {
                 }
             }
         };
-        let asset = timeout(limits::PEER_ASSET_WAIT, fetching).await.ok()??;
+        let fetched = timeout(limits::PEER_ASSET_WAIT, fetching).await;
+        let asset = fetched.inspect_err(|_elapsed| Limit::PeerAssets.count_refusal()).ok()??;
         self.fetched.keep(path, &asset);
         Some(asset)
     }

@@ -11,7 +11,9 @@
 use std::sync::Arc;
 
 use ring::digest::{SHA256, digest};
+use skep_admission::Limit;
 use skep_admission::budget::network_of;
+use skep_admission::fair_queue::Turn;
 use skep_admission::fair_share::{self, Meter};
 use skep_metadata::state::rights::{self, Facts, Identity};
 use skep_metadata::system_view::SystemView;
@@ -21,7 +23,7 @@ use tokio::time::timeout_at;
 
 use crate::app::{App, Caller};
 use crate::auth::authenticator::{LinkSession, SignInContext, SignedIn};
-use crate::auth::sign_in_queue::Turn;
+use crate::auth::sign_in_queue;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::account;
@@ -180,10 +182,10 @@ async fn wait_if_new(
         return Ok(None);
     }
     fair_share::pause_as_stranger().await;
-    let turn = app.arrivals().turn(network_of(context.remote));
+    let turn = sign_in_queue::turn(app.arrivals(), network_of(context.remote));
     let busy = |_elapsed| {
         let why = "too many visits from your address are in progress; try again";
-        Failure::new(ErrorCode::TooBusy, why)
+        Failure::overloaded(Limit::LinkArrivals, why)
     };
     timeout_at(context.continued().deadline(), turn).await.map_err(busy)?.map(Some)
 }

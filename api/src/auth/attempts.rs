@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::{Mutex, MutexGuard};
 
+use skep_admission::Limit;
 use skep_admission::budget::{network_of, subnet_of};
 use skep_placement::ids::RecordId;
 use tokio::time::Instant;
@@ -163,6 +164,7 @@ fn check_not_blocked(
     if failures.count < limits::ATTEMPTS_PER_LOGIN || left.is_zero() {
         return Ok(());
     }
+    Limit::PasswordGuesses.count_refusal();
     Err(Failure::new(
         ErrorCode::TooManyAttempts,
         "too many failed sign-ins; wait before trying again",

@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use argon2::password_hash::phc::{Output, PasswordHash, Salt};
 use argon2::{Argon2, Params};
-use skep_admission::turns::Turns;
+use skep_admission::Limit;
+use skep_admission::fair_queue::FairQueue;
 use skep_placement::ids::RecordId;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
@@ -33,7 +34,7 @@ pub struct Passwords {
     /// they could otherwise fill the queue of sign-ins.
     changes: PasswordQueue,
     /// Lets each account have only one new password in that queue.
-    changers: Arc<Turns<RecordId>>,
+    changers: Arc<FairQueue<RecordId>>,
 }
 
 #[derive(Clone, Debug)]
@@ -59,7 +60,7 @@ impl Default for Passwords {
             sign_ins: queue(limits::PASSWORD_CHECKS),
             suspects: queue(1),
             changes: queue(limits::PASSWORD_CHANGES),
-            changers: Arc::new(Turns::new(Semaphore::MAX_PERMITS)),
+            changers: Arc::new(FairQueue::per_holder(Limit::PasswordHashes)),
         }
     }
 }
@@ -119,7 +120,8 @@ impl ReservedHasher {
 impl PasswordQueue {
     async fn enter(&self) -> Result<OwnedSemaphorePermit, Failure> {
         let _waiting = self.waiting.try_acquire().map_err(|_none_left| too_many_checks())?;
-        Ok(Arc::clone(&self.running).acquire_owned().await.expect("the semaphore is never closed"))
+        let hasher = Arc::clone(&self.running).acquire_owned();
+        Ok(Limit::PasswordHashes.wait_for(hasher).await.expect("the semaphore is never closed"))
     }
 
     async fn blocking<T: Send + 'static>(
@@ -146,8 +148,8 @@ async fn run_holding<T: Send + 'static>(
 
 /// Returns the refusal of a password that the node has no time to check.
 pub(super) fn too_many_checks() -> Failure {
-    Failure::new(
-        ErrorCode::TooBusy,
+    Failure::overloaded(
+        Limit::PasswordHashes,
         "too many password checks are queued on this node; try again later or use another node",
     )
 }

@@ -10,14 +10,15 @@
 
 use std::net::IpAddr;
 
+use skep_admission::Limit;
 use skep_admission::budget::{network_of, subnet_of};
-use skep_admission::turns::Turns;
+use skep_admission::fair_queue::FairQueue;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::auth::attempts::{Attempts, Pace, Standing};
 use crate::auth::password::{Passwords, too_many_checks};
 use crate::auth::remembered::{Recall, RememberedPasswords, StoredPassword};
-use crate::auth::sign_in_queue::SignInQueues;
+use crate::auth::sign_in_queue;
 use crate::error_code::Failure;
 use crate::limits;
 use crate::ports::Random;
@@ -49,9 +50,9 @@ pub(crate) struct PasswordChecks {
     pub(super) passwords: Passwords,
     pub(super) attempts: Attempts,
     remembered: RememberedPasswords,
-    addresses: SignInQueues,
+    addresses: FairQueue<IpAddr>,
     /// Lets each [`site`] have only one attempt in the queues of the hashers.
-    sites: Turns<IpAddr>,
+    sites: FairQueue<IpAddr>,
 }
 
 impl PasswordChecks {
@@ -60,8 +61,8 @@ impl PasswordChecks {
             passwords: Passwords::default(),
             attempts: Attempts::default(),
             remembered: RememberedPasswords::new(random, limits::PASSWORDS_REMEMBERED),
-            addresses: SignInQueues::default(),
-            sites: Turns::new(tokio::sync::Semaphore::MAX_PERMITS),
+            addresses: FairQueue::per_holder(Limit::SignInQueue),
+            sites: FairQueue::per_holder(Limit::SignInQueue),
         }
     }
 
@@ -80,13 +81,15 @@ impl PasswordChecks {
         if recalled == Recall::Right {
             return Ok(PasswordVerdict::Remembered);
         }
-        let _address = wait_until(deadline, self.addresses.turn(subnet_of(remote))).await??;
+        let _address =
+            wait_until(deadline, sign_in_queue::turn(&self.addresses, subnet_of(remote))).await??;
         self.attempts.check(login, remote, Instant::now())?;
         // An earlier request of the same burst may have verified the password meanwhile.
         if recalled == Recall::Absent && self.recall(attempt) == Recall::Right {
             return Ok(PasswordVerdict::Remembered);
         }
         if self.attempts.pace(remote, Instant::now()) == Pace::AfterPause {
+            Limit::PasswordGuesses.count_wait();
             sleep(limits::ATTEMPT_PAUSE).await;
         }
         let _site = wait_until(deadline, self.sites.wait(network_of(remote))).await?;

@@ -1,5 +1,6 @@
 //! Converts metadata and chunk I/O errors into client-facing failures.
 
+use skep_admission::Limit;
 use skep_metadata::store::StateError;
 use skep_metadata::wire::meta::v1::{Rejection, RejectionCode};
 use skep_raft::errors::{ProposeError, QueryError};
@@ -86,6 +87,9 @@ impl From<ProposeError> for Failure {
 
 impl From<Rejection> for Failure {
     fn from(rejection: Rejection) -> Self {
+        if rejection.code() == RejectionCode::TooFrequent {
+            Limit::CommandPace.count_refusal();
+        }
         let (code, sentence) = sentence_of(rejection.code());
         let detail = if rejection.detail.is_empty() {
             sentence.to_owned()

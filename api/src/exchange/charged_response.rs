@@ -70,14 +70,14 @@ impl<C> AsRef<[u8]> for ChargedPiece<C> {
 mod tests {
     use futures_util::FutureExt;
 
-    use super::{BodyExt, Bytes, CollectedSize, Response, charged};
+    use super::{BodyExt, CollectedSize, Response, charged};
     use crate::limits;
     use skep_admission::budget::Budget;
 
     #[tokio::test]
     async fn an_unsent_piece_stays_charged() {
         let budget = Budget::new(limits::COLLECTED_BYTES_PER_NODE, 0);
-        let mut size = CollectedSize::new(budget.clone(), Bytes::new());
+        let mut size = CollectedSize::new(budget.clone(), Default::default());
         size.add(limits::COLLECTED_BYTES).expect("it fits");
         let piece = charged(Response::new("{}".into()), size).into_body().frame().await;
         assert!(budget.emptied().now_or_never().is_none());

@@ -4,6 +4,7 @@
 use std::fmt;
 
 use futures_util::future::BoxFuture;
+use skep_admission::Limit;
 use skep_metadata::wire::meta::v1::{Command, NewContent, RejectionCode};
 use skep_raft::errors::ProposeError;
 use skep_raft::handle::Proposed;
@@ -54,6 +55,7 @@ impl Proposal {
                     ) =>
                 {
                     if passing.code() == RejectionCode::TooFrequent {
+                        Limit::CommandPace.count_wait();
                         tokio::time::sleep(limits::PAUSED_COMMIT_INTERVAL).await;
                     }
                     command = renewal(command).await.ok_or(ProposeError::Rejected(passing))?;

@@ -11,13 +11,13 @@ use std::net::IpAddr;
 
 use axum::body::{Body, HttpBody};
 use futures_util::StreamExt;
+use skep_admission::Limit;
 use skep_admission::budget::{Budget, network_of};
-use skep_admission::turns::{Turn, Turns};
+use skep_admission::fair_queue::{FairQueue, Turn};
 use skep_placement::ids::RecordId;
-use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
-use crate::error_code::{ErrorCode, Failure};
+use crate::error_code::Failure;
 use crate::limits;
 use crate::ports::ByteStream;
 use crate::request::account;
@@ -31,18 +31,18 @@ const COPIES: usize = 4;
 pub(crate) struct UploadBuffers {
     shared: Budget<RecordId>,
     /// The one upload of each account and network that may run outside the budget.
-    outside: Turns<(RecordId, IpAddr)>,
-    own: Turns<RecordId>,
-    spare: Turns<(RecordId, IpAddr)>,
+    outside: FairQueue<(RecordId, IpAddr)>,
+    own: FairQueue<RecordId>,
+    spare: FairQueue<(RecordId, IpAddr)>,
 }
 
 impl UploadBuffers {
     pub(crate) fn new(total_bytes: usize) -> Self {
         Self {
             shared: Budget::new(total_bytes, 0),
-            outside: Turns::new(Semaphore::MAX_PERMITS),
-            own: Turns::new(Semaphore::MAX_PERMITS),
-            spare: Turns::new(limits::UPLOADS_SPARE),
+            outside: FairQueue::per_holder(Limit::UploadBuffers),
+            own: FairQueue::per_holder(Limit::UploadBuffers),
+            spare: FairQueue::new(Limit::UploadBuffers, limits::UPLOADS_SPARE),
         }
     }
 
@@ -50,7 +50,7 @@ impl UploadBuffers {
     /// may wait, so the caller needs a fresh deadline afterwards.
     ///
     /// # Errors
-    /// [`ErrorCode::TooBusy`] if no room comes free in time.
+    /// `TooBusy` if no room comes free in time.
     pub(crate) async fn open(
         &self,
         body: Body,
@@ -71,7 +71,7 @@ impl UploadBuffers {
             let (_unread, leftover) = Leftover::split(streamed(body));
             leftover.discard().await;
             let why = "too many uploads are in progress; try again";
-            return Err(Failure::new(ErrorCode::TooBusy, why));
+            return Err(Failure::overloaded(Limit::UploadBuffers, why));
         };
         let charged = streamed(body).inspect(move |_piece| {
             let _held = &room;

@@ -1,11 +1,11 @@
 //! Limits the memory that requests use for results that are not streamed. A limit on the number of
 //! results is not enough, because an entry can have large notes and a long path.
 
-use bytes::Bytes;
 use skep_admission::budget::{Budget, BudgetPermit};
 use skep_admission::client_connection::ClientConnection;
 use skep_metadata::query::{notes_bytes, path_bytes};
 use skep_metadata::wire::meta::v1::Entry;
+use skep_placement::ids::RecordId;
 
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
@@ -18,13 +18,13 @@ pub(crate) struct CollectedSize {
     /// The number of bytes that may be collected without using the node's budget. Beyond that, the
     /// budget is taken in steps of this size.
     step: usize,
-    budget: Budget<Bytes>,
-    user: Bytes,
-    permits: Vec<BudgetPermit<Bytes>>,
+    budget: Budget<RecordId>,
+    user: RecordId,
+    permits: Vec<BudgetPermit<RecordId>>,
 }
 
 impl CollectedSize {
-    pub(crate) fn new(budget: Budget<Bytes>, user: Bytes) -> Self {
+    pub(crate) fn new(budget: Budget<RecordId>, user: RecordId) -> Self {
         Self { bytes: 0, step: limits::COLLECTED_BYTES_FREE, budget, user, permits: Vec::new() }
     }
 
@@ -35,7 +35,7 @@ impl CollectedSize {
 
     /// Moves the count and its share of the budget out, and starts again at zero.
     pub(crate) fn take(&mut self) -> Self {
-        let empty = Self::new(self.budget.clone(), self.user.clone());
+        let empty = Self::new(self.budget.clone(), self.user);
         std::mem::replace(self, empty)
     }
 
@@ -108,41 +108,36 @@ impl CollectedSize {
     }
 }
 
-/// Creates the budget that all requests share.
-pub(super) fn budget_for_node() -> Budget<Bytes> {
-    let budget = Budget::new(limits::COLLECTED_BYTES_PER_NODE, 0)
-        .with_allowance(limits::RESULTS_BYTES_ALLOWANCE);
-    budget.reclaim_after(limits::ARCHIVE_STALL);
-    budget
-}
-
 #[cfg(test)]
 mod tests {
-    use super::{Budget, CollectedSize, ErrorCode};
+    use super::{Budget, CollectedSize, ErrorCode, RecordId};
     use crate::limits::{COLLECTED_BYTES, COLLECTED_BYTES_FREE, COLLECTED_BYTES_PER_NODE};
+
+    const EVE: RecordId = RecordId([1; 16]);
+    const BOB: RecordId = RecordId([2; 16]);
 
     #[test]
     fn a_stalled_response_gives_way_to_a_user_who_has_nothing() {
         let budget = Budget::new(COLLECTED_BYTES_FREE, COLLECTED_BYTES_FREE);
-        let request = |user: &'static str| CollectedSize::new(budget.clone(), user.into());
-        let (mut stalled, connection) = (request("eve"), super::ClientConnection::default());
+        let request = |user| CollectedSize::new(budget.clone(), user);
+        let (mut stalled, connection) = (request(EVE), super::ClientConnection::default());
         stalled.add(2 * COLLECTED_BYTES_FREE).expect("it fits");
-        request("bob").add(2 * COLLECTED_BYTES_FREE).expect_err("nothing is lent yet");
+        request(BOB).add(2 * COLLECTED_BYTES_FREE).expect_err("nothing is lent yet");
         stalled.lend_to(Some(&connection));
-        request("bob").add(2 * COLLECTED_BYTES_FREE).expect("the memory is reclaimed");
+        request(BOB).add(2 * COLLECTED_BYTES_FREE).expect("the memory is reclaimed");
         assert!(connection.evicted().is_cancelled());
     }
 
     #[test]
     fn concurrent_requests_of_a_user_leave_room_for_others() {
         let budget = Budget::new(COLLECTED_BYTES_PER_NODE, 0);
-        let request = |user: &'static str| CollectedSize::new(budget.clone(), user.into());
-        let (mut first, mut second) = (request("eve"), request("eve"));
+        let request = |user| CollectedSize::new(budget.clone(), user);
+        let (mut first, mut second) = (request(EVE), request(EVE));
         first.add(COLLECTED_BYTES).expect("one request fits");
         assert_eq!(second.add(COLLECTED_BYTES).expect_err("refused").code, ErrorCode::TooBusy);
-        request("eve").add(COLLECTED_BYTES_FREE).expect("small results are free");
-        request("bob").add(COLLECTED_BYTES / 4).expect("another user has room");
+        request(EVE).add(COLLECTED_BYTES_FREE).expect("small results are free");
+        request(BOB).add(COLLECTED_BYTES / 4).expect("another user has room");
         drop((first, second));
-        request("eve").add(COLLECTED_BYTES).expect("the memory was returned");
+        request(EVE).add(COLLECTED_BYTES).expect("the memory was returned");
     }
 }

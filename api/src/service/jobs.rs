@@ -2,6 +2,7 @@
 //! lease, state, progress and position, so that any node can resume it.
 
 use bytes::Bytes;
+use skep_admission::Limit;
 use skep_metadata::state::rights::gate::Rules;
 use skep_metadata::system_view::{JobFilter, SystemView};
 use skep_metadata::wire::meta::v1::{
@@ -448,7 +449,7 @@ fn check_backlog(
         return Ok(());
     }
     let why = format!("you already have {unfinished} unfinished jobs; wait for one or stop one");
-    Err(Failure::new(ErrorCode::TooBusy, why))
+    Err(Failure::overloaded(Limit::Jobs, why))
 }
 
 fn newest_first(view: &SystemView, filter: JobFilter) -> Result<Vec<JobRecord>, Failure> {

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::OptionFuture;
+use skep_admission::Limit;
 use skep_metadata::apply::rehearse;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
@@ -310,6 +311,7 @@ impl Service {
         match rejection_code(error) {
             Some(RejectionCode::RightsStale) => true,
             Some(RejectionCode::TooFrequent) => {
+                Limit::CommandPace.count_wait();
                 tokio::time::sleep(pause + limits::RIGHTS_CHANGE_INTERVAL).await;
                 true
             }

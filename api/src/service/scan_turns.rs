@@ -5,12 +5,13 @@ use std::collections::BTreeMap;
 use std::pin::pin;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use skep_admission::turns::{Turn, Turns};
+use skep_admission::Limit;
+use skep_admission::fair_queue::{FairQueue, Turn};
 use skep_placement::ids::{DatasourceId, RecordId};
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep_until, timeout};
 
-use crate::error_code::{ErrorCode, Failure};
+use crate::error_code::Failure;
 use crate::limits;
 use crate::request::account;
 
@@ -33,11 +34,11 @@ pub(crate) enum ScanKind {
 /// that waits for an unresponsive group would otherwise block other accounts.
 #[derive(Debug)]
 pub(crate) struct ScanTurns {
-    of_accounts: Turns<(RecordId, ScanKind)>,
+    of_accounts: FairQueue<(RecordId, ScanKind)>,
     /// The queries that all sockets together run on each datasource's feed.
     of_feeds: Mutex<BTreeMap<DatasourceId, Arc<Semaphore>>>,
     /// The queue for [`ScanTurns::update_socket`].
-    of_updates: Turns<RecordId>,
+    of_updates: FairQueue<RecordId>,
     /// The time until which the updates so far have used up their share.
     updates_paid_at: Mutex<Instant>,
 }
@@ -45,14 +46,15 @@ pub(crate) struct ScanTurns {
 impl Default for ScanTurns {
     fn default() -> Self {
         Self {
-            of_accounts: Turns::new(Semaphore::MAX_PERMITS),
+            of_accounts: FairQueue::per_holder(Limit::Scans),
             of_feeds: Mutex::default(),
-            of_updates: Turns::new(1),
+            of_updates: FairQueue::new(Limit::SocketUpdates, 1),
             updates_paid_at: Mutex::new(Instant::now()),
         }
     }
 }
 
+/// Public: these only delay their caller.
 impl ScanTurns {
     /// Runs a socket's query on a datasource's feed, once there are fewer of them than processors.
     /// One change wakes the sockets of all accounts, and together they must not crowd out requests.
@@ -71,8 +73,8 @@ impl ScanTurns {
                 all.entry(datasource).or_insert_with(|| Arc::new(Semaphore::new(processors()))),
             )
         };
-        let (permit, mut query) =
-            (timeout(limits::SCAN_WAIT, queries.acquire()).await, pin!(query));
+        let waiting = Limit::SocketUpdates.wait_for(queries.acquire());
+        let (permit, mut query) = (timeout(limits::SCAN_WAIT, waiting).await, pin!(query));
         if let Ok(answer) = timeout(limits::FEED_TURN_MAX, &mut query).await {
             return answer;
         }
@@ -89,6 +91,7 @@ impl ScanTurns {
         let paid_at = || self.updates_paid_at.lock().unwrap_or_else(PoisonError::into_inner);
         let due = *paid_at();
         if due > Instant::now() + limits::SOCKET_UPDATES_BURST {
+            Limit::SocketUpdates.count_wait();
             sleep_until(due).await;
         }
         let started = Instant::now();
@@ -102,8 +105,8 @@ impl ScanTurns {
     pub(crate) async fn wait(&self, kind: ScanKind) -> Result<Turn, Failure> {
         timeout(limits::SCAN_WAIT, self.of_accounts.wait((account::id(), kind))).await.map_err(
             |_elapsed| {
-                Failure::new(
-                    ErrorCode::TooBusy,
+                Failure::overloaded(
+                    Limit::Scans,
                     "too many requests of this kind are waiting; try again",
                 )
             },

@@ -17,6 +17,7 @@ use skep_metadata::wire::meta::v1::{TokenKind, TokenRecord, UserRecord};
 use self::factors::NewFactor;
 use self::issue::DrawnToken;
 use self::sessions::NewToken;
+use super::count_attempt;
 use super::{Service, id_bytes};
 use crate::auth::oauth::{Authorization, WEB_CLIENT};
 use crate::auth::password::Passwords;
@@ -69,7 +70,7 @@ impl Service {
         context: &RequestContext,
     ) -> Result<SignInProgress, Failure> {
         let refusal = "you have signed in too often; use a session for more than one request";
-        self.sign_ins.count((proof.subject().0, subnet_of(context.remote)), refusal)?;
+        count_attempt(&self.sign_ins, (proof.subject().0, subnet_of(context.remote)), refusal)?;
         let view = self.metadata().system(context.deadline()).await?;
         let step = steps::pending(&view, &steps::account(&view, proof.subject().0)?, 0)?;
         let next = self.draw_next(&proof, step, party, context);

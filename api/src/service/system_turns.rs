@@ -12,15 +12,15 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use skep_admission::turns::{Turn, Turns};
+use skep_admission::Limit;
+use skep_admission::fair_queue::{FairQueue, Turn};
 use skep_metadata::wire::meta::v1::{
     Command, PutToken, TokenKind, command, identity_command, sign_in_command,
 };
 use skep_placement::ids::RecordId;
-use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use crate::error_code::{ErrorCode, Failure};
+use crate::error_code::Failure;
 use crate::limits;
 
 /// One of an account's queues. They are separate so that the thief of a token cannot hold up the
@@ -63,7 +63,7 @@ type AccountLane = (RecordId, CommandLane);
 /// The queues of all accounts on one node.
 #[derive(Debug)]
 pub(super) struct SystemTurns {
-    turns: Turns<AccountLane>,
+    turns: FairQueue<AccountLane>,
     /// The time at which the leaky bucket of each recently active lane will be empty.
     empty_at: Mutex<BTreeMap<AccountLane, Instant>>,
 }
@@ -79,7 +79,7 @@ pub(super) struct SystemTurn<'a> {
 
 impl Default for SystemTurns {
     fn default() -> Self {
-        Self { turns: Turns::new(Semaphore::MAX_PERMITS), empty_at: Mutex::default() }
+        Self { turns: FairQueue::per_holder(Limit::SystemCommands), empty_at: Mutex::default() }
     }
 }
 
@@ -97,13 +97,14 @@ impl SystemTurns {
             let turn = self.turns.wait(lane).await;
             let pause = self.pause_of(lane);
             if !pause.is_zero() {
+                Limit::SystemCommands.count_wait();
                 sleep(pause).await;
             }
             SystemTurn { all: self, lane, cost: Duration::ZERO, _turn: turn }
         };
         timeout_at(deadline - limits::SYSTEM_COMMAND_TIME, waiting).await.map_err(|_elapsed| {
             let why = "nothing was changed: you have sent too many changes at once; try again";
-            Failure::new(ErrorCode::TooBusy, why).retry_after(limits::SYSTEM_COMMAND_TIME)
+            Failure::overloaded(Limit::SystemCommands, why).retry_after(limits::SYSTEM_COMMAND_TIME)
         })
     }
 

@@ -9,6 +9,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard};
 
+use skep_admission::Limit;
 use skep_admission::time_shares::TimeShares;
 use skep_metadata::system_view::SystemView;
 use skep_placement::ids::RecordId;
@@ -57,7 +58,8 @@ impl Converters {
     pub(super) async fn wait(&self, account: RecordId) -> ConverterTurn<'_> {
         let (place, started) = self.schedule().join(account, Instant::now());
         let turn = ConverterTurn { converters: self, place };
-        started.await.expect("a request stays in the queue until it starts or is dropped");
+        let started = Limit::Thumbnails.wait_for(started).await;
+        started.expect("a request stays in the queue until it starts or is dropped");
         turn
     }
 

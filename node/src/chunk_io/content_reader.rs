@@ -359,7 +359,7 @@ impl ContentRead {
         let part = if is_small { ReadPart::Small } else { ReadPart::Chunks };
         let budget = self.shared.memory.for_reading(part);
         if !self.ahead.is_empty() {
-            return Ok(budget.try_take(&self.reader, range.len()).map(|memory| (part, memory)));
+            return Ok(budget.take_if_free(&self.reader, range.len()).map(|memory| (part, memory)));
         }
         if is_small {
             return Ok(Some((part, self.wait_for_memory(part, range.len()).await?)));
@@ -367,7 +367,7 @@ impl ContentRead {
         if self.pace == ClientPace::Fast {
             // Other fast reads return their chunks soon. If one wait was in vain, so is the next.
             let memory = if self.lacks_memory {
-                budget.try_take(&self.reader, range.len())
+                budget.take_if_free(&self.reader, range.len())
             } else {
                 budget.take(&self.reader, range.len(), self.shared.times.unread_max / 5).await
             };

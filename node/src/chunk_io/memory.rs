@@ -18,6 +18,7 @@ use std::pin::pin;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
+use skep_admission::Limit;
 use skep_api::budget::{Budget, BudgetPermit};
 use skep_api::ports::WriteError;
 use skep_heap::uncounted;
@@ -62,7 +63,8 @@ impl Memory {
     pub(super) fn new(total_bytes: usize, grace: Duration) -> Self {
         let reserved = [total_bytes / 8, total_bytes / 8, total_bytes / 8, total_bytes / 4];
         let [small, chunks, pieces, writing] =
-            Budget::in_parts(total_bytes, 2 * CHUNK_LENGTH_BYTES_MAX, reserved);
+            Budget::in_parts(total_bytes, 2 * CHUNK_LENGTH_BYTES_MAX, reserved)
+                .map(|part| part.named(Limit::FileContents));
         small.reclaim_after(grace);
         pieces.reclaim_after(grace);
         let lent = Budget::new(total_bytes / 4, CHUNK_LENGTH_BYTES_MAX);
@@ -131,7 +133,7 @@ impl FillingChunk {
     /// Allocates a full chunk at once if memory is plentiful, which saves copying a growing buffer.
     pub(super) fn expect_full(&mut self) {
         if self.held.is_none()
-            && let Some(held) = self.budget.try_take(&self.user, 2 * CHUNK_LENGTH_BYTES_MAX)
+            && let Some(held) = self.budget.take_if_free(&self.user, 2 * CHUNK_LENGTH_BYTES_MAX)
         {
             (self.held, self.is_prepaid) = (Some(held), true);
             uncounted(|| self.buffer.reserve(CHUNK_LENGTH_BYTES_MAX));

@@ -13,7 +13,7 @@
 //! or in one with an allowance ([`Budget::with_allowance`]), until many holders have used theirs.
 //!
 //! Units are charged to a *holder*, such as a user or a client address. A budget can be divided
-//! into *parts*, each with some units reserved for it.
+//! into *parts*, each with some units reserved for it or with a ceiling.
 //!
 //! Source: Choudhury and Hahne, "Dynamic Queue Length Thresholds for Shared-Memory Packet
 //! Switches", 1998.
@@ -28,6 +28,8 @@ use std::time::Duration;
 use skep_placement::ids::RecordId;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::timeout;
+
+use crate::Limit;
 
 mod loans;
 #[cfg(test)]
@@ -78,6 +80,7 @@ pub fn id_of_network(address: IpAddr) -> RecordId {
 pub struct Budget<K: Clone + Eq + Hash> {
     shared: Arc<BudgetState<K>>,
     part: usize,
+    limit: Option<Limit>,
 }
 
 struct BudgetState<K: Clone + Eq + Hash> {
@@ -92,8 +95,6 @@ struct Ledger<K: Clone + Eq + Hash> {
     free: usize,
     /// The number of units per holder that are exempt from the fairness rule.
     modest: usize,
-    /// The number of units per holder that may come from `kept`.
-    allowance: usize,
     /// The number of free units that are left to holders within their allowance.
     kept: usize,
     parts: Vec<BudgetPart<K>>,
@@ -103,6 +104,10 @@ struct Ledger<K: Clone + Eq + Hash> {
 
 struct BudgetPart<K> {
     reserved: usize,
+    /// The most units that the part may use, without allowances.
+    ceiling: Option<usize>,
+    /// The number of units per holder that may come from `kept`.
+    allowance: usize,
     used: usize,
     held: HashMap<K, usize>,
     /// The held units that can be reclaimed, by the id of their loan.
@@ -130,7 +135,7 @@ pub struct BudgetPermit<K: Clone + Eq + Hash> {
 
 impl<K: Clone + Eq + Hash> Clone for Budget<K> {
     fn clone(&self) -> Self {
-        Self { shared: Arc::clone(&self.shared), part: self.part }
+        Self { shared: Arc::clone(&self.shared), ..*self }
     }
 }
 
@@ -164,6 +169,8 @@ impl<K: Clone + Eq + Hash> Budget<K> {
     ) -> [Self; N] {
         let part = |reserved| BudgetPart {
             reserved,
+            ceiling: None,
+            allowance: 0,
             used: 0,
             held: HashMap::new(),
             loans: BTreeMap::new(),
@@ -171,11 +178,24 @@ impl<K: Clone + Eq + Hash> Budget<K> {
             grace: None,
         };
         let parts = reserved.map(part).into();
-        let (allowance, kept, waiting) = (0, 0, VecDeque::new());
-        let ledger =
-            Mutex::new(Ledger { total, free: total, modest, allowance, kept, parts, waiting });
+        let (kept, waiting) = (0, VecDeque::new());
+        let ledger = Mutex::new(Ledger { total, free: total, modest, kept, parts, waiting });
         let shared = Arc::new(BudgetState { ledger, emptied: Notify::new() });
-        std::array::from_fn(|part| Self { shared: Arc::clone(&shared), part })
+        std::array::from_fn(|part| Self { shared: Arc::clone(&shared), part, limit: None })
+    }
+
+    /// Counts this part's refusals and waits for `limit`.
+    #[must_use]
+    pub fn named(self, limit: Limit) -> Self {
+        Self { limit: Some(limit), ..self }
+    }
+
+    /// Gives a new part a ceiling. The fairness rule then applies twice: to a holder's units within
+    /// this ceiling, and to its units in all parts together.
+    #[must_use]
+    pub fn at_most(self, ceiling: usize) -> Self {
+        self.ledger().parts[self.part].ceiling = Some(ceiling);
+        self
     }
 
     /// Adds units to a new budget that only holders of at most `allowance` units can take, so that
@@ -183,8 +203,9 @@ impl<K: Clone + Eq + Hash> Budget<K> {
     #[must_use]
     pub fn with_allowance(self, allowance: usize) -> Self {
         let mut ledger = self.ledger();
-        (ledger.allowance, ledger.kept) = (allowance, ALLOWANCES * allowance);
-        ledger.free += ledger.kept;
+        ledger.parts[self.part].allowance = allowance;
+        ledger.kept += ALLOWANCES * allowance;
+        ledger.free += ALLOWANCES * allowance;
         drop(ledger);
         self
     }
@@ -192,8 +213,14 @@ impl<K: Clone + Eq + Hash> Budget<K> {
     /// Takes units if they are available and no request in this part is waiting for free units.
     #[must_use]
     pub fn try_take(&self, holder: &K, units: usize) -> Option<BudgetPermit<K>> {
+        self.count_refusal(self.take_if_free(holder, units))
+    }
+
+    /// Like [`Budget::try_take`], for units that the caller can do without. Counts no refusal.
+    #[must_use]
+    pub fn take_if_free(&self, holder: &K, units: usize) -> Option<BudgetPermit<K>> {
         let mut ledger = self.ledger();
-        let units = units.min(ledger.total);
+        let units = units.min(ledger.size_of(self.part));
         if ledger.has_blocked_waiter(self.part) || !ledger.admits(self.part, holder, units) {
             return None;
         }
@@ -215,16 +242,29 @@ impl<K: Clone + Eq + Hash> Budget<K> {
         units: usize,
         wait_max: Duration,
     ) -> Option<BudgetPermit<K>> {
-        if let Some(held) = self.try_take(holder, units) {
+        if let Some(held) = self.take_if_free(holder, units) {
             return Some(held);
         }
+        self.limit.inspect(|limit| limit.count_wait());
+        // The box keeps the future small for the many calls that do not wait.
+        self.count_refusal(Box::pin(self.wait(holder, units, wait_max)).await)
+    }
+
+    fn count_refusal(&self, taken: Option<BudgetPermit<K>>) -> Option<BudgetPermit<K>> {
+        if let (None, Some(limit)) = (&taken, self.limit) {
+            limit.count_refusal();
+        }
+        taken
+    }
+
+    async fn wait(&self, holder: &K, units: usize, wait_max: Duration) -> Option<BudgetPermit<K>> {
         let (granted, mut answer) = oneshot::channel();
         let grace = {
             let mut ledger = self.ledger();
             if ledger.waiting.len() >= WAITING_MAX {
                 return None;
             }
-            let units = units.min(ledger.total);
+            let units = units.min(ledger.size_of(self.part));
             ledger.waiting.push_back(BudgetWaiter {
                 part: self.part,
                 holder: holder.clone(),
@@ -245,8 +285,7 @@ impl<K: Clone + Eq + Hash> Budget<K> {
                 self.serve_waiting();
             }
         };
-        // The box keeps the future small for the many calls that do not wait.
-        timeout(wait_max, Box::pin(reclaiming)).await.ok()?
+        timeout(wait_max, reclaiming).await.ok()?
     }
 
     /// Returns the number of units that a holder has in this part.
@@ -277,7 +316,7 @@ impl<K: Clone + Eq + Hash> Budget<K> {
     fn serve_waiting(&self) {
         let granted = self.ledger().grant();
         for BudgetWaiter { part, holder, units, granted } in granted {
-            let budget = Self { shared: Arc::clone(&self.shared), part };
+            let budget = Self { shared: Arc::clone(&self.shared), part, limit: None };
             // If the waiter has given up, the permit is dropped here, which returns its units.
             let _gone = granted.send(budget.held(holder, units));
         }
@@ -347,11 +386,23 @@ impl<K: Clone + Eq + Hash> Ledger<K> {
         self.free.saturating_sub(kept)
     }
 
+    fn size_of(&self, part: usize) -> usize {
+        self.parts[part].ceiling.map_or(self.total, |ceiling| ceiling.min(self.total))
+    }
+
     fn admits(&self, part: usize, holder: &K, units: usize) -> bool {
-        let Some(left) = self.free_for(part).checked_sub(units) else { return false };
-        let held = self.held_by(part, holder) + units;
-        let is_fair = |left: usize| held <= self.modest || held <= left.saturating_mul(GREED);
-        held <= self.allowance || left.checked_sub(self.kept).is_some_and(is_fair)
+        let BudgetPart { ceiling, allowance, used, .. } = self.parts[part];
+        let in_part = self.held_by(part, holder) + units;
+        let fits = |held: usize, free: usize, kept: usize| {
+            let Some(left) = free.checked_sub(units) else { return false };
+            let is_fair = |left: usize| held <= self.modest || held <= left.saturating_mul(GREED);
+            in_part <= allowance || left.checked_sub(kept).is_some_and(is_fair)
+        };
+        let Some(ceiling) = ceiling else { return fits(in_part, self.free_for(part), self.kept) };
+        let in_all: usize = (0..self.parts.len()).map(|part| self.held_by(part, holder)).sum();
+        let kept = ALLOWANCES * allowance;
+        fits(in_part, ceiling + kept - used, kept)
+            && fits(in_all + units, self.free_for(part), self.kept)
     }
 
     fn held_by(&self, part: usize, holder: &K) -> usize {

@@ -52,7 +52,7 @@ pub use self::ledger::{FairShares, StrangerWork};
 pub use self::peer_calls::PeerCall;
 use self::turns::LastingTask;
 pub use self::turns::{MeteredStream, Urgency, wait_for_turn};
-use crate::limits;
+use crate::{Limit, limits};
 
 tokio::task_local! {
     static METER: Meter;
@@ -276,7 +276,10 @@ pub fn admit(account: RecordId) -> Result<(), TooManyRequests> {
         }
         let share = meter.shares.of(account);
         let add = |others| (others < limits::ACCOUNT_REQUESTS_MAX).then_some(others + 1);
-        share.requests.fetch_update(Relaxed, Relaxed, add).map_err(|_full| TooManyRequests)?;
+        share.requests.fetch_update(Relaxed, Relaxed, add).map_err(|_full| {
+            Limit::AccountRequests.count_refusal();
+            TooManyRequests
+        })?;
         meter.share.get_or_init(|| share);
         meter.is_in_flight.store(true, Relaxed);
         if let Some(holding) = &meter.holding {
@@ -304,7 +307,11 @@ pub fn leave_flight() {
 /// The caller must stop reading and fail its request.
 pub fn count_reads(reads: usize) -> Result<(), TooManyReads> {
     POLL_READS.set(POLL_READS.get().saturating_add(reads));
-    if has_read(limits::POLL_READS_MAX) { Err(TooManyReads) } else { Ok(()) }
+    if has_read(limits::POLL_READS_MAX) {
+        Limit::SystemReads.count_refusal();
+        return Err(TooManyReads);
+    }
+    Ok(())
 }
 
 /// Returns true if the current poll has read so much that it should leave out optional work.
@@ -388,10 +395,14 @@ pub async fn run_blocking<T: Send + 'static>(
         // The semaphore is never closed.
         let thread = match free {
             Some(thread) => Some(thread),
-            None => Arc::clone(&share.threads).acquire_owned().await.ok(),
+            None => {
+                Limit::AccountThreads.count_wait();
+                Arc::clone(&share.threads).acquire_owned().await.ok()
+            }
         };
         let debt = shares.debt(&share);
         if !debt.is_zero() {
+            Limit::AccountTime.count_wait();
             sleep(debt).await;
         }
         let charged = move || {

@@ -1,39 +1,39 @@
 //! Limits how many requests are logged, so that a flood of refusals cannot fill the disk.
 
-use std::sync::{Mutex, PoisonError};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::limits;
+use crate::rate::Rate;
+use crate::{Limit, limits};
 
 const PERIOD: Duration = Duration::from_secs(1);
 
 /// Counts the lines of the current second.
-#[derive(Debug, Default)]
-pub struct LogAllowance(Mutex<Counts>);
+#[derive(Debug)]
+pub struct LogAllowance {
+    lines: Rate<()>,
+    omitted: AtomicU64,
+}
 
-#[derive(Debug, Default)]
-struct Counts {
-    since: Option<Instant>,
-    logged: u32,
-    omitted: u64,
+impl Default for LogAllowance {
+    fn default() -> Self {
+        let lines = Rate::new(Limit::LogLines, limits::REQUESTS_LOGGED_PER_SECOND.into(), PERIOD);
+        Self { lines, omitted: AtomicU64::new(0) }
+    }
 }
 
 impl LogAllowance {
     /// Asks to log a line. Returns `None` if it must be omitted, and otherwise the number of lines
     /// that were omitted just before it.
     pub fn take(&self, now: Instant) -> Option<u64> {
-        let mut counts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if counts.since.is_none_or(|since| now.duration_since(since) >= PERIOD) {
-            (counts.since, counts.logged) = (Some(now), 0);
-        }
-        if counts.logged == limits::REQUESTS_LOGGED_PER_SECOND {
-            counts.omitted += 1;
+        if self.lines.take((), 1, now).is_err() {
+            self.omitted.fetch_add(1, Relaxed);
             return None;
         }
-        counts.logged += 1;
-        Some(std::mem::take(&mut counts.omitted))
+        Some(self.omitted.swap(0, Relaxed))
     }
 }
 

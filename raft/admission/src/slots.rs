@@ -18,6 +18,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 
+use crate::Limit;
 use crate::budget::{Budget, BudgetPermit, network_of};
 use crate::client_connection::ClientConnection;
 
@@ -66,6 +67,12 @@ impl Slots {
     #[must_use]
     pub fn new(total: usize, modest: usize) -> Self {
         Self { budget: Budget::new(total, modest), modest, occupants: Arc::default() }
+    }
+
+    /// Counts refused and evicted connections for `limit`.
+    #[must_use]
+    pub fn named(self, limit: Limit) -> Self {
+        Self { budget: self.budget.named(limit), ..self }
     }
 
     /// Takes a free slot, or else evicts a connection of the largest holder and takes its slot.

@@ -14,10 +14,12 @@ pub struct TimeShares<K> {
 }
 
 impl<K: Copy + Ord> TimeShares<K> {
+    /// Returns the time by which the holder is ahead.
     pub fn lead(&self, holder: K) -> Duration {
         self.leads.get(&holder).copied().unwrap_or_default()
     }
 
+    /// Adds time that the holder has had.
     pub fn charge(&mut self, holder: K, time: Duration) {
         *self.leads.entry(holder).or_default() += time;
     }

@@ -12,6 +12,7 @@ use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
 use http::header::RETRY_AFTER;
 use http::{StatusCode, Version};
+use skep_admission::Limit;
 use skep_admission::budget::{Budget, network_of};
 use tower::ServiceExt;
 
@@ -73,7 +74,7 @@ fn estimated_bytes(request: &Request) -> usize {
 
 /// Creates the budget that all connections share.
 pub(in crate::server) fn for_node() -> Budget<IpAddr> {
-    Budget::new(limits::STREAMS_BYTES, limits::STREAMS_BYTES_MODEST)
+    Budget::new(limits::STREAMS_BYTES, limits::STREAMS_BYTES_MODEST).named(Limit::Http2Streams)
 }
 
 #[cfg(test)]

@@ -11,6 +11,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use axum::response::Response;
 use bytes::Bytes;
 use http::HeaderValue;
+use skep_admission::Limit;
 use tokio::sync::Semaphore;
 
 use crate::exchange::charged_response::charged_piece;
@@ -43,7 +44,8 @@ impl UnsentHeads {
         let bytes: usize = headers.iter().map(|(name, it)| name.as_str().len() + it.len()).sum();
         let bytes = u32::try_from(bytes).unwrap_or(u32::MAX).min(limits::HEADS_UNSENT_BYTES);
         let Some(id) = headers.get_mut(REQUEST_ID_HEADER) else { return response };
-        self.room.acquire_many(bytes).await.expect("the semaphore is never closed").forget();
+        let room = Limit::Http2Heads.wait_for(self.room.acquire_many(bytes)).await;
+        room.expect("the semaphore is never closed").forget();
         // The encoder drops the value, and so the guard, when it has written the head to its
         // buffer. It would keep the value in its compression table unless that is sensitive.
         let guard = QueuedHead { heads: self, bytes };

@@ -2,13 +2,12 @@
 //! allowance. Bulk lines have their own queues and their own part of the disk, so a flood of them
 //! cannot keep the requests of other accounts out of the audit log.
 
-use std::collections::BTreeMap;
-
 use bytes::Bytes;
+use skep_admission::Limit;
+use skep_admission::rate::Rate;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::AuditRecord;
 use skep_placement::ids::RecordId;
-use tokio::time::Instant;
 
 use crate::limits;
 
@@ -33,21 +32,8 @@ impl LineSource {
     }
 }
 
-/// The bytes of the lines that each source has caused in the current window.
-#[derive(Debug, Default)]
-pub(super) struct LineAllowances {
-    since: Option<Instant>,
-    used_bytes: BTreeMap<LineSource, usize>,
-}
-
-impl LineAllowances {
-    /// Counts a line. Returns false if it exceeds the allowance.
-    pub(super) fn take(&mut self, source: LineSource, bytes: usize, now: Instant) -> bool {
-        if self.since.is_none_or(|since| now >= since + limits::AUDIT_ALLOWANCE_WINDOW) {
-            *self = Self { since: Some(now), used_bytes: BTreeMap::new() };
-        }
-        let used = self.used_bytes.entry(source).or_default();
-        *used = used.saturating_add(bytes);
-        *used <= limits::AUDIT_ALLOWANCE_BYTES
-    }
+/// Creates the allowances of all sources, in bytes.
+pub(super) fn allowances() -> Rate<LineSource> {
+    let bytes = limits::AUDIT_ALLOWANCE_BYTES as u64;
+    Rate::new(Limit::AuditLines, bytes, limits::AUDIT_ALLOWANCE_WINDOW)
 }

@@ -6,6 +6,7 @@
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt, stream};
 use rust_xlsxwriter::{Workbook, XlsxError};
+use skep_admission::Limit;
 use skep_metadata::state::audit::event;
 use skep_metadata::wire::meta::v1::{AuditRecord, AuditSearch, NoteRefusal};
 use skep_placement::ids::{GroupId, RecordId};
@@ -72,10 +73,15 @@ async fn next_csv(mut reader: AuditReader) -> Result<Option<(Bytes, AuditReader)
 }
 
 /// Builds a workbook. Its rows wait in temporary files, but the compressed result is in memory.
+///
+/// Public: the reader holds the proof.
 pub(crate) async fn as_xlsx(mut reader: AuditReader) -> Result<Vec<u8>, Failure> {
     static BUILDING: Semaphore = Semaphore::const_new(limits::AUDIT_WORKBOOKS_AT_ONCE);
     let _turn = BUILDING.try_acquire().map_err(|_taken| {
-        Failure::new(ErrorCode::TooBusy, "other exports are running on this node; try again")
+        Failure::overloaded(
+            Limit::AuditExports,
+            "other exports are running on this node; try again",
+        )
     })?;
     let mut sheets = spawn_blocking(Sheets::new).await.map_err(failed)?.map_err(failed)?;
     let mut rows = 0;

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use futures_util::future::join_all;
+use skep_admission::rate::Rate;
 use skep_metadata::wire::meta::v1::{
     AuditRecord, Command, IdentityCommand, NoteRefusal, command, identity_command,
 };
@@ -16,7 +17,7 @@ use skep_raft::errors::ProposeError;
 use skep_raft::handle::Metadata;
 use tokio::time::Instant;
 
-use super::allowance::{LineAllowances, LineSource};
+use super::allowance::{LineSource, allowances};
 use crate::{limits, metrics};
 
 /// One of the two queues of a group.
@@ -31,7 +32,7 @@ struct AuditLane {
 #[derive(Debug)]
 pub(crate) struct AuditQueue {
     metadata: Metadata,
-    allowances: Mutex<LineAllowances>,
+    allowances: Rate<LineSource>,
     waiting: Mutex<BTreeMap<AuditLane, VecDeque<AuditRecord>>>,
     /// A lock that is held during each write. If a task has this lock and finds the queue empty, no
     /// write is in flight.
@@ -40,11 +41,12 @@ pub(crate) struct AuditQueue {
     filling: tokio::sync::Notify,
 }
 
+/// Public: the node writes the audit log on its own behalf.
 impl AuditQueue {
     pub(crate) fn new(metadata: Metadata) -> Self {
         Self {
             metadata,
-            allowances: Mutex::default(),
+            allowances: allowances(),
             waiting: Mutex::default(),
             writing: tokio::sync::Mutex::default(),
             filling: tokio::sync::Notify::new(),
@@ -69,8 +71,8 @@ impl AuditQueue {
 
     fn take_allowance(&self, record: &AuditRecord) -> bool {
         let source = LineSource::of(record, &self.metadata.system_stale());
-        let mut allowances = self.allowances.lock().unwrap_or_else(PoisonError::into_inner);
-        allowances.take(source, skep_metadata::wire::encoded_bytes(record), Instant::now())
+        let bytes = skep_metadata::wire::encoded_bytes(record) as u64;
+        self.allowances.take(source, bytes, Instant::now()).is_ok()
     }
 
     /// Waits until enough audit lines about reads are queued to fill one Raft command.

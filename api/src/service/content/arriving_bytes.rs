@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
 use futures_util::StreamExt;
+use skep_admission::Limit;
 use skep_metadata::wire::meta::v1::QuotaLimit;
 use skep_placement::ids::RecordId;
 
@@ -62,6 +63,7 @@ impl ArrivingBody {
         let mut all = self.all.0.lock().unwrap_or_else(PoisonError::into_inner);
         let total = all.entry(self.writer.clone()).or_default();
         if *total - self.bytes > self.others_bytes_max {
+            Limit::ArrivingBytes.count_refusal();
             return Err(BodyError::QuotaInFlight);
         }
         *total += bytes;

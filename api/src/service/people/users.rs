@@ -17,6 +17,7 @@ use super::{Viewer, change, forbidden, groups, malformed, require, roles};
 use crate::app::Caller;
 use crate::error_code::{ErrorCode, Failure};
 use crate::secret::Secret;
+use crate::service::count_attempt;
 use crate::service::id_bytes;
 use crate::service::mail::Mail;
 use crate::service::paths::name::check_login;
@@ -54,7 +55,7 @@ pub(crate) async fn save(caller: &Caller, form: &UserForm) -> Result<Viewer, Fai
     if !viewer.is_admin() && plan.stored(&viewer)?.is_none() {
         // Attempts are rate-limited, because each one reveals whether a login is free.
         let refusal = "you have tried to create too many users; try again later";
-        service.creations.count(caller.user(), refusal)?;
+        count_attempt(&service.creations, caller.user(), refusal)?;
     }
     if let Some(password) = form.password.clone() {
         plan.password_phc = authenticator.passwords().hash(password, service.random()).await?;

@@ -7,6 +7,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 use ring::digest::{SHA256, digest};
+use skep_admission::Limit;
 use skep_admission::budget::subnet_of;
 use skep_placement::ids::RecordId;
 use tokio::time::Instant;
@@ -94,6 +95,7 @@ fn repeat_key(request: LinkRequest<'_>) -> (IpAddr, bool, [u8; 16]) {
 }
 
 fn too_many_requests() -> Failure {
+    Limit::LinkRequests.count_refusal();
     let why = "too many requests for links have come from your address; try again later";
     Failure::new(ErrorCode::TooManyAttempts, why).retry_after(limits::ATTEMPT_WINDOW)
 }

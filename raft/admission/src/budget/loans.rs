@@ -115,7 +115,7 @@ impl<K: Clone + Eq + Hash> Ledger<K> {
     /// larger holders, so that equals do not cut each other off.
     pub(super) fn reclaim(&mut self, part: usize, holder: &K, units: usize, age: Duration) -> bool {
         let held = self.held_by(part, holder);
-        let is_little = units <= self.modest.max(self.total / NEWCOMER_DIVISOR);
+        let is_little = units <= self.modest.max(self.size_of(part) / NEWCOMER_DIVISOR);
         let is_favoured = is_little && self.is_newcomer(part, holder, units);
         let floor = if is_favoured { held } else { GREED.saturating_mul(held + units) };
         while !self.admits(part, holder, units) {

@@ -23,6 +23,17 @@ fn greedy_holders_leave_something_for_the_next() {
     assert!(budget.try_take(&9, 300).is_some());
 }
 
+#[test]
+fn a_holder_leaves_a_quarter_of_each_ceiling_and_of_the_whole() {
+    let parts = Budget::in_parts(200, 0, [0; 3]).map(|part| part.at_most(100));
+    let take = |part: &Budget<u8>, holder| {
+        std::iter::from_fn(|| part.try_take(&holder, 1)).collect::<Vec<_>>()
+    };
+    let greedy = parts.each_ref().map(|part| take(part, 1));
+    assert_eq!(greedy.each_ref().map(Vec::len), [75, 75, 0]);
+    assert_eq!(parts.each_ref().map(|part| take(part, 2).len()), [18, 18, 37]);
+}
+
 #[tokio::test]
 async fn greedy_holders_cannot_take_the_allowances_of_others() {
     let budget = Budget::new(1_000, 1).with_allowance(4);

@@ -22,8 +22,8 @@ use skep_heap::Tally;
 use skep_placement::ids::RecordId;
 use tokio_util::sync::CancellationToken;
 
-use crate::limits;
 use crate::metrics::REQUESTS_ENDED_TOTAL;
+use crate::{Limit, limits};
 
 /// The sum is checked whenever requests have grown by this fraction of the limit.
 const STEPS: usize = 32;
@@ -148,6 +148,7 @@ impl Holding {
 
     fn end(&self) {
         metrics::counter!(REQUESTS_ENDED_TOTAL).increment(1);
+        Limit::HeldMemory.count_refusal();
         self.is_ended.store(true, SeqCst);
         self.waker.wake();
         if let Some(closer) = &*self.closer.lock().unwrap_or_else(PoisonError::into_inner) {

@@ -22,7 +22,7 @@ use tokio_util::task::AbortOnDropHandle;
 use super::held_memory::HeldMemory;
 use super::peer_calls::PeerCallQueues;
 use super::turns::TurnQueue;
-use crate::limits;
+use crate::{Limit, limits};
 
 /// The first place in a queue of paused tasks.
 type FirstInLine<'a> = tokio::sync::MutexGuard<'a, ()>;
@@ -274,6 +274,8 @@ impl FairShares {
         if self.debt(share).is_zero() {
             return [None, None];
         }
+        let limit = if share.crowd.is_some() { Limit::StrangerTime } else { Limit::AccountTime };
+        limit.count_wait();
         let own = Some(self.wait_in_line(share, latest).await);
         match share.crowd.as_ref().filter(|it| !it.debt_at(self.now()).is_zero()) {
             Some(crowd) => [Some(self.wait_in_line(crowd, latest).await), own],

@@ -10,7 +10,7 @@ use skep_placement::ids::GroupId;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::{METER, Meter};
-use crate::limits;
+use crate::{Limit, limits};
 
 /// A kind of call. Each has its own queue, so an unavailable group delays nothing else.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -32,7 +32,7 @@ impl PeerCall {
     /// The caller must set a timeout.
     pub async fn turn(self) -> Option<OwnedSemaphorePermit> {
         let queue = METER.try_with(|Meter(meter)| Some(meter.share.get()?.peer_calls.of(self)));
-        queue.ok()??.acquire_owned().await.ok()
+        Limit::PeerCalls.wait_for(queue.ok()??.acquire_owned()).await.ok()
     }
 }
 

@@ -21,7 +21,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::ledger::AccountShare;
 use super::{METER, Meter};
-use crate::limits;
+use crate::{Limit, limits};
 
 /// The number of recent polls that mostly determine the mean length.
 const MEAN_POLLS: u64 = 16;
@@ -110,6 +110,7 @@ pub(super) struct Turn {
 impl Turn {
     /// Queues in a task, because a stream whose client has stalled may never be polled again.
     fn queue(share: Arc<AccountShare>) -> Self {
+        Limit::AccountTurns.count_wait();
         let (begin, begun) = oneshot::channel();
         let holder = tokio::spawn(async move {
             let _permit = share.turns.turns.acquire().await;

@@ -7,6 +7,7 @@
 use std::sync::Arc;
 
 use prost::Message;
+use skep_admission::Limit;
 use skep_metadata::wire::meta::v1::{
     Command, OpenSession, Outcome, Proposal, SessionOpened, command, outcome,
 };
@@ -58,7 +59,10 @@ impl Context {
             Ok(_) => "done",
             Err(ProposeError::Unavailable { .. }) => "unavailable",
             Err(ProposeError::Unknown { .. }) => "unknown",
-            Err(ProposeError::TooBusy) => "busy",
+            Err(ProposeError::TooBusy) => {
+                Limit::Commands.count_refusal();
+                "busy"
+            }
             Err(_) => "other",
         };
         metrics::counter!(names::COMMANDS_TOTAL, "group" => label.clone(), "result" => kind)
@@ -109,6 +113,7 @@ impl Context {
             if !is_deferred || next >= last_attempt || !self.sleep_until(next).await {
                 return result;
             }
+            Limit::Commands.count_wait();
             pause += pause / 2;
         }
     }
