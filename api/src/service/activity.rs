@@ -47,6 +47,8 @@ pub(crate) struct WatchedEvents {
 
 impl Service {
     /// Reads messages or notices. The caller must decide afterwards what may be shown.
+    ///
+    /// Public: notices span workspaces, so rights are checked for each one that is shown.
     pub(crate) async fn query_people(
         &self,
         datasource: DatasourceId,

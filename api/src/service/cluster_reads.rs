@@ -13,6 +13,7 @@ use crate::limits;
 use crate::ports::{ByteStream, ReadRequest};
 
 impl Service {
+    /// Public: the search index reads everything. Its hits are checked for each caller.
     pub(crate) async fn query_as_cluster(
         &self,
         datasource: DatasourceId,
@@ -24,11 +25,13 @@ impl Service {
     }
 
     /// Returns the stamp of a datasource's last command. It can be ahead of every clock.
-    pub(crate) async fn last_stamp(&self, datasource: DatasourceId) -> Result<u64, Failure> {
+    pub(super) async fn last_stamp(&self, datasource: DatasourceId) -> Result<u64, Failure> {
         Ok(self.query_as_cluster(datasource, query::What::Totals(Default::default())).await?.stamp)
     }
 
     /// Streams a range, which must lie within the content and not be empty.
+    ///
+    /// Public: texts and thumbnails are made once, and shown only with the file's proof.
     pub(crate) async fn read_as_cluster(
         &self,
         datasource: DatasourceId,

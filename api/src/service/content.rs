@@ -368,6 +368,7 @@ fn names_missing(place: &Place, found: u64) -> u64 {
     names.saturating_sub(found)
 }
 
+/// Public: an open file holds the proof with which it was opened.
 impl OpenFile {
     /// Returns the version's size in bytes.
     pub(crate) fn size(&self) -> u64 {

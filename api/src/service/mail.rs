@@ -41,7 +41,7 @@ pub(crate) struct Mail {
 impl Service {
     /// Queues mails, skipping invalid addresses. They count against the hourly limit of `sender`.
     /// Returns false if mail is not set up.
-    pub(crate) async fn queue_mails(
+    pub(super) async fn queue_mails(
         &self,
         sender: Option<RecordId>,
         mails: Vec<Mail>,

@@ -6,6 +6,7 @@
 mod crate_edges;
 mod crate_names;
 mod file_shape;
+mod layers;
 mod licences;
 mod links;
 mod proofs;
@@ -94,12 +95,13 @@ pub(crate) fn run() -> Result<ExitCode, Fault> {
 
 fn check_texts(files: &[SourceFile]) -> Vec<Finding> {
     let mut findings = crate_edges::check(files);
+    findings.extend(proofs::check(files));
     for file in files {
         findings.extend(crate_names::check(file));
         findings.extend(file_shape::check(file));
         findings.extend(words::check(file));
         findings.extend(prose::check(file));
-        findings.extend(proofs::check(file));
+        findings.extend(layers::check(file));
     }
     findings
 }

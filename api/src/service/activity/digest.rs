@@ -19,6 +19,8 @@ use crate::service::people::attributes::NOTICE_MAILS;
 use crate::service::people::identity::record_id;
 
 /// Queues the mails that are due in the datasources which this node leads.
+///
+/// Public: this is the cluster's own background work.
 pub(crate) async fn queue_due(app: &App) -> Result<(), Failure> {
     let service = app.service();
     if service.metadata().system_stale().mail_settings()?.is_none() {

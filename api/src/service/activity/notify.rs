@@ -23,7 +23,7 @@ use crate::service::{Service, id_bytes};
 
 impl Service {
     /// Notifies the users of `roles`, except the actor. A failure is only logged.
-    pub(crate) async fn notify(
+    pub(in crate::service) async fn notify(
         &self,
         actor: RecordId,
         kind: NoticeKind,

@@ -53,6 +53,8 @@ impl Service {
     ///
     /// # Cancel safety
     /// No change is lost if the future is dropped.
+    ///
+    /// Public: it returns only a counter, which no client sees.
     pub(crate) async fn signal(&self, datasource: DatasourceId, key: SignalKey, seen: u64) -> u64 {
         loop {
             let mut applied = self.metadata().watch_applied(datasource.into());

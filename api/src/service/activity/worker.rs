@@ -16,6 +16,8 @@ use crate::service::Service;
 use crate::service::people::identity::record_id;
 
 /// Runs until the future is dropped.
+///
+/// Public: this is the cluster's own background work.
 pub(crate) async fn run(service: &Service) {
     let worker = service.metadata().worker(WorkerName::Activity);
     let notify = async {

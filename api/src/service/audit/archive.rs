@@ -44,6 +44,8 @@ pub(crate) async fn choose_folder(caller: &Caller, path: String) -> Result<(), F
 }
 
 /// Writes the oldest day that is not archived yet. Returns false if there is nothing to do.
+///
+/// Public: this is the cluster's own background work.
 pub(crate) async fn write_next_day(app: &App, worker: &WorkerHandle) -> Result<bool, Failure> {
     let service = app.service();
     let today =

@@ -97,6 +97,7 @@ impl Service {
     }
 }
 
+/// Public: a reader holds the proof with which its search began.
 impl AuditReader {
     /// Returns up to `count` further lines. It stops early at the end, or once the groups have
     /// looked at `lines_read_max` lines since the search began.

@@ -80,6 +80,7 @@ impl Service {
     }
 }
 
+/// Public: a reader holds the proof with which its folder was opened.
 impl FolderReader {
     /// The place of the folder.
     #[must_use]

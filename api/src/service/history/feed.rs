@@ -232,6 +232,7 @@ impl Service {
     }
 }
 
+/// Public: a follower holds the proof with which it began.
 impl Follower {
     /// Makes this follower's queries take turns with those of the user's other followers, because
     /// one socket can have many followers. End such a follower with `stop`. Dropping it would let

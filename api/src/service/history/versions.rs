@@ -83,6 +83,8 @@ impl Service {
     /// Returns an entry's path from the datasource root and its ancestors' ids, or `None` if it is
     /// not linked into the tree. The result ignores all rights, so it must not reach a caller
     /// unchecked.
+    ///
+    /// Public: rights depend on an entry's ancestors, so this precedes their check.
     pub(crate) async fn locate(
         &self,
         datasource: skep_placement::ids::DatasourceId,

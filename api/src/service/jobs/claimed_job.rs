@@ -57,6 +57,7 @@ pub(crate) enum AbandonReason {
     LeaseEnded,
 }
 
+/// Public: these change only the job's own record, under its lease.
 impl ClaimedJob {
     pub(crate) fn new(
         service: Service,

@@ -80,6 +80,8 @@ impl Service {
     }
 
     /// Returns the number of downloads through a link.
+    ///
+    /// Public: the count decides whether a visitor is let in at all.
     pub(crate) async fn downloads_of(
         &self,
         link: &WorkspaceRecord,
@@ -89,6 +91,8 @@ impl Service {
     }
 
     /// Returns the count with this id, which is that of the link or of one of its recipients.
+    ///
+    /// Public: the count belongs to the link's record, which the caller has already got.
     pub(crate) async fn downloads_by(
         &self,
         link: &WorkspaceRecord,

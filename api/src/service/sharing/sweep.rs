@@ -23,6 +23,8 @@ use crate::service::{Service, command_of};
 
 /// Checks a page of shares at intervals while this node leads the system group. It runs until the
 /// future is dropped.
+///
+/// Public: this is the cluster's own background work.
 pub(crate) async fn run(service: &Service) {
     let mut after = RecordId::default();
     loop {

@@ -39,7 +39,7 @@ fn is_drop_box(place: &Place) -> bool {
 impl Service {
     /// Tells the owner of a link about an upload, and hides the number that may have been added to
     /// make the file's name unique.
-    pub(crate) async fn after_visitor_upload(&self, place: &Place, entry: &mut Entry) {
+    pub(in crate::service) async fn after_visitor_upload(&self, place: &Place, entry: &mut Entry) {
         place.name().unwrap_or_default().clone_into(&mut entry.name);
         if self.visitors().begins_batch(place.id()) {
             let owner = record_id(&place.workspace().owner);

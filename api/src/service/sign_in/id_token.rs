@@ -53,6 +53,8 @@ impl SigningKey {
 
 impl Service {
     /// Returns the signing key, and creates it on first use.
+    ///
+    /// Public: anybody may ask for the public half of the key.
     pub(crate) async fn signing_key(
         &self,
         context: &RequestContext,

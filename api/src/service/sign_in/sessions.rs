@@ -169,6 +169,8 @@ impl Service {
 
     /// Extends a sliding token, but only in the second half of its window, so that most uses cost
     /// no write.
+    ///
+    /// Public: it is part of authenticating the token, which precedes any proof.
     pub(crate) async fn extend_if_sliding(
         &self,
         who: &SignedIn,

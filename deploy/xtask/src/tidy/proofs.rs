@@ -1,31 +1,43 @@
 //! Checks that every use case (a public function of the service layer) takes an `Authorized<…>`
 //! parameter by value. That parameter proves that the caller's rights were checked.
 //!
+//! The front ends can also call the service's `pub(crate) async` functions. Those may instead
+//! borrow the proof, or a `Caller`, from which they get their own.
+//!
 //! A function in `api/src/service` that needs no proof must explain why in a doc line that starts
-//! with `Public:`.
+//! with `Public:`. For the methods of a type other than `Service`, the `impl` can have that line.
 
 use super::{Finding, SourceFile};
 use crate::source_text::{code_of, line_of};
 
-const PROOF: &str = "Authorized<";
+const PROOF: &str = "Authorized";
 const EXCEPTION: &str = "Public:";
 
-/// Checks one file.
-pub(crate) fn check(file: &SourceFile) -> Vec<Finding> {
-    let in_service = file.path == "api/src/service.rs" || file.path.starts_with("api/src/service/");
-    if !in_service || !file.is_rust() {
-        return Vec::new();
-    }
+/// Checks the service's files among these.
+pub(crate) fn check(files: &[SourceFile]) -> Vec<Finding> {
+    let service =
+        || files.iter().filter(|it| it.is_rust() && it.path.starts_with("api/src/service"));
+    let aliases = service().flat_map(|file| file.text.lines()).filter_map(alias_of_proof);
+    let proofs: Vec<&str> = aliases.chain([PROOF]).collect();
+    service().flat_map(|file| check_file(file, &proofs)).collect()
+}
+
+fn alias_of_proof(line: &str) -> Option<&str> {
+    let (alias, kind) = line.split_once("type ")?.1.split_once(" = ")?;
+    (type_name(kind) == PROOF).then(|| type_name(alias))
+}
+
+fn check_file(file: &SourceFile, proofs: &[&str]) -> Vec<Finding> {
     let code = code_of(&file.text);
     let mut findings = Vec::new();
-    for (byte, _) in
-        code.match_indices("pub ").filter(|(byte, _)| !code[..*byte].ends_with(is_word))
+    for (byte, _) in code.match_indices("pub").filter(|(byte, _)| !code[..*byte].ends_with(is_word))
     {
         let Some(function) = parse(&code[byte..]) else {
             continue;
         };
         let line = line_of(&code, byte);
-        if function.takes_proof() || is_excepted(&file.text, line) {
+        let mut documented = impl_line(&code[..byte]).into_iter().chain([line]);
+        if function.takes_proof(proofs) || documented.any(|line| is_excepted(&file.text, line)) {
             continue;
         }
         let what = format!(
@@ -45,16 +57,33 @@ fn is_word(letter: char) -> bool {
 struct Function {
     name: String,
     parameters: Vec<String>,
+    is_exported: bool,
 }
 
 impl Function {
-    fn takes_proof(&self) -> bool {
+    fn takes_proof(&self, proofs: &[&str]) -> bool {
         self.parameters.iter().filter_map(|parameter| split_type(parameter)).any(|kind| {
-            let path = kind.split('<').next().unwrap_or(kind);
-            let last = path.rsplit("::").next().unwrap_or(path).trim();
-            kind.contains(PROOF) && format!("{last}<") == PROOF
+            let name = type_name(kind);
+            if self.is_exported {
+                proofs.contains(&name) && !kind.starts_with('&')
+            } else {
+                proofs.contains(&name) || name == "Caller"
+            }
         })
     }
+}
+
+/// Returns a type's name without its reference, path and arguments.
+fn type_name(kind: &str) -> &str {
+    let path = kind.split('<').next().unwrap_or(kind).trim();
+    path.rsplit(|letter| !is_word(letter)).next().unwrap_or(path)
+}
+
+/// Returns the line of the `impl` that is open at the end of `code`, unless it is for `Service`.
+fn impl_line(code: &str) -> Option<usize> {
+    let start = code.rfind("\nimpl")? + 1;
+    let block = &code[start..];
+    (!block.contains("\n}") && !block.starts_with("impl Service ")).then(|| line_of(code, start))
 }
 
 /// Returns the type in `pattern: Type`, assuming that the pattern contains no single colon.
@@ -66,9 +95,12 @@ fn split_type(parameter: &str) -> Option<&str> {
     Some(parameter[colon + 1..].trim())
 }
 
-/// Parses `pub [const] [async] [unsafe] fn name<…>(…)`. Returns `None` for other public items.
+/// Parses `pub [const] [async] [unsafe] fn name<…>(…)` or `pub(crate) async fn …`. Returns `None`
+/// for other items.
 fn parse(code: &str) -> Option<Function> {
-    let mut rest = code.strip_prefix("pub ")?.trim_start();
+    let is_exported = code.starts_with("pub ");
+    let mut rest =
+        code.strip_prefix(if is_exported { "pub " } else { "pub(crate) async " })?.trim_start();
     for qualifier in ["const ", "async ", "unsafe "] {
         rest = rest.strip_prefix(qualifier).unwrap_or(rest).trim_start();
     }
@@ -79,7 +111,7 @@ fn parse(code: &str) -> Option<Function> {
         rest = rest[closing(rest)? + 1..].trim_start();
     }
     let inside = rest.get(1..closing(rest)?)?;
-    Some(Function { name: name.to_owned(), parameters: split_parameters(inside) })
+    Some(Function { name: name.to_owned(), parameters: split_parameters(inside), is_exported })
 }
 
 /// Returns the offset of the bracket that matches the first character, ignoring the `>` of arrows.
@@ -144,7 +176,7 @@ mod tests {
     use super::*;
 
     fn findings(text: &str) -> Vec<usize> {
-        check(&file("api/src/service/tree.rs", text)).iter().map(|finding| finding.line).collect()
+        check(&[file("api/src/service/tree.rs", text)]).iter().map(|finding| finding.line).collect()
     }
 
     #[test]
@@ -194,7 +226,26 @@ mod tests {
     }
 
     #[test]
+    fn functions_for_the_front_ends_need_a_proof_or_a_caller() {
+        let alias = "type OwnProof = Authorized<Read, Account>;";
+        let with = |kind| findings(&format!("{alias}\npub(crate) async fn f(it: {kind}) {{}}"));
+        for good in ["&Authorized<A, B>", "&'a mut Caller", "OwnProof"] {
+            assert!(with(good).is_empty(), "{good}");
+        }
+        for bad in ["&App", "OtherProof", "Option<&Caller>"] {
+            assert_eq!(with(bad), [2], "{bad}");
+        }
+    }
+
+    #[test]
+    fn the_reason_of_an_impl_covers_only_its_methods() {
+        let (reason, function) = ("/// Public: it holds one.", "pub(crate) async fn f() {}");
+        let of = |name| findings(&format!("{reason}\nimpl {name} {{\n {function}\n}}\n{function}"));
+        assert_eq!((of("Reader"), of("Service")), (vec![5], vec![3, 5]));
+    }
+
+    #[test]
     fn other_folders_are_not_checked() {
-        assert_eq!(check(&file("api/src/rest/tree.rs", "pub fn stat(&self) {}")), []);
+        assert_eq!(check(&[file("api/src/rest/tree.rs", "pub fn stat(&self) {}")]), []);
     }
 }

@@ -58,6 +58,7 @@ pub(crate) struct EntryFinder {
     roots: Vec<VisibleRoot>,
 }
 
+/// Public: a finder holds its caller, and finds only what they may see.
 impl EntryFinder {
     pub(crate) fn new(caller: &Caller) -> Result<Self, Failure> {
         let caller = caller.charged();
