@@ -35,10 +35,8 @@ const SCREENS: [&str; 11] = [
 ];
 const INDEX: &str = "index.html";
 
-#[derive(rust_embed::Embed)]
-#[folder = "ui/dist"]
-#[allow_missing = true]
-struct BuiltPage;
+// The build script declares `BuiltPage`, because it chooses the folder to embed.
+include!(concat!(env!("OUT_DIR"), "/built_page.rs"));
 
 pub(crate) fn routes() -> Router<App> {
     let assets =

@@ -45,6 +45,8 @@ pub(crate) fn cargo() -> Result<Command, Fault> {
             command.env_remove(name);
         }
     }
+    // The tasks that need the web page build it themselves, and the others must work without Node.
+    command.env("SKEP_SKIP_PAGE_BUILD", "1");
     rocksdb::configure_cargo(&mut command);
     Ok(command)
 }
