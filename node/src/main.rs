@@ -1,5 +1,8 @@
 //! The `skep` command.
 
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod processor_check;
+
 use std::process::ExitCode;
 
 #[global_allocator]

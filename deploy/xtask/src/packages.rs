@@ -32,7 +32,12 @@ pub(crate) const TO_BUILD: [DebianPackage; 2] = [
 ];
 
 /// Optional packages, without which some tests are skipped.
-pub(crate) const TO_TEST: [DebianPackage; 9] = [
+pub(crate) const TO_TEST: [DebianPackage; 10] = [
+    DebianPackage {
+        name: "qemu-user",
+        why: "emulates a processor without AVX2",
+        present: || on_path("qemu-x86_64").is_some(),
+    },
     DebianPackage {
         name: "curl",
         why: "fetches join tokens in the container's entrypoint",
