@@ -4,6 +4,7 @@ mod action;
 mod amount;
 mod backup;
 mod client;
+mod completions;
 mod config_file;
 mod convert;
 mod datasource;
@@ -14,6 +15,7 @@ mod errors;
 mod init;
 mod join;
 mod key;
+mod man;
 mod node;
 mod node_change;
 mod output;
@@ -34,7 +36,7 @@ mod workspace;
 
 use std::process::ExitCode;
 
-use clap::{Args, Parser, Subcommand};
+use clap::{Args, CommandFactory, Parser, Subcommand};
 use std::path::PathBuf;
 
 use crate::config::{Config, Overrides};
@@ -103,6 +105,8 @@ enum Command {
     Key(key::KeyArguments),
     Config(config_file::ConfigArguments),
     Dev(dev::DevArguments),
+    Completions(completions::CompletionsArguments),
+    Man(man::ManArguments),
     Version(version::VersionArguments),
     Convert(convert::ConvertArguments),
 }
@@ -128,6 +132,11 @@ impl ConfigSource {
     fn load(&self) -> Result<Config, CliError> {
         Ok(Config::load(&self.config, &Overrides::from_process(self.set.clone()))?)
     }
+}
+
+/// Returns the definition of all commands, from which their documentation is generated.
+pub fn command() -> clap::Command {
+    Cli::command()
 }
 
 /// Parses the process's arguments and runs the command.
@@ -181,6 +190,8 @@ fn dispatch(command: Command) -> Result<(), CliError> {
         Command::Key(arguments) => key::run(&arguments),
         Command::Config(arguments) => config_file::run(&arguments),
         Command::Dev(arguments) => dev::run(&arguments),
+        Command::Completions(arguments) => completions::run(&arguments),
+        Command::Man(arguments) => man::run(&arguments),
         Command::Version(arguments) => version::run(&arguments),
         Command::Convert(arguments) => convert::run(&arguments),
     }
@@ -196,8 +207,6 @@ fn block_on<T>(work: impl Future<Output = Result<T, CliError>>) -> Result<T, Cli
 
 #[cfg(test)]
 mod tests {
-    use clap::CommandFactory;
-
     use super::*;
 
     #[test]

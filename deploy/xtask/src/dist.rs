@@ -1,4 +1,7 @@
-//! `cargo xtask dist`: builds a Debian package with the binary, its service and its documentation.
+//! `cargo xtask dist`: builds a Debian package and a tarball with the binary, its service, its
+//! shell completions and its documentation.
+//!
+//! The binary writes its own man pages and completions, so it must be able to run on this machine.
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
@@ -25,13 +28,22 @@ const FILES: [(&str, &str, u32); 9] = [
     ("LICENSE", "usr/share/doc/skep/copyright", 0o644),
 ];
 
+/// Each shell and the path of its completions in the package.
+const COMPLETIONS: [(&str, &str); 3] = [
+    ("bash", "usr/share/bash-completion/completions/skep"),
+    ("fish", "usr/share/fish/vendor_completions.d/skep.fish"),
+    ("zsh", "usr/share/zsh/vendor-completions/_skep"),
+];
+/// The root of the package's files in the staging folder.
+const TREE: &str = "debian/skep";
+
 /// Options of `cargo xtask dist`.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct DistOptions {
     /// Package this binary instead of building one
     #[arg(long, value_name = "FILE")]
     binary: Option<PathBuf>,
-    /// Folder for the package [default: dist in the target folder]
+    /// Folder for the package and the tarball [default: dist in the target folder]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
 }
@@ -51,32 +63,47 @@ pub(crate) fn run(options: &DistOptions) -> Result<ExitCode, Fault> {
         Some(folder) => folder.clone(),
         None => target::target_dir()?.join("dist"),
     };
-    output::good(&format!("wrote {}", package(&binary, &folder)?.display()));
+    for file in package(&binary, &folder)? {
+        output::good(&format!("wrote {}", file.display()));
+    }
     Ok(ExitCode::SUCCESS)
 }
 
-/// Builds the package in `folder` and returns its path.
-fn package(binary: &Path, folder: &Path) -> Result<PathBuf, Fault> {
+/// Builds the package and the tarball in `folder` and returns their paths.
+fn package(binary: &Path, folder: &Path) -> Result<[PathBuf; 2], Fault> {
+    let folder = std::path::absolute(folder).map_err(|cause| Fault::at("use", folder, cause))?;
     let staging = folder.join(format!("staging-{}", std::process::id()));
-    let built = assemble(binary, &staging);
+    let built = collect(binary, &staging.join(TREE))
+        .and_then(|()| Ok([debian_package(&staging)?, tarball(&staging)?]));
     let removed = fs::remove_dir_all(&staging);
-    let name = built?;
+    let names = built?;
     removed.map_err(|cause| Fault::at("remove", &staging, cause))?;
-    Ok(folder.join(name))
+    Ok(names.map(|name| folder.join(name)))
 }
 
-/// Collects the files in `staging`, writes the package beside it, and returns the package's name.
-fn assemble(binary: &Path, staging: &Path) -> Result<String, Fault> {
-    let (root, tree) = (target::workspace_root(), staging.join("debian/skep"));
-    install(binary, &tree.join("usr/bin/skep"), 0o755)?;
+/// Collects the files of the package in `tree`.
+fn collect(binary: &Path, tree: &Path) -> Result<(), Fault> {
+    let (root, skep) = (target::workspace_root(), tree.join("usr/bin/skep"));
+    install(binary, &skep, 0o755)?;
     for (source, path, mode) in FILES {
         install(&root.join(source), &tree.join(path), mode)?;
     }
-    let write = |path: &Path, text: &str| {
-        fs::write(path, text).map_err(|cause| Fault::at("write", path, cause))
-    };
     // Symbols stay, so that a panic still has a readable backtrace.
-    tool(&tree, "strip", &["--strip-debug", "usr/bin/skep"])?;
+    tool(tree, "strip", &["--strip-debug", "usr/bin/skep"])?;
+    let skep = |arguments: &[&str]| tool(tree, &skep.to_string_lossy(), arguments);
+    if !skep(&["version"])?.contains("build: release\nweb: included") {
+        output::warning(&format!("{} does not contain the web page", binary.display()));
+    }
+    for (shell, path) in COMPLETIONS {
+        write(&tree.join(path), &(skep(&["completions", shell])? + "\n"))?;
+    }
+    skep(&["man", "usr/share/man/man1"])?;
+    tool(tree, "gzip", &["-9", "--no-name", "--recursive", "usr/share/man"]).map(drop)
+}
+
+/// Writes the package beside `staging`, and returns its name.
+fn debian_package(staging: &Path) -> Result<String, Fault> {
+    let tree = staging.join(TREE);
     // dpkg-shlibdeps works only in a folder that looks like a source package.
     write(&staging.join("debian/control"), "Source: skep\n\nPackage: skep\nArchitecture: any\n")?;
     let libraries = tool(staging, "dpkg-shlibdeps", &["-O", "debian/skep/usr/bin/skep"])?;
@@ -90,12 +117,27 @@ fn assemble(binary: &Path, staging: &Path) -> Result<String, Fault> {
     tool(&tree, "chmod", &["-R", "u=rwX,go=rX", "."])?;
     let name = format!("skep_{VERSION}_{architecture}.deb");
     let path = format!("../{name}");
-    tool(
-        staging,
-        "dpkg-deb",
-        &["--root-owner-group", "-Zgzip", "-z6", "-b", "debian/skep", &path],
-    )?;
+    tool(staging, "dpkg-deb", &["--root-owner-group", "-Zgzip", "-z6", "-b", TREE, &path])?;
     Ok(name)
+}
+
+/// Adapts the package's `usr` to `/usr/local`, archives it beside `staging`, and returns the name.
+fn tarball(staging: &Path) -> Result<String, Fault> {
+    let top = format!("skep-{VERSION}-linux-{}", std::env::consts::ARCH);
+    let (tree, name) = (staging.join(&top), format!("{top}.tar.gz"));
+    tool(staging, "mv", &[&format!("{TREE}/usr"), &top])?;
+    tool(&tree, "mv", &["share/zsh/vendor-completions", "share/zsh/site-functions"])?;
+    let service = include_str!("../../systemd/skep.service").replace("/usr/", "/usr/local/");
+    write(&tree.join("lib/systemd/system/skep.service"), &service)?;
+    let path = format!("../{name}");
+    tool(staging, "tar", &["--owner=0", "--group=0", "--sort=name", "-czf", &path, &top])?;
+    Ok(name)
+}
+
+fn write(path: &Path, text: &str) -> Result<(), Fault> {
+    fs::create_dir_all(path.parent().expect("every file of the package is in a folder"))
+        .and_then(|()| fs::write(path, text))
+        .map_err(|cause| Fault::at("write", path, cause))
 }
 
 fn install(source: &Path, path: &Path, mode: u32) -> Result<(), Fault> {
@@ -121,22 +163,46 @@ fn tool(folder: &Path, program: &str, arguments: &[&str]) -> Result<String, Faul
 mod tests {
     use super::*;
 
+    /// A small program that stands in for `skep`. It prints its last argument.
+    const STAND_IN: &str = r#"fn main() {
+        let last = std::env::args().last().unwrap();
+        println!("{last}");
+        if std::env::args().any(|word| word == "man") {
+            std::fs::create_dir_all(&last).unwrap();
+            std::fs::write(last + "/skep.1", "page").unwrap();
+        }
+    }"#;
+
     #[test]
     fn the_package_has_its_files_and_names_its_libraries() {
         if packages::on_path("dpkg-shlibdeps").is_none() {
             return eprintln!("SKIPPED: the Debian package: dpkg-dev is not installed");
         }
         let folder = tempfile::tempdir().unwrap();
-        let built = package(Path::new("/bin/true"), folder.path()).unwrap();
+        let at = |path: &str| folder.path().join(path);
+        fs::write(at("skep.rs"), STAND_IN).unwrap();
+        tool(folder.path(), "rustc", &["skep.rs"]).unwrap();
+        let [built, archive] = package(&at("skep"), &at("dist")).unwrap();
         let show =
             |what| tool(folder.path(), "dpkg-deb", &[what, built.to_str().unwrap()]).unwrap();
         let (fields, contents) = (show("--field"), show("--contents"));
         assert!(fields.contains("libc6 (>= "), "{fields}");
-        for (mode, path) in [("-rwxr-xr-x root", "/usr/bin/skep"), ("-rw-r--r-- root", ".service")]
-        {
+        for (mode, path) in [
+            ("-rwxr-xr-x root", "/usr/bin/skep"),
+            ("-rw-r--r-- root", ".service"),
+            ("-rw-r--r-- root", "/usr/share/man/man1/skep.1.gz"),
+            ("-rw-r--r-- root", "/completions/skep"),
+        ] {
             let is_it = |line: &str| line.starts_with(mode) && line.ends_with(path);
             assert!(contents.lines().any(is_it), "{contents}");
         }
-        assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1, "only the package is left");
+        assert_eq!(fs::read_dir(at("dist")).unwrap().count(), 2, "the staging folder is gone");
+
+        tool(folder.path(), "tar", &["--strip-components=1", "-xf", archive.to_str().unwrap()])
+            .unwrap();
+        let read = |path| fs::read_to_string(at(path)).unwrap();
+        assert!(at("bin/skep").is_file() && at("share/man/man1/skep.1.gz").is_file());
+        assert_eq!(read("share/zsh/site-functions/_skep"), "zsh\n");
+        assert!(read("lib/systemd/system/skep.service").contains("=/usr/local/bin/skep node"));
     }
 }
