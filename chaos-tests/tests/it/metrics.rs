@@ -1,4 +1,5 @@
-//! Every metric family that a node exports after serving requests has a help text.
+//! Every metric family that a node exports after serving requests has a help text, and
+//! matches the reference.
 
 use std::collections::BTreeSet;
 
@@ -9,6 +10,23 @@ use skep_chaos_tests::content::random_bytes;
 /// Returns the word that follows `beginning` on each line that starts with it.
 fn named<'a>(text: &'a str, beginning: &str) -> BTreeSet<&'a str> {
     text.lines().filter_map(|line| line.strip_prefix(beginning)?.split(' ').next()).collect()
+}
+
+/// Asserts that the reference gives the type and the labels of every sample.
+fn assert_documented(text: &str) {
+    let page = std::fs::read_to_string("../docs/reference/metrics.md").unwrap();
+    for family in text.split("# TYPE ").skip(1) {
+        let (name, kind) = family.lines().next().unwrap().split_once(' ').unwrap();
+        let row = page.lines().find(|row| row.starts_with(&format!("| `{name}` | {kind} |")));
+        let row = row.unwrap_or_else(|| panic!("the reference has no {kind} {name}"));
+        let documented: BTreeSet<_> =
+            row.split('|').nth(4).unwrap().split('`').skip(1).step_by(2).collect();
+        for sample in family.lines().skip(1).filter(|line| line.starts_with(name)) {
+            let labels = sample.split(['{', ',']).filter_map(|pair| Some(pair.split_once('=')?.0));
+            let labels = labels.filter(|label| !["le", "quantile"].contains(label));
+            assert_eq!(labels.collect::<BTreeSet<_>>(), documented, "{sample}");
+        }
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -23,6 +41,7 @@ async fn every_family_has_a_help_text() {
     }
     for client in cluster.clients() {
         let text = client.metrics().await.unwrap();
+        assert_documented(&text);
         let (families, helped) = (named(&text, "# TYPE "), named(&text, "# HELP "));
         for family in [
             "skep_raft_commands_total",

@@ -3,6 +3,10 @@
 
 #![expect(clippy::unwrap_used, reason = "a test that fails shows the line and the value")]
 
+mod installing;
+mod page_build;
+mod reference;
+
 use std::process::{Command, Output};
 
 fn skep(arguments: &[&str]) -> Output {
