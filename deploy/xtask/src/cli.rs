@@ -32,7 +32,7 @@ pub(crate) enum Command {
     Tidy,
     /// Switch on deliberate bugs one at a time, and check that a test catches each
     Mutants(crate::mutants::MutantsOptions),
-    /// Build a Debian package
+    /// Build a Debian package and a tarball
     Dist(crate::dist::DistOptions),
     /// Benchmark clusters against this machine's limits and write bench/RESULTS.md
     Bench(Box<BenchOptions>),
@@ -59,9 +59,12 @@ pub(crate) struct DemoOptions {
     /// API port of the first node; the others take the next ones
     #[arg(long, value_name = "P", default_value_t = 7000)]
     pub(crate) port: u16,
-    /// Load only a few hundred small files
+    /// Load only a few hundred small files (the default)
     #[arg(long)]
     pub(crate) small: bool,
+    /// Load gigabytes: up to 20,000 source files, 6,000 random files and one of 1 GiB
+    #[arg(long, conflicts_with_all = ["small", "verify", "stop"])]
+    pub(crate) large: bool,
     /// Read all loaded files through this node, verify their checksums, and exit
     #[arg(long, value_name = "NODE_URL")]
     #[arg(conflicts_with_all = ["load", "fresh", "detach", "stop", "small"])]

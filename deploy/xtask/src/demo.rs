@@ -138,6 +138,7 @@ fn fill_and_show(
     loads: &plan::Loads,
     interrupt: &Interrupt,
 ) -> Result<(), Fault> {
+    guide::show_address(cluster.file());
     output::heading("Loading files");
     load::run(folder, cluster.file(), loads, interrupt)?;
     output::heading("Adding people, a cell and a link");

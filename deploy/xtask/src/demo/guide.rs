@@ -8,6 +8,12 @@ use crate::output;
 use std::fs;
 use std::path::Path;
 
+/// Prints enough to sign in while the files are still loading.
+pub(crate) fn show_address(DemoClusterFile { nodes, admin, .. }: &DemoClusterFile) {
+    let address = &nodes[0].api;
+    output::good(&format!("open {address} and sign in as {} with {}", admin.login, admin.password));
+}
+
 /// Prints the guide.
 pub(crate) fn show(
     folder: &DemoFolder,

@@ -196,6 +196,7 @@ mod tests {
         std::fs::create_dir(outer.path().join("empty")).expect("the folder is writable");
         let folder = DemoFolder::at(outer.path().join("none"));
         let options = crate::cli::DemoOptions {
+            large: false,
             load: Some(outer.path().to_path_buf()),
             detach: false,
             fresh: false,

@@ -76,9 +76,9 @@ pub(crate) fn decide(options: &DemoOptions, folder: &DemoFolder) -> Result<Loads
     if let Some(load) = tree_load(options, folder, &known)? {
         todo.push(load);
     }
-    if let Some(record) = wanted(&known, "random", options.small) {
+    if let Some(record) = wanted(&known, "random", !options.large) {
         let (count, large) =
-            if options.small { (RANDOM_FILES_SMALL, 0) } else { (RANDOM_FILES, LARGE_BYTES) };
+            if options.large { (RANDOM_FILES, LARGE_BYTES) } else { (RANDOM_FILES_SMALL, 0) };
         let items = random_items(&record.folder, count, large);
         let title = format!(
             "{count} files of random bytes in each size class{}",
@@ -86,7 +86,7 @@ pub(crate) fn decide(options: &DemoOptions, folder: &DemoFolder) -> Result<Loads
         );
         todo.push(Load { folders: folders_of(&items), record, title, items });
     }
-    Ok(Loads { todo, known, small: options.small })
+    Ok(Loads { todo, known, small: options.small || !(options.large || options.load.is_some()) })
 }
 
 /// Saves the state of the loads.
@@ -136,10 +136,10 @@ fn tree_load(
     if known.iter().any(|record| record.done && record.name.starts_with("tree ")) {
         return Ok(None);
     }
-    let Some(record) = wanted(known, "sources", options.small) else {
+    let Some(record) = wanted(known, "sources", !options.large) else {
         return Ok(None);
     };
-    let bounds = if options.small { SOURCES_SMALL } else { SOURCES };
+    let bounds = if options.large { SOURCES } else { SOURCES_SMALL };
     match best_sources(&record.folder, folder, bounds) {
         Some((root, tree)) => Ok(Some(load_of(record, &root, tree))),
         None => {
@@ -248,6 +248,21 @@ mod tests {
         assert_eq!(loads.todo.len(), 1);
         assert_eq!(loads.todo[0].items[0].path, "demo/trees/photos-2/one.jpg");
         assert!(decide(&options(&[]), &folder).expect("nothing to walk").todo.is_empty());
+    }
+
+    #[test]
+    fn gigabytes_are_loaded_only_on_request() {
+        let outer = tempfile::tempdir().unwrap();
+        let folder = DemoFolder::at(outer.path().join("demo"));
+        folder.create().unwrap();
+        write_records(&folder, &[done("sources", "demo/sources")]).unwrap();
+        let loaded = |words: &[&str]| -> u64 {
+            let loads = decide(&options(words), &folder).unwrap();
+            loads.todo.iter().flat_map(|load| &load.items).map(|item| item.length).sum()
+        };
+        assert!(loaded(&[]) < 100 << 20);
+        assert_eq!(loaded(&["--small"]), loaded(&[]));
+        assert!(loaded(&["--large"]) > LARGE_BYTES);
     }
 
     #[test]
