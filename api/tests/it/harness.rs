@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, LazyLock, Mutex};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use axum::Router;
@@ -50,6 +50,9 @@ mod port;
 pub(crate) use port::FakePort;
 
 pub(crate) const PASSWORD: &str = "correct horse";
+/// The hash of [`PASSWORD`], which is slow to compute.
+static PASSWORD_PHC: LazyLock<String> =
+    LazyLock::new(|| hash_password(&Secret::new(PASSWORD.to_owned()), [1; 16]).expect("a hash"));
 const CLUSTER: ClusterId = ClusterId([7; 16]);
 const INLINE: usize = 4_096;
 const CHUNK: usize = 64 * 1024;
@@ -526,7 +529,6 @@ fn metadata_options(data_dir: PathBuf, clock: &TestClock) -> MetadataOptions {
 
 fn init() -> InitCluster {
     let id = |byte: u8| Bytes::from(vec![byte; 16]);
-    let password_phc = hash_password(&Secret::new(PASSWORD.to_owned()), [1; 16]).expect("a hash");
     InitCluster {
         cluster: Some(ClusterRecord {
             cluster: Bytes::copy_from_slice(&CLUSTER.0),
@@ -549,7 +551,7 @@ fn init() -> InitCluster {
         admin: Some(UserRecord {
             id: id(1),
             login: "admin".to_owned(),
-            password_phc,
+            password_phc: PASSWORD_PHC.clone(),
             ..UserRecord::default()
         }),
         default_profile: Some(Profile { automatic: true, ..Profile::default() }),
