@@ -36,7 +36,7 @@ test('a new person gets and loses access to a new workspace through their group'
   expect(await read()).toBe(404);
 });
 
-test('access to one of two roots is not shown as access to both', async ({ page, admin }) => {
+test('access to one of two roots is not shown as access to both @long', async ({ page, admin }) => {
   const [ben, Slug] = [await admin.createUser('Ben'), unique('two-roots')];
   const RootNodes = { a: { Path: `pydiods1/${Slug}-a` }, b: { Path: `pydiods1/${Slug}-b` } };
   const made = await admin.call('PUT', `/a/workspace/${Slug}`, { Label: Slug, RootNodes });

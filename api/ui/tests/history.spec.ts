@@ -61,7 +61,7 @@ test('time travel shows a folder as it was, and restores from it', async ({ page
   expect(String(await admin.get(`${folder}/edited`))).toBe('then');
 });
 
-test('a restore into a later link asks first', async ({ page, admin }) => {
+test('a restore into a later link asks first @long', async ({ page, admin }) => {
   const folder = await folderWith(admin, { offer: 'draft' });
   await admin.put(`${folder}/offer`, 'clean');
   await admin.call('PUT', '/a/share/link', {

@@ -102,7 +102,10 @@ test('a cell does not get back a file that was taken out elsewhere @long', async
   });
 });
 
-test('a cell is saved in one step, and keeps out a removed member', async ({ page, admin }) => {
+test('a cell is saved in one step, and keeps out a removed member @long', async ({
+  page,
+  admin,
+}) => {
   const [ana, ben, cem] = await Promise.all(
     ['Ana', 'Ben', 'Cem'].map((name) => admin.createUser(name)),
   );

@@ -13,7 +13,7 @@ async function shareFolder(page: Page, owner: Client, command: RegExp) {
   await page.getByRole('menuitem', { name: command }).click();
 }
 
-test('a member on another node finds a new cell, chats in it, and is removed', async ({
+test('a member on another node finds a new cell, chats in it, and is removed @long', async ({
   page,
   newPage,
   admin,
@@ -45,7 +45,7 @@ test('a member on another node finds a new cell, chats in it, and is removed', a
   expect((await ben.send('GET', file)).status).toBe(404);
 });
 
-test('saving a link keeps what was changed elsewhere meanwhile', async ({ page, admin }) => {
+test('saving a link keeps what was changed elsewhere meanwhile @long', async ({ page, admin }) => {
   const ana = await admin.createUser('Ana');
   await shareFolder(page, ana, /^Public link/);
   const dialog = page.getByRole('dialog');
@@ -98,7 +98,7 @@ test('a public link needs its password, and stops when it is turned off', async 
   expect((await request.get(address)).status()).toBe(404);
 });
 
-test('an external contact is visible to a team only while its owner says so', async ({
+test('an external contact is visible to a team only while its owner says so @long', async ({
   page,
   admin,
 }) => {

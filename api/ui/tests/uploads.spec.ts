@@ -212,7 +212,7 @@ test('a list whose node dies while it loads comes from another @long', async ({
   await expect(page.locator('dialog, [role=alert]')).toHaveCount(0);
 });
 
-test('an upload does not recreate its folder after a move', async ({ page, admin }) => {
+test('an upload does not recreate its folder after a move @long', async ({ page, admin }) => {
   const folder = await folderWith(admin, { 'secret/old': 'text' });
   await signIn(page, admin, `/f/${folder}/secret`);
   const { held } = await uploadFirstPart(page, onDisk('big', randomBytes(TWO_PARTS)));

@@ -13,7 +13,7 @@ test('a crafted link cannot make the page call another route', async ({ page, ad
   expect(strays).toEqual([]);
 });
 
-test('a command spares an item that has taken the name of the chosen one', async ({
+test('a command spares an item that has taken the name of the chosen one @long', async ({
   page,
   admin,
 }) => {
