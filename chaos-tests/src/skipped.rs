@@ -20,7 +20,7 @@ pub fn short_or_long<T>(short: T, long: T) -> T {
 pub fn is_short_run(test: &str) -> bool {
     let is_short = !is_long_run();
     if is_short {
-        skip(test, "it takes minutes: `cargo xtask test --long`");
+        skip(test, "it is slow: `cargo xtask test --long`");
     }
     is_short
 }

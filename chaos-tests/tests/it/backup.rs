@@ -11,6 +11,7 @@ use skep_chaos_tests::content::random_bytes;
 use skep_chaos_tests::manual_cluster::ManualCluster;
 use skep_chaos_tests::oracle::Oracle;
 use skep_chaos_tests::processes::{CommandOutput, skep_for};
+use skep_chaos_tests::skipped::is_short_run;
 use skep_chaos_tests::wait::wait_for;
 
 use crate::resumable::accepted;
@@ -221,6 +222,9 @@ fn restore(cluster: &ManualCluster) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_single_node_is_restored_without_its_log() {
+    if is_short_run("a_single_node_is_restored_without_its_log") {
+        return;
+    }
     let (mut cluster, mut oracle) = (ManualCluster::new(1).await, Oracle::default());
     add_node(&mut cluster).await;
     for (_, length) in FILES {

@@ -23,9 +23,7 @@ const LENGTHS: [usize; 12] = [
     (9 << 20) + 12_345,
 ];
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn every_node_reads_what_one_node_wrote() {
-    let cluster = Cluster::start(ClusterOptions::nodes(3)).await;
+pub(crate) async fn every_node_reads_what_one_node_wrote(cluster: &Cluster) {
     let clients = cluster.clients();
     for (index, length) in LENGTHS.iter().enumerate() {
         let path = format!("/common-files/length-{length}.bin");
@@ -44,10 +42,10 @@ async fn every_node_reads_what_one_node_wrote() {
             );
         }
     }
-    ranges_read_only_their_blocks(&cluster).await;
-    rest_sees_the_same(&cluster).await;
-    large_uploads_are_registered(&cluster).await;
-    deleted_things_are_in_the_bin(&cluster).await;
+    ranges_read_only_their_blocks(cluster).await;
+    rest_sees_the_same(cluster).await;
+    large_uploads_are_registered(cluster).await;
+    deleted_things_are_in_the_bin(cluster).await;
 }
 
 async fn ranges_read_only_their_blocks(cluster: &Cluster) {

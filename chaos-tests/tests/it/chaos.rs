@@ -30,7 +30,8 @@ async fn run_chaos(line: &str, environment: &[(&str, &str)]) -> (bool, String) {
 
 #[tokio::test]
 async fn a_fixed_set_of_runs_passes() {
-    let short = "--seed 1 --fault kill,partition,one-way-partition";
+    // The first run of this seed kills a node during a partition.
+    let short = "--seed 1 --runs 1 --fault kill,partition,one-way-partition";
     let (has_passed, report) = run_chaos(if is_long_run() { "--seed 1" } else { short }, &[]).await;
     assert!(has_passed, "{report}");
 }

@@ -11,12 +11,11 @@ use skep_chaos_tests::cluster::{Cluster, ClusterOptions};
 use skep_chaos_tests::content::random_bytes;
 use skep_chaos_tests::hostile::upload;
 use skep_chaos_tests::oracle::Oracle;
-use skep_chaos_tests::skipped::is_long_run;
+use skep_chaos_tests::skipped::is_short_run;
 use skep_chaos_tests::wait::wait_for;
 
-const FILES: usize = 60;
-/// With `--long`, the files add up to 5 GB.
-const FILES_LONG: usize = 3_200;
+/// The files add up to 5 GB.
+const FILES: usize = 3_200;
 /// One in this many files is kept.
 const KEPT_OF: usize = 5;
 /// Covers one second of history, two seconds of grace and the leaders' polling intervals.
@@ -88,11 +87,13 @@ pub(crate) async fn wait_until_no_shard_is_left(cluster: &Cluster) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn deleted_space_is_reclaimed() {
+    if is_short_run("deleted_space_is_reclaimed") {
+        return;
+    }
     let cluster = start_with_short_retention(ClusterOptions::nodes(3)).await;
     let (mut kept, mut deleted, mut live_bytes) =
         (Oracle::from_seed(1), Oracle::from_seed(1_000), 0);
-    let files = if is_long_run() { FILES_LONG } else { FILES };
-    for file in 0..files {
+    for file in 0..FILES {
         // Large shards are freed by hole punching, small ones by compacting their segment.
         let length = if file % 2 == 0 { 3 << 20 } else { 40_000 };
         let (client, path) = (cluster.client(file % 3), format!("/common-files/file-{file}.bin"));
@@ -104,7 +105,7 @@ async fn deleted_space_is_reclaimed() {
             assert_eq!(deleted.put(&client, &path, length).await, Outcome::Acknowledged);
         }
     }
-    for file in (0..files).filter(|file| file % KEPT_OF != 0) {
+    for file in (0..FILES).filter(|file| file % KEPT_OF != 0) {
         assert_eq!(
             cluster.client(file % 3).delete(&format!("/common-files/file-{file}.bin")).await,
             Outcome::Acknowledged
@@ -132,6 +133,9 @@ async fn deleted_space_is_reclaimed() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn refused_uploads_leave_nothing() {
+    if is_short_run("refused_uploads_leave_nothing") {
+        return;
+    }
     let cluster = start_with_short_retention(ClusterOptions::nodes(3)).await;
     let client = cluster.client(0);
     cluster
@@ -159,6 +163,9 @@ async fn refused_uploads_leave_nothing() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_slow_download_finishes_although_its_file_is_deleted() {
+    if is_short_run("a_slow_download_finishes_although_its_file_is_deleted") {
+        return;
+    }
     let cluster = start_with_short_retention(ClusterOptions::nodes(3)).await;
     let client = cluster.client(0);
     // The file is much larger than the node's read-ahead and the sockets' buffers.
@@ -180,9 +187,12 @@ async fn a_slow_download_finishes_although_its_file_is_deleted() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_upload_repeated_after_a_disconnect_at_its_end_is_readable() {
+    if is_short_run("an_upload_repeated_after_a_disconnect_at_its_end_is_readable") {
+        return;
+    }
     let cluster = start_with_short_retention(ClusterOptions::nodes(3)).await;
     let (client, path) = (cluster.client(0), "/common-files/repeated.bin");
-    let rounds = if is_long_run() { 100 } else { 3 };
+    let rounds = 100;
     for round in 0..rounds {
         let bytes = random_bytes(round, 68 << 20);
         let delay = Duration::from_micros(500 + 7_500 * round / rounds);

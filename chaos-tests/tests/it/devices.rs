@@ -6,6 +6,7 @@ use std::path::Path;
 use skep_chaos_tests::client::Outcome;
 use skep_chaos_tests::cluster::{Cluster, ClusterOptions};
 use skep_chaos_tests::oracle::Oracle;
+use skep_chaos_tests::skipped::is_short_run;
 
 /// The index of the node whose device fails.
 const NODE: usize = 1;
@@ -15,6 +16,9 @@ type DeviceFault = fn(folder: &Path, other: &Path);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn node_starts_without_a_device_that_cannot_be_opened() {
+    if is_short_run("node_starts_without_a_device_that_cannot_be_opened") {
+        return;
+    }
     let arguments = vec!["--devices-per-node".to_owned(), "2".to_owned()];
     let mut cluster =
         Cluster::start(ClusterOptions { arguments, ..ClusterOptions::nodes(3) }).await;

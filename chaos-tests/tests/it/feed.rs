@@ -11,6 +11,7 @@ use reqwest::{Method, StatusCode};
 use serde_json::Value;
 use skep_chaos_tests::client::{Client, Outcome};
 use skep_chaos_tests::cluster::{Cluster, ClusterOptions};
+use skep_chaos_tests::skipped::is_short_run;
 use skep_chaos_tests::wait::wait_for;
 
 /// The time limit for any step, including an election.
@@ -125,6 +126,9 @@ async fn wait_until_seen(seen: &Mutex<FeedObservations>, count: usize) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_feed_client_resumes_on_another_node() {
+    if is_short_run("a_feed_client_resumes_on_another_node") {
+        return;
+    }
     let mut cluster = Cluster::start(ClusterOptions::nodes(3)).await;
     assert_eq!(cluster.client(0).make_folder("/common-files/feed").await, Outcome::Acknowledged);
     let (status, begin) = ask(&cluster.client(0), "").await.unwrap();

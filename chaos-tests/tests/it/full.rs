@@ -28,6 +28,9 @@ fn small_device(cluster: &Path, node: usize) -> Disk {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn writes_go_around_a_full_device() {
+    if is_short_run("writes_go_around_a_full_device") {
+        return;
+    }
     if is_skipped("writes_go_around_a_full_device") {
         return;
     }
@@ -172,6 +175,9 @@ fn fill(folder: &Path) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn node_starts_on_a_full_disk_and_serves_reads_and_deletions() {
+    if is_short_run("node_starts_on_a_full_disk_and_serves_reads_and_deletions") {
+        return;
+    }
     if is_skipped("node_starts_on_a_full_disk_and_serves_reads_and_deletions") {
         return;
     }

@@ -11,6 +11,7 @@ use skep_chaos_tests::client::{Client, Outcome};
 use skep_chaos_tests::content::random_bytes;
 use skep_chaos_tests::manual_cluster::ManualCluster;
 use skep_chaos_tests::oracle::Oracle;
+use skep_chaos_tests::skipped::is_short_run;
 use skep_chaos_tests::wait::{INTERVAL, wait_for};
 
 /// How long the cluster may take to adapt to a new node.
@@ -68,6 +69,9 @@ async fn read_until_stopped(
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn files_stay_readable_while_nodes_join() {
+    if is_short_run("files_stay_readable_while_nodes_join") {
+        return;
+    }
     let mut cluster = ManualCluster::new(3).await;
     let first = cluster.configure(false);
     cluster.init(first).into_stdout().unwrap();

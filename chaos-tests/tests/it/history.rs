@@ -9,7 +9,7 @@ use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 use skep_chaos_tests::client::{Client, Outcome};
 use skep_chaos_tests::cluster::{Cluster, ClusterOptions};
-use skep_chaos_tests::skipped::short_or_long;
+use skep_chaos_tests::skipped::{is_short_run, short_or_long};
 use skep_chaos_tests::wait::wait_for;
 
 /// Files that one batch changes.
@@ -194,6 +194,9 @@ async fn a_restore_is_atomic_and_resumes_after_failover() {
 /// When the node that runs a copy or a cross-datasource move dies, another node resumes the job.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_job_resumes_after_its_node_dies() {
+    if is_short_run("a_job_resumes_after_its_node_dies") {
+        return;
+    }
     let mut cluster = Cluster::start(ClusterOptions::nodes(3)).await;
     let client = cluster.client(0);
     for folder in ["common-files/source", "common-files/copied", "common-files/moved"] {
@@ -321,9 +324,7 @@ async fn finished(client: &Client, job: &str) {
     .await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn racing_conditional_writes_are_decided_in_one_order() {
-    let cluster = Cluster::start(ClusterOptions::nodes(3)).await;
+pub(crate) async fn racing_conditional_writes_are_decided_in_one_order(cluster: &Cluster) {
     let path = "/dav/common-files/raced.txt";
     assert_eq!(
         cluster.client(0).put("/common-files/raced.txt", Bytes::from_static(b"first")).await,
@@ -389,6 +390,9 @@ async fn racing_conditional_writes_are_decided_in_one_order() {
 /// result.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_command_line_runs_a_large_restore_as_a_job() {
+    if is_short_run("the_command_line_runs_a_large_restore_as_a_job") {
+        return;
+    }
     let cluster = Cluster::start(ClusterOptions::nodes(1)).await;
     let client = cluster.client(0);
     let folder = "common-files/much";

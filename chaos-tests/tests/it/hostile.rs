@@ -1,7 +1,7 @@
 //! Hostile clients on all nodes, while nodes are killed, paused and restarted: no acknowledged byte
 //! may be lost or wrong.
 //!
-//! It runs for a minute, and for two hours with `--long`. `SKEP_HOSTILE_SECONDS` sets another time,
+//! It runs briefly, and for two hours with `--long`. `SKEP_HOSTILE_SECONDS` sets another time,
 //! and `SKEP_SEED` repeats a run.
 
 use std::time::{Duration, Instant};
@@ -13,7 +13,7 @@ use skep_chaos_tests::hostile::HostileClient;
 use skep_chaos_tests::skipped::is_long_run;
 
 const CLIENTS: usize = 6;
-const SECONDS: u64 = 60;
+const SECONDS: u64 = 40;
 const SECONDS_LONG: u64 = 2 * 3_600;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

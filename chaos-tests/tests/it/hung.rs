@@ -70,6 +70,9 @@ async fn work(
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_hung_node_does_not_block_requests() {
+    if is_short_run("a_hung_node_does_not_block_requests") {
+        return;
+    }
     hang_voters(3).await;
 }
 

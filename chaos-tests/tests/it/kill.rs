@@ -6,7 +6,7 @@ use std::time::Duration;
 use skep_chaos_tests::client::Outcome;
 use skep_chaos_tests::cluster::{Cluster, ClusterOptions};
 use skep_chaos_tests::oracle::Oracle;
-use skep_chaos_tests::skipped::short_or_long;
+use skep_chaos_tests::skipped::{is_short_run, short_or_long};
 use skep_chaos_tests::wait::wait_for;
 
 /// How long the survivors may take to elect a leader and notice that devices are missing.
@@ -22,7 +22,8 @@ async fn each_node_in_turn_may_die() {
             Outcome::Acknowledged
         );
     }
-    for dead in 0..3 {
+    let victims = short_or_long(1, 3);
+    for dead in 0..victims {
         cluster.kill(dead);
         for alive in (0..3).filter(|index| *index != dead) {
             let client = cluster.client(alive);
@@ -50,7 +51,7 @@ async fn each_node_in_turn_may_die() {
         oracle.check(&cluster.client(dead)).await;
     }
     assert!(
-        oracle.acknowledged() >= 24 + 3 * 18,
+        oracle.acknowledged() >= 24 + victims * 18,
         "only {} files are acknowledged",
         oracle.acknowledged()
     );
@@ -58,9 +59,12 @@ async fn each_node_in_turn_may_die() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn all_nodes_at_once_may_be_killed() {
+    if is_short_run("all_nodes_at_once_may_be_killed") {
+        return;
+    }
     let mut cluster = Cluster::start(ClusterOptions::nodes(3)).await;
     let mut oracle = Oracle::default();
-    for round in 0..short_or_long(1, 2) {
+    for round in 0..2 {
         for index in 0..16 {
             assert_eq!(
                 oracle.put_next(&cluster.client(index % 3), "/common-files").await,

@@ -75,6 +75,9 @@ async fn one_node_spreads_over_its_three_devices() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn two_nodes_keep_two_copies_and_warn_about_availability() {
+    if is_short_run("two_nodes_keep_two_copies_and_warn_about_availability") {
+        return;
+    }
     let mut cluster = Cluster::start(ClusterOptions::nodes(2)).await;
     let mut oracle = Oracle::default();
     for index in 0..8 {

@@ -179,10 +179,8 @@ fn paused_body() -> (Body, oneshot::Sender<()>) {
     (Body::wrap_stream(first.chain(second)), resume)
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_late_write_of_a_holder_that_was_paused_is_refused() {
-    let cluster = Cluster::start(ClusterOptions::nodes(3)).await;
-    let bobs = second_user(&cluster).await;
+pub(crate) async fn the_late_write_of_a_holder_that_was_paused_is_refused(cluster: &Cluster) {
+    let bobs = second_user(cluster).await;
     let holder = cluster.client(0);
     assert_eq!(
         holder.put("/common-files/plan.bin", Bytes::from_static(b"one")).await,

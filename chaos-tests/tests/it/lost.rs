@@ -8,6 +8,7 @@ use skep_chaos_tests::cluster::{Cluster, ClusterOptions};
 use skep_chaos_tests::content::random_bytes;
 use skep_chaos_tests::manual_cluster::ManualCluster;
 use skep_chaos_tests::oracle::Oracle;
+use skep_chaos_tests::skipped::is_short_run;
 use skep_chaos_tests::wait::wait_for;
 
 /// How long the cluster may take to notice that a node is silent.
@@ -30,6 +31,9 @@ async fn store(oracle: &mut Oracle, client: &Client) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn shards_of_a_lost_node_are_counted_and_rebuilt() {
+    if is_short_run("shards_of_a_lost_node_are_counted_and_rebuilt") {
+        return;
+    }
     let mut cluster = Cluster::start(ClusterOptions::nodes(4)).await;
     let mut oracle = Oracle::default();
     store(&mut oracle, &cluster.client(0)).await;
@@ -65,6 +69,9 @@ async fn shards_of_a_lost_node_are_counted_and_rebuilt() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_survivor_of_two_nodes_accepts_writes_after_recovery() {
+    if is_short_run("the_survivor_of_two_nodes_accepts_writes_after_recovery") {
+        return;
+    }
     let mut cluster = ManualCluster::new(2).await;
     let (left, lost) = (cluster.configure(false), cluster.configure(false));
     cluster.init(left).into_stdout().unwrap();

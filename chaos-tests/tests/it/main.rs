@@ -19,6 +19,7 @@ mod failpoints;
 mod feed;
 mod full;
 mod growth;
+mod healthy;
 mod history;
 mod hostile;
 mod hung;

@@ -102,6 +102,9 @@ fn assert_minimal(written: u64, minimum: u64) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_drain_and_its_reversal_move_the_minimum_at_the_allowed_rate() {
+    if is_short_run("a_drain_and_its_reversal_move_the_minimum_at_the_allowed_rate") {
+        return;
+    }
     let (cluster, oracle) = filled(4, "").await;
     let (before, start) = (settled(&cluster, 3 * FILES).await, shards_written(&cluster).await);
     run(&cluster, "worker pause move");
@@ -129,6 +132,9 @@ async fn a_drain_and_its_reversal_move_the_minimum_at_the_allowed_rate() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_silent_node_is_rebuilt_by_the_survivors_and_refilled_when_it_returns() {
+    if is_short_run("a_silent_node_is_rebuilt_by_the_survivors_and_refilled_when_it_returns") {
+        return;
+    }
     let (mut cluster, oracle) = filled(4, "--rebuild-after 3s").await;
     let before = counters(&cluster, 3, "skep_chunks_repaired_total").await;
     cluster.kill(3);

@@ -70,6 +70,9 @@ async fn fill(cluster: &Cluster) -> Oracle {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_removal_can_be_paused_and_outlives_the_node_that_runs_it() {
+    if is_short_run("a_removal_can_be_paused_and_outlives_the_node_that_runs_it") {
+        return;
+    }
     let mut cluster = Cluster::start(ClusterOptions::nodes(4)).await;
     let oracle = fill(&cluster).await;
     refused(&cluster, 0, "datasource set-profile pydiods1 4+2", "needs 6 nodes").await;

@@ -8,6 +8,7 @@ use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 use skep_chaos_tests::client::{Client, Outcome};
 use skep_chaos_tests::cluster::{Cluster, ClusterOptions};
+use skep_chaos_tests::skipped::is_short_run;
 use skep_chaos_tests::wait::wait_for;
 
 /// Small files, and the versions of each that one round adds.
@@ -145,6 +146,9 @@ async fn prune_and_kill(cluster: &mut Cluster, before: u64, after: u64) -> (usiz
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn pruning_resumes_when_its_leader_dies() {
+    if is_short_run("pruning_resumes_when_its_leader_dies") {
+        return;
+    }
     let mut options = ClusterOptions::nodes(3);
     options.environment.push(("SKEP_RAFT_PRUNE_SECONDS".to_owned(), "1".to_owned()));
     let mut cluster = Cluster::start(options).await;

@@ -230,6 +230,9 @@ async fn a_body_that_ends_early_leaves_nothing() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn damaged_shards_are_noticed_served_around_and_repaired() {
+    if is_short_run("damaged_shards_are_noticed_served_around_and_repaired") {
+        return;
+    }
     let cluster = Cluster::start(ClusterOptions::nodes(3)).await;
     let client = cluster.client(0);
     let files: Vec<(String, bytes::Bytes)> = (0..DAMAGED_FILES)

@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use skep_chaos_tests::client::Client;
 use skep_chaos_tests::cluster::{Cluster, ClusterOptions};
 use skep_chaos_tests::content::random_bytes;
+use skep_chaos_tests::skipped::is_short_run;
 use skep_chaos_tests::wait::wait_for;
 
 const PART: usize = 1 << 20;
@@ -45,6 +46,9 @@ async fn wait_for_placement(client: &Client, state: &str) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_commit_rewrites_the_parts_that_a_dead_node_held() {
+    if is_short_run("a_commit_rewrites_the_parts_that_a_dead_node_held") {
+        return;
+    }
     let mut cluster = Cluster::start(ClusterOptions::nodes(3)).await;
     let (client, bytes) = (cluster.client(0), random_bytes(1, 2 * PART));
     wait_for_placement(&client, "clean").await;

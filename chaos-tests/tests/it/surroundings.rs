@@ -8,7 +8,7 @@ use reqwest::{Method, StatusCode};
 use serde_json::json;
 use skep_chaos_tests::cluster::{Cluster, ClusterOptions};
 use skep_chaos_tests::processes::skep_binary;
-use skep_chaos_tests::skipped::skip;
+use skep_chaos_tests::skipped::{is_short_run, skip};
 use skep_chaos_tests::wait::wait_for;
 
 use crate::resumable::accepted;
@@ -17,6 +17,9 @@ const LIMIT: Duration = Duration::from_secs(60);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_token_expires_on_a_node_whose_clock_is_behind() {
+    if is_short_run("a_token_expires_on_a_node_whose_clock_is_behind") {
+        return;
+    }
     let library =
         format!("/usr/lib/{}-linux-gnu/faketime/libfaketimeMT.so.1", std::env::consts::ARCH);
     if !Path::new(&library).exists() {

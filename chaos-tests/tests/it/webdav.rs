@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use skep_chaos_tests::cluster::{Cluster, ClusterOptions, PASSWORD};
+use skep_chaos_tests::cluster::{Cluster, PASSWORD};
 use skep_chaos_tests::skipped::skip;
 use tokio::process::Command;
 use tokio::time::timeout;
@@ -11,13 +11,11 @@ use tokio::time::timeout;
 const LIMIT: Duration = Duration::from_secs(240);
 const SUITES: [&str; 5] = ["basic", "copymove", "props", "locks", "http"];
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn litmus_finds_no_fault() {
+pub(crate) async fn litmus_finds_no_fault(cluster: &Cluster) {
     if Command::new("litmus").arg("--version").output().await.is_err() {
         skip("webdav::litmus_finds_no_fault", "litmus is not installed");
         return;
     }
-    let cluster = Cluster::start(ClusterOptions::nodes(3)).await;
     let url = format!("{}/dav/common-files/", cluster.client(0).base());
     // litmus writes its request logs to the working directory.
     let folder = tempfile::tempdir().unwrap();

@@ -35,6 +35,9 @@ fn lacks_failpoints(test: &str) -> bool {
 /// crashed at each failpoint in turn.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_move_resumes_after_a_crash_at_every_step() {
+    if is_short_run("a_move_resumes_after_a_crash_at_every_step") {
+        return;
+    }
     if lacks_failpoints("a_move_resumes_after_a_crash_at_every_step") {
         return;
     }

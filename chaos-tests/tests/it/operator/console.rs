@@ -6,6 +6,7 @@ use reqwest::Method;
 use serde_json::{Value, json};
 use skep_chaos_tests::client::Client;
 use skep_chaos_tests::cluster::{Cluster, ClusterOptions};
+use skep_chaos_tests::skipped::is_short_run;
 use skep_chaos_tests::wait::wait_for;
 
 use super::{LIMIT, fill, refused, rows, run, until};
@@ -34,6 +35,9 @@ async fn check_placement(client: &Client, status: &Value, drained: &[Value]) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_status_follows_a_node_from_its_drain_until_it_is_forgotten() {
+    if is_short_run("the_status_follows_a_node_from_its_drain_until_it_is_forgotten") {
+        return;
+    }
     let mut cluster = Cluster::start(ClusterOptions::nodes(4)).await;
     fill(&cluster).await;
     let status = until(&cluster, 1, "all nodes", |now| rows(now, "setups").len() == 4).await;

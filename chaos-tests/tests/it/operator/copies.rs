@@ -7,6 +7,7 @@ use std::process::Command;
 use skep_chaos_tests::manual_cluster::ManualCluster;
 use skep_chaos_tests::oracle::Oracle;
 use skep_chaos_tests::processes::skep_binary;
+use skep_chaos_tests::skipped::is_short_run;
 
 use crate::backup::{settled, store};
 
@@ -39,6 +40,9 @@ fn assert_refused(cluster: &ManualCluster, index: usize) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_copy_of_a_running_node_is_refused_and_a_stopped_node_can_move() {
+    if is_short_run("a_copy_of_a_running_node_is_refused_and_a_stopped_node_can_move") {
+        return;
+    }
     let (mut cluster, mut oracle) = (ManualCluster::new(5).await, Oracle::default());
     for index in 0..3 {
         cluster.configure(false);
@@ -73,6 +77,9 @@ async fn a_copy_of_a_running_node_is_refused_and_a_stopped_node_can_move() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_that_is_put_back_to_when_it_was_alone_stops_and_stays_stopped() {
+    if is_short_run("a_node_that_is_put_back_to_when_it_was_alone_stops_and_stays_stopped") {
+        return;
+    }
     let (mut cluster, mut oracle) = (ManualCluster::new(3).await, Oracle::default());
     cluster.configure(false);
     cluster.init(0).into_stdout().unwrap();

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 use skep_chaos_tests::cluster::{Cluster, ClusterOptions};
-use skep_chaos_tests::skipped::skip;
+use skep_chaos_tests::skipped::{is_short_run, skip};
 
 use super::{fill, refused, rows, run, settled, until};
 
@@ -58,6 +58,9 @@ async fn an_empty_disk_is_refilled_unless_its_data_would_be_lost() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_added_disk_that_is_not_mounted_is_left_alone() {
+    if is_short_run("an_added_disk_that_is_not_mounted_is_left_alone") {
+        return;
+    }
     let number = |path: &Path| path.metadata().unwrap().dev();
     let disk = tempfile::tempdir_in("/dev/shm").ok();
     let Some(disk) = disk.filter(|disk| number(disk.path()) != number(&std::env::temp_dir()))

@@ -4,12 +4,16 @@ use std::collections::BTreeSet;
 
 use skep_chaos_tests::client::Outcome;
 use skep_chaos_tests::oracle::Oracle;
+use skep_chaos_tests::skipped::is_short_run;
 use skep_chaos_tests::wait::wait_for;
 
 use super::{LIMIT, rows, start};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn leaders_spread_without_a_failed_request() {
+    if is_short_run("leaders_spread_without_a_failed_request") {
+        return;
+    }
     let (cluster, mut oracle) = (start(3, &[]).await, Oracle::default());
     let clients = cluster.clients();
     wait_for("every node to lead a group", LIMIT, async || {

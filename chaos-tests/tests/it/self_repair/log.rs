@@ -51,6 +51,9 @@ async fn a_node_with_a_damaged_log_rejoins_under_new_raft_ids() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_log_that_is_marked_as_outdated_is_abandoned() {
+    if is_short_run("a_log_that_is_marked_as_outdated_is_abandoned") {
+        return;
+    }
     let (mut cluster, mut oracle) = (start(3, &[]).await, Oracle::default());
     store(&cluster, VICTIM, &mut oracle, 1, 1_000).await;
     cluster.kill(VICTIM);

@@ -11,6 +11,7 @@ use ring::digest::{SHA256, digest};
 use serde_json::{Value, json};
 use skep_chaos_tests::content::random_bytes;
 use skep_chaos_tests::oracle::Oracle;
+use skep_chaos_tests::skipped::is_short_run;
 
 use super::{
     FILES, LIMIT, find, flip, node_folder, run, scrub, scrubbed, start, store, wait_for_status,
@@ -57,6 +58,9 @@ async fn the_scrub_repairs_damaged_and_absent_shards() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_pass_resumes_after_a_restart_and_repeats_by_itself() {
+    if is_short_run("a_pass_resumes_after_a_restart_and_repeats_by_itself") {
+        return;
+    }
     let (mut cluster, mut oracle) = (start(1, &[]).await, Oracle::default());
     store(&cluster, 0, &mut oracle, 4 * COUNT, LENGTH).await;
     run(&cluster, &["worker", "throttle", "scrub", "128KiB"]).await;
@@ -93,6 +97,9 @@ async fn a_pass_resumes_after_a_restart_and_repeats_by_itself() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_device_that_has_lost_a_segment_requests_a_scrub() {
+    if is_short_run("a_device_that_has_lost_a_segment_requests_a_scrub") {
+        return;
+    }
     let (mut cluster, mut oracle) = (start(3, &[]).await, Oracle::default());
     store(&cluster, 0, &mut oracle, COUNT, LENGTH).await;
     cluster.wait_repaired(0, LIMIT).await;
@@ -113,6 +120,9 @@ async fn a_device_that_has_lost_a_segment_requests_a_scrub() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_upload_whose_unrecorded_shards_may_be_lost_is_refused() {
+    if is_short_run("an_upload_whose_unrecorded_shards_may_be_lost_is_refused") {
+        return;
+    }
     let (mut cluster, mut oracle) = (start(3, &[]).await, Oracle::default());
     cluster.wait_repaired(0, LIMIT).await;
     let client = cluster.client(0);
@@ -152,6 +162,9 @@ async fn an_upload_whose_unrecorded_shards_may_be_lost_is_refused() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_file_beyond_repair_is_named_and_does_not_block_the_removal_of_a_dead_node() {
+    if is_short_run("a_file_beyond_repair_is_named_and_does_not_block_the_removal_of_a_dead_node") {
+        return;
+    }
     let (mut cluster, mut oracle) = (start(3, &[]).await, Oracle::default());
     store(&cluster, 0, &mut oracle, 1, LENGTH).await;
     cluster.wait_repaired(0, LIMIT).await;

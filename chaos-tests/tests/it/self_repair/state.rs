@@ -70,6 +70,9 @@ async fn damaged_states_are_rebuilt_while_running_and_at_start() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_replica_that_differs_from_the_majority_is_rebuilt() {
+    if is_short_run("a_replica_that_differs_from_the_majority_is_rebuilt") {
+        return;
+    }
     if failpoints().is_empty() {
         return skip("a_replica_that_differs_from_the_majority_is_rebuilt", "no failpoints");
     }
@@ -89,6 +92,9 @@ async fn a_replica_that_differs_from_the_majority_is_rebuilt() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_last_copy_of_a_state_is_kept() {
+    if is_short_run("the_last_copy_of_a_state_is_kept") {
+        return;
+    }
     let (mut cluster, oracle) = filled(1).await;
     cluster.stop(0).await;
     damage(&cluster, 0, FILES, "MANIFEST");
