@@ -5,6 +5,7 @@ use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
+use skep_metadata::level::Level;
 use skep_metadata::store::ReadState;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
@@ -269,6 +270,12 @@ impl Metadata {
         let replica = self.context.replica(group).ok_or_else(absent)?;
         wait_until_fresh(&replica, deadline).await?;
         Ok(replica.state.snapshot())
+    }
+
+    /// Returns the cluster's level as this node knows it. The real level may already be higher.
+    #[must_use]
+    pub fn level(&self) -> Level {
+        self.context.directory().level
     }
 
     /// Returns the id of this node.

@@ -12,6 +12,8 @@ mod feed;
 mod hand_over;
 #[path = "consensus/harness.rs"]
 mod harness;
+#[path = "consensus/levels.rs"]
+mod levels;
 #[path = "consensus/recovery.rs"]
 mod recovery;
 #[path = "../metadata/tests/state_machine/replayed.rs"]

@@ -21,18 +21,17 @@ mod session;
 
 use self::entry_shares::EntryShares;
 use crate::keys::{AppliedIndexKey, FormatKey, StampKey};
+use crate::level::Level;
 use crate::state::transaction::Transaction;
 use crate::state::{ApplyPosition, GroupKind, read};
 use crate::store::{Changes, ReadState, StateError};
 use crate::system_view::SystemView;
-use crate::wire::meta::v1::{Batch, Command, Outcomes, Proposal, Rejection, outcome};
-
-/// The format version of the keys and records. A new version must come with a migration from this
-/// one.
-const FORMAT: u64 = 2;
+use crate::wire::meta::v1::{Batch, Command, Outcome, Outcomes, Proposal, Rejection, outcome};
 
 /// Applies the batch in one log entry. Each proposal gets its own stamp and succeeds or fails
 /// independently. Returns the changes to commit, and one outcome per proposal.
+///
+/// The batch must come from [`crate::level::decode_entry`], which refuses unknown levels.
 ///
 /// # Errors
 /// After an [`ApplyError`] the node must stop. Bad client input causes a rejection, never an error.
@@ -47,15 +46,8 @@ pub fn apply_batch(
         return Err(ApplyError::AlreadyApplied { index: position.index, applied });
     }
     let mut transaction = Transaction::begin(state, kind, position)?;
-    match read::get(state, &FormatKey {})? {
-        None => transaction.put(&FormatKey {}, &FORMAT),
-        Some(FORMAT) => {}
-        Some(other) => {
-            return Err(StateError::corrupt(format!(
-                "it has format {other}, but this release supports format {FORMAT}"
-            ))
-            .into());
-        }
+    if read::get(state, &FormatKey {})?.is_none() {
+        transaction.put(&FormatKey {}, &Level::ONE.state_format());
     }
     let mut outcomes = Vec::with_capacity(batch.proposals.len());
     let mut written_bytes = Vec::with_capacity(batch.proposals.len());
@@ -63,13 +55,31 @@ pub fn apply_batch(
     for proposal in &batch.proposals {
         transaction.advance(batch);
         let before = transaction.entry_bytes();
-        outcomes.push(session::apply(&mut transaction, &mut shares, proposal)?);
+        outcomes.push(apply_proposal(&mut transaction, &mut shares, proposal)?);
         written_bytes.push((transaction.entry_bytes() - before) as u64);
     }
     transaction.keep();
     transaction.put(&StampKey {}, &transaction.stamp());
     transaction.put(&AppliedIndexKey {}, &position.index);
     Ok((transaction.into_changes(), Outcomes { outcomes, written_bytes }))
+}
+
+/// Applies a proposal at no lower level than its proposer knew. A datasource thus follows the
+/// system group to a new level with its next command.
+fn apply_proposal(
+    transaction: &mut Transaction<'_>,
+    shares: &mut EntryShares,
+    proposal: &Proposal,
+) -> Result<Outcome, StateError> {
+    let Some(command) = &proposal.command else {
+        return session::apply(transaction, shares, proposal);
+    };
+    transaction.raise_level(Level::from_wire(command.level));
+    let outcome = session::apply(transaction, shares, proposal)?;
+    if matches!(outcome.what, Some(outcome::What::Done(_))) {
+        transaction.raise_level(command.resulting_level());
+    }
+    Ok(outcome)
 }
 
 /// Applies a command to a view of the system group and discards its changes. Returns its rejection,

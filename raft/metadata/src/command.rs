@@ -22,6 +22,7 @@ mod hand_over;
 mod history;
 mod job;
 mod join_token;
+mod level;
 mod link;
 mod lock;
 mod member;
@@ -209,6 +210,7 @@ fn cluster(transaction: &mut Transaction<'_>, command: &ClusterCommand) -> Resul
         What::DeclareNodeLost(command) => node::declare_lost(transaction, command),
         What::Operator(command) => operator::apply(transaction, command),
         What::PutSharingRules(command) => share::put_rules(transaction, command),
+        What::RaiseLevel(command) => level::check_raise(transaction, command),
     }
 }
 

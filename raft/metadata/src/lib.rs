@@ -24,6 +24,7 @@
 //! - [`store`]: the traits of an ordered key-value store, and an in-memory implementation.
 //! - [`keys`]: the stored keys, one file per kind.
 //! - [`state`]: transactions, and the rules that several commands share.
+//! - [`level`]: the versions of these rules, which let two releases share a cluster.
 //! - [`command`] and [`query`]: the writes and reads, one file per area.
 //! - [`apply`]: applies a log entry, with sessions and the audit log around each command.
 //! - [`lock_out`]: tries a command, to see whether it would lock its author out of the security
@@ -34,6 +35,7 @@ pub mod apply;
 pub mod command;
 pub mod invariants;
 pub mod keys;
+pub mod level;
 pub mod lock_out;
 pub mod query;
 pub mod state;

@@ -22,6 +22,7 @@ use crate::keys::{
     NamespaceKey, NodeKey, PgKey, PolicyKey, PoolKey, StampKey, StateKey, TokenByUserKey, TokenKey,
     TrailingName, UserByLoginKey, UserKey, WorkspaceKey,
 };
+use crate::level::Level;
 use crate::state::rights::cache::RightsCache;
 use crate::state::{namespace, policy, read};
 use crate::store::{Changes, Direction, Family, MemoryStore, ReadState, StateError, StateStore};
@@ -137,6 +138,11 @@ impl SystemView {
     /// decisions are tagged with this index.
     pub fn index(&self) -> Result<u64, StateError> {
         self.number(&self.decoded.index, &AppliedIndexKey {})
+    }
+
+    /// Returns the level of the cluster.
+    pub fn level(&self) -> Result<Level, StateError> {
+        Level::of(self.state())
     }
 
     /// Returns the last stamp assigned.

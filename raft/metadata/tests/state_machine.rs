@@ -32,6 +32,8 @@ mod group;
 mod identities;
 #[path = "state_machine/instances.rs"]
 mod instances;
+#[path = "state_machine/levels.rs"]
+mod levels;
 #[path = "state_machine/lock_steps.rs"]
 mod lock_steps;
 #[path = "state_machine/locks.rs"]
@@ -68,6 +70,8 @@ mod quota_model;
 mod quotas;
 #[path = "state_machine/reading.rs"]
 mod reading;
+#[path = "state_machine/recorded_logs.rs"]
+mod recorded_logs;
 #[path = "state_machine/repeat.rs"]
 mod repeat;
 #[path = "state_machine/replaced.rs"]

@@ -8,6 +8,7 @@ mod brief_state;
 pub(crate) mod forward;
 pub(crate) mod forwarder;
 pub(crate) mod gateway_calls;
+mod level_gate;
 mod propose;
 pub(crate) mod queue_room;
 pub(crate) mod read;

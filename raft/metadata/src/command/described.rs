@@ -222,6 +222,7 @@ fn cluster(what: &cluster_command::What) -> Option<AuditDescription<'static>> {
         ),
         What::Operator(command) => super::operator::about(command)?,
         What::PutSharingRules(_) => AuditDescription::other("put-sharing-rules", String::new()),
+        What::RaiseLevel(raise) => AuditDescription::other("raise-level", raise.level.to_string()),
         What::DeletePolicy(_) => AuditDescription::other("delete-policy", String::new()),
         What::PutJoinToken(_) => AuditDescription::other("make-join-token", String::new()),
         What::UseJoinToken(_) => AuditDescription::other("withdraw-join-token", String::new()),

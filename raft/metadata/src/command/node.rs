@@ -2,7 +2,7 @@
 
 use skep_placement::ids::NodeId;
 
-use super::join_token;
+use super::{join_token, level};
 use crate::keys::{DeviceKey, NodeKey};
 use crate::state::rejection::{Stop, id, invalid, refuse, refuse_with, required, text};
 use crate::state::transaction::Transaction;
@@ -29,6 +29,7 @@ pub(super) fn add(transaction: &mut Transaction<'_>, command: &AddNode) -> Resul
     if given.rpc_address.is_empty() {
         return Err(invalid("a node without an RPC address cannot be reached"));
     }
+    level::check_version(transaction, &given.version)?;
     let hash = id(&command.join_token_hash, "hash of the join token")?;
     join_token::check_usable(transaction, hash)?;
     let node = NodeId(cluster::next(transaction, |cluster| &mut cluster.next_node)?);
@@ -53,6 +54,7 @@ pub(super) fn register_boot(
     command: &RegisterBoot,
 ) -> Result<Done, Stop> {
     let mut record = existing(transaction, NodeId(command.node))?;
+    level::check_version(transaction, &command.version)?;
     if command.process.len() != 16 {
         return Err(invalid(format!(
             "the token of a process has {} bytes, not 16",

@@ -42,7 +42,7 @@ state_key!(
     RightsRevisionKey {} in Meta, RightsRevision holds u64
 );
 state_key!(
-    /// The version of the state's storage format.
+    /// The version of the state's storage format, which gives the group's level.
     FormatKey {} in Meta, Format holds u64
 );
 state_key!(

@@ -9,7 +9,10 @@ use bytes::{Bytes, BytesMut};
 use prost::Message;
 use skep_placement::ids::{ContentId, EntryId, RecordId};
 
-use crate::keys::{Counter, CounterKey, RightsIndexKey, StampKey, StateKey, SumsKey, TotalsKey};
+use crate::keys::{
+    Counter, CounterKey, FormatKey, RightsIndexKey, StampKey, StateKey, SumsKey, TotalsKey,
+};
+use crate::level::Level;
 use crate::state::overlay::Overlay;
 use crate::state::path::Located;
 use crate::state::reach::{Reaches, Sight};
@@ -28,6 +31,7 @@ const BUFFER_BYTES: usize = 16 << 10;
 pub(crate) struct Transaction<'a> {
     overlay: Overlay<'a>,
     kind: GroupKind,
+    level: Level,
     position: ApplyPosition,
     stamp: u64,
     clock: u64,
@@ -100,6 +104,7 @@ impl<'a> Transaction<'a> {
         Ok(Self {
             overlay,
             kind,
+            level: Level::of(state)?,
             position,
             stamp,
             clock: 0,
@@ -121,6 +126,20 @@ impl<'a> Transaction<'a> {
         let stamp = (self.stamp + 1).max(self.clock).max(entry.stamp_min.min(limits::CLOCK_MAX));
         assert!(stamp > self.stamp, "stamps must increase, or history rows would be overwritten");
         self.stamp = stamp;
+    }
+
+    /// Returns the group's level. Asking does not count as a read.
+    pub(crate) fn level(&self) -> Level {
+        self.level
+    }
+
+    /// Raises the group's level if it is lower. This sets a savepoint, so no command may call it.
+    pub(crate) fn raise_level(&mut self, level: Level) {
+        if level > self.level {
+            self.level = level;
+            self.put(&FormatKey {}, &level.state_format());
+            self.keep();
+        }
     }
 
     /// Sets the caller and request context from a command.

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use skep_metadata::level::Level;
 use skep_metadata::store::StateError;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{GroupRecord, MemberRole, NodeState};
@@ -15,6 +16,7 @@ use crate::consensus::transport::codec::optional_node;
 /// The nodes and groups of the cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Directory {
+    pub(crate) level: Level,
     pub(crate) nodes: BTreeMap<NodeId, NodeEntry>,
     pub(crate) groups: BTreeMap<GroupId, GroupEntry>,
 }
@@ -94,7 +96,7 @@ impl GroupEntry {
 impl Directory {
     /// Reads the directory from a view of the system group.
     pub(crate) fn read(view: &SystemView) -> Result<Self, StateError> {
-        let mut directory = Directory::default();
+        let mut directory = Directory { level: view.level()?, ..Directory::default() };
         for node in view.nodes()? {
             let state = node.state();
             directory.nodes.insert(

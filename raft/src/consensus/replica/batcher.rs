@@ -8,7 +8,6 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, OptionFuture};
 use futures_util::stream::{FuturesUnordered, StreamExt};
@@ -16,6 +15,7 @@ use openraft::errors::ClientWriteError;
 use openraft::impls::ProgressResponder;
 use openraft::raft::ClientWriteResponse;
 use prost::Message;
+use skep_metadata::level::encode_entry;
 use skep_metadata::wire::meta::v1::{Batch, Outcome, Outcomes, Proposal};
 use skep_placement::ids::{NodeId, RecordId};
 use tokio::sync::{mpsc, oneshot, watch};
@@ -235,7 +235,7 @@ async fn propose_entry(
     batch: Batch,
     callers: EntryCallers,
 ) -> Option<BoxFuture<'static, ()>> {
-    let data = EntryData { payload: Bytes::from(batch.encode_to_vec()) };
+    let data = EntryData { payload: encode_entry(&batch) };
     let (responder, answer) = ProgressResponder::<TypeConfig, _>::complete_only();
     if let Err(fatal) = raft.client_write_ff(data, Some(responder)).await {
         fail_all(callers, &NoOutcome::Unknown(fatal.to_string()));

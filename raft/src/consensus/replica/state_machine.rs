@@ -16,6 +16,7 @@ use openraft::storage::{ApplyResponder, EntryResponder, RaftSnapshotBuilder, Raf
 use openraft::{EntryPayload, OptionalSend};
 use prost::Message;
 use skep_metadata::apply::apply_batch;
+use skep_metadata::level::{EntryError, decode_entry};
 use skep_metadata::state::{ApplyPosition, GroupKind};
 use skep_metadata::store::Changes;
 use skep_metadata::store::cached::CachedState;
@@ -117,8 +118,14 @@ impl StateMachine {
         let state = Arc::clone(&self.state);
         let done = tokio::task::spawn_blocking(move || work(&state)).await;
         let done = done.map_err(|panicked| self.fatal(action, io::Error::other(panicked)))?;
-        done.inspect_err(|error| {
+        done.map_err(|error| {
+            // An entry of a newer release is not damage, and a rebuild would not help.
+            let cause = error.get_ref().and_then(|cause| cause.downcast_ref::<EntryError>());
+            if matches!(cause, Some(EntryError::Newer(_))) {
+                return self.fatal(action, error);
+            }
             self.alarm.raise(Severity::Halted, format!("cannot {action}: {error}"));
+            error
         })
     }
 
@@ -264,7 +271,7 @@ pub(crate) fn apply_entry(
         }
         EntryPayload::Normal(proposal) => {
             let bytes = u64::try_from(proposal.payload.len()).expect("a length fits");
-            let batch = Batch::decode(proposal.payload)
+            let batch = decode_entry(proposal.payload)
                 .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
             is_compared = compares_replicas(&batch);
             state.commands.fetch_add(

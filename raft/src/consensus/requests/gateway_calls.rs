@@ -209,7 +209,8 @@ impl MetadataCalls for MetadataService {
         let request = request.into_inner();
         let query = request
             .query
-            .ok_or_else(|| tonic::Status::invalid_argument("the request has no query"))?;
+            .filter(|query| query.what.is_some())
+            .ok_or_else(|| tonic::Status::invalid_argument("the request has no known query"))?;
         let shares = &self.context.shares;
         let meter = RecordId::try_from(&request.account[..])
             .map_or_else(|_no_account| Meter::new(shares), |id| Meter::of_account(shares, id));

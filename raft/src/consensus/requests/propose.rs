@@ -94,6 +94,9 @@ impl Context {
             }
             Err(QueryError::TooLarge) => return Err(ProposeError::TooBusy),
         }
+        if let Some(command) = &mut proposal.command {
+            self.admit_command(command, deadline).await?;
+        }
         // An account's command is turned away without effect if the account has had its share of a
         // queue or a log entry. It is then proposed again, under a new number.
         let is_of_account = proposal.command.as_ref().and_then(Command::charged_account).is_some();
@@ -174,9 +177,10 @@ impl Context {
     pub(crate) async fn propose_without_session(
         self: &Arc<Self>,
         group: GroupId,
-        command: Command,
+        mut command: Command,
         deadline: Instant,
     ) -> Result<Outcome, ProposeError> {
+        self.admit_command(&mut command, deadline).await?;
         let proposal =
             Proposal { session: 0, number: 0, lowest_unanswered: 0, command: Some(command) };
         self.propose_with_retries(group, &proposal, deadline).await

@@ -124,6 +124,7 @@ impl Context {
         deadline: Instant,
     ) -> Result<Answer, QueryError> {
         self.ensure_group(group, deadline).await?;
+        self.admit_query(&query, deadline).await?;
         let mut why = "the time ran out before a replica could be asked".to_owned();
         let query = Arc::new(query);
         while Instant::now() < deadline {

@@ -1,0 +1,97 @@
+//! The rules by which a group's level rises, and by which newer entries are refused.
+
+use prost::Message;
+use skep_metadata::level::{EntryError, Level, decode_entry, encode_entry};
+use skep_metadata::wire::meta::v1::cluster_command::What;
+use skep_metadata::wire::meta::v1::{
+    AddNode, Batch, Command, DeclareNodeLost, Done, Proposal, PutJoinToken, RaiseLevel,
+    RegisterBoot, Rejection, RejectionCode,
+};
+
+use super::group::{Group, code};
+use super::system::{add_node, cluster, init, made};
+
+const OLD: &str = "0.1.0";
+const NEW: &str = "0.2.0+level.2";
+
+fn level(group: &Group) -> Level {
+    Level::of(&*group.store.snapshot()).unwrap()
+}
+
+fn boot(group: &mut Group, node: u64, version: &str) -> Result<Done, Rejection> {
+    let boot = RegisterBoot {
+        node,
+        boot: group.index + 1,
+        version: version.to_owned(),
+        rpc_address: "127.0.0.1:1".to_owned(),
+        process: vec![1; 16].into(),
+        ..RegisterBoot::default()
+    };
+    cluster(group, What::RegisterBoot(boot))
+}
+
+fn raise(group: &mut Group, prepared: &[u64]) -> Result<Done, Rejection> {
+    cluster(group, What::RaiseLevel(RaiseLevel { level: 2, prepared_nodes: prepared.to_vec() }))
+}
+
+fn batch_at(level: Level) -> Batch {
+    let command = Some(Command { level: level.to_wire(), ..Command::default() });
+    Batch { proposals: vec![Proposal { command, ..Proposal::default() }], ..Batch::default() }
+}
+
+#[test]
+fn the_level_rises_only_if_every_member_is_new_and_prepared() {
+    let mut group = made();
+    let (second, removed) = (add_node(&mut group, 1), add_node(&mut group, 2));
+    cluster(&mut group, What::DeclareNodeLost(DeclareNodeLost { node: removed })).unwrap();
+    boot(&mut group, 1, NEW).unwrap();
+    boot(&mut group, second, NEW).unwrap();
+    assert_eq!(code(raise(&mut group, &[1])), RejectionCode::Unsafe, "a node has just joined");
+    boot(&mut group, second, OLD).unwrap();
+    assert_eq!(code(raise(&mut group, &[1, second])), RejectionCode::Unsafe, "one has gone back");
+    assert_eq!(level(&group), Level::ONE);
+    boot(&mut group, second, NEW).unwrap();
+    for _repeat in 0..2 {
+        raise(&mut group, &[1, second]).unwrap();
+        assert_eq!(level(&group), Level::TWO);
+    }
+}
+
+#[test]
+fn a_new_cluster_has_the_level_of_its_founder_and_refuses_older_nodes() {
+    let (mut group, mut first) = (Group::system(), init());
+    NEW.clone_into(&mut first.node.as_mut().unwrap().version);
+    cluster(&mut group, What::Init(first.clone())).unwrap();
+    assert_eq!(level(&group), Level::TWO);
+    assert!(boot(&mut group, 1, OLD).unwrap_err().detail.contains("install the release"));
+    let token = PutJoinToken { hash: vec![1; 32].into(), lifetime_seconds: 60 };
+    cluster(&mut group, What::PutJoinToken(token.clone())).unwrap();
+    let add = |node| What::AddNode(AddNode { node, join_token_hash: token.hash.clone() });
+    assert_eq!(code(cluster(&mut group, add(init().node))), RejectionCode::Unsafe);
+    assert_eq!(cluster(&mut group, add(first.node)).unwrap().number, 2, "the token is unused");
+}
+
+#[test]
+fn a_datasource_rises_with_any_command_and_never_falls() {
+    let mut group = Group::datasource();
+    let levels = [Level::ONE, Level::TWO, Level::ONE].map(|known| {
+        group.entry(batch_at(known));
+        level(&group)
+    });
+    assert_eq!(levels, [Level::ONE, Level::TWO, Level::TWO]);
+}
+
+#[test]
+fn an_entry_is_decoded_whole_or_not_at_all() {
+    let (old, new) = (batch_at(Level::ONE), batch_at(Level::TWO));
+    assert_eq!(encode_entry(&old), old.encode_to_vec());
+    let bytes = encode_entry(&new);
+    assert_eq!(bytes[..], [0, 2, 0, 0, 0, 0x12, 5, 0x22, 3, 0xb8, 4, 2], "the format is frozen");
+    assert!(Batch::decode(bytes.clone()).is_err(), "release 0.1.0 halts");
+    assert_eq!(decode_entry(bytes.clone()), Ok(new));
+    let unknown_field = [&bytes[..], &[0xf8, 0x7f, 1]].concat();
+    assert_eq!(decode_entry(unknown_field.into()), Err(EntryError::Newer(Level::TWO)));
+    let next = Level(Level::NEWEST.0 + 1);
+    assert_eq!(decode_entry(encode_entry(&batch_at(next))), Err(EntryError::Newer(next)));
+    assert!(matches!(decode_entry(bytes.slice(..3)), Err(EntryError::Malformed(_))));
+}
