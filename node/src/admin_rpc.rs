@@ -14,6 +14,7 @@ mod recovery;
 mod rest;
 mod restore;
 mod storage;
+mod upgrade;
 mod workspaces;
 
 use std::fmt;
@@ -36,7 +37,8 @@ use crate::clock::System;
 use crate::cluster_actions::ClusterActions;
 use crate::cluster_map::ClusterMaps;
 use crate::rpc_server::PeerIdentity;
-use crate::status::DetailsSource;
+use crate::status::{DetailsSource, StatusSource};
+use crate::upgrade::Upgrade;
 use wire::admin_server::Admin;
 
 /// Messages generated from `node/proto/skep/admin`.
@@ -75,6 +77,10 @@ pub struct AdminParts {
     pub transport: Arc<dyn ShardTransport>,
     /// The folder of this node's log.
     pub log_folder: PathBuf,
+    /// Provides the reports of all replicas.
+    pub(crate) status: StatusSource,
+    /// Reports, holds and finishes an upgrade.
+    pub(crate) upgrade: Upgrade,
 }
 
 impl fmt::Debug for AdminParts {
@@ -221,6 +227,14 @@ macro_rules! calls {
                 }))
             }
 
+            // This call is not logged, because it is repeated throughout an upgrade.
+            async fn folder_level(
+                &self,
+                request: Request<wire::FolderLevelRequest>,
+            ) -> Result<Response<wire::FolderLevelReply>, Status> {
+                self.parts()?.folder_level(request.into_inner()).await.map(Response::new)
+            }
+
             async fn own_address(
                 &self,
                 request: Request<wire::OwnAddressRequest>,
@@ -264,6 +278,8 @@ macro_rules! calls {
 calls! {
     by_view {
         create_join_token: CreateJoinTokenRequest -> CreateJoinTokenReply;
+        upgrade: UpgradeRequest -> UpgradeReply;
+        check_stop: CheckStopRequest -> CheckStopReply;
         plan_backup: PlanBackupRequest -> PlanBackupReply;
         list_datasources: ListDatasourcesRequest -> ListDatasourcesReply;
         create_datasource: CreateDatasourceRequest -> CreateDatasourceReply;

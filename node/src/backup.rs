@@ -20,6 +20,7 @@ use skep_placement::ids::{ClusterId, NodeId};
 use crate::device_folders::DeviceFoldersError;
 use crate::device_store::{ChangeError, DeviceIdentity, IndexError, OpenError};
 use crate::durable_file::FileError;
+use crate::folder_format::refusal;
 use crate::identity::IdentityError;
 use crate::join::service::AuthorityError;
 use crate::master_key::MasterKeyError;
@@ -35,6 +36,8 @@ pub(crate) enum BackupError {
     Incomplete(PathBuf),
     #[error("{} is damaged, or belongs to another backup or version of skep", .0.display())]
     Damaged(PathBuf),
+    #[error("{}", refusal("backup", folder, *found))]
+    Format { folder: PathBuf, found: u32 },
     #[error("the backup is of cluster {backup}, but the master key belongs to cluster {key}")]
     OtherKey { backup: String, key: ClusterId },
     #[error(

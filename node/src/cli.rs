@@ -18,6 +18,7 @@ mod key;
 mod man;
 mod node;
 mod node_change;
+mod ok_to_stop;
 mod output;
 mod people;
 mod progress;
@@ -29,6 +30,7 @@ mod scrub;
 mod status;
 mod token;
 mod unreadable;
+mod upgrade;
 mod user;
 mod version;
 mod worker;
@@ -99,6 +101,7 @@ enum Command {
     Token(token::TokenArguments),
     Restore(restore::RestoreArguments),
     Recover(recover::RecoverArguments),
+    Upgrade(upgrade::UpgradeArguments),
     Backup(backup::BackupArguments),
     RestoreCluster(restore_cluster::RestoreClusterArguments),
     Debug(debug::DebugArguments),
@@ -184,6 +187,7 @@ fn dispatch(command: Command) -> Result<(), CliError> {
         Command::Token(arguments) => token::run(&arguments),
         Command::Restore(arguments) => restore::run(&arguments),
         Command::Recover(arguments) => recover::run(&arguments),
+        Command::Upgrade(arguments) => upgrade::run(&arguments),
         Command::Backup(arguments) => backup::run(&arguments),
         Command::RestoreCluster(arguments) => restore_cluster::run(&arguments),
         Command::Debug(arguments) => debug::run(&arguments),

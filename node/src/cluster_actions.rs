@@ -10,6 +10,7 @@ mod groups;
 mod nodes;
 mod room;
 mod settings;
+mod stop_check;
 
 use std::fmt;
 use std::sync::Arc;
@@ -39,6 +40,7 @@ use crate::peers::NodePeers;
 use crate::tls::authority::sha256;
 use crate::workers::placement::profile_record;
 pub(crate) use data_checks::{ChunkScope, is_beyond_repair};
+pub(crate) use nodes::find as find_node;
 
 /// Deadline of a command or a query.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(4);

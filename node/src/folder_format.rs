@@ -3,12 +3,34 @@
 
 use std::path::Path;
 
-/// The format that this version writes, and the only one that it reads.
-pub(crate) const FORMAT: u32 = 4;
+use skep_metadata::level::Level;
 
-/// Returns the error message for a folder with another format. `kind` is "data" or "device".
+/// The format of device folders, and that of data folders and backups at level 1.
+pub(crate) const FORMAT: u32 = 4;
+/// From level 2, the format of a data folder or a backup is this number plus its level.
+const LEVEL_BASE: u32 = 100;
+
+/// Returns the format of a data folder or a backup at a level.
+pub(crate) fn format_at(level: Level) -> u32 {
+    if level == Level::ONE { FORMAT } else { LEVEL_BASE + level.0 }
+}
+
+/// Returns the level of a data folder or a backup, or `None` if this version cannot read it.
+pub(crate) fn level_of(format: u32) -> Option<Level> {
+    (Level::ONE.0..=Level::NEWEST.0).map(Level).find(|level| format_at(*level) == format)
+}
+
+/// Returns the error message for a "data", "device" or "backup" folder with another format.
 pub(crate) fn refusal(kind: &str, folder: &Path, found: u32) -> String {
     let folder = folder.display();
+    if found > format_at(Level::NEWEST) {
+        return format!(
+            "the {kind} folder {folder} is at level {}, but this version of skep supports only \
+             level {}: install the release that wrote it, or a newer one",
+            found - LEVEL_BASE,
+            Level::NEWEST
+        );
+    }
     if found < FORMAT {
         return format!(
             "the {kind} folder {folder} has format {found}, from a development version of skep. \

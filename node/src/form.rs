@@ -11,6 +11,7 @@ use bytes::Bytes;
 use rcgen::KeyPair;
 use skep_api::auth::password::hash_password;
 use skep_api::auth::secret::Secret;
+use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{BootNumber, ClusterId, DeviceId, Generation, NodeId, RaftId};
 use skep_placement::profile::Profile;
@@ -88,7 +89,7 @@ pub async fn form(config: &Config, options: FormOptions) -> Result<Formed, NodeS
     System.fill(&mut salt);
     let password_phc = hash_password(&Secret::new(options.admin_password.to_string()), salt)
         .map_err(|weak| NodeStartError::Refused(weak.detail))?;
-    folder.write(identity)?;
+    folder.write_at(identity, Level::NEWEST)?;
     let master = master_key(config, cluster)?;
     let authority = Authority::create(cluster, OffsetDateTime::now_utc())?;
     let key = load_or_create_key(folder.path())?;
@@ -177,7 +178,7 @@ fn first_command(
         api_scheme: config.api_scheme().to_owned(),
         rpc_address: advertised(config.rpc.advertise.as_ref(), config.rpc.listen),
         boot: 1,
-        version: env!("CARGO_PKG_VERSION").to_owned(),
+        version: crate::upgrade::version(),
         ..meta::NodeRecord::default()
     };
     let mut devices = Vec::with_capacity(config.devices.len());

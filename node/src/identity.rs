@@ -4,18 +4,21 @@
 //! Invariants:
 //! - A boot number is durable before its process does anything else, and is never reused.
 //! - A folder that belongs to another cluster, has another format or is in use is rejected.
+//! - A folder's level never falls. It is part of the format, so older releases refuse the folder.
 
 use std::fmt;
 use std::fs::{self, File, OpenOptions};
 use std::io::{ErrorKind, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
 
 use rustix::fs::FlockOperation;
 use serde::{Deserialize, Serialize};
+use skep_metadata::level::Level;
 use skep_placement::ids::{BootNumber, ClusterId, Generation, NodeId, RaftId};
 
 use crate::durable_file::{self, FileError, IN_PLACE_BYTES_MAX, MODE_PLAIN};
-use crate::folder_format::{FORMAT, refusal};
+use crate::folder_format::{format_at, level_of, refusal};
 
 /// Name of the identity file in the data folder.
 pub const IDENTITY_FILE: &str = "skep-node.json";
@@ -194,6 +197,8 @@ impl IdentityFile {
 pub struct DataFolder {
     path: PathBuf,
     _lock: File,
+    /// Held while the identity file is read and written back.
+    rewriting: Mutex<()>,
 }
 
 impl DataFolder {
@@ -226,7 +231,7 @@ impl DataFolder {
             // The pid is only used in the error message for a second process.
             tracing::warn!(file = %lock_path.display(), %error, "cannot record the process id");
         }
-        Ok(Self { path: path.to_owned(), _lock: file })
+        Ok(Self { path: path.to_owned(), _lock: file, rewriting: Mutex::default() })
     }
 
     /// Returns the path of the folder.
@@ -282,12 +287,35 @@ impl DataFolder {
     ///
     /// # Errors
     /// The file cannot be written.
-    ///
-    /// # Panics
-    /// Never: plain numbers and strings always serialize.
     pub fn write(&self, identity: StoredIdentity) -> Result<(), IdentityError> {
+        self.write_at(identity, Level::ONE)
+    }
+
+    /// Writes the identity file durably, and raises the folder's level to at least `level`.
+    pub(crate) fn write_at(
+        &self,
+        identity: StoredIdentity,
+        level: Level,
+    ) -> Result<(), IdentityError> {
+        let _rewriting = self.rewriting.lock().unwrap_or_else(PoisonError::into_inner);
+        self.store(identity, level.max(self.level()?))
+    }
+
+    /// Returns the level that a release must support to open this folder.
+    pub(crate) fn level(&self) -> Result<Level, IdentityError> {
+        Ok(read_with_level(&self.path)?.map_or(Level::ONE, |(_, level)| level))
+    }
+
+    /// Durably raises the folder's level to at least `level`. This always writes, because an
+    /// earlier attempt may have failed between its rename and its sync.
+    pub(crate) fn raise_level(&self, level: Level) -> Result<(), IdentityError> {
+        let _rewriting = self.rewriting.lock().unwrap_or_else(PoisonError::into_inner);
+        self.store(require_member(&self.path)?, level.max(self.level()?))
+    }
+
+    fn store(&self, identity: StoredIdentity, level: Level) -> Result<(), IdentityError> {
         let mut stored = IdentityFile {
-            format: FORMAT,
+            format: format_at(level),
             cluster: identity.cluster.to_string(),
             node: identity.node.0,
             system_raft_id: identity.system_raft_id.0,
@@ -362,6 +390,10 @@ impl DataFolder {
 /// # Errors
 /// [`IdentityError::Format`], [`IdentityError::Damaged`] or an unreadable file.
 pub fn read_identity(folder: &Path) -> Result<Option<StoredIdentity>, IdentityError> {
+    Ok(read_with_level(folder)?.map(|(identity, _)| identity))
+}
+
+fn read_with_level(folder: &Path) -> Result<Option<(StoredIdentity, Level)>, IdentityError> {
     let path = folder.join(IDENTITY_FILE);
     let Some(text) = durable_file::read(&path, FILE_BYTES_MAX)? else {
         return Ok(None);
@@ -369,21 +401,22 @@ pub fn read_identity(folder: &Path) -> Result<Option<StoredIdentity>, IdentityEr
     let damaged = || IdentityError::Damaged { path: path.clone() };
     let IdentityFileFormat { format } =
         serde_json::from_slice(&text).map_err(|_not_json| damaged())?;
-    if format != FORMAT {
+    let Some(level) = level_of(format) else {
         return Err(IdentityError::Format { folder: folder.to_owned(), found: format });
-    }
+    };
     let stored: IdentityFile = serde_json::from_slice(&text).map_err(|_malformed| damaged())?;
     if stored.crc32c != stored.checksum() {
         return Err(damaged());
     }
-    Ok(Some(StoredIdentity {
+    let identity = StoredIdentity {
         cluster: stored.cluster.parse().map_err(|_no_id| damaged())?,
         node: NodeId(stored.node),
         system_raft_id: RaftId(stored.system_raft_id),
         system_generation: Generation(stored.system_generation),
         membership: stored.membership,
         boot: BootNumber(stored.boot),
-    }))
+    };
+    Ok(Some((identity, level)))
 }
 
 /// Reads the identity of a folder that must belong to a cluster member.

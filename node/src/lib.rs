@@ -46,4 +46,5 @@ pub mod storage;
 pub mod tasks;
 pub mod telemetry;
 pub mod tls;
+mod upgrade;
 pub mod workers;

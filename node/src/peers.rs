@@ -253,6 +253,8 @@ pub(crate) async fn connect(
 /// chooses the address.
 pub(crate) fn endpoint() -> Endpoint {
     Endpoint::from_static("http://node.skep.internal")
+        .user_agent(format!("skep/{}", crate::upgrade::version()))
+        .expect("a version is a valid header value")
         .connect_timeout(CONNECT_TIMEOUT)
         .http2_keep_alive_interval(KEEP_ALIVE_INTERVAL)
         .keep_alive_timeout(KEEP_ALIVE_TIMEOUT)

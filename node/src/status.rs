@@ -9,6 +9,7 @@ mod overlaps;
 mod quotas;
 mod rows;
 mod scrub;
+mod stop_check;
 mod voters;
 pub(crate) mod workers;
 
@@ -223,6 +224,7 @@ impl StatusSource {
         };
         status.jobs = system.jobs(&filter)?.into_iter().map(job_row).collect();
         status.warnings.extend(overlaps::warnings(system)?);
+        status.warnings.extend(crate::upgrade::warning(system)?);
         Ok(status)
     }
 

@@ -77,6 +77,7 @@ fn sources(view: &SystemView, own: NodeId) -> Result<Vec<BackupSource>, StateErr
 fn fingerprint(view: &SystemView, now_micros: u64) -> Result<Option<Bytes>, StateError> {
     let Some(switch_overs) = switch_overs(view, now_micros)? else { return Ok(None) };
     let mut digest = ring::digest::Context::new(&ring::digest::SHA256);
+    digest.update(&view.level()?.0.to_be_bytes());
     for group in view.groups()? {
         digest.update(&group.generation.to_be_bytes());
     }

@@ -6,14 +6,16 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
-use skep_metadata::store::{Changes, Family, StateError};
+use skep_metadata::keys::{FormatKey, StateKey};
+use skep_metadata::level::Level;
+use skep_metadata::store::{Changes, Family, MemoryStore, StateError, StateStore};
 use skep_placement::ids::GroupId;
 
 use super::BackupError;
 use super::message_file::{MessageReader, MessageWriter};
 use crate::admin_rpc::wire::BackupPage;
 use crate::durable_file::{self, FileError, MODE_SECRET};
-use crate::folder_format::FORMAT;
+use crate::folder_format::{FORMAT, format_at, level_of};
 
 const MANIFEST: &str = "skep-backup.json";
 const MANIFEST_BYTES_MAX: u64 = 1 << 20;
@@ -29,6 +31,12 @@ pub(crate) struct Backup {
     /// Microseconds since the Unix epoch.
     pub(crate) made_at: u64,
     pub(crate) groups: Vec<BackedUpGroup>,
+}
+
+/// Only the format field. It is parsed first, so that a newer format is not reported as damage.
+#[derive(Deserialize)]
+struct ManifestFormat {
+    format: u32,
 }
 
 /// The manifest's entry for one file of rows.
@@ -55,6 +63,25 @@ impl Backup {
         MessageWriter::create(self.rows_path(group))
     }
 
+    /// Returns the level that a release must support to restore this backup.
+    pub(crate) fn level(&self) -> Level {
+        level_of(self.format).expect("the format was checked when it was set")
+    }
+
+    /// Raises the backup's level to that of a group, if this page of its rows has that level.
+    pub(crate) fn note_level(&mut self, page: &BackupPage) -> Result<(), BackupError> {
+        let (key, family) = (FormatKey {}.to_bytes(), FormatKey::FAMILY);
+        if Family::ALL.get(page.family as usize) == Some(&family)
+            && let Some(row) = page.rows.iter().find(|row| row.key == key)
+        {
+            let (store, mut changes) = (MemoryStore::new(), Changes::new());
+            changes.put(family, key, row.value.clone());
+            store.commit(changes)?;
+            self.format = format_at(Level::of(store.snapshot().as_ref())?.max(self.level()));
+        }
+        Ok(())
+    }
+
     /// Writes the manifest.
     pub(crate) fn finish(&self) -> Result<(), FileError> {
         durable_file::sync_folder(&self.folder).map_err(FileError::at("sync", &self.folder))?;
@@ -66,10 +93,12 @@ impl Backup {
         let path = folder.join(MANIFEST);
         let text = durable_file::read(&path, MANIFEST_BYTES_MAX)?;
         let text = text.ok_or_else(|| BackupError::Incomplete(folder.to_owned()))?;
-        match serde_json::from_slice::<Self>(&text) {
-            Ok(found) if found.format == FORMAT => Ok(Self { folder: folder.to_owned(), ..found }),
-            Ok(_) | Err(_) => Err(BackupError::Damaged(path)),
+        let damaged = |_malformed| BackupError::Damaged(path.clone());
+        let ManifestFormat { format } = serde_json::from_slice(&text).map_err(damaged)?;
+        if level_of(format).is_none() {
+            return Err(BackupError::Format { folder: folder.to_owned(), found: format });
         }
+        Ok(Self { folder: folder.to_owned(), ..serde_json::from_slice(&text).map_err(damaged)? })
     }
 
     /// Passes the rows of a group to `take`, page by page. The caller may trust the rows only if

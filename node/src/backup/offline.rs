@@ -49,7 +49,7 @@ pub(crate) fn back_up(config: &Config, folder: &Path) -> Result<OfflineReport, B
     let mut backup = Backup::begin(folder)?;
     (backup.cluster, backup.made_at) = (identity.cluster.to_string(), System.now_micros());
     for (group, state, name) in &groups {
-        let written = write_rows(&backup, *group, state, name)?;
+        let written = write_rows(&mut backup, *group, state, name)?;
         backup.groups.push(written);
     }
     backup.finish()?;
@@ -58,7 +58,7 @@ pub(crate) fn back_up(config: &Config, folder: &Path) -> Result<OfflineReport, B
 }
 
 fn write_rows(
-    backup: &Backup,
+    backup: &mut Backup,
     group: GroupId,
     state: &StoredState,
     name: &str,
@@ -67,6 +67,7 @@ fn write_rows(
     let mut cursor = RowCursor::new(state.rows());
     while let Some((page, rest)) = cursor.next_page()? {
         file.write(&page)?;
+        backup.note_level(&page)?;
         (rows, cursor) = (rows + page.rows.len(), rest);
     }
     Ok(BackedUpGroup { id: group.0, name: name.to_owned(), rows, crc32c: file.finish()? })

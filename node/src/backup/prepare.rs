@@ -96,6 +96,7 @@ pub(crate) async fn prepare(config: &Config, backup: &Backup) -> Result<PathBuf,
         boot: BootNumber(head.node.boot),
     };
     write_data_folder(&folder, identity, &authority, &devices)?;
+    folder.write_at(identity, backup.level())?;
     let path = inventories.join(format!("node-{node}.{EXTENSION}"));
     fs::rename(&unfinished, &path)
         .and_then(|()| durable_file::sync_folder(&inventories))
@@ -205,5 +206,5 @@ fn write_data_folder(
     durable_file::create_folder(&metadata)?;
     await_adoption(&metadata, identity.system_generation, identity.system_raft_id)
         .map_err(FileError::at("write to", &metadata))?;
-    Ok(folder.write(identity)?)
+    Ok(())
 }

@@ -67,7 +67,7 @@ pub(super) fn run(arguments: &BackupArguments) -> Result<(), CliError> {
         let (plan, snapshots) = take_snapshots(&config).await?;
         (backup.cluster, backup.made_at) = (plan.cluster, System.now_micros());
         for (source, snapshot) in plan.groups.into_iter().zip(snapshots) {
-            let group = download(&backup, source, snapshot).await?;
+            let group = download(&mut backup, source, snapshot).await?;
             output::line(format!("{}: {} rows", group.name, group.rows));
             backup.groups.push(group);
         }
@@ -145,7 +145,7 @@ async fn hold(config: &Config, source: &BackupSource) -> Result<HeldSnapshot, Cl
 }
 
 async fn download(
-    backup: &Backup,
+    backup: &mut Backup,
     BackupSource { group: id, name, .. }: BackupSource,
     HeldSnapshot { node, mut pages }: HeldSnapshot,
 ) -> Result<BackedUpGroup, CliError> {
@@ -153,6 +153,7 @@ async fn download(
     while let Some(page) = node.ask(async |_calls| pages.message().await.map(Response::new)).await?
     {
         file.write(&page)?;
+        backup.note_level(&page)?;
         rows += page.rows.len();
         if page.last {
             // A long sync on this thread would let the other connections time out.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
+use skep_placement::ids::NodeId;
 use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
 
@@ -38,6 +39,11 @@ pub(super) struct Admin {
 }
 
 impl TargetNode {
+    /// Returns the id of the configured node, whichever node is contacted.
+    pub(super) fn configured_id(&self) -> Result<NodeId, CliError> {
+        Ok(require_member(&self.source.load()?.node.data_dir)?.node)
+    }
+
     /// Runs `work` with an admin client, which connects on its first call.
     pub(super) fn with_admin<T>(
         &self,
@@ -99,6 +105,11 @@ impl Admin {
             Code::Unauthenticated | Code::PermissionDenied => {
                 CliError::failed(format!("the node at {} denied access: {why}", self.address))
             }
+            Code::Unimplemented => CliError::failed(format!(
+                "the node at {} runs an older release, which lacks this command: restart it with \
+                 the new release, or choose an upgraded node with --address",
+                self.address
+            )),
             Code::NotFound => CliError::not_found(why),
             _ => CliError::failed(why),
         }

@@ -6,6 +6,7 @@ use skep_api::ports::ClusterAction;
 use super::action::{self, MovingArguments, RemovalArguments};
 use super::client::TargetNode;
 use super::errors::CliError;
+use super::ok_to_stop::{self, OkToStopArguments};
 
 const REMOVE_AFTER_HELP: &str = "\
 A node that responds is emptied first, and must keep running until it has left `skep status`. The
@@ -20,6 +21,7 @@ Examples:
 
 #[derive(Debug, Subcommand)]
 pub(super) enum NodeCommand {
+    OkToStop(OkToStopArguments),
     /// Moves all data and votes off a node, which keeps serving clients.
     Drain(ChosenNode<MovingArguments>),
     /// Returns a drained node to service, or cancels its removal.
@@ -50,6 +52,7 @@ pub(super) struct ChosenNode<How: Args> {
 
 pub(super) fn run(command: &NodeCommand) -> Result<(), CliError> {
     match command {
+        NodeCommand::OkToStop(arguments) => ok_to_stop::run(arguments),
         NodeCommand::Drain(ChosenNode { node, how }) => {
             how.run(&ClusterAction::DrainNode { node: node.clone() })
         }

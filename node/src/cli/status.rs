@@ -62,11 +62,11 @@ pub(super) fn run(arguments: &StatusArguments) -> Result<(), CliError> {
     })
 }
 
-async fn status(admin: &Admin) -> Result<String, CliError> {
+pub(super) async fn status(admin: &Admin) -> Result<String, CliError> {
     Ok(admin.ask(async |calls| calls.status(StatusRequest {}).await).await?.json)
 }
 
-fn parse(json: &str) -> Result<Value, CliError> {
+pub(super) fn parse(json: &str) -> Result<Value, CliError> {
     serde_json::from_str(json).map_err(|error| {
         CliError::failed(format!(
             "cannot parse the node's response: {error}; does it run a different version of skep?"

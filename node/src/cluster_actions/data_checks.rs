@@ -147,7 +147,11 @@ impl ClusterActions {
 
     /// Returns true if a device reported lost records at `loss_at`, and the datasource's scrub has
     /// not read all its shards since.
-    async fn has_unchecked_loss(&self, of: DatasourceId, loss_at: u64) -> Result<bool, Failure> {
+    pub(super) async fn has_unchecked_loss(
+        &self,
+        of: DatasourceId,
+        loss_at: u64,
+    ) -> Result<bool, Failure> {
         match self.ask(of, query::What::Scrub(meta::ScrubQuery {})).await? {
             Some(answer::What::Scrub(record)) => Ok(is_unchecked(loss_at, &record)),
             _ => Err(unexpected_answer()),
@@ -198,7 +202,7 @@ impl ClusterActions {
 /// survives the loss of m failure domains (m is the profile's number of parity shards). So if
 /// `gone` spans at most m domains, checking the queued chunks is enough. Otherwise all chunks must
 /// be checked.
-fn endangered(
+pub(super) fn endangered(
     map: &ClusterMap,
     datasource: DatasourceId,
     totals: &meta::GroupTotals,
@@ -213,7 +217,7 @@ fn endangered(
 }
 
 /// Returns true if a chunk has a shard on an abandoned device and too few on usable ones.
-fn is_doomed(
+pub(super) fn is_doomed(
     chunk: &meta::ChunkRecord,
     abandoned: &[DeviceId],
     usable: &BTreeSet<DeviceId>,

@@ -94,3 +94,22 @@ fn a_folder_with_other_files_is_refused() {
     fs::write(folder.path().join("photos.zip"), "").unwrap();
     assert!(message(data.check_vacant()).contains("photos.zip"));
 }
+
+#[test]
+fn a_level_never_falls_and_a_newer_one_is_refused() {
+    let folder = tempfile::tempdir().unwrap();
+    let data = DataFolder::lock(folder.path()).unwrap();
+    data.write(member()).unwrap();
+    let booted = data.begin_boot(CLUSTER).unwrap();
+    assert_eq!(data.level().unwrap(), Level::ONE, "a start leaves the way back open");
+    for level in [Level::TWO, Level::TWO, Level::ONE] {
+        data.raise_level(level).unwrap();
+        assert_eq!(data.identity().unwrap(), Some(booted));
+    }
+    data.begin_boot(CLUSTER).unwrap();
+    assert_eq!(data.level().unwrap(), Level::TWO);
+    data.raise_level(Level(Level::NEWEST.0 + 1)).unwrap();
+    let before = fs::read(folder.path().join(IDENTITY_FILE)).unwrap();
+    assert!(message(data.begin_boot(CLUSTER)).contains("install the release that wrote it"));
+    assert_eq!(fs::read(folder.path().join(IDENTITY_FILE)).unwrap(), before);
+}

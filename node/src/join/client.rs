@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use hyper_util::rt::TokioIo;
 use rustls_pki_types::CertificateDer;
+use skep_metadata::level::Level;
 use skep_placement::ids::{BootNumber, ClusterId, Generation, NodeId, RaftId};
 use tonic::transport::Channel;
 use tonic::{Code, Status};
@@ -82,7 +83,7 @@ pub async fn join(config: &Config, token: &JoinToken) -> Result<StoredIdentity, 
         api_address: advertised(config.api.advertise.as_ref(), config.api.listen),
         api_scheme: config.api_scheme().to_owned(),
         rpc_address: advertised(config.rpc.advertise.as_ref(), config.rpc.listen),
-        version: env!("CARGO_PKG_VERSION").to_owned(),
+        version: crate::upgrade::version(),
         certificate_request: certificate_request(&key)?.into(),
     };
     let reply = ask(token, &request).await?;
@@ -186,7 +187,7 @@ fn store_reply(
         membership: MembershipStage::Joined,
         boot: BootNumber(0),
     };
-    folder.write(identity)?;
+    folder.write_at(identity, Level::from_wire(reply.level))?;
     Ok(identity)
 }
 

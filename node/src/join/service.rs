@@ -90,7 +90,10 @@ impl JoinService {
             .map_err(|error| Status::invalid_argument(error.to_string()))?;
         let token_hash = hash(&request.secret);
         let view = self.metadata.system(deadline).await.map_err(from_query)?;
-        let node = match self.check_token(&view, token_hash, &public_key)? {
+        let added = self.check_token(&view, token_hash, &public_key)?;
+        let admitted = view.level().map_err(from_state)?.admit(&request.version);
+        admitted.map_err(|too_old| Status::failed_precondition(too_old.to_string()))?;
+        let node = match added {
             Some(node) => node,
             None => {
                 refuse_known_name(&view, &request.name)?;
@@ -123,6 +126,7 @@ impl JoinService {
             certificate: Bytes::copy_from_slice(&certificate),
             master_key: Bytes::copy_from_slice(self.master.expose()),
             nodes: known(&view, node)?,
+            level: view.level().map_err(from_state)?.to_wire(),
         })
     }
 
@@ -249,7 +253,7 @@ fn check(request: &JoinRequest) -> Result<(), Status> {
             )));
         }
     }
-    if request.version != env!("CARGO_PKG_VERSION") {
+    if request.version != crate::upgrade::version() {
         tracing::debug!(
             name = %request.name,
             version = %request.version,

@@ -107,7 +107,7 @@ impl ReadinessTracker {
 pub(super) struct Port {
     readiness: ReadinessTracker,
     metrics: Metrics,
-    status: StatusSource,
+    pub(super) status: StatusSource,
     /// The latest status. The lock is held while a new one is being collected, so that concurrent
     /// callers wait and share the result.
     recent: tokio::sync::Mutex<Option<(Instant, ClusterStatus)>>,

@@ -32,6 +32,7 @@ use crate::rpc_server::{RpcRouter, RpcServer};
 use crate::status::{DetailsSource, StatusSource};
 use crate::storage::{Storage, StorageOptions};
 use crate::tasks::Tasks;
+use crate::upgrade::{LevelGuard, Upgrade};
 use crate::workers::removal::RemovalWorker;
 
 /// A partly started node: its metadata groups are running and served on the RPC port.
@@ -65,8 +66,8 @@ impl StartingNode {
         let shards = Arc::new(DeferredShardHandler::default());
         let admin = AdminService::new(metadata.clone());
         let router = RpcRouter::new()
-            .with(metadata.raft_service())
-            .with(metadata.metadata_service())
+            .with(LevelGuard::new(metadata.raft_service(), metadata))
+            .with(LevelGuard::new(metadata.metadata_service(), metadata))
             .with(AdminServer::new(admin.clone()))
             .with_open_to_joiners(
                 JoinService::new(metadata.clone(), base.master.clone()).into_server(),
@@ -177,12 +178,16 @@ impl StartingNode {
         let (search, folder) = (app.search().clone(), base.config.node.data_dir.join("search"));
         self.tasks
             .spawn("search", search.run(app.service().clone(), folder, self.tasks.stopping()));
+        let upgrade = Upgrade::new(self.metadata.clone(), base.peers.clone(), &base.folder);
+        self.tasks.spawn("upgrade", upgrade.clone().run(self.tasks.stopping()));
         self.admin.provide(AdminParts {
             node: base.identity.node,
             metadata: self.metadata.clone(),
             app: app.clone(),
             actions: port.actions.clone(),
             details: port.details().clone(),
+            status: port.status.clone(),
+            upgrade,
             port,
             maps: storage.maps.clone(),
             transport: storage.transport.clone(),

@@ -110,7 +110,7 @@ pub(super) fn boot_registration(
         boot: identity.boot.0,
         api_address: config.api.advertise.clone().unwrap_or_else(|| addresses.api.to_string()),
         rpc_address: config.rpc.advertise.clone().unwrap_or_else(|| addresses.rpc.to_string()),
-        version: env!("CARGO_PKG_VERSION").to_owned(),
+        version: crate::upgrade::version(),
         api_scheme: config.api_scheme().to_owned(),
         process: process.to_vec().into(),
     }

@@ -1,0 +1,102 @@
+//! Checks whether every group keeps its quorum while a node is stopped.
+
+use skep_metadata::store::StateError;
+use skep_metadata::system_view::SystemView;
+use skep_placement::ids::{DatasourceId, NodeId};
+use skep_raft::wire::raft::v1::ReplicaStatus;
+
+use super::{StatusSource, voters};
+use crate::upgrade::VOTER_LAG_MS_MAX;
+
+impl StatusSource {
+    /// Returns a sentence for each group that could lose its quorum without `node`.
+    pub(crate) async fn groups_needing(
+        &self,
+        view: &SystemView,
+        node: NodeId,
+    ) -> Result<Vec<String>, StateError> {
+        let (groups, map) = (view.groups()?, self.maps.current());
+        let replicas = self.replicas(&map).await;
+        let mut obstacles = Vec::new();
+        for group in &groups {
+            let own = voters::current_replicas(std::slice::from_ref(group), &replicas);
+            if let Some(why) = obstacle(&own, node) {
+                let datasource = view.datasource(DatasourceId(group.id))?;
+                let name = datasource.map_or_else(|| "system".to_owned(), |found| found.name);
+                obstacles.push(format!("group {name} {why}"));
+            }
+        }
+        Ok(obstacles)
+    }
+}
+
+/// Judges one group by the reports of its replicas.
+fn obstacle(replicas: &[ReplicaStatus], node: NodeId) -> Option<&'static str> {
+    let leaders = replicas.iter().filter(|replica| replica.state == "leader");
+    let Some(leader) = leaders.max_by_key(|leader| leader.term) else {
+        return Some("has no leader; start any node that is down");
+    };
+    if leader.joint || leader.unsettled {
+        return Some("is changing its voters; wait for that");
+    }
+    let keeps_up = |voter: u64| {
+        leader.lags.iter().any(|lag| {
+            lag.raft_id == voter && lag.heard && lag.lag_ms.max(lag.silent_ms) <= VOTER_LAG_MS_MAX
+        })
+    };
+    let left = replicas
+        .iter()
+        .filter(|it| it.node != node.0 && leader.voters.contains(&it.raft_id))
+        .filter(|it| it.damage.is_empty() && it.state != "stopped" && keeps_up(it.raft_id));
+    if left.count() * 2 > leader.voters.len() {
+        None
+    } else if leader.voters.len() < 3 {
+        Some("would lose its quorum, because it has fewer than three voters")
+    } else {
+        Some("would lose its quorum; start any node that is down, and let it catch up")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use skep_raft::wire::raft::v1::MemberLag;
+
+    use super::*;
+
+    fn group(voters: u64) -> Vec<ReplicaStatus> {
+        let lag = |raft_id| MemberLag { raft_id, heard: true, ..MemberLag::default() };
+        let replica = |id| ReplicaStatus {
+            raft_id: id,
+            node: id,
+            state: if id == 1 { "leader" } else { "follower" }.to_owned(),
+            voters: (1..=voters).collect(),
+            lags: (1..=voters).map(lag).collect(),
+            ..ReplicaStatus::default()
+        };
+        (1..=voters).map(replica).collect()
+    }
+
+    #[test]
+    fn a_majority_of_working_voters_must_remain() {
+        let may_stop =
+            |replicas: &[ReplicaStatus], node| obstacle(replicas, NodeId(node)).is_none();
+        assert_eq!([1, 2, 3].map(|voters| may_stop(&group(voters), 1)), [false, false, true]);
+        let faults: [fn(&mut Vec<ReplicaStatus>); 4] = [
+            |replicas| drop(replicas.remove(2)),
+            |replicas| replicas[2].damage = "a checksum differs".to_owned(),
+            |replicas| replicas[0].lags[2].lag_ms = VOTER_LAG_MS_MAX + 1,
+            |replicas| replicas[0].lags[2].silent_ms = VOTER_LAG_MS_MAX + 1,
+        ];
+        for fault in faults {
+            let (mut three, mut five) = (group(3), group(5));
+            fault(&mut three);
+            fault(&mut five);
+            assert_eq!([1, 2, 3, 4].map(|node| may_stop(&three, node)), [false, false, true, true]);
+            assert!(may_stop(&five, 1));
+        }
+        let mut changing = group(5);
+        assert!(!may_stop(&changing[1..], 2), "there is no leader");
+        changing[0].joint = true;
+        assert!(!may_stop(&changing, 2));
+    }
+}
