@@ -64,6 +64,8 @@ fn helm_accepts_the_chart() {
         assert!(later.contains(expected), "{expected} is missing from:\n{later}");
     }
     assert!(!later.contains("SKEP_FOUNDER"), "{later}");
+    assert!(first.contains("[skep, node, ok-to-stop, --wait, \"600\"]"), "{first}");
+    assert!(!run("helm template files helm/skep --set replicas=1").contains("ok-to-stop"));
 }
 
 #[test]

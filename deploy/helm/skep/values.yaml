@@ -16,6 +16,12 @@ createCluster: true
 # Keeps the nodes on different machines. Without that, one machine can hold all shards of a file.
 onePerMachine: true
 
+# With three or more nodes, a pod waits this long for `skep node ok-to-stop`, and then stops anyway.
+# If all pods stop at once, the last ones wait for the whole time. 0 turns the check off.
+stopWaitSeconds: 600
+# The pause between two pods of a rolling update.
+minReadySeconds: 30
+
 # Skep replicates by itself, so local volumes are best. An empty class is the default class.
 volumes:
   state: { size: 20Gi, class: "" }

@@ -24,7 +24,8 @@ impl Handbook {
         assert!(section.starts_with(title) && section.contains("$ "), "{section}");
         for (machine, line) in section.lines().filter_map(|line| line.split_once("$ ")) {
             let index = machine.strip_prefix('n').unwrap().parse::<usize>().unwrap() - 1;
-            if line == "sudo systemctl enable --now skep" {
+            if matches!(line, "sudo systemctl enable --now skep" | "sudo systemctl restart skep") {
+                cluster.stop(index);
                 cluster.start(index).await;
                 continue;
             }
@@ -80,6 +81,7 @@ async fn every_command_of_the_handbook_works() {
     settled(&cluster, 3, |status| status["full_redundancy"] == true).await;
     large.check(&cluster.client(1)).await;
     book.follow("A backup", &mut cluster).await;
+    book.follow("An upgrade", &mut cluster).await;
 
     cluster.kill(1);
     cluster.kill(2);

@@ -10,6 +10,7 @@ spec:
   replicas: {{ .Values.replicas }}
   # After a full stop, the first pod cannot become ready until a majority is running.
   podManagementPolicy: Parallel
+  minReadySeconds: {{ int .Values.minReadySeconds }}
   selector:
     matchLabels: {{- include "skep.labels" . | nindent 6 }}
   template:
@@ -19,7 +20,7 @@ spec:
       # Service links would add SKEP_… variables, which a node reads as settings.
       enableServiceLinks: false
       automountServiceAccountToken: false
-      terminationGracePeriodSeconds: 60
+      terminationGracePeriodSeconds: {{ add 60 (int .Values.stopWaitSeconds) }}
       imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
       nodeSelector: {{ toJson .Values.nodeSelector }}
       tolerations: {{ toJson .Values.tolerations }}
@@ -68,6 +69,12 @@ spec:
             httpGet: { path: /readyz, port: http }
             periodSeconds: 5
             timeoutSeconds: 4
+          {{- if and (ge (int .Values.replicas) 3) .Values.stopWaitSeconds }}
+          lifecycle:
+            preStop:
+              exec:
+                command: [skep, node, ok-to-stop, --wait, "{{ int .Values.stopWaitSeconds }}"]
+          {{- end }}
           resources: {{ toJson .Values.resources }}
           securityContext:
             allowPrivilegeEscalation: false
