@@ -41,5 +41,6 @@ mod search_speed;
 mod self_repair;
 mod surroundings;
 mod tree;
+mod upgrade;
 mod webdav;
 mod working_day;

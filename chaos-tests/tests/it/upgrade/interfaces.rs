@@ -1,0 +1,163 @@
+//! No route, field, command, flag, configuration key, metric or protobuf field of release 0.1.0 has
+//! gone. Each interface is reduced to lines, which must include those recorded for that release.
+//!
+//! With `SKEP_RECORD_INTERFACES=FOLDER`, the tests also write the lines of the binary under test.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
+
+use serde_json::Value;
+use skep_chaos_tests::manual_cluster::ManualCluster;
+use skep_chaos_tests::processes::skep;
+
+use super::{fixture, json, workspace};
+
+type Lines = BTreeSet<String>;
+
+fn assert_kept(recorded: &Path, current: &Lines) {
+    if let Some(folder) = std::env::var_os("SKEP_RECORD_INTERFACES") {
+        let text: String = current.iter().map(|line| format!("{line}\n")).collect();
+        fs::write(Path::new(&folder).join(recorded.file_name().unwrap()), text).unwrap();
+    }
+    let text = fs::read_to_string(recorded).unwrap();
+    let gone: Vec<_> = text.lines().filter(|line| !current.contains(*line)).collect();
+    assert!(!text.is_empty() && gone.is_empty(), "gone since {}: {gone:#?}", recorded.display());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn no_route_or_field_has_gone() {
+    let mut cluster = ManualCluster::new(1).await;
+    cluster.configure(false);
+    cluster.init(0).into_stdout().unwrap();
+    cluster.start(0).await;
+    let (_, text) = cluster.client(0).open("/openapi.json").await.unwrap();
+    let (api, mut lines) = (serde_json::from_str::<Value>(&text).unwrap(), Lines::new());
+    for (path, methods) in api["paths"].as_object().unwrap() {
+        for (method, call) in methods.as_object().unwrap() {
+            let route = format!("{} {path}", method.to_uppercase());
+            for parameter in call["parameters"].as_array().into_iter().flatten() {
+                lines.insert(format!("{route} ?{}", parameter["name"].as_str().unwrap()));
+            }
+            add_schemas(&format!("{route} takes"), &call["requestBody"], &mut lines);
+            add_schemas(&format!("{route} returns"), &call["responses"]["200"], &mut lines);
+            lines.insert(route);
+        }
+    }
+    for (name, schema) in api["components"]["schemas"].as_object().unwrap() {
+        add_schemas(name, schema, &mut lines);
+    }
+    assert_kept(&fixture("api.txt"), &lines);
+    let upgrade = json(&cluster, 0, "upgrade status").await;
+    assert!(upgrade["finished"] == true, "a new cluster has the newest level: {upgrade}");
+}
+
+/// Adds a line for each type and enum value of each field below a part of the description.
+fn add_schemas(place: &str, part: &Value, lines: &mut Lines) {
+    for item in part.as_array().into_iter().flatten() {
+        add_schemas(place, item, lines);
+    }
+    for (key, value) in part.as_object().into_iter().flatten() {
+        match (key.as_str(), value) {
+            ("properties", Value::Object(fields)) => {
+                for (name, field) in fields {
+                    add_schemas(&format!("{place}.{name}"), field, lines);
+                }
+            }
+            ("type" | "$ref" | "enum", _) => {
+                let all = value.as_array().into_iter().flatten().chain([value]);
+                let words = all.filter_map(Value::as_str).filter(|word| *word != "null");
+                let words = words.map(|word| word.trim_start_matches("#/components/schemas/"));
+                lines.extend(words.map(|word| format!("{place} {word}")));
+            }
+            ("example" | "examples" | "default", _) => {}
+            _ => add_schemas(place, value, lines),
+        }
+    }
+}
+
+#[test]
+fn no_command_or_flag_has_gone() {
+    let (mut lines, mut waiting) = (Lines::new(), vec!["skep".to_owned()]);
+    while let Some(command) = waiting.pop() {
+        let words: Vec<_> = command.split(' ').skip(1).chain(["-h"]).collect();
+        let help = skep(&words).into_stdout().unwrap();
+        let section = |title: &'static str| {
+            let rest = help.lines().skip_while(move |line| *line != title).skip(1);
+            rest.take_while(|line| !line.is_empty()).filter(|line| !line.starts_with("       "))
+        };
+        let names = section("Commands:").filter_map(|line| line.split_whitespace().next());
+        waiting.extend(names.map(|name| format!("{command} {name}")));
+        for line in
+            section("Options:").filter(|line| !line.contains("-h, ") && !line.contains("-V, "))
+        {
+            let flags = line.split_whitespace().take_while(|word| word.starts_with('-'));
+            lines.extend(flags.map(|flag| format!("{command} {}", flag.trim_end_matches(','))));
+        }
+        lines.insert(command);
+    }
+    assert_kept(&fixture("commands.txt"), &lines);
+}
+
+#[test]
+fn no_configuration_key_has_gone() {
+    let example = skep(&["config", "example"]).into_stdout().unwrap();
+    let (mut lines, mut section) = (Lines::new(), "");
+    for line in example.lines().filter(|line| !line.starts_with("# ")) {
+        if line.starts_with('[') {
+            section = line.trim_matches(['[', ']']);
+        } else if let Some((key, _value)) = line.trim_start_matches('#').split_once(" = ") {
+            lines.insert(format!("{section}.{key}"));
+        }
+    }
+    assert_kept(&fixture("configuration.txt"), &lines);
+}
+
+/// A node exports many metrics only after a fault, so this reads the generated reference.
+#[test]
+fn no_metric_has_gone() {
+    let page = fs::read_to_string(workspace().join("docs/reference/metrics.md")).unwrap();
+    let names = page.split('`').filter(|word| word.starts_with("skep_"));
+    assert_kept(&fixture("metrics.txt"), &names.map(str::to_owned).collect());
+}
+
+#[test]
+fn no_protobuf_field_has_gone_or_changed() {
+    let stored = workspace().join("raft/metadata/proto");
+    assert_kept(&stored.join("level-1.txt"), &declarations(&stored));
+    let folders = ["raft/proto", "node/proto", "node/frames/proto"].into_iter();
+    let calls = folders.flat_map(|folder| declarations(&workspace().join(folder))).collect();
+    assert_kept(&fixture("calls.txt"), &calls);
+}
+
+/// Returns the fields, enum values and calls of all `.proto` files below a path.
+fn declarations(path: &Path) -> Lines {
+    if let Ok(entries) = fs::read_dir(path) {
+        return entries.flat_map(|entry| declarations(&entry.unwrap().path())).collect();
+    }
+    let (mut lines, mut owner, mut label) = (Lines::new(), String::new(), "");
+    if path.extension().is_none_or(|extension| extension != "proto") {
+        return lines;
+    }
+    for line in fs::read_to_string(path).unwrap().lines() {
+        let code =
+            line.split("//").next().unwrap().replace(", ", ",").replace([';', '(', ')'], " ");
+        let words = code.split_whitespace().map(|word| word.rsplit('.').next().unwrap());
+        match words.collect::<Vec<_>>()[..] {
+            ["message" | "enum" | "service", name, "{"] => name.clone_into(&mut owner),
+            ["oneof", _, "{"] => label = " oneof",
+            ["}"] => label = "",
+            ["syntax", ..] => {}
+            ["rpc", ref call @ ..] => lines.extend([format!("{owner} rpc {}", call.join(" "))]),
+            [name, "=", number] => lines.extend([format!("{owner} {number} {name}")]),
+            [kind, name, "=", number] => {
+                lines.insert(format!("{owner} {number} {name} {kind}{label}"));
+            }
+            [label, kind, name, "=", number] => {
+                lines.insert(format!("{owner} {number} {name} {kind} {label}"));
+            }
+            _ => {}
+        }
+    }
+    lines
+}

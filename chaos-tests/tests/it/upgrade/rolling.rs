@@ -1,0 +1,192 @@
+//! Upgrades three nodes of the real release 0.1.0 under load, goes back, and upgrades them for
+//! good. Each release leads the other and sends it snapshots. No request may fail.
+
+use std::fs;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use skep_chaos_tests::client::{Client, Outcome};
+use skep_chaos_tests::content::random_bytes;
+use skep_chaos_tests::manual_cluster::ManualCluster;
+use skep_chaos_tests::processes::skep_binary;
+use skep_chaos_tests::skipped::is_short_run;
+use skep_chaos_tests::wait::wait_for;
+use tokio::sync::Mutex;
+use tokio::task::JoinHandle;
+
+use super::old_binary::old_binary;
+use super::{LIMIT, assert_intact, command, edit, json, output, refused, skep, succeeds};
+use crate::backup::settled;
+
+/// The number of commands after which a group takes a snapshot and shortens its log.
+const SNAPSHOT_COMMANDS: usize = 100;
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn three_nodes_are_upgraded_and_go_back_under_load() {
+    if is_short_run("three_nodes_are_upgraded_and_go_back_under_load") {
+        return;
+    }
+    let mut cluster = ManualCluster::new(4).await;
+    let (old, new) = (old_binary(), skep_binary());
+    form(&mut cluster, &old, 3).await;
+    settled(&cluster, 3, |status| status["settled"] == true).await;
+    refused(&cluster, 0, "upgrade hold", "runs an older release").await;
+    let load = Load::start(&cluster);
+
+    replace(&mut cluster, &load, 0, &new, SNAPSHOT_COMMANDS * 3).await;
+    succeeds(&cluster, 0, "upgrade hold").await;
+    refused(&cluster, 0, "upgrade finish", "node 2 (n2) last started as 0.1.0").await;
+    for leader in [2, 1] {
+        lead(&cluster, leader).await;
+        load.wait_for_files(20).await;
+        assert_intact(&cluster).await;
+    }
+    for index in [1, 2] {
+        replace(&mut cluster, &load, index, &new, 0).await;
+    }
+    replace(&mut cluster, &load, 2, &old, SNAPSHOT_COMMANDS * 3).await;
+    for (index, binary) in [(1, &old), (0, &old), (0, &new), (1, &new), (2, &new)] {
+        replace(&mut cluster, &load, index, binary, 0).await;
+    }
+    assert_eq!(json(&cluster, 1, "upgrade status").await["held"], true, "0.1.0 kept the hold");
+    assert_eq!(json(&cluster, 1, "upgrade finish").await["level"], 2);
+    replace(&mut cluster, &load, 1, &new, 0).await;
+    load.check(&cluster.client(1)).await;
+
+    cluster.stop(2);
+    let refusal = output(&mut command(&old, &cluster, 2, "node")).unwrap_err();
+    assert!(refusal.contains("has format 102"), "{refusal}");
+    let joiner = cluster.configure(false);
+    fs::write(cluster.root().join("token"), succeeds(&cluster, 0, "join-token").await).unwrap();
+    let join = |binary| output(&mut command(binary, &cluster, joiner, "join --token-file token"));
+    assert!(join(&old).unwrap_err().contains("install the release that the other nodes run"));
+    join(&new).unwrap();
+    assert!(join(&old).unwrap_err().contains("has format 102"));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_level_rises_by_itself_after_five_minutes() {
+    if is_short_run("the_level_rises_by_itself_after_five_minutes") {
+        return;
+    }
+    let mut cluster = ManualCluster::new(1).await;
+    form(&mut cluster, &old_binary(), 1).await;
+    cluster.kill(0);
+    let (started, probation) = (Instant::now(), Duration::from_secs(300));
+    cluster.start(0).await;
+    wait_for("the level to rise", probation + LIMIT, async || {
+        let log = fs::read_to_string(cluster.log_file(0)).unwrap();
+        if log.contains("the upgrade is finished") { Ok(()) } else { Err(log) }
+    })
+    .await;
+    assert!(started.elapsed() >= probation);
+    assert_eq!(json(&cluster, 0, "upgrade status").await["level"], 2);
+}
+
+async fn form(cluster: &mut ManualCluster, binary: &Path, nodes: usize) {
+    for index in 0..nodes {
+        cluster.configure(false);
+        let raft = format!("[raft]\nsnapshot_commands = {SNAPSHOT_COMMANDS}\n");
+        edit(&cluster.folder(index).join("skep.toml"), |text| text + &raft);
+        let mut line = "init --admin-password-file password";
+        if index > 0 {
+            let token = succeeds(cluster, 0, "join-token").await;
+            fs::write(cluster.root().join("token"), token).unwrap();
+            line = "join --token-file token";
+        }
+        output(&mut command(binary, cluster, index, line)).unwrap();
+        cluster.spawn(index, command(binary, cluster, index, "node"));
+        cluster.wait_ready(index).await;
+    }
+}
+
+/// Restarts a node with another binary, after it has missed at least `missed` files.
+async fn replace(
+    cluster: &mut ManualCluster,
+    load: &Load,
+    index: usize,
+    binary: &Path,
+    missed: usize,
+) {
+    skep(cluster, index, "node ok-to-stop --wait 180").unwrap();
+    load.state.lock().await.nodes.retain(|node| node.base() != cluster.base(index));
+    cluster.stop(index);
+    load.wait_for_files(missed + 5).await;
+    cluster.spawn(index, command(binary, cluster, index, "node"));
+    cluster.wait_ready(index).await;
+    load.state.lock().await.nodes.push(cluster.client(index));
+    load.wait_for_files(10).await;
+    assert_intact(cluster).await;
+    if missed > SNAPSHOT_COMMANDS {
+        let installed = cluster.client(index).counter("skep_raft_snapshots_installed_total").await;
+        assert!(installed.unwrap() > 0, "the node got no snapshot");
+    }
+}
+
+async fn lead(cluster: &ManualCluster, node: u64) {
+    for group in ["system", "pydiods1"] {
+        succeeds(cluster, 0, &format!("raft set-leader {group} {node}")).await;
+    }
+    settled(cluster, 3, |status| (0..2).all(|group| status["groups"][group]["leader"] == node))
+        .await;
+}
+
+/// A client behind a load balancer. It writes each file through one node and reads it through the
+/// next, without retries.
+struct Load {
+    state: Arc<Mutex<LoadState>>,
+    task: JoinHandle<()>,
+}
+
+struct LoadState {
+    /// The nodes in service. The load ends when there is none.
+    nodes: Vec<Client>,
+    files: usize,
+}
+
+impl Load {
+    fn start(cluster: &ManualCluster) -> Self {
+        let nodes = (0..3).map(|index| cluster.client(index)).collect();
+        let state = Arc::new(Mutex::new(LoadState { nodes, files: 0 }));
+        let shared = Arc::clone(&state);
+        let task = tokio::spawn(async move {
+            loop {
+                let mut state = shared.lock().await;
+                let [writer, reader, ..] = &state.nodes[..] else { return };
+                let (path, content) = file(state.files);
+                assert_eq!(writer.put(&path, content.clone()).await, Outcome::Acknowledged);
+                assert!(reader.get(&path).await.unwrap() == Some(content), "{path}");
+                state.nodes.rotate_left(1);
+                state.files += 1;
+            }
+        });
+        Self { state, task }
+    }
+
+    async fn wait_for_files(&self, more: usize) {
+        let wanted = self.state.lock().await.files + more;
+        wait_for("more files", LIMIT, async || {
+            assert!(!self.task.is_finished(), "a request has failed");
+            let files = self.state.lock().await.files;
+            if files >= wanted { Ok(()) } else { Err(format!("{files} of {wanted}")) }
+        })
+        .await;
+    }
+
+    /// Ends the load, and reads all its files again.
+    async fn check(self, client: &Client) {
+        self.state.lock().await.nodes.clear();
+        self.task.await.unwrap();
+        let files = self.state.lock().await.files;
+        for (path, content) in (0..files).map(file) {
+            assert!(client.get(&path).await.unwrap() == Some(content), "{path}");
+        }
+    }
+}
+
+/// Returns the path and content of a file that is erasure-coded, replicated or inline.
+fn file(number: usize) -> (String, bytes::Bytes) {
+    let length = [150_000, 10_000].get(number % 11).copied().unwrap_or(100);
+    (format!("/common-files/{number}.bin"), random_bytes(number as u64, length))
+}
