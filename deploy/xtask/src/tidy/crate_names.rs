@@ -10,7 +10,10 @@ struct CrateScope {
 }
 
 const PLACES: [CrateScope; 5] = [
-    CrateScope { crate_name: "regex", allowed: &["raft/metadata/src/state/rights/pattern.rs"] },
+    CrateScope {
+        crate_name: "regex",
+        allowed: &["raft/metadata/src/state/rights/pattern.rs", "node/tests/it/reference/"],
+    },
     CrateScope { crate_name: "openraft", allowed: &["raft/src/", "raft/tests/", "raft/benches/"] },
     CrateScope { crate_name: "axum", allowed: &["api/"] },
     CrateScope {
