@@ -69,7 +69,7 @@ pub fn describe() {
     describe_histogram!(
         FORWARDED_COMMANDS,
         Unit::Count,
-        "Commands per call forwarded to a remote leader, by group."
+        "Commands per call forwarded to a remote leader."
     );
     describe_gauge!(WAITING_COMMANDS, Unit::Count, "Commands queued at a local leader, by group.");
     describe_counter!(
