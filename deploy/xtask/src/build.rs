@@ -18,16 +18,21 @@ use std::time::{Duration, Instant};
 
 /// Builds `skep` and returns the binary's path.
 pub(crate) fn skep() -> Result<PathBuf, Fault> {
+    skep_in("release")
+}
+
+/// Like [`skep`], with this Cargo profile.
+pub(crate) fn skep_in(profile: &str) -> Result<PathBuf, Fault> {
     let target = target::target_dir()?;
     rocksdb::ensure()?;
     let start = Instant::now();
     let bar = ProgressBar::new(estimated_units().unwrap_or(400));
     bar.set_style(style("{spinner} building skep [{bar:30}] {pos}/{len} {elapsed} {wide_msg}"));
     bar.enable_steady_tick(Duration::from_millis(200));
-    let outcome = compile(&bar);
+    let outcome = compile(profile, &bar);
     bar.finish_and_clear();
     outcome?;
-    let binary = target.join("release/skep");
+    let binary = target.join(profile).join("skep");
     if !binary.is_file() {
         return Err(Fault::new(format!("cargo built no {}", binary.display())));
     }
@@ -46,11 +51,12 @@ pub(crate) fn style(template: &str) -> ProgressStyle {
         .progress_chars("=> ")
 }
 
-fn compile(bar: &ProgressBar) -> Result<(), Fault> {
+fn compile(profile: &str, bar: &ProgressBar) -> Result<(), Fault> {
     let mut command = target::cargo()?;
     command.args([
         "build",
-        "--release",
+        "--profile",
+        profile,
         "--package",
         "skep",
         "--message-format=json-render-diagnostics",

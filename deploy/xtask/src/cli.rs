@@ -65,6 +65,9 @@ pub(crate) struct DemoOptions {
     /// Load gigabytes: up to 20,000 source files, 6,000 random files and one of 1 GiB
     #[arg(long, conflicts_with_all = ["small", "verify", "stop"])]
     pub(crate) large: bool,
+    /// Build with all optimisations, which takes much longer. Use it to measure speed
+    #[arg(long, conflicts_with_all = ["verify", "stop"])]
+    pub(crate) release: bool,
     /// Read all loaded files through this node, verify their checksums, and exit
     #[arg(long, value_name = "NODE_URL")]
     #[arg(conflicts_with_all = ["load", "fresh", "detach", "stop", "small"])]

@@ -83,7 +83,7 @@ fn start(
         interrupt.check()?;
         output::warning(&format!("continuing without building the web page: {fault}"));
     }
-    let skep = build::skep()
+    let skep = build::skep_in(profile(options))
         .map_err(|fault| if interrupt.requested() { Fault::new("interrupted") } else { fault })?;
     interrupt.check()?;
 
@@ -107,13 +107,17 @@ fn start(
     }
 }
 
+fn profile(options: &DemoOptions) -> &'static str {
+    if options.release { "release" } else { "demo" }
+}
+
 fn check_machine(
     options: &DemoOptions,
     folder: &DemoFolder,
     loads: &plan::Loads,
 ) -> Result<(), Fault> {
     let target = target::target_dir()?;
-    let is_built = target.join("release/skep").is_file();
+    let is_built = target.join(profile(options)).join("skep").is_file();
     let build_bytes = if is_built { 1 << 30 } else { 4 << 30 };
     machine::check_disk(&[
         SpaceRequirement { purpose: "the build", path: target, bytes: build_bytes },

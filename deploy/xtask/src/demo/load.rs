@@ -197,6 +197,7 @@ mod tests {
         let folder = DemoFolder::at(outer.path().join("none"));
         let options = crate::cli::DemoOptions {
             large: false,
+            release: false,
             load: Some(outer.path().to_path_buf()),
             detach: false,
             fresh: false,
