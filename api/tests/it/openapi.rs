@@ -79,6 +79,10 @@ fn routes_of(source: &str) -> Vec<(&'static str, String)> {
 fn sources(folder: &Path, found: &mut Vec<String>) {
     for entry in std::fs::read_dir(folder).expect("the sources are there") {
         let path = entry.expect("a folder can be read").path();
+        // These routes are not mounted under `PREFIXES`.
+        if path.ends_with("rest/ws.rs") || path.ends_with("rest/openapi.rs") {
+            continue;
+        }
         if path.is_dir() {
             sources(&path, found);
         } else if path.extension().is_some_and(|extension| extension == "rs") {
@@ -91,8 +95,7 @@ fn served() -> BTreeSet<(&'static str, String)> {
     let source = Path::new("src").to_owned();
     let mut texts = vec![std::fs::read_to_string(source.join("rest.rs")).expect("rest.rs exists")];
     sources(&source.join("rest"), &mut texts);
-    let is_call = |path: &str| !path.starts_with("/ws") && path != "/openapi.json";
-    texts.iter().flat_map(|text| routes_of(text)).filter(|(_, path)| is_call(path)).collect()
+    texts.iter().flat_map(|text| routes_of(text)).collect()
 }
 
 fn described(document: &Value) -> BTreeSet<(String, String)> {
