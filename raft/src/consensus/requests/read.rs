@@ -353,6 +353,9 @@ async fn catch_up(replica: &Replica, deadline: Instant) -> Result<(), QueryError
 mod tests {
     use super::*;
 
+    #[global_allocator]
+    static ALLOCATOR: skep_heap::Allocator = skep_heap::Allocator;
+
     #[test]
     fn a_query_stops_at_its_next_read_once_it_holds_too_much() {
         use skep_metadata::store::memory::MemoryStore;
