@@ -16,17 +16,20 @@ use crate::{build, output, packages, target, web};
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 /// The source, the path in the package and the mode of each file that is copied unchanged.
-const FILES: [(&str, &str, u32); 9] = [
+const FILES: [(&str, &str, u32); 8] = [
     ("deploy/debian/conffiles", "DEBIAN/conffiles", 0o644),
     ("deploy/debian/postinst", "DEBIAN/postinst", 0o755),
     ("deploy/debian/prerm", "DEBIAN/prerm", 0o755),
     ("deploy/config/skep.example.toml", "etc/skep/skep.toml", 0o644),
     ("deploy/systemd/skep.service", "usr/lib/systemd/system/skep.service", 0o644),
     ("deploy/HANDBOOK.md", "usr/share/doc/skep/HANDBOOK.md", 0o644),
-    ("docs/operating/backup.md", "usr/share/doc/skep/backup.md", 0o644),
     ("CHANGELOG.md", "usr/share/doc/skep/CHANGELOG.md", 0o644),
     ("LICENSE", "usr/share/doc/skep/copyright", 0o644),
 ];
+
+/// The files and folders of the manual.
+const MANUAL: [&str; 5] =
+    ["README.md", "ARCHITECTURE.md", "docs", "deploy/README.md", "deploy/HANDBOOK.md"];
 
 /// Each shell and the path of its completions in the package.
 const COMPLETIONS: [(&str, &str); 3] = [
@@ -88,6 +91,11 @@ fn collect(binary: &Path, tree: &Path) -> Result<(), Fault> {
     for (source, path, mode) in FILES {
         install(&root.join(source), &tree.join(path), mode)?;
     }
+    // The manual keeps its layout, so that its links work.
+    let manual = tree.join("usr/share/doc/skep");
+    let copy = ["-r", "--parents", "--target-directory", &manual.to_string_lossy()];
+    tool(&root, "cp", &[&copy[..], &MANUAL[..]].concat())?;
+    tool(&manual, "ln", &["-s", "docs/operating/backup.md"])?;
     // Symbols stay, so that a panic still has a readable backtrace.
     tool(tree, "strip", &["--strip-debug", "usr/bin/skep"])?;
     let skep = |arguments: &[&str]| tool(tree, &skep.to_string_lossy(), arguments);
@@ -192,6 +200,7 @@ mod tests {
             ("-rw-r--r-- root", ".service"),
             ("-rw-r--r-- root", "/usr/share/man/man1/skep.1.gz"),
             ("-rw-r--r-- root", "/completions/skep"),
+            ("-rw-r--r-- root", "/doc/skep/docs/operating/upgrading.md"),
         ] {
             let is_it = |line: &str| line.starts_with(mode) && line.ends_with(path);
             assert!(contents.lines().any(is_it), "{contents}");
