@@ -75,6 +75,9 @@ fn show(status: &UpgradeStatus) {
     output::heading("Nodes");
     let header = ["id", "name", "version", "supports level", "folder level"];
     output::table(&header, status.nodes.iter().map(row).collect(), "none");
+    if status.nodes.iter().any(|node| node.folder_level.is_none()) {
+        output::line("  ? means that the node is down, or runs release 0.1.0.");
+    }
     if !status.obstacles.is_empty() {
         output::heading("Before the level can rise");
         status.obstacles.iter().for_each(|obstacle| output::line(format!("  {obstacle}")));

@@ -2,6 +2,7 @@
 
 use skep_metadata::store::StateError;
 use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::NodeState;
 use skep_placement::ids::{DatasourceId, NodeId};
 use skep_raft::wire::raft::v1::ReplicaStatus;
 
@@ -9,7 +10,8 @@ use super::{StatusSource, voters};
 use crate::upgrade::VOTER_LAG_MS_MAX;
 
 impl StatusSource {
-    /// Returns a sentence for each group that could lose its quorum without `node`.
+    /// Returns a sentence for each group that could lose its quorum without `node`, and then for
+    /// each node that is down.
     pub(crate) async fn groups_needing(
         &self,
         view: &SystemView,
@@ -25,6 +27,12 @@ impl StatusSource {
                 let name = datasource.map_or_else(|| "system".to_owned(), |found| found.name);
                 obstacles.push(format!("group {name} {why}"));
             }
+        }
+        if !obstacles.is_empty() {
+            let members = map.nodes.values().filter(|it| it.state() != NodeState::Removed);
+            let silent = members.filter(|it| replicas.iter().all(|replica| replica.node != it.id));
+            obstacles
+                .extend(silent.map(|it| format!("node {} ({}) does not answer", it.id, it.name)));
         }
         Ok(obstacles)
     }

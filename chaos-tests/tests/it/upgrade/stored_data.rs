@@ -31,6 +31,7 @@ async fn a_cluster_of_0_1_0_opens_whole_and_is_upgraded() {
     assert_eq!(json(&cluster, 2, "node ok-to-stop").await["node"], "3");
     cluster.stop(2);
     refused(&cluster, 0, "node ok-to-stop n2", "would lose its quorum").await;
+    refused(&cluster, 0, "node ok-to-stop n2", "node 3 (n3) does not answer").await;
     refused(&cluster, 0, "node ok-to-stop n9 --wait 600", "there is no node n9").await;
     refused(&cluster, 0, "upgrade finish", "node 3 (n3) does not answer: start it").await;
     assert_eq!(json(&cluster, 1, "upgrade status").await["held"], true);
