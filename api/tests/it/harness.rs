@@ -541,6 +541,7 @@ fn init() -> InitCluster {
             api_address: "127.0.0.1:1".to_owned(),
             rpc_address: "127.0.0.1:2".to_owned(),
             boot: 1,
+            version: skep_metadata::level::Level::NEWEST.announce("test"),
             ..NodeRecord::default()
         }),
         devices: vec![DeviceRecord {
