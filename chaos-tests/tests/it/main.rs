@@ -33,6 +33,7 @@ mod moving;
 mod operator;
 mod people_commands;
 mod power;
+mod programs;
 mod prune;
 mod recovery;
 mod refusals;

@@ -1,33 +1,20 @@
 //! Runs the five suites of `litmus`, which checks WebDAV compliance with RFC 4918.
 
-use std::time::Duration;
-
 use skep_chaos_tests::cluster::{Cluster, PASSWORD};
-use skep_chaos_tests::skipped::skip;
-use tokio::process::Command;
-use tokio::time::timeout;
 
-/// How long all suites may take; they take seconds.
-const LIMIT: Duration = Duration::from_secs(240);
+use crate::programs::{has, program, run};
+
 const SUITES: [&str; 5] = ["basic", "copymove", "props", "locks", "http"];
 
 pub(crate) async fn litmus_finds_no_fault(cluster: &Cluster) {
-    if Command::new("litmus").arg("--version").output().await.is_err() {
-        skip("webdav::litmus_finds_no_fault", "litmus is not installed");
+    if !has("webdav::litmus_finds_no_fault", "command -v litmus").await {
         return;
     }
     let url = format!("{}/dav/common-files/", cluster.client(0).base());
     // litmus writes its request logs to the working directory.
     let folder = tempfile::tempdir().unwrap();
-    let mut litmus = Command::new("litmus");
-    litmus
-        .args(["--keep-going", &url, "admin", PASSWORD])
-        .current_dir(folder.path())
-        .kill_on_drop(true);
-    let output = timeout(LIMIT, litmus.output()).await.expect("litmus ends in time").unwrap();
-    let report = String::from_utf8_lossy(&output.stdout).into_owned()
-        + &String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{report}");
+    let arguments = ["--keep-going", &url, "admin", PASSWORD];
+    let report = run(program("litmus").args(arguments).current_dir(folder.path())).await;
     for suite in SUITES {
         let summary = report
             .lines()

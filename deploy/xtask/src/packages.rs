@@ -17,6 +17,13 @@ pub(crate) struct DebianPackage {
     present: fn() -> bool,
 }
 
+impl DebianPackage {
+    /// Describes the package of a client program.
+    pub(crate) const fn client(name: &'static str, present: fn() -> bool) -> Self {
+        Self { name, why: "provides a real client for the tests", present }
+    }
+}
+
 /// The packages required to build.
 pub(crate) const TO_BUILD: [DebianPackage; 2] = [
     DebianPackage {

@@ -3,6 +3,7 @@
 //! A failed step does not stop later steps. Formatting, lints and tidy run first because they are
 //! quick.
 
+mod client_programs;
 mod counts;
 mod deployment_tools;
 mod page;
@@ -47,6 +48,7 @@ struct StepOutcome {
 /// Runs the command.
 pub(crate) fn run(options: &TestOptions) -> Result<ExitCode, Fault> {
     deployment_tools::install_missing()?;
+    client_programs::install_missing(options)?;
     run_steps(&steps::of(options), options)
 }
 

@@ -44,11 +44,12 @@ pub(super) fn install_missing() -> Result<(), Fault> {
     Ok(())
 }
 
-/// Returns `PATH` with the folders of these tools in front.
+/// Returns `PATH` with the folders of these tools and of the client programs in front.
 pub(super) fn search_path() -> Result<OsString, Fault> {
     let mut path = OsString::new();
-    for tool in &TOOLS {
-        path.push(tool.folder()?.join("bin"));
+    let clients = super::client_programs::folders()?.map(Ok);
+    for folder in TOOLS.iter().map(DeploymentTool::folder).chain(clients) {
+        path.push(folder?.join("bin"));
         path.push(":");
     }
     path.push(env::var_os("PATH").unwrap_or_default());

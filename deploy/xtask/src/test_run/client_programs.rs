@@ -1,0 +1,73 @@
+//! Installs the client programs that the tests run against real nodes.
+//!
+//! Those that Debian lacks go into the target folder. If an installation fails, the tests that
+//! need it are counted as skipped.
+
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use crate::cli::TestOptions;
+use crate::fault::Fault;
+use crate::packages::{self, DebianPackage, on_path};
+use crate::{output, target};
+
+const REQUIREMENTS: &str = include_str!("../../../../chaos-tests/clients/requirements.txt");
+const JOPLIN: &str = "joplin@3.5.1";
+
+const QUICK: &[DebianPackage] = &[
+    DebianPackage::client("rclone", || on_path("rclone").is_some()),
+    DebianPackage::client("lftp", || on_path("lftp").is_some()),
+    DebianPackage::client("nextcloud-desktop-cmd", || on_path("nextcloudcmd").is_some()),
+    DebianPackage::client("python3-venv", || {
+        succeeds(Command::new("python3").args(["-c", "import ensurepip"]))
+    }),
+];
+
+const LONG: &[DebianPackage] = &[
+    DebianPackage::client("owncloud-client-cmd", || on_path("owncloudcmd").is_some()),
+    DebianPackage::client("davfs2", || on_path("mount.davfs").is_some()),
+    DebianPackage::client("vim", || on_path("vim").is_some()),
+    DebianPackage::client("libreoffice-writer-nogui", || on_path("soffice").is_some()),
+    DebianPackage::client("npm", || on_path("npm").is_some()),
+];
+
+/// Installs the programs that are missing.
+pub(super) fn install_missing(options: &TestOptions) -> Result<(), Fault> {
+    let [python, rclone, joplin] = folders()?;
+    packages::ensure_if_possible(QUICK);
+    install(&python, "pip", Command::new("python3").args(["-m", "venv"]));
+    let mut pip = Command::new(python.join("bin/pip"));
+    pip.args(["install", "--quiet", "--disable-pip-version-check"]);
+    if !succeeds(pip.args(REQUIREMENTS.lines().filter(|line| line.contains("==")))) {
+        output::warning("the Python clients are missing: their tests are counted as skipped");
+    }
+    if options.long {
+        packages::ensure_if_possible(LONG);
+        // Debian's rclone is too old to upload in chunks.
+        let create = "create rclone --yes --quiet --override-channels --channel conda-forge --prefix";
+        install(&rclone, "rclone", Command::new("micromamba").args(create.split(' ')));
+        let add = ["install", "--global", JOPLIN, "--prefix"];
+        install(&joplin, "joplin", Command::new("npm").args(add));
+    }
+    Ok(())
+}
+
+/// Returns the folders whose `bin` has the programs.
+pub(super) fn folders() -> Result<[PathBuf; 3], Fault> {
+    let tools = target::target_dir()?.join("tools");
+    Ok(["python", "rclone", "joplin"].map(|name| tools.join(name)))
+}
+
+/// Runs an installer with the folder as its last argument, unless the folder has the program.
+fn install(folder: &Path, program: &str, installer: &mut Command) {
+    if !folder.join("bin").join(program).exists() {
+        output::line(&format!("installing {program} into {}", folder.display()));
+        if !succeeds(installer.arg(folder)) {
+            output::warning(&format!("{program} could not be installed"));
+        }
+    }
+}
+
+fn succeeds(command: &mut Command) -> bool {
+    command.stdin(Stdio::null()).status().is_ok_and(|status| status.success())
+}
