@@ -83,7 +83,7 @@ pub const REPEATED_PATH_BYTES: usize = 512 * 1024;
 pub const PROPERTY_BYTES: usize = 8 * 1024;
 /// The length to which request paths are truncated in the log.
 pub const PATH_LOGGED_BYTES: usize = 1024;
-/// The maximum length of a path component.
+/// The maximum length of a login, a label or a similar name.
 pub const NAME_BYTES: usize = 255;
 /// The maximum number of components in a path.
 pub const PATH_DEPTH: usize = 256;

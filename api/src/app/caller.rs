@@ -317,6 +317,9 @@ pub(crate) struct Proofs<'a, A> {
 impl<A: Action> Proofs<'_, A> {
     /// Authorizes the action on a path.
     pub(crate) fn at(&mut self, path: &UserPath) -> Result<Authorized<A, Place>, Failure> {
+        if !path.is_plain() {
+            return self.caller.at(path);
+        }
         if let Some(known) = self.known.iter().rev().find_map(|known| known.also_at(path)) {
             return self.caller.hold(known, 0);
         }

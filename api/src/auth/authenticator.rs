@@ -13,6 +13,7 @@ pub(crate) use tokens::{check_issuers, keeps_session_open, looks_like_token, wan
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use skep_metadata::state::name::folded_login;
 use skep_metadata::state::rights::{Facts, Identity};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{JobRecord, TokenKind, UserRecord};
@@ -298,6 +299,8 @@ impl Authenticator {
             None => None,
         };
         let (remote, deadline) = (context.remote, Instant::now() + limits::SIGN_IN_WAIT);
+        // All spellings of a login share one count of wrong passwords.
+        let login = &folded_login(login);
         let attempt = PasswordAttempt { login, stored, password, remote, deadline };
         let verdict = self.checks.check(attempt).await?;
         if verdict != PasswordVerdict::Remembered {
@@ -327,7 +330,9 @@ impl Authenticator {
         // not lock out its whole network.
         let found = by_token_hash(context.view, token::hash(token), self.now_micros(context.view)?);
         let found = found.and_then(|signed_in| {
-            if login.is_none_or(|login| login == signed_in.identity.login) {
+            if login
+                .is_none_or(|login| folded_login(login) == folded_login(&signed_in.identity.login))
+            {
                 Ok(signed_in)
             } else {
                 Err(bad_token())

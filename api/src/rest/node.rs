@@ -12,7 +12,7 @@ use crate::error_code::Failure;
 use crate::exchange::media_type::guessed;
 use crate::exchange::wire::seconds;
 use crate::service::files::tree::is_folder;
-use crate::service::paths::name::check_name;
+use crate::service::paths::name::name_of;
 use crate::service::paths::place::{Place, has_named_roots};
 use crate::service::paths::user_path::UserPath;
 use crate::service::workspaces::SeenWorkspace;
@@ -158,8 +158,8 @@ impl NodeFolder {
     /// # Errors
     /// [`ErrorCode::NameInvalid`](crate::error_code::ErrorCode::NameInvalid) for an invalid name.
     pub(crate) fn member(&self, entry: &Entry) -> Result<TreeNode, Failure> {
-        check_name(&entry.name)?;
-        let joined = |folder: &str| [folder, &entry.name].concat();
+        let name = name_of(&entry.name)?;
+        let joined = |folder: &str| [folder, &name].concat();
         Ok(self.fields.node(entry, &entry.name, joined(&self.path), joined(&self.below)))
     }
 }

@@ -448,23 +448,3 @@ async fn reused_login_gets_an_empty_personal_folder() {
     );
     node.stop().await;
 }
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn names_are_normalized_and_confusable_ones_are_rejected() {
-    let node = Node::start().await;
-    let (composed, decomposed) = ("/dav/common-files/%C3%A9.txt", "/dav/common-files/e%CC%81.txt");
-    assert_eq!(node.dav("PUT", composed, &[], "one").await.status, 201);
-    assert_eq!(node.dav("PUT", decomposed, &[], "two").await.status, 204);
-    assert_eq!(node.dav("GET", composed, &[], Body::empty()).await.text(), "two");
-    for name in ["a%01b", "a%20", "a."] {
-        let refused = node.dav("PUT", &format!("/dav/common-files/{name}"), &[], "x").await;
-        assert_eq!(refused.status, 400, "{name}: {}", refused.text());
-    }
-    let token = node.token().await;
-    for login in ["Alice", "ALICE", "alice%20"] {
-        let body = serde_json::json!({"Password": "another password"});
-        let refused = node.rest(&token, "PUT", &format!("/a/user/{login}"), &body).await;
-        assert_eq!(refused.status, 400, "{login}: {}", refused.text());
-    }
-    node.stop().await;
-}

@@ -26,6 +26,7 @@ mod held_memory;
 mod jobs;
 mod languages;
 mod locks;
+mod names;
 mod null_fields;
 mod openapi;
 mod outages;

@@ -23,6 +23,7 @@ pub mod limits;
 pub mod lineage;
 pub(crate) mod lock;
 pub(crate) mod manifest;
+pub mod name;
 pub mod namespace;
 pub(crate) mod new_instances;
 pub(crate) mod notice;

@@ -276,7 +276,13 @@ impl SystemView {
 
     /// Looks up a user by login.
     pub fn user_by_login(&self, login: &str) -> Result<Option<UserRecord>, StateError> {
-        match self.one(&UserByLoginKey { login: TrailingName(login.to_owned()) })? {
+        let find = |login| self.one(&UserByLoginKey { login: TrailingName(login) });
+        // Case does not matter, except between logins of the first format that differ only in it.
+        let found = match find(login.to_owned())? {
+            None => find(crate::state::name::folded_login(login))?,
+            exact => exact,
+        };
+        match found {
             Some(id) => self.indexed_user(&id).map(Some),
             None => Ok(None),
         }

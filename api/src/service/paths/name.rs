@@ -1,107 +1,60 @@
-//! Validates the names of files, folders, workspaces and users, for all front ends.
+//! Applies the [rule for names](skep_metadata::state::name) to what clients send.
 //!
-//! Invariant: no two accepted names differ only in Unicode normalization, and each can be opened on
-//! every common operating system.
+//! The rule does not ask whether Windows can open a name, because that would only stop the users of
+//! other systems.
 
-use unicode_normalization::{UnicodeNormalization, is_nfc};
+use skep_metadata::state::name::{composed, fault, fault_of_new, folded_login};
 
 use crate::error_code::{ErrorCode, Failure};
-use crate::limits;
 
-/// Normalizes a name to NFC and validates it. Systems encode accents in two ways, and both must
-/// refer to the same entry.
+/// Validates a name in a path. It keeps its bytes, because only the tree knows whether it refers to
+/// an entry of the first format.
 pub(crate) fn name_of(text: &str) -> Result<String, Failure> {
-    let name = if is_nfc(text) { text.to_owned() } else { text.nfc().collect() };
-    match fault(&name) {
-        Some(why) => Err(Failure::new(ErrorCode::NameInvalid, why)),
-        None => Ok(name),
-    }
+    refuse(fault(text)).map(|()| text.to_owned())
 }
 
-/// Validates a name that is stored verbatim, and so must already be in NFC.
+/// Validates a new name that is stored verbatim, and so must already be in NFC.
 pub(crate) fn check_name(text: &str) -> Result<(), Failure> {
-    let why = fault(text)
-        .or_else(|| (!is_nfc(text)).then_some("a name must be in Unicode's composed form (NFC)"));
+    refuse(fault_of_new(text))?;
+    refuse((composed(text) != text).then_some("a name must be in Unicode's composed form (NFC)"))
+}
+
+/// Returns a new user's login in lower case, because people assume that case does not matter. It
+/// cannot contain a colon, which is the separator in `Basic` credentials.
+pub(crate) fn login_of(text: &str) -> Result<String, Failure> {
+    let login = folded_login(text);
+    check_name(&login).map_err(|failure| failure.at("the login"))?;
+    let reserved = "the audit log uses the login operator for the command line";
+    refuse((login == "operator").then_some(reserved))?;
+    let ambiguous = "a login cannot contain a colon, or start or end with a space";
+    refuse((login.contains(':') || login.trim() != login).then_some(ambiguous))?;
+    Ok(login)
+}
+
+fn refuse(why: Option<&str>) -> Result<(), Failure> {
     why.map_or(Ok(()), |why| Err(Failure::new(ErrorCode::NameInvalid, why)))
-}
-
-fn fault(name: &str) -> Option<&'static str> {
-    match name {
-        "" => Some("a name in the path is empty"),
-        "." | ".." => Some("the names . and .. are not allowed"),
-        name if name.len() > limits::NAME_BYTES => Some("a name has at most 255 bytes"),
-        name if name.contains('/') => Some("a name cannot contain a slash"),
-        name if name.contains('\0') => Some("a name cannot contain NUL"),
-        name if name.chars().any(char::is_control) => {
-            Some("a name cannot contain control characters, such as a line break")
-        }
-        name if name.ends_with([' ', '.']) => {
-            Some("a name cannot end in a space or a dot: Windows could not open it")
-        }
-        _ => None,
-    }
-}
-
-/// Validates a new user's login. It must be in lower case, because people assume that case does not
-/// matter. It cannot contain a colon, which is the separator in `Basic` credentials.
-pub(crate) fn check_login(login: &str) -> Result<(), Failure> {
-    check_name(login).map_err(|failure| failure.at("the login"))?;
-    let bad = |why: String| Err(Failure::new(ErrorCode::NameInvalid, why));
-    let lower: String = login.to_lowercase().nfc().collect();
-    if lower != login {
-        return bad(format!("a login must be in lower case: {lower}"));
-    }
-    if login == "operator" {
-        return bad("the audit log uses the login operator for the command line".to_owned());
-    }
-    if login.contains(':')
-        || login.starts_with(char::is_whitespace)
-        || login.ends_with(char::is_whitespace)
-    {
-        return bad("a login cannot contain a colon, or start or end with a space".to_owned());
-    }
-    Ok(())
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{check_login, check_name, name_of};
+    use super::{check_name, login_of, name_of};
 
     #[test]
-    fn both_forms_of_an_accent_are_one_name() {
-        assert_eq!(name_of("e\u{301}.txt").ok().as_deref(), Some("\u{e9}.txt"));
-        assert_eq!(name_of("\u{e9}.txt").ok().as_deref(), Some("\u{e9}.txt"));
-        assert!(check_name("e\u{301}").is_err() && check_name("\u{e9}").is_ok());
-    }
-
-    #[test]
-    fn names_that_windows_cannot_open_are_rejected() {
-        for bad in ["a\u{1}b", "a\n", "a ", "a.", "...", "a\u{7f}"] {
-            assert!(name_of(bad).is_err(), "{bad:?}");
+    fn some_names_can_be_looked_up_but_not_stored_verbatim() {
+        for old in ["a\u{1}b", "a\n", "a\u{7f}", "e\u{301}"] {
+            assert!(name_of(old).is_ok() && check_name(old).is_err(), "{old:?}");
         }
-        for good in [".hidden", " a", "a b", "a..b", "\u{1f469}\u{200d}\u{1f4bb}"] {
-            assert!(name_of(good).is_ok(), "{good:?}");
+        for good in [".hidden", " a ", "Acme Inc.", "...", "CON", "a\\b", &"名".repeat(255)] {
+            assert!(check_name(good).is_ok(), "{good:?}");
         }
+        assert!(name_of(&"名".repeat(256)).is_err());
     }
 
     #[test]
     fn logins_fit_paths_and_basic_credentials_and_are_in_lower_case() {
-        assert!(
-            check_login("alice@example.org").is_ok() && check_login("\u{e9}lo\u{ef}se").is_ok()
-        );
-        for bad in [
-            "",
-            "..",
-            "a/b",
-            "a:b",
-            "a\nb",
-            "Alice",
-            "ALICE",
-            "alice ",
-            " alice",
-            "\u{c9}lo\u{ef}se",
-        ] {
-            assert!(check_login(bad).is_err(), "{bad:?}");
+        assert_eq!(login_of("E\u{301}va@Example.org").as_deref(), Ok("\u{e9}va@example.org"));
+        for bad in ["", "..", "a/b", "a:b", "a\nb", "alice ", " alice", "Operator"] {
+            assert!(login_of(bad).is_err(), "{bad:?}");
         }
     }
 }

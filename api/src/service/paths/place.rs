@@ -7,6 +7,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use skep_metadata::state::name::composed;
 use skep_metadata::state::rights;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
@@ -126,19 +127,22 @@ impl Place {
     /// Resolves a path that starts with a workspace slug. A missing workspace produces exactly the
     /// same error as a hidden one, so that workspace names cannot be probed.
     pub(crate) fn find(view: &SystemView, who: &SignedIn, path: UserPath) -> Result<Self, Failure> {
+        let path = path.for_level(view)?;
+        let by_slug = |slug: &str| match view.shared_workspace_by_slug(slug) {
+            Ok(None) => view.shared_workspace_by_slug(&composed(slug)),
+            exact => exact,
+        };
         let slug = path.slug().ok_or_else(|| {
             Failure::new(ErrorCode::BadRequest, "name a workspace: the path is empty")
         })?;
-        if let Some(workspace) = view.shared_workspace_by_slug(slug)? {
+        if let Some(workspace) = by_slug(slug)? {
             return Self::in_workspace(workspace, who, path)?.with_parent_quotas(view);
         }
         // `slug@time` refers to the workspace at a past instant.
         let (plain, time) =
             slug.rsplit_once('@').ok_or_else(|| Failure::not_found(&path.to_string()))?;
         let at = instant::parse(time).map_err(|failure| failure.at(slug))?;
-        let workspace = view
-            .shared_workspace_by_slug(plain)?
-            .ok_or_else(|| Failure::not_found(&path.to_string()))?;
+        let workspace = by_slug(plain)?.ok_or_else(|| Failure::not_found(&path.to_string()))?;
         Ok(Self::in_workspace(workspace, who, path)?.at(at))
     }
 
@@ -191,7 +195,10 @@ impl Place {
             _ if !has_named_roots(&workspace) => Some(0),
             None => None,
             Some(name) => {
-                let index = workspace.roots.iter().position(|root| root.name == *name);
+                let names = || workspace.roots.iter().map(|root| &root.name);
+                let index = names()
+                    .position(|root| root == name)
+                    .or_else(|| names().position(|root| composed(root) == composed(name)));
                 Some(index.ok_or_else(|| Failure::not_found(&path.to_string()))?)
             }
         };

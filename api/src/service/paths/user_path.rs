@@ -1,7 +1,11 @@
 //! Paths as users see them: a workspace slug followed by names, without a leading slash. The empty
 //! path is the root above all workspaces.
 
-use super::name::name_of;
+use skep_metadata::level::Level;
+use skep_metadata::state::name::composed;
+use skep_metadata::system_view::SystemView;
+
+use super::name::{check_name, name_of};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 
@@ -43,6 +47,25 @@ impl std::fmt::Display for UserPath {
 }
 
 impl UserPath {
+    /// Returns true if the state machine treats these names alike at every level.
+    pub(crate) fn is_plain(&self) -> bool {
+        self.names.iter().all(|name| name.len() <= limits::NAME_BYTES && check_name(name).is_ok())
+    }
+
+    /// Applies the rule for new names during an upgrade, while the state machine does not.
+    pub(crate) fn for_level(self, view: &SystemView) -> Result<Self, Failure> {
+        if self.is_plain() || view.level()? >= Level::TWO {
+            return Ok(self);
+        }
+        let path = Self { names: self.names.iter().map(|it| composed(it).into_owned()).collect() };
+        path.names.iter().try_for_each(|name| check_name(name))?;
+        if !path.is_plain() {
+            let why = "a name has at most 255 bytes until the cluster's upgrade is finished";
+            return Err(Failure::new(ErrorCode::NameInvalid, why));
+        }
+        Ok(path)
+    }
+
     /// Returns the workspace slug, or `None` for the empty path.
     pub(crate) fn slug(&self) -> Option<&str> {
         self.names.first().map(String::as_str)

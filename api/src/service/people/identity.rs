@@ -15,7 +15,7 @@ use crate::limits;
 use crate::request::context::RequestContext;
 use crate::secret::Secret;
 use crate::service::lookup::workspace_named;
-use crate::service::paths::name::check_login;
+use crate::service::paths::name::login_of;
 use crate::service::{Service, id_bytes, is_outdated};
 
 /// The settings of a new user.
@@ -139,7 +139,7 @@ impl Service {
         request: UserRequest,
         context: &RequestContext,
     ) -> Result<RecordId, Failure> {
-        check_login(&request.login)?;
+        let login = login_of(&request.login)?;
         let password_phc = match request.password {
             Some(password) => authenticator.passwords().hash(password, self.random()).await?,
             None => String::new(),
@@ -147,7 +147,7 @@ impl Service {
         let id = RecordId(self.draw_id());
         let user = UserRecord {
             id: id_bytes(id.0),
-            login: request.login,
+            login,
             password_phc,
             admin: request.admin,
             display_name: request.display_name,

@@ -20,7 +20,7 @@ use crate::secret::Secret;
 use crate::service::count_attempt;
 use crate::service::id_bytes;
 use crate::service::mail::Mail;
-use crate::service::paths::name::check_login;
+use crate::service::paths::name::login_of;
 use crate::service::people::identity::record_id;
 
 /// The fields that a client sent for a user. Those that are absent stay unchanged.
@@ -45,7 +45,8 @@ pub(crate) async fn save(caller: &Caller, form: &UserForm) -> Result<Viewer, Fai
     let new_id = form.id.filter(|_| viewer.is_admin());
     let new_id = new_id.unwrap_or_else(|| RecordId(service.draw_id()));
     let mut plan = UserPlan { form, new_id, password_phc: String::new(), confirmed: None };
-    if let Some(old) = form.old_password.as_ref().filter(|_| form.login == viewer.user.login) {
+    let is_own = viewer.view.user_by_login(&form.login)?.is_some_and(|it| it.id == viewer.user.id);
+    if let Some(old) = form.old_password.as_ref().filter(|_| is_own) {
         let checked = authenticator.by_password(&form.login, old, caller.sign_in_context()).await?;
         plan.confirmed = Some(checked.identity().revision);
     }
@@ -171,13 +172,13 @@ impl UserPlan<'_> {
     /// Returns a new user before any field is set.
     fn blank(&self, viewer: &Viewer) -> Result<UserRecord, Failure> {
         viewer.require_internal()?;
-        check_login(&self.form.login)?;
+        let login = login_of(&self.form.login)?;
         if self.form.login.parse::<RecordId>().is_ok() {
             return Err(malformed("a login cannot be a UUID, which would name another user"));
         }
         let mut user = UserRecord {
             id: id_bytes(self.new_id.0),
-            login: self.form.login.clone(),
+            login,
             password_phc: self.password_phc.clone(),
             ..UserRecord::default()
         };

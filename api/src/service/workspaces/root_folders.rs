@@ -151,6 +151,7 @@ impl Service {
     ) -> Result<WorkspaceRoot, Failure> {
         let has_own_folder = wanted.folder.is_empty();
         let path: UserPath = if has_own_folder { &of.slug } else { &wanted.folder }.parse()?;
+        let path = path.for_level(&self.metadata().system_stale())?;
         let mut above = Vec::new();
         let mut entry = id_bytes(EntryId::ROOT.0);
         for depth in 1..=path.names().len() {

@@ -44,7 +44,8 @@ pub(super) fn install_missing(options: &TestOptions) -> Result<(), Fault> {
     if options.long {
         packages::ensure_if_possible(LONG);
         // Debian's rclone is too old to upload in chunks.
-        let create = "create rclone --yes --quiet --override-channels --channel conda-forge --prefix";
+        let create =
+            "create rclone --yes --quiet --override-channels --channel conda-forge --prefix";
         install(&rclone, "rclone", Command::new("micromamba").args(create.split(' ')));
         let add = ["install", "--global", JOPLIN, "--prefix"];
         install(&joplin, "joplin", Command::new("npm").args(add));

@@ -18,6 +18,7 @@ use super::{compare_and_set, grant, link, rights_revision, user, workspace};
 use crate::keys::{
     ClusterKey, GrantByWorkspaceKey, GrantKey, OwnedKey, OwnedKind, UserKey, WorkspaceKey,
 };
+use crate::level::Level;
 use crate::state::rejection::{Stop, id, invalid, refuse, required};
 use crate::state::rights::bits;
 use crate::state::transaction::Transaction;
@@ -35,7 +36,7 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutShare) -> Resu
     let was = transaction.get(&key)?;
     let changed_at = was.as_ref().map(|was| was.changed_at);
     compare_and_set::check("share", changed_at, command.changed_at_was)?;
-    check(&share)?;
+    check(&share, transaction.level())?;
     // A hand-over can end a share before its start. Clients send that end back in whole seconds.
     let period = |share: &WorkspaceRecord| (share.access_start, share.access_end / 1_000_000);
     if (1..=share.access_start).contains(&share.access_end)
@@ -76,7 +77,7 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutShare) -> Resu
     Ok(Done { created, share: share.id, ..Done::default() })
 }
 
-fn check(share: &WorkspaceRecord) -> Result<(), Stop> {
+fn check(share: &WorkspaceRecord, level: Level) -> Result<(), Stop> {
     let scope = if share.link.is_some() { WorkspaceScope::Link } else { WorkspaceScope::Room };
     if share.scope() != scope {
         return Err(invalid("a share is either a cell, or a link with the settings of a link"));
@@ -88,7 +89,9 @@ fn check(share: &WorkspaceRecord) -> Result<(), Stop> {
     for root in &share.roots {
         id::<RecordId>(&root.from_workspace, "id of the parent workspace")?;
         id::<EntryId>(&root.from_root, "id of the parent workspace's root")?;
-        if let Some(fault) = path::name_fault(&root.name) {
+        if let Some(fault) = path::name_fault(&root.name)
+            && (level < Level::TWO || crate::state::name::fault(&root.name).is_some())
+        {
             return Err(refuse(RejectionCode::NameInvalid, fault));
         }
         if root.folder_per_user {

@@ -16,8 +16,8 @@ use crate::keys::{
 };
 use crate::state::path::Located;
 use crate::state::reach::{Sight, Trail};
-use crate::state::read;
 use crate::state::rights::bits;
+use crate::state::{name, read};
 use crate::store::{LastRow, ReadState, StateError};
 use crate::wire::meta::v1::{
     Absence, ByIdRecord, CurrentRecord, Entry, EntryKind, EntryPath, FolderSums, GoneRecord,
@@ -202,12 +202,13 @@ pub(super) fn look_up(
                 return Ok(Err(not_a_folder(depth)));
             }
         }
-        let Some(current) = member(sight.state, here.entry, name, at)? else {
+        let found = name::find(name, |name| member(sight.state, here.entry, name, at))?;
+        let Some((name, current)) = found else {
             return Ok(Err(absence(known)));
         };
-        trail = sight.member_at(&trail, name, &current, at)?;
+        trail = sight.member_at(&trail, &name, &current, at)?;
         let chain = here.chain_with_self();
-        here = Located::linked(here.entry, name, current, chain)?;
+        here = Located::linked(here.entry, &name, current, chain)?;
     }
     Ok(if trail.allows(bits::READ) { Ok((here, trail)) } else { Err(absence(known)) })
 }

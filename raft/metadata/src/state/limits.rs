@@ -7,6 +7,8 @@ pub(crate) const PATH_NAMES_MAX: usize = 1_000;
 pub(crate) const FOLDER_DEPTH_MAX: u32 = 512;
 /// The maximum length of a name.
 pub(crate) const NAME_BYTES_MAX: usize = 255;
+/// The maximum number of characters in the name of an entry.
+pub(crate) const NAME_CHARACTERS_MAX: usize = 255;
 /// The maximum number of entries that one command may touch.
 pub(crate) const ENTRIES_TOUCHED_MAX: u64 = 10_000;
 /// The maximum size of the rows that a batch or a copy may write. Every replica holds them in

@@ -8,7 +8,7 @@ use skep_placement::ids::EntryId;
 
 use crate::keys::{ByIdKey, CurrentKey};
 use crate::state::rejection::{Stop, id, invalid, refuse_at, required};
-use crate::state::{limits, read};
+use crate::state::{limits, name, read};
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::{ByIdRecord, CurrentRecord, EntryKind, EntryPath, RejectionCode};
 
@@ -101,11 +101,11 @@ pub(crate) fn look_up(
             // If the base itself is a file, it has no index in the path, so report 0.
             return Ok(Lookup::NotAFolder { at: at.saturating_sub(1) });
         }
-        let Some(current) = read::get(state, &CurrentKey::new(here.entry, name))? else {
+        let Some((name, current)) = name::member(state, here.entry, name)? else {
             return Ok(Lookup::Missing { at, folder: here });
         };
         let chain = here.chain_with_self();
-        here = Located::linked(here.entry, name, current, chain)?;
+        here = Located::linked(here.entry, &name, current, chain)?;
     }
     Ok(Lookup::Found(here))
 }
@@ -187,14 +187,14 @@ pub(crate) fn checked(path: Option<&EntryPath>) -> Result<(EntryId, &[String]), 
         )));
     }
     for (at, name) in path.names.iter().enumerate() {
-        if let Some(fault) = name_fault(name) {
+        if let Some(fault) = name::fault(name).and_then(|_| name_fault(name)) {
             return Err(refuse_at(RejectionCode::NameInvalid, fault, at));
         }
     }
     Ok((base, &path.names))
 }
 
-/// Returns the reason why `name` is invalid for an entry, or `None` if it is valid.
+/// Returns the reason why `name` is invalid at level 1, which counts bytes, or `None`.
 pub(crate) fn name_fault(name: &str) -> Option<String> {
     match name {
         "" => Some("a name is empty".to_owned()),

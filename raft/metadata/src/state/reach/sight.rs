@@ -12,7 +12,7 @@ use super::{BIN, CLOSED, PRESENT_ONLY, Trail, charged_rights_at, former_places, 
 use crate::keys::{ByIdKey, CurrentKey, Descending, HistoryKey, TerminatedName, VersionKey};
 use crate::state::path::{self, Located, Lookup};
 use crate::state::rights::bits;
-use crate::state::{lineage, read, tree};
+use crate::state::{lineage, name, read, tree};
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::{
     ByIdRecord, CurrentRecord, Entry, EntryKind, Reach, ReadPurpose, VersionRecord,
@@ -358,11 +358,11 @@ impl<'a> Sight<'a> {
                 }
                 missing = Lookup::Missing { at, folder: here };
             }
-            let Some(current) = read::get(self.state, &CurrentKey::new(parent, name))? else {
+            let Some((name, current)) = name::member(self.state, parent, name)? else {
                 return Ok(missing);
             };
-            trail = self.member(&trail, name, &current)?;
-            here = Located::linked(parent, name, current, chain)?;
+            trail = self.member(&trail, &name, &current)?;
+            here = Located::linked(parent, &name, current, chain)?;
         }
         Ok(if trail.rights & any_of == 0 { missing } else { Lookup::Found(here) })
     }

@@ -11,7 +11,7 @@ use crate::state::path::{self, Located, Lookup};
 use crate::state::rejection::{Stop, id, invalid, refuse, refuse_at};
 use crate::state::rights::bits;
 use crate::state::transaction::Transaction;
-use crate::state::{lock, reach};
+use crate::state::{lock, name, reach};
 use crate::wire::meta::v1::{EntryPath, RejectionCode};
 
 /// The destination of a write: a folder, a name, and the entry that now has that name, if any.
@@ -71,19 +71,24 @@ pub(crate) fn target(
     if sight.reach.is_some()
         && let Lookup::Found(existing) = sight.look_up(base, names, bits::READ)?
         && let Lookup::Found(folder) = path::look_up(sight.state, base, way)?
+        && existing
+            .place
+            .as_ref()
+            .is_some_and(|(_, stored)| stored == name || existing.is_within(EntryId::ROOT))
     {
-        let (folder, name) = (Rc::new(folder), name.clone());
+        let (name, folder) = (name::for_write(transaction, &folder, name)?, Rc::new(folder));
         return Ok(Target { folder, name, existing: Some(existing) });
     }
     let folder = match transaction.cached_folder(base, way) {
         Some(folder) => folder,
         None => folder_of_target(transaction, base, way, parents)?,
     };
-    let current = transaction.get(&CurrentKey::new(folder.entry, name))?;
+    let name = name::for_write(transaction, &folder, name)?;
+    let current = transaction.get(&CurrentKey::new(folder.entry, &name))?;
     let existing = current
-        .map(|current| Located::linked(folder.entry, name, current, folder.chain_with_self()))
+        .map(|current| Located::linked(folder.entry, &name, current, folder.chain_with_self()))
         .transpose()?;
-    Ok(Target { folder, name: name.clone(), existing })
+    Ok(Target { folder, name, existing })
 }
 
 /// Resolves the target's parent folder, creating missing folders if requested.
@@ -107,7 +112,7 @@ fn folder_of_target(
             let mut folder = folder;
             lock::check_new_member(transaction, &folder)?;
             if let Some(name) = way.get(at).filter(|_| transaction.sight().reach.is_some())
-                && transaction.get(&CurrentKey::new(folder.entry, name))?.is_some()
+                && name::member(transaction.state(), folder.entry, name)?.is_some()
             {
                 return Err(taken(name));
             }
@@ -115,7 +120,8 @@ fn folder_of_target(
                 let entry = ids.next().ok_or_else(|| {
                     invalid("more folders are missing than the command has ids for")
                 })?;
-                folder = create_folder(transaction, &folder, missing, id(entry, "entry id")?, 0)?;
+                let name = name::for_write(transaction, &folder, missing)?;
+                folder = create_folder(transaction, &folder, &name, id(entry, "entry id")?, 0)?;
             }
             folder
         }
