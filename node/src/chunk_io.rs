@@ -19,7 +19,7 @@ mod content_reader;
 mod content_writer;
 mod device_room;
 mod durability_check;
-mod encoded;
+pub(crate) mod encoded;
 mod file_hashes;
 mod groups;
 mod horizons;

@@ -12,6 +12,7 @@ mod debug;
 mod dev;
 mod device;
 mod errors;
+mod first_format;
 mod init;
 mod join;
 mod key;

@@ -1,5 +1,5 @@
-//! The format version of data folders and device folders. There is no migration from earlier
-//! formats, which were never released.
+//! The format version of data folders and device folders. [`crate::first_format`] converts
+//! format 1. Formats 2 and 3 were never released.
 
 use std::path::Path;
 
@@ -29,6 +29,12 @@ pub(crate) fn refusal(kind: &str, folder: &Path, found: u32) -> String {
              level {}: install the release that wrote it, or a newer one",
             found - LEVEL_BASE,
             Level::NEWEST
+        );
+    }
+    if found == 1 {
+        return format!(
+            "the {kind} folder {folder} has format 1, from before release 0.1.0: stop all nodes, \
+             and convert the cluster with `skep upgrade first-format`"
         );
     }
     if found < FORMAT {

@@ -31,6 +31,7 @@ pub mod device_store;
 mod disks;
 pub mod durable_file;
 pub mod failpoints;
+mod first_format;
 mod folder_format;
 pub mod form;
 pub mod identity;

@@ -1,5 +1,6 @@
 //! The two promises to users of release 0.1.0: its interfaces keep working, and its data opens.
 
+mod first_format;
 mod interfaces;
 mod old_binary;
 mod rolling;

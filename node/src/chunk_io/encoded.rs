@@ -15,18 +15,18 @@ const INLINE_WORK_BYTES_MAX: usize = 64 << 10;
 
 /// The header fields shared by all shards of an instance.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct InstanceHeader {
-    pub(super) datasource: DatasourceId,
-    pub(super) chunk: ChunkId,
-    pub(super) instance: InstanceId,
-    pub(super) code: Code,
-    pub(super) began: Stamp,
-    pub(super) pg: PgId,
+pub(crate) struct InstanceHeader {
+    pub(crate) datasource: DatasourceId,
+    pub(crate) chunk: ChunkId,
+    pub(crate) instance: InstanceId,
+    pub(crate) code: Code,
+    pub(crate) began: Stamp,
+    pub(crate) pg: PgId,
 }
 
 /// The shards of one instance.
 #[derive(Clone, Debug)]
-pub(super) struct Encoded {
+pub(crate) struct Encoded {
     pub(super) writing: InstanceHeader,
     plaintext_length: u32,
     shards: Vec<(Bytes, Vec<u32>)>,
@@ -34,7 +34,7 @@ pub(super) struct Encoded {
 
 impl Encoded {
     /// Encodes a chunk.
-    pub(super) async fn new(writing: InstanceHeader, plaintext: Bytes) -> Self {
+    pub(crate) async fn new(writing: InstanceHeader, plaintext: Bytes) -> Self {
         run_cpu_bound(plaintext.len(), move || Self::encode(writing, &plaintext)).await
     }
 
@@ -58,7 +58,7 @@ impl Encoded {
     }
 
     /// Returns one shard, ready to send, or `None` if `index` is out of range.
-    pub(super) fn record(&self, index: u8, revision: Revision) -> Option<ShardRecord> {
+    pub(crate) fn record(&self, index: u8, revision: Revision) -> Option<ShardRecord> {
         let (payload, checksums) = self.shards.get(usize::from(index))?;
         let InstanceHeader { datasource, chunk, instance, code, began, pg } = self.writing;
         let header = ShardHeader {

@@ -4,6 +4,7 @@ use clap::{Args, Subcommand};
 
 use super::client::TargetNode;
 use super::errors::CliError;
+use super::first_format::{self, FirstFormatArguments};
 use super::output;
 use crate::admin_rpc::wire::{UpgradeRequest, UpgradeStep};
 use crate::upgrade::{MemberLevels, UpgradeStatus};
@@ -34,6 +35,8 @@ enum UpgradeCommand {
     Hold(StepArguments),
     /// Raises the level now, and ends a hold. The old release cannot run afterwards.
     Finish(StepArguments),
+    /// Converts a stopped cluster whose folders have format 1, from before release 0.1.0.
+    FirstFormat(FirstFormatArguments),
 }
 
 #[derive(Debug, Args)]
@@ -50,6 +53,7 @@ pub(super) fn run(arguments: &UpgradeArguments) -> Result<(), CliError> {
         UpgradeCommand::Status(arguments) => (UpgradeStep::Status, arguments),
         UpgradeCommand::Hold(arguments) => (UpgradeStep::Hold, arguments),
         UpgradeCommand::Finish(arguments) => (UpgradeStep::Finish, arguments),
+        UpgradeCommand::FirstFormat(arguments) => return first_format::run(arguments),
     };
     let request = UpgradeRequest { step: step.into() };
     let reply = target

@@ -120,7 +120,7 @@ fn record_inode(identity: &Path) {
     });
 }
 
-async fn start_all(cluster: &mut ManualCluster) {
+pub(super) async fn start_all(cluster: &mut ManualCluster) {
     for index in 0..3 {
         cluster.spawn(index, command(&skep_binary(), cluster, index, "node"));
     }
@@ -139,7 +139,7 @@ fn format_of(cluster: &ManualCluster, file: &str) -> u64 {
 }
 
 /// Repeats the recorded requests, and compares the responses with those of release 0.1.0.
-async fn assert_same_answers(cluster: &ManualCluster, index: usize) {
+pub(super) async fn assert_same_answers(cluster: &ManualCluster, index: usize) {
     let (folder, client) = (cluster.root().join("answers"), cluster.client(index));
     let requests = fs::read_to_string(folder.join("requests")).unwrap();
     assert!(requests.lines().count() > 10, "{requests}");

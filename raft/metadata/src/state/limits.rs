@@ -102,9 +102,9 @@ pub(crate) const UPLOAD_PROGRESS_BYTES_MAX: usize = 8 << 10;
 /// The maximum size of a content.
 pub(crate) const CONTENT_BYTES_MAX: u64 = 1 << 50;
 /// The maximum number of chunks in a manifest part, and in one append to an upload.
-pub(crate) const MANIFEST_PART_CHUNKS: usize = 1_024;
+pub const MANIFEST_PART_CHUNKS: usize = 1_024;
 /// The maximum number of chunks in a manifest that is embedded in the content's record.
-pub(crate) const MANIFEST_IN_RECORD_CHUNKS: usize = 16;
+pub const MANIFEST_IN_RECORD_CHUNKS: usize = 16;
 /// The maximum number of chunks that one command releases.
 pub(crate) const RELEASED_CHUNKS_MAX: u64 = 2_048;
 /// The maximum number of instances in one deletion report or orphan query.
