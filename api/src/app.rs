@@ -379,6 +379,7 @@ impl App {
         context: &RequestContext,
     ) -> Result<Caller, Failure> {
         context.asked_by(who.actor());
+        context.note_token(who.token_hash());
         if who.identity().link {
             context.note_visitor();
         }

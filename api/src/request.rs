@@ -2,6 +2,7 @@
 
 pub(crate) mod account;
 pub(crate) mod body;
+pub(crate) mod cells_client;
 pub(crate) mod client_address;
 pub mod conditions;
 pub mod context;

@@ -11,6 +11,7 @@ pub(crate) mod acl;
 pub(crate) mod activity;
 pub(crate) mod batch;
 pub(crate) mod bulk;
+pub(crate) mod cells_fields;
 pub(crate) mod changes;
 pub(crate) mod cluster;
 mod compressed;
@@ -84,6 +85,7 @@ pub(crate) fn routes() -> Router<App> {
         .route("/changes", get(changes::changes))
         .route("/jobs/user", post(jobs::list).put(jobs::control))
         .route("/jobs/user/{name}", put(jobs::start).post(jobs::start))
+        .route("/scheduler/jobs/{id}", axum::routing::delete(jobs::scheduler::delete_job))
         .route("/skep/jobs/{id}", get(jobs::details::show))
         .route("/skep/jobs/{id}/again", post(jobs::details::run_again))
         .route("/auth/token/personal", post(tokens::create))

@@ -84,8 +84,10 @@ pub enum Drained {
 
 /// Builds the router for all client interfaces.
 pub fn routes(app: App) -> Router {
-    let rest =
-        rest::routes().fallback(rest::unknown).method_not_allowed_fallback(rest::wrong_method);
+    let rest = rest::routes()
+        .route_layer(from_fn_with_state(app.clone(), rest::cells_fields::trim_answer))
+        .fallback(rest::unknown)
+        .method_not_allowed_fallback(rest::wrong_method);
     Router::new()
         .nest("/a", rest)
         .nest(

@@ -63,6 +63,8 @@ struct ClientIdentity {
     claimed_login: OnceLock<String>,
     /// The authenticated user.
     authenticated: OnceLock<Actor>,
+    /// The hash of the token that the caller presented.
+    token: OnceLock<Option<[u8; 32]>>,
     /// This is set if the caller visits a public link.
     visitor: OnceLock<()>,
     /// The profile of the admitted caller, and the setting for auditing reads when it was admitted.
@@ -178,6 +180,16 @@ impl RequestContext {
     /// Records the authenticated user.
     pub(crate) fn asked_by(&self, actor: Actor) {
         self.asker.authenticated.get_or_init(|| actor);
+    }
+
+    /// Records the hash of the caller's token, if there is one.
+    pub(crate) fn note_token(&self, hash: Option<[u8; 32]>) {
+        self.asker.token.get_or_init(|| hash);
+    }
+
+    /// Returns the hash of the authenticated caller's token.
+    pub(crate) fn token_hash(&self) -> Option<[u8; 32]> {
+        self.asker.token.get().copied().flatten()
     }
 
     /// Returns the authenticated user, or else the claimed login, or `None` without credentials.

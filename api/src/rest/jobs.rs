@@ -23,6 +23,7 @@ use crate::service::jobs::{
 use crate::service::paths::place::Place;
 
 pub(crate) mod details;
+pub(crate) mod scheduler;
 
 /// Starts a copy, move or restore job.
 #[utoipa::path(
@@ -49,6 +50,9 @@ pub(crate) async fn start(
     let caller = request.caller().await?;
     super::tree::refuse_conditional_headers(&request)?;
     crate::exchange::wire::check_value_count(message.json_parameters.as_bytes())?;
+    if name == "datasource-resync" {
+        return scheduler::resync(&caller, &message.json_parameters).await;
+    }
     if name == "restore-instant" {
         return restore(&caller, &message.json_parameters).await;
     }
@@ -145,7 +149,8 @@ pub(crate) async fn list(State(_app): State<App>, request: RestRequest) -> RestR
         matches!(message.load_tasks.as_str(), "" | "Any" | "Unknown")
             || job.tasks.iter().any(|task| task.status == message.load_tasks)
     };
-    let jobs = records.iter().map(job_message).filter(wanted).collect();
+    let jobs =
+        records.iter().filter(|job| !job.is_dismissed).map(job_message).filter(wanted).collect();
     Ok(answer(JobsCollection { jobs }))
 }
 

@@ -57,6 +57,7 @@ use crate::rest;
         rest::jobs::start,
         rest::jobs::list,
         rest::jobs::control,
+        rest::jobs::scheduler::delete_job,
         rest::jobs::details::show,
         rest::jobs::details::run_again,
         rest::tokens::create,

@@ -20,6 +20,7 @@ use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{Context, RestRequest, RestResult, answer};
 use crate::limits;
 use crate::ports::ByteStream;
+use crate::request::cells_client::is_cec;
 use crate::request::context::RequestContext;
 use crate::service::content::PutRequest;
 use crate::service::files::batch::Step;
@@ -239,7 +240,9 @@ async fn create_folder(
 ) -> Result<TreeNode, Failure> {
     let proof = caller.at::<WriteTree>(path)?;
     let place = proof.subject().clone();
-    let request = FolderRequest { recursive, existing_ok: recursive, mtime: micros(sent.mtime) };
+    // `cec mkdir -p` does not send `Recursive`.
+    let existing_ok = recursive || is_cec(&context.facts);
+    let request = FolderRequest { recursive, existing_ok, mtime: micros(sent.mtime) };
     let entry = caller.service().create_folder(proof, request, context).await?;
     Ok(entry_node(&entry, &place, true))
 }

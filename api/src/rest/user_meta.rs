@@ -256,6 +256,7 @@ async fn apply(caller: &Caller, changes: Vec<NoteUpdate>) -> Result<(), Failure>
             None => Arc::new(caller.namespace::<WriteNamespace>(&name)?),
         };
         namespaces.insert(name, Arc::clone(&namespace));
+        let json = namespace.subject().meant(json);
         if namespace.subject().is_lock() {
             locks.push((caller.authorize::<WriteTree, _>(place)?, json.is_empty()));
         } else if namespace.subject().is_private() {

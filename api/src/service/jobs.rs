@@ -15,7 +15,7 @@ use super::{Service, id_bytes};
 use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::{
     Account, Action, Administer, Authorized, ChangeJob, Cluster, Job, ReadAccount, ReadContent,
-    ReadJob, WriteTree,
+    ReadJob, Subject, WriteTree,
 };
 use crate::error_code::{AuditRule, ErrorCode, Failure};
 use crate::limits;
@@ -43,6 +43,7 @@ mod remove_source;
 mod repeat;
 mod restore_job;
 mod schedule;
+pub(crate) mod scheduler;
 mod staged_copy;
 mod steps;
 mod submitted;
@@ -325,9 +326,9 @@ impl Service {
         }
     }
 
-    async fn create_job<A: Action>(
+    async fn create_job<A: Action, S: Subject>(
         &self,
-        proof: &Authorized<A, Place>,
+        proof: &Authorized<A, S>,
         kind: JobKind,
         label: String,
         parameters_json: String,
@@ -486,7 +487,9 @@ pub fn readers_of_the_past(view: &SystemView) -> Result<Vec<RecordId>, Failure> 
                 };
                 TransferParameters::from_json(&whole.parameters_json)?.nodes.iter().any(is_past)
             }
-            Some(JobKind::Move | JobKind::Delete | JobKind::Recycled) | None => false,
+            Some(JobKind::Move | JobKind::Delete | JobKind::Recycled | JobKind::Resync) | None => {
+                false
+            }
         };
         if reads_the_past {
             readers.push(job_id(&job));

@@ -12,6 +12,7 @@ mod activities;
 mod administration;
 mod audit;
 mod batch;
+mod cells_clients;
 mod changes;
 mod chat;
 mod cluster;

@@ -265,6 +265,7 @@ fn job(transaction: &mut Transaction<'_>, command: &JobCommand) -> Result<Done, 
         What::Claim(command) => job::claim(transaction, command),
         What::Report(command) => job::report(transaction, command),
         What::Cancel(command) => job::cancel(transaction, command),
+        What::Dismiss(command) => job::dismiss(transaction, command),
         What::Prune(command) => job::prune(transaction, command),
     }
 }

@@ -107,6 +107,14 @@ impl Namespace {
         Definition::parse(definition).and_then(|definition| definition.check(json)).map_err(bad)
     }
 
+    /// Returns the value that a client means. Some send a boolean as a string.
+    pub(crate) fn meant(&self, json: String) -> String {
+        let definition = self.defined.as_ref().map_or("", |record| record.json_definition.as_str());
+        let is_quoted = matches!(json.as_str(), "\"true\"" | "\"false\"")
+            && Definition::parse(definition).is_ok_and(|it| it.check(&json).is_err());
+        if is_quoted { json.replace('"', "") } else { json }
+    }
+
     /// Fails unless the namespace has the type `tags`.
     fn require_tags(&self) -> Result<(), Failure> {
         let is_tags = self.defined.as_ref().is_some_and(|record| {

@@ -57,7 +57,11 @@ impl TransferEndpoints {
                 check_move(&from, &to)?;
                 Some(Authorized::decide(&view, Arc::clone(&who), from.clone())?)
             }
-            JobKind::Copy | JobKind::Delete | JobKind::Recycled | JobKind::Restore => None,
+            JobKind::Copy
+            | JobKind::Delete
+            | JobKind::Recycled
+            | JobKind::Restore
+            | JobKind::Resync => None,
         };
         Ok(Self {
             source: Authorized::decide(&view, Arc::clone(&who), from)?,

@@ -21,6 +21,8 @@ pub enum JobKind {
     Recycled,
     /// Restores a file or folder to a past instant.
     Restore,
+    /// Records the request to resynchronise a datasource, which needs no work.
+    Resync,
 }
 
 impl JobKind {
@@ -32,16 +34,17 @@ impl JobKind {
             Self::Delete => "delete",
             Self::Recycled => "restore",
             Self::Restore => "restore-instant",
+            Self::Resync => "datasource-resync",
         }
     }
 
     /// Returns false if the job only records a change that has already happened.
     pub(crate) fn has_work(self) -> bool {
-        !matches!(self, Self::Delete | Self::Recycled)
+        !matches!(self, Self::Delete | Self::Recycled | Self::Resync)
     }
 
     pub(crate) fn of(job: &JobRecord) -> Option<Self> {
-        [Self::Copy, Self::Move, Self::Delete, Self::Recycled, Self::Restore]
+        [Self::Copy, Self::Move, Self::Delete, Self::Recycled, Self::Restore, Self::Resync]
             .into_iter()
             .find(|kind| kind.name() == job.name)
     }
@@ -56,6 +59,7 @@ pub fn job_name(job: &JobRecord) -> String {
         Some(JobKind::Copy | JobKind::Move) => "copy-move",
         Some(JobKind::Delete) => "delete",
         Some(JobKind::Recycled | JobKind::Restore) => "restore",
+        Some(JobKind::Resync) => "resync-ds",
         None => "job",
     };
     format!("{prefix}-{}", RecordId::try_from(job.id.as_ref()).unwrap_or_default())

@@ -26,6 +26,7 @@ use super::{leftovers, recoveries};
 use crate::auth::rights::{Authorized, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
+use crate::request::cells_client::is_cec;
 use crate::service::files::tree::{StatRequest, check_same_entry, entry_id, is_folder};
 use crate::service::history::past_copy::keeps_lineage;
 use crate::service::id_bytes;
@@ -244,8 +245,8 @@ async fn is_already_transferred(
     ))
 }
 
-/// Picks an unused name for a copy in the same folder as its source. Any other name collision is an
-/// error.
+/// Picks an unused name for a copy in the same folder as its source, or for one by `cec`. Any other
+/// name collision is an error.
 async fn free_name(
     running: &ClaimedJob,
     kind: JobKind,
@@ -254,7 +255,9 @@ async fn free_name(
 ) -> Result<(), Failure> {
     let place = endpoints.target.subject().clone();
     let beside = endpoints.source.subject().path().parent() == place.path().parent();
-    if kind != JobKind::Copy || !beside {
+    // `cec cp` exits with success even if its job has failed.
+    let wants_number = beside || is_cec(&endpoints.target.who().facts().request);
+    if kind != JobKind::Copy || !wants_number {
         let what = if is_folder(there) { "folder" } else { "file" };
         return Err(Failure::new(
             ErrorCode::AlreadyExists,

@@ -251,7 +251,7 @@ async fn steps(running: &ClaimedJob, position_is_good: bool) -> Result<(), Failu
         Some(JobKind::Copy) => transfer_job::run(running, JobKind::Copy).await,
         Some(JobKind::Move) => transfer_job::run(running, JobKind::Move).await,
         // These took effect before the job was created and must not be repeated.
-        Some(JobKind::Delete | JobKind::Recycled) => Ok(()),
+        Some(JobKind::Delete | JobKind::Recycled | JobKind::Resync) => Ok(()),
         Some(JobKind::Restore) => restore_job::run(running).await,
         None => Err(Failure::new(
             ErrorCode::Unsupported,

@@ -338,6 +338,7 @@ fn job(what: &job_command::What) -> Option<AuditDescription<'static>> {
             .as_ref()
             .map(|job| AuditDescription::other("begin-job", format!("{} {}", job.name, job.label))),
         What::Cancel(command) => Some(AuditDescription::other("cancel-job", hex(&command.job))),
+        What::Dismiss(command) => Some(AuditDescription::other("delete-job", hex(&command.job))),
         What::Claim(_) | What::Report(_) | What::Prune(_) => None,
     }
 }

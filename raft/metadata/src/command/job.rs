@@ -11,8 +11,8 @@ use crate::state::transaction::Transaction;
 use crate::state::{limits, read};
 use crate::store::{Direction, StateError};
 use crate::wire::meta::v1::{
-    CancelJob, ClaimJob, CreateJob, Done, JobEvent, JobEventKind, JobRecord, JobState, PruneJobs,
-    RejectionCode, ReportJob,
+    CancelJob, ClaimJob, CreateJob, DismissJob, Done, JobEvent, JobEventKind, JobRecord, JobState,
+    PruneJobs, RejectionCode, ReportJob,
 };
 
 /// The terminal states of a job.
@@ -181,6 +181,18 @@ pub(super) fn cancel(transaction: &mut Transaction<'_>, command: &CancelJob) -> 
         write(transaction, &key, Some(&was), &job);
     }
     Ok(Done { job: Some(job), ..Done::default() })
+}
+
+pub(super) fn dismiss(
+    transaction: &mut Transaction<'_>,
+    command: &DismissJob,
+) -> Result<Done, Stop> {
+    let (key, job) = existing(transaction, &command.job)?;
+    if !ENDED.contains(&state(&job)) {
+        return Err(invalid("the job has not ended; stop it first"));
+    }
+    transaction.put(&key, &JobRecord { is_dismissed: true, ..job });
+    Ok(Done::default())
 }
 
 fn give_up(transaction: &Transaction<'_>, job: &mut JobRecord, next: JobState) {

@@ -1,0 +1,130 @@
+//! Removes Skep's own fields from the answers to Cells' Java SDK, which fails on an unknown field.
+//!
+//! The tables list what Cells 4 has, so a field that Skep gains later is left out by itself.
+
+use axum::body::{Body, to_bytes};
+use axum::extract::{Request, State};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use http::header::CONTENT_LENGTH;
+use http::{Method, StatusCode};
+use serde_json::Value;
+
+use crate::app::App;
+use crate::request::cells_client::{MOBILE_CLIENT, is_java_sdk};
+use crate::request::context::RequestContext;
+
+/// The fields of a message.
+struct Shape {
+    /// The names of those that are passed on as they are.
+    plain: &'static str,
+    /// Those that hold a message or a list of messages. The name `*` stands for any key of a map.
+    nested: &'static [(&'static str, &'static Shape)],
+}
+
+const fn plain(plain: &'static str) -> Shape {
+    Shape { plain, nested: &[] }
+}
+
+const POLICIES: (&str, &Shape) =
+    ("Policies", &plain("Action Effect JsonConditions Resource Subject id"));
+const SESSION: Shape = Shape {
+    plain: "Error ExpireTime JWT RedirectTo Trigger TriggerInfo",
+    nested: &[("Token", &plain("AccessToken ExpiresAt IDToken RefreshToken"))],
+};
+const ROLE: Shape = Shape {
+    plain: "AutoApplies ForceOverride GroupRole IsTeam Label LastUpdated PoliciesContextEditable \
+            UserRole Uuid",
+    nested: &[POLICIES],
+};
+const USER: Shape = Shape {
+    plain: "Attributes GroupLabel GroupPath IsGroup LastConnected Login PoliciesContextEditable Uuid",
+    nested: &[POLICIES, ("Roles", &ROLE)],
+};
+const USERS: Shape = Shape { plain: "Total", nested: &[("Groups", &USER), ("Users", &USER)] };
+const NODE: Shape = plain("AppearsIn Etag MTime MetaStore Mode Path Size Type Uuid");
+const PAGE: Shape = plain("CurrentOffset CurrentPage Limit NextOffset PrevOffset Total TotalPages");
+const LISTING: Shape = Shape { plain: "", nested: &[("Nodes", &NODE), ("Pagination", &PAGE)] };
+const SEARCH: Shape = Shape { plain: "Facets Total", nested: &[("Results", &NODE)] };
+const RECIPIENTS: Shape = Shape { plain: "", nested: &[("*", &plain("Display DownloadCount"))] };
+const LINK: Shape = Shape {
+    plain: "AccessEnd AccessStart CurrentDownloads Description Label LinkHash LinkUrl MaxDownloads \
+            PasswordRequired Permissions PoliciesContextEditable RestrictToTargetUsers UserLogin \
+            UserUuid Uuid ViewTemplateName",
+    nested: &[POLICIES, ("RootNodes", &NODE), ("TargetUsers", &RECIPIENTS)],
+};
+const MEMBER: Shape = Shape {
+    plain: "Actions IsUserRole RoleId",
+    nested: &[("Group", &USER), ("Role", &ROLE), ("User", &USER)],
+};
+const MEMBERS: Shape = Shape { plain: "", nested: &[("*", &MEMBER)] };
+const CELL: Shape = Shape {
+    plain: "AccessEnd Description Label PoliciesContextEditable Uuid",
+    nested: &[POLICIES, ("RootNodes", &NODE), ("ACLs", &MEMBERS)],
+};
+const SHARE: Shape =
+    Shape { plain: "", nested: &[("Cells", &CELL), ("Link", &LINK), ("Node", &NODE)] };
+const SHARES: Shape = Shape { plain: "Limit Offset Total", nested: &[("Resources", &SHARE)] };
+
+impl Shape {
+    /// Returns the answer of a call below `/a`, if Skep adds fields to it.
+    fn of(method: &Method, path: &str) -> Option<&'static Self> {
+        let mut names = path.split('/').skip(1);
+        match (names.next()?, names.next()) {
+            _ if method == Method::DELETE => None,
+            ("frontend", Some("session")) => Some(&SESSION),
+            ("user", None) => Some(&USERS),
+            ("user", Some(_)) => Some(&USER),
+            ("tree", Some("stats")) | ("meta", Some("bulk")) | ("user-meta", Some("bookmarks")) => {
+                Some(&LISTING)
+            }
+            ("search", Some("nodes")) => Some(&SEARCH),
+            ("share", Some("link")) => Some(&LINK),
+            ("share", Some("cell")) => Some(&CELL),
+            ("share", Some("resources")) => Some(&SHARES),
+            _ => None,
+        }
+    }
+
+    fn trim(&self, value: &mut Value) {
+        match value {
+            Value::Array(items) => items.iter_mut().for_each(|item| self.trim(item)),
+            Value::Object(fields) => fields.retain(|name, field| {
+                let nested =
+                    self.nested.iter().find(|(known, _)| [name.as_str(), "*"].contains(known));
+                nested.inspect(|(_, shape)| shape.trim(field)).is_some()
+                    || self.plain.split(' ').any(|known| known == name)
+            }),
+            _ => {}
+        }
+    }
+}
+
+/// The middleware for the routes below `/a`.
+pub(crate) async fn trim_answer(State(app): State<App>, request: Request, next: Next) -> Response {
+    let watched = Shape::of(request.method(), request.uri().path())
+        .and_then(|shape| Some((shape, request.extensions().get::<RequestContext>()?.clone())));
+    let response = next.run(request).await;
+    let watched = watched.filter(|_| response.status() == StatusCode::OK);
+    let Some((shape, _)) = watched.filter(|(_, context)| is_strict(&app, context)) else {
+        return response;
+    };
+    let (mut parts, body) = response.into_parts();
+    // The handler has bounded the size of its answer.
+    let Ok(bytes) = to_bytes(body, usize::MAX).await else {
+        return StatusCode::SERVICE_UNAVAILABLE.into_response();
+    };
+    let Ok(mut message) = serde_json::from_slice(&bytes) else {
+        return Response::from_parts(parts, Body::from(bytes));
+    };
+    shape.trim(&mut message);
+    parts.headers.remove(CONTENT_LENGTH);
+    Response::from_parts(parts, Body::from(message.to_string()))
+}
+
+fn is_strict(app: &App, context: &RequestContext) -> bool {
+    let token =
+        |hash: [u8; 32]| app.service().metadata().system_stale().token_by_hash(&hash).ok()?;
+    is_java_sdk(&context.facts)
+        || context.token_hash().and_then(token).is_some_and(|it| it.client == MOBILE_CLIENT)
+}

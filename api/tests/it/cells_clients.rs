@@ -1,0 +1,105 @@
+//! Replays requests of `cec` and of Cells' Android app. The clients themselves are not run.
+
+use axum::body::Body;
+use http::Request;
+use serde_json::{Value, json};
+
+use crate::harness::{Node, PASSWORD};
+use crate::people_fixtures::{column, text_of};
+
+const CEC: &str = "linux/amd64 go1.23 github.com/pydio/cells-client@v4.4.0";
+const ANDROID: &str = "Android/Pydio-3.1/200/com.pydio.android.Client";
+
+async fn send(node: &Node, agent: &str, call: &str, body: Value) -> (u16, Value) {
+    let (method, path) = call.split_once(' ').expect("a method and a path");
+    let request = Request::builder()
+        .method(method)
+        .uri(path)
+        .header("authorization", format!("Bearer {}", node.admin().await.token))
+        .header("content-type", "application/json")
+        .header("user-agent", agent);
+    let body = if body.is_null() { Body::empty() } else { Body::from(body.to_string()) };
+    let answer = node.send(request.body(body).expect("a request")).await;
+    (answer.status.as_u16(), answer.json())
+}
+
+async fn ok(node: &Node, agent: &str, call: &str, body: Value) -> Value {
+    let (status, answer) = send(node, agent, call, body).await;
+    assert_eq!(status, 200, "{call}: {answer}");
+    answer
+}
+
+/// Starts a job, waits until it has this status, and returns its id.
+async fn run_job(node: &Node, agent: &str, name: &str, parameters: &Value, status: &str) -> String {
+    let start = json!({"JsonParameters": parameters.to_string()});
+    let id = text_of(&ok(node, agent, &format!("PUT /a/jobs/user/{name}"), start).await["JobUuid"]);
+    node.eventually(status, async || {
+        let found = ok(node, agent, "POST /a/jobs/user", json!({"JobIDs": [id]})).await;
+        found["Jobs"][0]["Tasks"][0]["Status"] == status
+    })
+    .await;
+    id
+}
+
+fn new_node(name: &str, kind: &str) -> Value {
+    json!({"Nodes": [{"Path": format!("common-files/{name}"), "Type": kind}]})
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn cec_makes_folders_copies_sets_notes_and_manages_jobs() {
+    let node = Node::start().await;
+    let worker = node.start_worker();
+    let create = "POST /a/tree/create";
+    for (agent, status) in [(CEC, 200), (CEC, 200), ("curl", 409)] {
+        assert_eq!(send(&node, agent, create, new_node("d", "COLLECTION")).await.0, status);
+    }
+    ok(&node, CEC, create, new_node("d/a.txt", "LEAF")).await;
+    let file = ok(&node, CEC, create, new_node("a.txt", "LEAF")).await;
+    let copy =
+        json!({"nodes": ["common-files/a.txt"], "target": "common-files/d", "targetParent": true});
+    let failed = run_job(&node, "curl", "copy", &copy, "Error").await;
+    let copied = run_job(&node, CEC, "copy", &copy, "Finished").await;
+    ok(&node, CEC, "GET /a/tree/stat/common-files/d/a-1.txt", Value::Null).await;
+
+    let done = json!({"Namespace": "usermeta-done", "JsonDefinition": r#"{"type":"boolean"}"#});
+    let namespaces = json!({"Operation": "PUT", "Namespaces": [done]});
+    ok(&node, CEC, "PUT /a/user-meta/namespace", namespaces).await;
+    let id = &file["Children"][0]["Uuid"];
+    let note = json!({"NodeUuid": id, "Namespace": "usermeta-done", "JsonValue": "\"false\""});
+    ok(&node, CEC, "PUT /a/user-meta/update", json!({"Operation": "PUT", "MetaDatas": [note]}))
+        .await;
+    let file = ok(&node, CEC, "GET /a/tree/stat/common-files/a.txt", Value::Null).await;
+    assert_eq!(file["Node"]["MetaStore"]["usermeta-done"], "false");
+
+    let datasource = json!({"dsName": "pydiods1"});
+    let resync = run_job(&node, CEC, "datasource-resync", &datasource, "Finished").await;
+    for id in [failed, resync] {
+        ok(&node, CEC, &format!("DELETE /a/scheduler/jobs/{id}"), Value::Null).await;
+    }
+    let jobs = ok(&node, CEC, "POST /a/jobs/user", json!({"Owner": "*"})).await;
+    assert_eq!(column(&jobs["Jobs"], "/ID"), [copied]);
+    worker.stop().await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_the_java_sdk_gets_answers_without_the_fields_of_skep() {
+    let node = Node::start().await;
+    let file = ok(&node, ANDROID, "POST /a/tree/create", new_node("a.jpg", "LEAF")).await;
+    let sign_in =
+        json!({"AuthInfo": {"type": "credentials", "login": "admin", "password": PASSWORD}});
+    let root = json!({"Uuid": file["Children"][0]["Uuid"]});
+    let link = json!({"ShareLink": {"RootNodes": [root], "Permissions": ["Preview", "Download"]}});
+    for (call, body, kept, dropped) in [
+        ("POST /a/frontend/session", sign_in, "/JWT", "/ExpiresIn"),
+        ("GET /a/user/admin", Value::Null, "/Roles/0/Uuid", "/Roles/0/Revision"),
+        ("PUT /a/share/link", link, "/LinkUrl", "/Revision"),
+    ] {
+        for agent in [ANDROID, CEC] {
+            let answer = ok(&node, agent, call, body.clone()).await;
+            assert!(answer.pointer(kept).is_some(), "{call}: {answer}");
+            assert_eq!(answer.pointer(dropped).is_some(), agent == CEC, "{call}: {answer}");
+        }
+    }
+    node.stop().await;
+}
