@@ -29,7 +29,6 @@ use crate::limits;
 use crate::request::account;
 use crate::request::context::RequestContext;
 use crate::secret::Secret;
-use crate::service::paths::place::RECYCLE_BIN;
 use crate::service::paths::user_path::UserPath;
 use crate::service::people::identity::record_id;
 use crate::service::sharing::visitors::LinkRequest;
@@ -206,18 +205,17 @@ async fn open(
     }
     let entry = EntryId::try_from(root.entry.as_ref()).unwrap_or_default();
     let datasource = DatasourceId(root.datasource);
-    let located = app.service().locate(datasource, entry, context).await?;
-    let Some((mut names, mut chain)) = located else { return Ok(None) };
-    chain.push(entry);
+    let located = app.service().located(datasource, entry, context).await?;
+    let Some(mut found) = located.filter(|found| !found.is_of_bin()) else { return Ok(None) };
     let now_micros = app.authenticator().now_micros(view)?;
     let facts = Facts { request: Arc::clone(&context.facts), now_micros };
     let who = Identity::of_link(record_id(&share.id), settings.revision);
-    let target = rights::Target { datasource, chain, names: names.clone() };
+    let target = found.target(datasource);
     let rights = rights::rights_on(view, &who, &facts, &share, &target)?;
-    if rights == 0 || names.iter().any(|name| name == RECYCLE_BIN) {
+    if rights == 0 {
         return Ok(None);
     }
-    let name = names.pop().filter(|_| settings.label_follows_name);
+    let name = found.names.pop().filter(|_| settings.label_follows_name);
     let label = name.unwrap_or_else(|| share.label.clone());
     Ok(Some(OpenLink {
         share,

@@ -36,7 +36,7 @@ use crate::service::Service;
 use crate::service::collected_size::CollectedSize;
 use crate::service::content::OpenRequest;
 use crate::service::files::tree::{StatRequest, absent_or_fault, entry_id, is_folder};
-use crate::service::paths::place::{Place, RECYCLE_BIN};
+use crate::service::paths::place::Place;
 use crate::service::paths::user_path::UserPath;
 
 /// The memory that the zip writer keeps for each entry, apart from its name.
@@ -160,7 +160,7 @@ impl Archive {
             after = page.entries.last().map(|last| last.names.clone()).unwrap_or_default();
             has_more = page.more && !after.is_empty();
             for found in page.entries {
-                if found.names.iter().all(|name| name != RECYCLE_BIN) {
+                if !found.is_of_bin() {
                     self.add(found.names, &found.entry.unwrap_or_default())?;
                 }
             }

@@ -26,9 +26,6 @@ impl Service {
         let found = self.metadata().query(place.group(), question, context.deadline()).await?;
         let Some(answer::What::Entry(entry)) = found.what else { return Err(missing()) };
         let (datasource, entry) = (place.datasource(), entry_id(&entry));
-        let (names, mut chain) =
-            self.locate(datasource, entry, context).await?.ok_or_else(missing)?;
-        chain.push(entry);
-        Ok(Target { datasource, chain, names })
+        Ok(self.located(datasource, entry, context).await?.ok_or_else(missing)?.target(datasource))
     }
 }

@@ -16,6 +16,7 @@ mod datasource;
 mod delete_entry;
 mod described;
 mod device;
+mod flag_bins;
 mod folder;
 mod grant;
 mod hand_over;
@@ -148,6 +149,7 @@ fn tree(transaction: &mut Transaction<'_>, command: &TreeCommand) -> Result<Done
         What::PruneHistory(command) => history::prune(transaction, command),
         What::ReapEntries(command) => history::reap(transaction, command),
         What::EmptyBins(command) => recycle::empty(transaction, command),
+        What::FlagBins(command) => flag_bins::step(transaction, command),
         What::IndexNotes(command) => note_index::step(transaction, command),
         What::ReleaseRoot(command) => root::release(transaction, command),
         What::SetDatasourceQuota(command) => datasource::set_limits(transaction, command),

@@ -19,7 +19,6 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::lookup::datasource_named;
-use crate::service::paths::place::RECYCLE_BIN;
 use crate::service::people::identity::record_id;
 use crate::service::workspaces::WorkspaceChange;
 use crate::service::{Service, id_bytes, is_outdated};
@@ -171,14 +170,13 @@ impl Service {
         for (datasource, entry) in relatives {
             let entry = EntryId::try_from(entry.as_ref()).unwrap_or_default();
             if entry != named
-                && let Some((names, _)) =
-                    self.locate(DatasourceId(datasource), entry, context).await?
-                && !names.iter().any(|name| name == RECYCLE_BIN)
+                && let Some(found) = self.located(DatasourceId(datasource), entry, context).await?
+                && !found.is_of_bin()
             {
                 let why = format!(
                     "NodeID: this entry shares its restrictions with /{}, from whose past it was \
                      made; to lift them for both, send the id {entry}",
-                    names.join("/")
+                    found.names.join("/")
                 );
                 return Err(Failure::new(ErrorCode::Conflict, why));
             }

@@ -108,12 +108,12 @@ impl Service {
     }
 }
 
-/// Refuses a copy of a whole workspace, onto a root, or to the name of a recycle bin.
+/// Refuses a copy of a whole workspace, onto a root, or to the address of its recycle bin.
 pub(in crate::service) fn check_copy(from: &Place, to: &Place) -> Result<(), Failure> {
     if from.is_whole_workspace() || to.is_workspace_root() {
         return Err(root_is_fixed());
     }
-    if to.below().last().is_some_and(|name| name == RECYCLE_BIN) {
+    if to.below() == [RECYCLE_BIN] {
         let why = format!("{}: the name {RECYCLE_BIN} is reserved", to.path());
         return Err(Failure::new(ErrorCode::Forbidden, why));
     }
@@ -136,28 +136,14 @@ pub(in crate::service) fn check_move(from: &Place, to: &Place) -> Result<(), Fai
     check_bins(from, to)
 }
 
-/// Refuses moves that would silently strip deleted entries of the access restrictions of the
-/// folders that they were deleted from. An entry keeps those restrictions only while it is directly
-/// inside a folder that has the name of a recycle bin. Also refuses any other move into a deleted
-/// folder, because the entry would expire with that folder.
+/// Refuses a move into the target's recycle bin that its group would reject, before a job copies
+/// anything.
 fn check_bins(from: &Place, to: &Place) -> Result<(), Failure> {
-    let (Some((name, source)), Some((new_name, target))) =
-        (from.below().split_last(), to.below().split_last())
-    else {
+    if !to.is_in_recycle_bin() || (to.below().len() <= 2 && from.datasource() == to.datasource()) {
         return Ok(());
-    };
-    let is_recycled = |names: &[String]| names.iter().any(|name| name == RECYCLE_BIN);
-    // A deleted bin may have got a number.
-    let is_bin = name
-        .strip_prefix(RECYCLE_BIN)
-        .is_some_and(|rest| rest.is_empty() || (rest.starts_with(" (") && is_recycled(source)));
-    let why = if is_bin && new_name != RECYCLE_BIN {
-        "a recycle bin cannot be renamed; move its entries instead"
-    } else if target.split_last().is_some_and(|(_folder, above)| is_recycled(above)) {
-        "it cannot be moved into a deleted folder; restore that folder first"
-    } else {
-        return Ok(());
-    };
+    }
+    let why = "it cannot be moved into a deleted folder, or into the recycle bin of another \
+               datasource; delete it instead";
     Err(Failure::new(ErrorCode::Forbidden, format!("{}: {why}", from.path())))
 }
 

@@ -1,6 +1,7 @@
 //! Basic tree operations: stat, list versions, create a folder, delete and set times.
 
 use bytes::Bytes;
+use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{
     Absence, CreateFolder, DeleteEntry, Entry, EntryKind, Precondition, SetTimes, StatQuery,
     VersionPage, VersionsQuery, answer, query, tree_command,
@@ -163,9 +164,9 @@ impl Service {
             ));
         }
         let command = self.delete_command(&place, request);
-        let permanently = command.permanently;
         let proposed =
             self.propose_tree(&proof, tree_command::What::DeleteEntry(command), context).await?;
+        let permanently = proposed.done.final_path.is_empty();
         Ok(Deleted { entry: entry_of(proposed, &place)?, permanently })
     }
 
@@ -177,12 +178,17 @@ impl Service {
     ) -> DeleteEntry {
         let permanently =
             request.permanently || place.is_in_recycle_bin() || !place.has_recycle_bin();
+        // The folder at the address of the bin may be an ordinary one, which only its group knows.
+        let may_recycle = !request.permanently
+            && place.has_recycle_bin()
+            && (!permanently || self.metadata().level() >= Level::TWO);
         DeleteEntry {
             path: Some(place.entry()),
+            only_from_bin: permanently && may_recycle,
             permanently,
-            recycle_root: (!permanently).then(|| place.root()),
-            bin: if permanently { Bytes::new() } else { id_bytes(self.draw_entry().0) },
-            recycle_note_json: if permanently { String::new() } else { note_of_place(place) },
+            recycle_root: may_recycle.then(|| place.root()),
+            bin: if may_recycle { id_bytes(self.draw_entry().0) } else { Bytes::new() },
+            recycle_note_json: if may_recycle { note_of_place(place) } else { String::new() },
             condition: request.condition,
             recursive_forbidden: false,
             stays_in_bin: false,

@@ -50,6 +50,7 @@ impl FolderUsage {
         while walk.has_more() && walked < limits::WALKED_ENTRIES_MAX {
             for found in walk.next_page(caller).await? {
                 walked += 1;
+                let has_bin = has_bin && found.is_of_bin();
                 let Some(file) = found.entry.filter(|entry| !is_folder(entry)) else { continue };
                 let is_recycled =
                     has_bin && found.names.first().is_some_and(|it| it == RECYCLE_BIN);

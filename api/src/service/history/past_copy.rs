@@ -24,7 +24,7 @@ use crate::service::collected_size::CollectedSize;
 use crate::service::content::may_hold;
 use crate::service::files::transfer::{TransferRequest, Transferred};
 use crate::service::files::tree::{StatRequest, absent_or_fault, is_folder};
-use crate::service::paths::place::{Place, RECYCLE_BIN};
+use crate::service::paths::place::Place;
 use crate::service::{Service, id_bytes, required};
 
 /// The maximum number of attempts while the target keeps changing.
@@ -212,6 +212,7 @@ impl Service {
                 }),
                 recursive_forbidden: false,
                 stays_in_bin: false,
+                only_from_bin: false,
                 replaced: true,
                 replaced_by: if is_restore { was.entry.clone() } else { Bytes::new() },
             }));
@@ -273,8 +274,7 @@ pub(in crate::service) fn check_downloadable(page: &WalkPage) -> Result<(), Fail
 /// Returns true for a recycle bin and the entries in it. Copies leave them out, because they would
 /// not record when and where these entries were deleted.
 pub(in crate::service) fn is_of_bin(walked: &WalkEntry) -> bool {
-    let own_name = usize::from(!walked.entry.as_ref().is_some_and(is_folder));
-    walked.names.iter().rev().skip(own_name).any(|name| name == RECYCLE_BIN)
+    walked.is_of_bin()
 }
 
 fn is_race(failure: &Failure) -> bool {

@@ -3,8 +3,8 @@
 //! To read versions, use [`Service::versions`] and [`Service::open_file`].
 
 use skep_metadata::wire::meta::v1::{
-    DeleteVersion, DescribeVersion, Entry, LocateQuery, Precondition, Query, UseVersion,
-    VersionRecord, answer, query, tree_command,
+    DeleteVersion, DescribeVersion, Entry, LocateAnswer, LocateQuery, Precondition, Query,
+    UseVersion, VersionRecord, answer, query, tree_command,
 };
 use skep_placement::ids::{EntryId, VersionId};
 
@@ -91,19 +91,24 @@ impl Service {
         entry: EntryId,
         context: &RequestContext,
     ) -> Result<Option<(Vec<String>, Vec<EntryId>)>, Failure> {
-        let question = Query {
-            what: Some(query::What::Locate(LocateQuery { entry: id_bytes(entry.0) })),
-            reach: None,
-        };
+        let id_of = |id: &bytes::Bytes| EntryId::try_from(id.as_ref()).unwrap_or_default();
+        let found = self.located(datasource, entry, context).await?;
+        Ok(found.map(|found| (found.names, found.ancestors.iter().map(id_of).collect())))
+    }
+
+    /// Like [`Service::locate`], with all that the datasource reports.
+    ///
+    /// Public: its callers check the rights on what it finds.
+    pub(crate) async fn located(
+        &self,
+        datasource: skep_placement::ids::DatasourceId,
+        entry: EntryId,
+        context: &RequestContext,
+    ) -> Result<Option<LocateAnswer>, Failure> {
+        let what = Some(query::What::Locate(LocateQuery { entry: id_bytes(entry.0) }));
+        let question = Query { what, reach: None };
         match self.metadata().query(datasource.into(), question, context.deadline()).await?.what {
-            Some(answer::What::Locate(found)) => {
-                let ancestors = found
-                    .ancestors
-                    .iter()
-                    .map(|id| EntryId::try_from(id.as_ref()).unwrap_or_default())
-                    .collect();
-                Ok(Some((found.names, ancestors)))
-            }
+            Some(answer::What::Locate(found)) => Ok(Some(found)),
             _ => Ok(None),
         }
     }

@@ -12,7 +12,7 @@ use crate::auth::rights::ReadTree;
 use crate::error_code::{ErrorCode, Failure};
 use crate::service::files::tree::{StatRequest, entry_id, is_folder};
 use crate::service::paths::by_id::{place_of_text, place_of_uuid};
-use crate::service::paths::place::{Place, RECYCLE_BIN};
+use crate::service::paths::place::Place;
 use crate::service::paths::user_path::UserPath;
 use crate::service::people::identity::record_id;
 use crate::service::{Service, id_bytes};
@@ -47,11 +47,13 @@ pub(super) async fn resolve(
     if place.instant() != 0 {
         return Err(bad(format!("{shown}: a past state cannot be shared")));
     }
-    let located = caller.service().locate(datasource, entry_id(&entry), caller.context()).await?;
-    let (names, above) = located.ok_or_else(|| Failure::not_found(&shown))?;
-    if names.iter().any(|name| name == RECYCLE_BIN) {
+    let located = caller.service().located(datasource, entry_id(&entry), caller.context()).await?;
+    let found = located.ok_or_else(|| Failure::not_found(&shown))?;
+    if found.is_of_bin() {
         return Err(bad(format!("{shown}: restore it from the recycle bin first")));
     }
+    let above: Vec<_> = found.ancestors.iter().map(|id| entry_of(id)).collect();
+    let names = found.names;
     let mut ways = Vec::new();
     for proof in caller.roots::<ReadTree>()? {
         let parent = proof.subject();

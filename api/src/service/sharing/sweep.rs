@@ -4,7 +4,7 @@
 //! Access never depends on this sweep, because each request is authorized separately. The owner is
 //! told before the share is marked as broken, so a crash can repeat a notice.
 
-use skep_metadata::state::rights::{self, Cause, Facts, Identity, Question, Target, bits};
+use skep_metadata::state::rights::{self, Cause, Facts, Identity, Question, bits};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     Actor, MarkShare, NoticeKind, WorkspaceCommand, WorkspaceRecord, WorkspaceRoot, WorkspaceScope,
@@ -17,7 +17,6 @@ use super::roots::{entry_of, trial_cell};
 use crate::error_code::Failure;
 use crate::limits;
 use crate::service::jobs::worker::cluster_context;
-use crate::service::paths::place::RECYCLE_BIN;
 use crate::service::people::identity::record_id;
 use crate::service::{Service, command_of};
 
@@ -100,11 +99,9 @@ async fn works(
     root: &WorkspaceRoot,
 ) -> Result<bool, Failure> {
     let (datasource, entry) = (DatasourceId(root.datasource), entry_of(&root.entry));
-    let located = service.locate(datasource, entry, &cluster_context("check-shares")).await?;
-    let located = located.filter(|(names, _)| names.iter().all(|name| name != RECYCLE_BIN));
-    let Some((names, mut chain)) = located else { return Ok(false) };
-    chain.push(entry);
-    let target = Target { datasource, chain, names };
+    let located = service.located(datasource, entry, &cluster_context("check-shares")).await?;
+    let Some(found) = located.filter(|found| !found.is_of_bin()) else { return Ok(false) };
+    let target = found.target(datasource);
     let question = Question { target: &target, needs: bits::READ, draft: None };
     let cell = trial_cell(service, owner.user, root);
     let found = rights::explain(view, owner, &Facts::default(), &cell, &question)?;

@@ -17,7 +17,7 @@ pub(crate) fn check_file(place: &Place) -> Result<(), Failure> {
     if is_drop_box(place) && place.below().len() > 1 {
         return Err(forbidden("this link accepts only files, without folders"));
     }
-    if place.workspace().link.is_some() && place.below().iter().any(|name| name == RECYCLE_BIN) {
+    if place.workspace().link.is_some() && place.is_in_recycle_bin() {
         return Err(forbidden(format!("the name {RECYCLE_BIN} is reserved")));
     }
     Ok(())

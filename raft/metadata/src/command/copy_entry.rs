@@ -20,9 +20,7 @@ use crate::state::transaction::Transaction;
 use crate::state::tree::{self, Parents, Target};
 use crate::state::{bin_role, content, entry, limits, lock, precondition, reach, read};
 use crate::store::{Direction, StateError};
-use crate::wire::meta::v1::{
-    CopyEntry, CurrentRecord, Done, EntryKind, RejectionCode, VersionRecord,
-};
+use crate::wire::meta::v1::{CopyEntry, CurrentRecord, Done, RejectionCode, VersionRecord};
 
 /// Copies an entry and, unless the copy is shallow, its descendants.
 pub(super) fn apply(transaction: &mut Transaction<'_>, command: &CopyEntry) -> Result<Done, Stop> {
@@ -42,7 +40,7 @@ pub(super) fn apply(transaction: &mut Transaction<'_>, command: &CopyEntry) -> R
         Some(&target.folder),
     )?;
     check_not_nested(&source, &target)?;
-    bin_role::check_name(&target.name)?;
+    bin_role::check_name(transaction, &target.name)?;
     if !command.shallow {
         let entries = tree::weight(transaction, &source)?.entries();
         if entries > limits::ENTRIES_TOUCHED_MAX {
@@ -101,9 +99,7 @@ fn copy_below(
         let members = read::rows::<CurrentKey>(transaction.state(), &[&folder], Direction::Forward);
         for (key, current) in members.collect::<Result<Vec<_>, StateError>>()? {
             let trail = transaction.source_sight().member(&trail, &key.name.0, &current)?;
-            if !trail.allows(bits::READ)
-                || (key.name.0 == reach::BIN && current.kind() == EntryKind::Folder)
-            {
+            if !trail.allows(bits::READ) || current.is_bin(&key.name.0) {
                 continue;
             }
             if !trail.allows(bits::DOWNLOAD) {

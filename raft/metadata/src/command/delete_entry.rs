@@ -7,7 +7,7 @@ use super::replacement::{self, Replacement};
 use crate::keys::CurrentKey;
 use crate::state::rejection::{Stop, refuse, text};
 use crate::state::transaction::Transaction;
-use crate::state::{entry, limits, lock, precondition, reach, read, root, tree};
+use crate::state::{bin_role, entry, limits, lock, precondition, reach, read, root, tree};
 use crate::store::Direction;
 use crate::wire::meta::v1::{Change, DeleteEntry, Done, RejectionCode};
 
@@ -40,7 +40,9 @@ pub(super) fn apply(
     }
     let as_it_was =
         Done { entry: Some(entry::show(transaction.state(), &located, false)?), ..Done::default() };
-    if command.permanently {
+    if command.permanently
+        && (!command.only_from_bin || bin_role::is_within_bin(transaction.state(), &located)?)
+    {
         let why = if command.replaced { Change::Replaced } else { Change::Deleted };
         tree::discard(transaction, &located, why)?;
         return Ok(as_it_was);

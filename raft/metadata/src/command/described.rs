@@ -176,6 +176,7 @@ fn tree(what: &tree_command::What) -> Option<AuditDescription<'_>> {
         What::SetDatasourceQuota(_) => AuditDescription::other("set-quota", String::new()),
         What::EmptyBins(_)
         | What::ExpireLocks(_)
+        | What::FlagBins(_)
         | What::PruneVersions(_)
         | What::QueuePruning(_)
         | What::PruneHistory(_)

@@ -8,6 +8,7 @@ use super::note;
 use super::recycle::{self, Bin};
 use super::replacement::{self, Replacement};
 use crate::keys::{EntryMetaKey, TrailingName, VersionKey};
+use crate::level::Level;
 use crate::state::feed::{self, TreeChange};
 use crate::state::path::{self, Located};
 use crate::state::reach::origin::{self, BinOrigin};
@@ -74,7 +75,7 @@ pub(super) fn apply(transaction: &mut Transaction<'_>, command: &MoveEntry) -> R
     } else {
         lock::check_new_member(transaction, &target.folder)?;
     }
-    // Recycling may have created a bin, but the locations of `source` and `target` are still valid.
+    let source = recycle::after_new_bin(transaction, source)?;
     let moved = relink(transaction, command, &source, &target)?;
     reach::check_arrival(transaction, &moved, Some(&source))?;
     if command.restore || (!command.bound_for_bin && has_left_bin(transaction, &source, &target)?) {
@@ -106,7 +107,28 @@ fn check_bin_role(
         return Ok(());
     }
     bin_role::check_movable(state, source)?;
-    bin_role::check_name(&target.name)
+    if transaction.level() >= Level::TWO && !command.restore && !command.keeps_past {
+        check_way_into_bin(transaction, source, &target.folder)?;
+    }
+    bin_role::check_name(transaction, &target.name)
+}
+
+/// Rejects a move into a recycle bin after which the entry would lack the restrictions of its
+/// folder. Only the direct members of a bin have an origin, and only in their own datasource.
+fn check_way_into_bin(
+    transaction: &Transaction<'_>,
+    source: &Located,
+    folder: &Located,
+) -> Result<(), Stop> {
+    let above = bin_role::records_upward(transaction.state(), folder.entry)?;
+    let detail = match above.iter().rposition(|record| record.is_bin()) {
+        Some(1..) => "it cannot be moved into a deleted folder; restore that folder first",
+        Some(0) if !source.is_within(EntryId::ROOT) => {
+            "it cannot be put into this recycle bin; delete it instead"
+        }
+        Some(0) | None => return Ok(()),
+    };
+    Err(refuse(RejectionCode::Forbidden, detail))
 }
 
 fn bin_of(command: &MoveEntry) -> Option<Bin<'_>> {
@@ -144,7 +166,7 @@ fn save_into(
     existing: &Located,
 ) -> Result<Done, Stop> {
     // The source would get no entry of its own in the bin, and would expire with that file.
-    if path::names_of(transaction.state(), target.folder.entry)?.iter().any(|it| it == reach::BIN) {
+    if bin_role::is_within_bin(transaction.state(), &target.folder)? {
         let detail = "this file in a recycle bin cannot be replaced; choose another name";
         return Err(refuse(RejectionCode::Forbidden, detail));
     }
@@ -253,6 +275,9 @@ pub(super) fn replace(
 ) -> Result<String, Stop> {
     text(note, "restore location note", limits::NOTE_BYTES_MAX)?;
     root::check_removal(transaction, existing)?;
+    if transaction.level() >= Level::TWO {
+        recycle::check_replaceable(transaction, existing, bin.as_ref())?;
+    }
     let Some(bin) = bin else {
         tree::discard(transaction, existing, Change::Replaced)?;
         return Ok(String::new());

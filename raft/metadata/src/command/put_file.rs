@@ -86,7 +86,7 @@ pub(super) fn new_file(
     entry: EntryId,
     version: &mut VersionRecord,
 ) -> Result<Located, Stop> {
-    bin_role::check_name(&target.name)?;
+    bin_role::check_name(transaction, &target.name)?;
     let record = tree::first_record(
         transaction,
         entry,
@@ -186,5 +186,6 @@ fn current_of(
         changed_at: transaction.stamp(),
         md5: version.md5.clone(),
         blake3: version.blake3.clone(),
+        ..CurrentRecord::default()
     }
 }

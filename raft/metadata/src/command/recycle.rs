@@ -9,14 +9,17 @@ use std::collections::{BTreeSet, VecDeque};
 use skep_placement::ids::{EntryId, Stamp};
 
 use crate::keys::{ByIdKey, CurrentKey, RecycledKey, StateKey};
+use crate::level::Level;
 use crate::state::path::{self, Located};
 use crate::state::reach::BIN;
 use crate::state::reach::origin::BinOrigin;
 use crate::state::rejection::{Stop, id, invalid, refuse};
 use crate::state::transaction::Transaction;
-use crate::state::{limits, lock, read, root, tree};
+use crate::state::{bin_role, limits, lock, read, root, tree};
 use crate::store::StateError;
-use crate::wire::meta::v1::{ByIdRecord, Change, Done, EmptyBins, EntryPath, RejectionCode};
+use crate::wire::meta::v1::{
+    BinRole, ByIdRecord, Change, Done, EmptyBins, EntryPath, RejectionCode,
+};
 
 /// The namespace of the note that records the original location.
 pub(super) const NOTE: &str = "pydio:recycle_restore";
@@ -44,14 +47,8 @@ pub(super) fn recycle(
     why: Change,
 ) -> Result<Recycled, Stop> {
     let root = path::existing_folder(transaction.state(), bin.root)?;
-    let existing = transaction.get(&CurrentKey::new(root.entry, BIN))?;
-    let existing = existing
-        .map(|current| Located::linked(root.entry, BIN, current, root.chain_with_self()))
-        .transpose()?;
-    if existing
-        .as_ref()
-        .is_some_and(|existing| existing.is_folder() && located.is_within(existing.entry))
-    {
+    let existing = at_name_of_bin(transaction, &root)?;
+    if existing.as_ref().is_some_and(|it| it.current.can_be_bin() && located.is_within(it.entry)) {
         tree::discard(transaction, located, why)?;
         return Ok(Recycled::Discarded);
     }
@@ -61,17 +58,78 @@ pub(super) fn recycle(
             "cannot recycle a folder that contains the recycle bin",
         ));
     }
-    let bin = match existing {
-        Some(existing) if existing.is_folder() => existing,
-        Some(_) => return Err(refuse(RejectionCode::NotAFolder, format!("{BIN:?} is a file"))),
-        None => {
-            let entry: EntryId = id(bin.id, "id of the recycle bin")?;
-            transaction.count_bin();
-            tree::create_folder(transaction, &root, BIN, entry, 0)?
-        }
-    };
+    let bin = open(transaction, &root, existing, bin.id)?;
+    let located = &after_new_bin(transaction, located.clone())?;
     let origin = BinOrigin::of(transaction, located.entry, &bin)?.deleted_at(transaction.stamp());
     enter(transaction, located, (&bin, origin), note, why)
+}
+
+/// Returns the entry that has the name of a bin in `root`.
+fn at_name_of_bin(
+    transaction: &mut Transaction<'_>,
+    root: &Located,
+) -> Result<Option<Located>, StateError> {
+    let Some(current) = transaction.get(&CurrentKey::new(root.entry, BIN))? else {
+        return Ok(None);
+    };
+    let mut found = Located::linked(root.entry, BIN, current, root.chain_with_self())?;
+    if transaction.level() >= Level::TWO {
+        found.current.set_bin_role(super::flag_bins::settle(transaction, found.entry)?);
+    }
+    Ok(Some(found))
+}
+
+/// Returns the bin of `root`, which is created if necessary. Any other entry with its name is
+/// renamed, because deletions in a bin are permanent and its members expire.
+fn open(
+    transaction: &mut Transaction<'_>,
+    root: &Located,
+    existing: Option<Located>,
+    new_id: &[u8],
+) -> Result<Located, Stop> {
+    let has_flags = transaction.level() >= Level::TWO;
+    match existing {
+        Some(bin) if bin.current.can_be_bin() => return Ok(bin),
+        Some(other) if has_flags => {
+            let name = free_name(transaction, root.entry, BIN, other.is_folder())?;
+            tree::relink(transaction, &other, root, &name, Change::MovedAway)?;
+        }
+        Some(_) => return Err(refuse(RejectionCode::NotAFolder, format!("{BIN:?} is a file"))),
+        None => {}
+    }
+    let entry: EntryId = id(new_id, "id of the recycle bin")?;
+    transaction.count_bin();
+    let role = if has_flags { BinRole::Bin } else { BinRole::Unspecified };
+    tree::create_folder_as(transaction, root, (BIN, role), entry, 0)
+}
+
+/// Locates an entry again if a new bin may have taken its name.
+pub(super) fn after_new_bin(
+    transaction: &Transaction<'_>,
+    located: Located,
+) -> Result<Located, StateError> {
+    if transaction.level() < Level::TWO || transaction.bins_made() == 0 {
+        return Ok(located);
+    }
+    Ok(path::locate(transaction.state(), located.entry)?.unwrap_or(located))
+}
+
+/// Rejects overwriting a bin, or an entry whose name `bin` is about to need.
+pub(super) fn check_replaceable(
+    transaction: &Transaction<'_>,
+    existing: &Located,
+    bin: Option<&Bin<'_>>,
+) -> Result<(), Stop> {
+    let Some((parent, _)) = existing.place.as_ref().filter(|(_, name)| name == BIN) else {
+        return Ok(());
+    };
+    let root = bin.map(|bin| path::existing_folder(transaction.state(), bin.root)).transpose()?;
+    if root.is_some_and(|root| root.entry == *parent)
+        || bin_role::is_bin(transaction.state(), existing)?
+    {
+        return Err(refuse(RejectionCode::Forbidden, format!("the name {BIN} is reserved here")));
+    }
+    Ok(())
 }
 
 /// Moves an entry from a deleted folder to the top of the bin that holds both. It keeps the
@@ -118,7 +176,9 @@ pub(super) fn holds(
 ) -> Result<bool, Stop> {
     let root = path::existing_folder(transaction.state(), bin.root)?;
     let existing = transaction.get(&CurrentKey::new(root.entry, BIN))?;
-    Ok(existing.is_some_and(|bin| located.chain.iter().any(|it| bin.entry == it.0.as_slice())))
+    Ok(existing.is_some_and(|bin| {
+        bin.can_be_bin() && located.chain.iter().any(|it| bin.entry == it.0.as_slice())
+    }))
 }
 
 /// Permanently deletes entries that have been in a bin too long, and the oldest entries of bins
@@ -177,7 +237,11 @@ pub(super) fn empty(transaction: &mut Transaction<'_>, command: &EmptyBins) -> R
         // If the bin has grown since the scan began, the scan may have passed its older entries.
         let is_settled = sums.changed_at <= began_at || settled.contains(&bin);
         settled.extend(is_settled.then_some(bin));
-        if is_old || (command.bytes != 0 && sums.bytes > command.bytes && is_settled) {
+        let is_spared = transaction.level() >= Level::TWO
+            && key.since.0.saturating_add(limits::BIN_SPARED_SECONDS * 1_000_000)
+                > transaction.clock();
+        if is_old || (command.bytes != 0 && sums.bytes > command.bytes && is_settled && !is_spared)
+        {
             if !lock::delete_some_below(transaction, &located)? {
                 cursor = before;
                 break;
@@ -229,7 +293,7 @@ fn parse_cursor(command: &EmptyBins, stamp: u64) -> Result<(RecycledKey, u64), S
 
 fn is_in_bin(transaction: &Transaction<'_>, located: &Located) -> Result<bool, StateError> {
     let Some((folder, _)) = &located.place else { return Ok(false) };
-    Ok(transaction.get(&ByIdKey { entry: *folder })?.is_some_and(|record| record.name == BIN))
+    Ok(transaction.get(&ByIdKey { entry: *folder })?.is_some_and(|record| record.is_bin()))
 }
 
 /// Returns the path of a recycled entry, relative to the recycle root.

@@ -7,7 +7,7 @@ use crate::keys::ByIdKey;
 use crate::state::path::{self, Located};
 use crate::state::reach::Sight;
 use crate::state::rights::bits;
-use crate::state::{entry, limits, read};
+use crate::state::{bin_role, entry, limits, read};
 use crate::store::StateError;
 use crate::wire::meta::v1::{LocateAnswer, LocateManyAnswer, LocateManyQuery, LocateQuery};
 
@@ -48,12 +48,16 @@ fn show(sight: &Sight<'_>, located: Option<Located>) -> Result<Option<LocateAnsw
         return Ok(None);
     }
     let mut names = Vec::with_capacity(located.chain.len());
+    let mut is_in_bin = false;
     for folder in located.chain.iter().skip(1) {
-        names.push(read::expect(sight.state, &ByIdKey { entry: *folder })?.name);
+        let above = read::expect(sight.state, &ByIdKey { entry: *folder })?;
+        is_in_bin |= above.is_bin();
+        names.push(above.name);
     }
     names.extend(located.place.as_ref().map(|(_, name)| name.clone()));
     let record = read::get(sight.state, &ByIdKey { entry: located.entry })?.unwrap_or_default();
     Ok(Some(LocateAnswer {
+        has_only_bin_name: bin_role::has_bin_name(&names) && !is_in_bin && !record.is_bin(),
         recycled_from: record.recycled_from.into_iter().filter(|id| !id.is_empty()).collect(),
         names,
         ancestors: located.chain.iter().map(|folder| folder.0.to_vec().into()).collect(),

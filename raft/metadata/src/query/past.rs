@@ -290,6 +290,7 @@ pub(super) fn show(
         parent: place.map_or_else(bytes::Bytes::new, |(parent, _)| parent.0.to_vec().into()),
         name: place.map_or_else(String::new, |(_, name)| name.to_owned()),
         kind: current.kind,
+        bin_role: current.bin_role,
         size: current.size,
         version: current.version.clone(),
         version_number: current.version_number,

@@ -9,9 +9,9 @@ use skep_placement::ids::EntryId;
 use super::past::Members;
 use super::{Found, look_up_at, not_a_folder, page, past, path_bytes};
 use crate::keys::CurrentKey;
-use crate::state::reach::{BIN, Sight, Trail};
+use crate::state::reach::{Sight, Trail};
 use crate::state::rights::bits;
-use crate::state::{entry, limits, read};
+use crate::state::{bin_role, entry, limits, read};
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::{CurrentRecord, EntryKind, WalkEntry, WalkPage, WalkQuery};
 
@@ -21,6 +21,8 @@ struct FolderCursor<'a> {
     trail: Trail,
     /// The name of the last member visited.
     after: String,
+    /// True if that member is a recycle bin.
+    is_at_bin: bool,
     left: Members<'a>,
 }
 
@@ -35,6 +37,7 @@ impl<'a> FolderCursor<'a> {
             folder,
             trail,
             after: after.to_owned(),
+            is_at_bin: false,
             left: past::members(state, folder, after, at),
         }
     }
@@ -58,10 +61,11 @@ pub(super) fn walk(sight: &Sight<'_>, query: &WalkQuery) -> Result<Found, StateE
     while let Some(mut here) = open.pop() {
         let Some((name, current)) = here.left.next().transpose()? else { continue };
         let trail = sight.member_at(&here.trail, &name, &current, query.at)?;
+        here.is_at_bin = current.is_bin(&name);
+        let is_of_bin = here.is_at_bin || open.iter().any(|above| above.is_at_bin);
         if !trail.allows(sight.listing_needs()) {
             answer.is_incomplete |= was_listed(sight, &here.trail, (&name, &current), query.at)?;
-            let is_of_bin = (name == BIN && current.kind() == EntryKind::Folder)
-                || open.iter().any(|above| above.after == BIN);
+
             answer.has_withheld |= trail.allows(bits::READ) && !is_of_bin;
             open.push(here);
             continue;
@@ -80,7 +84,12 @@ pub(super) fn walk(sight: &Sight<'_>, query: &WalkQuery) -> Result<Found, StateE
         open.push(here);
         let names: Vec<String> = open.iter().map(|open| open.after.clone()).collect();
         paths_bytes += path_bytes(&names);
-        answer.entries.push(WalkEntry { names, entry: Some(sight.present(shown, &trail)) });
+        let has_only_bin_name = !is_of_bin && bin_role::has_bin_name(&names);
+        answer.entries.push(WalkEntry {
+            names,
+            has_only_bin_name,
+            entry: Some(sight.present(shown, &trail)),
+        });
         if let Some(folder) = folder_of(&current)? {
             open.push(FolderCursor::new(state, (folder, trail), "", query.at));
         }
@@ -106,6 +115,9 @@ fn resume<'a>(
         } else {
             past::member(state, folder, name, query.at)?
         };
+        if let Some(cursor) = open.last_mut() {
+            cursor.is_at_bin = current.as_ref().is_some_and(|it| it.is_bin(name));
+        }
         here = match current {
             Some(current) => {
                 let member = sight.member_at(&trail, name, &current, query.at)?;

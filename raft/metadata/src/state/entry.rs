@@ -48,6 +48,7 @@ pub(crate) fn show_record(
         parent,
         name,
         kind: current.kind,
+        bin_role: current.bin_role,
         size,
         version: current.version.clone(),
         version_number: current.version_number,

@@ -11,6 +11,8 @@ pub(crate) const NAME_BYTES_MAX: usize = 255;
 pub(crate) const NAME_CHARACTERS_MAX: usize = 255;
 /// The maximum number of entries that one command may touch.
 pub(crate) const ENTRIES_TOUCHED_MAX: u64 = 10_000;
+/// The time for which a recycle bin keeps an entry even if the bin exceeds its size limit.
+pub(crate) const BIN_SPARED_SECONDS: u64 = 7 * 24 * 3_600;
 /// The maximum size of the rows that a batch or a copy may write. Every replica holds them in
 /// memory.
 pub(crate) const WRITTEN_BYTES_MAX: usize = 64 << 20;

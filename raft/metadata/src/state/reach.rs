@@ -37,9 +37,9 @@ pub(crate) use sight::Sight;
 pub(crate) use trail::Trail;
 
 use crate::state::rights::bits;
-use crate::state::{limits, lineage, path};
+use crate::state::{bin_role, limits, lineage, path};
 use crate::store::{ReadState, StateError};
-use crate::wire::meta::v1::{Layer, Reach};
+use crate::wire::meta::v1::{ByIdRecord, Layer, Reach};
 
 /// The folder name of a recycle bin.
 pub(crate) const BIN: &str = "recycle_bin";
@@ -120,7 +120,7 @@ pub(crate) fn in_force<'a>(
 fn is_in_use(state: &dyn ReadState, entry: &[u8]) -> Result<bool, StateError> {
     let Ok(entry) = EntryId::try_from(entry) else { return Ok(false) };
     let is_linked = path::locate(state, entry)?.is_some_and(|root| root.is_within(EntryId::ROOT));
-    Ok(is_linked && path::names_of(state, entry)?.iter().rev().skip(1).all(|name| name != BIN))
+    Ok(is_linked && !bin_role::records_upward(state, entry)?.iter().skip(1).any(ByIdRecord::is_bin))
 }
 
 /// The reaches in force for a command, or for one step of a batch.

@@ -16,7 +16,7 @@ use crate::keys::RootWithinKey;
 use crate::state::path::{self, Located};
 use crate::state::rejection::{Stop, id, refuse, text};
 use crate::state::transaction::Transaction;
-use crate::state::{bin_role, limits, reach, read};
+use crate::state::{bin_role, limits, read};
 use crate::store::{Direction, ReadState, StateError};
 use crate::wire::meta::v1::{
     Done, HeldRoot, MarkedRoot, Rejection, RejectionCode, ReleaseRoot, RootOf,
@@ -93,7 +93,7 @@ pub(crate) fn check_move(
     folder: &Located,
 ) -> Result<(), Stop> {
     let Some((key, mark)) = first_within(transaction.state(), source)? else { return Ok(()) };
-    if path::names_of(transaction.state(), folder.entry)?.iter().any(|name| name == reach::BIN) {
+    if bin_role::is_within_bin(transaction.state(), folder)? {
         return check_removal(transaction, source);
     }
     for entered in folder.chain_with_self().into_iter().filter(|it| !source.is_within(*it)) {

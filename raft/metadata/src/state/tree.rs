@@ -22,11 +22,11 @@ use crate::state::feed::{self, TreeChange};
 use crate::state::path::Located;
 use crate::state::rejection::{Stop, invalid, refuse};
 use crate::state::transaction::{Transaction, take};
-use crate::state::{limits, lock, reach, read, root};
+use crate::state::{bin_role, limits, lock, reach, read, root};
 use crate::store::StateError;
 use crate::wire::meta::v1::{
-    ByIdRecord, Change, ChangeKind, CurrentRecord, EntryKind, FolderSums, GoneRecord, GroupTotals,
-    HistoryRecord, ReapRecord, RejectionCode,
+    BinRole, ByIdRecord, Change, ChangeKind, CurrentRecord, EntryKind, FolderSums, GoneRecord,
+    GroupTotals, HistoryRecord, ReapRecord, RejectionCode,
 };
 
 /// An amount to add to or subtract from a folder's sums.
@@ -375,7 +375,14 @@ pub(crate) fn relink(
     let weight = weight(transaction, located)?;
     let superseded = unlink(transaction, located, why)?;
     subtract(transaction, &located.chain, weight)?;
-    let current = CurrentRecord { changed_at: transaction.stamp(), ..located.current.clone() };
+    let mut current = CurrentRecord { changed_at: transaction.stamp(), ..located.current.clone() };
+    if bin_role::of_ordinary(transaction, name) == BinRole::Ordinary
+        && located.is_folder()
+        && current.bin_role() == BinRole::Unspecified
+        && !bin_role::is_bin(transaction.state(), located)?
+    {
+        current.set_bin_role(BinRole::Ordinary);
+    }
     link(transaction, folder.entry, name, &current)?;
     let chain = folder.chain_with_self();
     add(transaction, &chain, weight)?;
@@ -389,6 +396,7 @@ pub(crate) fn relink(
         reach::origin::mark(transaction, &chain)?;
     }
     record.parent = bytes_of(folder.entry);
+    record.bin_role = current.bin_role;
     name.clone_into(&mut record.name);
     record.recycled_from.clear();
     record.recycled_as.clear();
@@ -436,12 +444,26 @@ pub(crate) fn create_folder(
     entry: EntryId,
     mtime: u64,
 ) -> Result<Located, Stop> {
+    let role = bin_role::of_ordinary(transaction, name);
+    create_folder_as(transaction, parent, (name, role), entry, mtime)
+}
+
+/// Like [`create_folder`], for a folder that may be a recycle bin.
+pub(crate) fn create_folder_as(
+    transaction: &mut Transaction<'_>,
+    parent: &Located,
+    (name, role): (&str, BinRole),
+    entry: EntryId,
+    mtime: u64,
+) -> Result<Located, Stop> {
     check_depth(parent, Weight::FOLDER)?;
-    create(transaction, entry, Some((parent.entry, name)), EntryKind::Folder)?;
+    let record = first_record(transaction, entry, Some((parent.entry, name)), EntryKind::Folder)?;
+    transaction.put(&ByIdKey { entry }, &ByIdRecord { bin_role: role.into(), ..record });
     let stamp = transaction.stamp();
     let current = CurrentRecord {
         entry: bytes_of(entry),
         kind: EntryKind::Folder.into(),
+        bin_role: role.into(),
         mtime: if mtime == 0 { stamp } else { mtime },
         changed_at: stamp,
         ..CurrentRecord::default()
@@ -453,7 +475,7 @@ pub(crate) fn create_folder(
     let made = Located::linked(parent.entry, name, current, chain)?;
     feed::record_change(transaction, TreeChange::in_place(ChangeKind::Created, &made, false));
     reach::origin::inherit(transaction, parent, &made)?;
-    if name != reach::BIN {
+    if !made.current.is_bin(name) {
         reach::check_arrival(transaction, &made, None)?;
     }
     Ok(made)

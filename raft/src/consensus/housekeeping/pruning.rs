@@ -12,11 +12,13 @@ use skep_metadata::keys::{
     ChangeKey, FeedBeginKey, HistoryHorizonKey, LimitsKey, LockExpiryKey, PruneDueKey, ReapKey,
     RecycledKey,
 };
+use skep_metadata::level::Level;
 use skep_metadata::state::read;
 use skep_metadata::store::{Direction, ReadState, StateError};
 use skep_metadata::wire::meta::v1::{
-    DatasourceLimits, DatasourceRecord, Done, EmptyBins, ExpireLocks, PruneHistory, PruneVersions,
-    QueuePruning, ReapEntries, SetDatasourceQuota, TreeCommand, command, tree_command,
+    DatasourceLimits, DatasourceRecord, Done, EmptyBins, ExpireLocks, FlagBins, PruneHistory,
+    PruneVersions, QueuePruning, ReapEntries, SetDatasourceQuota, TreeCommand, command,
+    tree_command,
 };
 use skep_placement::ids::DatasourceId;
 
@@ -55,6 +57,9 @@ pub(super) async fn run(
             .await;
     let Ok(Ok(due)) = due else { return };
     sync_quotas(context, replica, &record, due.limits).await;
+    if !due.limits.are_bins_flagged && view.level().is_ok_and(|level| level >= Level::TWO) {
+        flag_bins(context, replica).await;
+    }
     note_index::run(context, replica, &view, &due.indexed).await;
     if record.policy_changed_at > due.limits.policy_changed_at {
         queue_all(context, replica, record.policy_changed_at).await;
@@ -173,6 +178,17 @@ async fn queue_all(context: &Arc<Context>, replica: &Replica, changed_at: u64) {
     loop {
         let queue = QueuePruning { after, limit: limits::PRUNED_ROWS_MAX, changed_at };
         match change(context, replica, tree_command::What::QueuePruning(queue)).await {
+            Some(done) if !done.cursor.is_empty() => after = done.cursor,
+            Some(_) | None => return,
+        }
+    }
+}
+
+/// Flags the recycle bins of level 1. A new leader starts an unfinished scan again.
+async fn flag_bins(context: &Arc<Context>, replica: &Replica) {
+    let mut after = Bytes::new();
+    loop {
+        match change(context, replica, tree_command::What::FlagBins(FlagBins { after })).await {
             Some(done) if !done.cursor.is_empty() => after = done.cursor,
             Some(_) | None => return,
         }

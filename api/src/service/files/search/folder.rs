@@ -43,7 +43,8 @@ impl SearchedFolder {
         let found = located(service.query_as_cluster(datasource, question).await?);
         let chain = found.first().map(chain_of).unwrap_or_default();
         let Some(&entry) = chain.last() else { return Ok(None) };
-        let bin = found.get(1).and_then(|bin| bin.entry.as_ref()).map(entry_id);
+        let bin =
+            found.get(1).and_then(|bin| bin.entry.as_ref()).filter(|it| it.is_bin()).map(entry_id);
         Ok(Some(Self { proof, key: SubtreeKey { datasource, entry }, chain, bin }))
     }
 
@@ -117,7 +118,8 @@ impl SearchedFolder {
         // If the searched root is a shared file, it can be a result itself. A root folder cannot,
         // because the caller may not see its real name.
         let is_top_folder = below.is_empty() && entry.kind() != EntryKind::File;
-        let is_recycled = place.is_in_recycle_bin() && !top.is_in_recycle_bin();
+        let is_recycled =
+            !found.has_only_bin_name && place.is_in_recycle_bin() && !top.is_in_recycle_bin();
         (!is_top_folder && !is_recycled).then_some((entry, place))
     }
 }

@@ -17,7 +17,7 @@ use crate::service::files::tree::entry_id;
 use crate::service::jobs::claimed_job::ClaimedJob;
 use crate::service::jobs::position::JobPosition;
 use crate::service::jobs::steps::{step, step_as};
-use crate::service::paths::place::{Place, RECYCLE_BIN};
+use crate::service::paths::place::Place;
 use crate::service::{id_bytes, required};
 
 impl StagedCopy<'_> {
@@ -126,7 +126,7 @@ impl StagedCopy<'_> {
         let locate = query::What::Locate(LocateQuery { entry: id_bytes(root.0) });
         if let Some(answer::What::Locate(copy)) =
             self.ask_unrestricted(self.endpoints.target.subject(), locate).await?
-            && !copy.names.iter().any(|name| name == RECYCLE_BIN)
+            && !copy.is_of_bin()
         {
             return Ok(());
         }

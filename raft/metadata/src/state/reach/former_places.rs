@@ -56,7 +56,9 @@ fn is_stricter(reach: &Reach, former: &[EntryId], present: &[EntryId]) -> bool {
 /// Returns true if a place is a recycle bin or lies in one.
 pub(super) fn is_in_bin(state: &dyn ReadState, place: &FormerPlace) -> Result<bool, StateError> {
     for entry in ancestors(place) {
-        if read::get(state, &ByIdKey { entry })?.is_some_and(|it| origin::is_bin_name(&it.name)) {
+        if read::get(state, &ByIdKey { entry })?
+            .is_some_and(|it| it.can_be_bin() && origin::is_bin_name(&it.name))
+        {
             return Ok(true);
         }
     }

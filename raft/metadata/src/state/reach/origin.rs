@@ -15,6 +15,7 @@ use skep_placement::ids::{EntryId, Stamp};
 
 use super::BIN;
 use crate::keys::{ByIdKey, HistoryKey, RecycledKey, TerminatedName};
+use crate::level::Level;
 use crate::state::path::{self, Located};
 use crate::state::rejection::{Stop, refuse};
 use crate::state::transaction::Transaction;
@@ -114,12 +115,15 @@ impl BinOrigin {
 
     /// Stores the origin with an entry that has just entered its bin.
     pub(crate) fn store(
-        self,
+        mut self,
         transaction: &mut Transaction<'_>,
         member: &Located,
     ) -> Result<(), StateError> {
         if !self.folders.is_empty() {
             mark(transaction, &member.chain)?;
+        }
+        if self.recycled_at == 0 && transaction.level() >= Level::TWO {
+            self.recycled_at = transaction.stamp();
         }
         if self.recycled_at != 0 {
             transaction
@@ -254,7 +258,7 @@ pub(crate) fn add(
 /// Returns true if a folder is named like a recycle bin. A bin that was itself recycled may have a
 /// number appended to its name.
 pub(crate) fn may_be_bin(folder: &Located) -> bool {
-    folder.place.as_ref().is_some_and(|(_, name)| is_bin_name(name))
+    folder.current.can_be_bin() && folder.place.as_ref().is_some_and(|(_, name)| is_bin_name(name))
 }
 
 /// Like [`may_be_bin`], for a folder's name.
@@ -281,7 +285,12 @@ pub(crate) fn inherit(
         }
     }
     relatives.sort_unstable();
-    let Some((_, newest)) = relatives.pop() else { return Ok(()) };
+    let Some((_, newest)) = relatives.pop() else {
+        if transaction.level() >= Level::TWO {
+            BinOrigin::default().store(transaction, member)?;
+        }
+        return Ok(());
+    };
     let origin = BinOrigin::of_predecessor(transaction, newest, folder)?;
     let mut folders = origin.folders;
     for (_, older) in relatives.into_iter().rev() {

@@ -137,7 +137,7 @@ impl<'a> Sight<'a> {
             // A permanently deleted entry that has an origin was in a recycle bin. Treat its parent
             // as a bin even if that folder has been renamed since.
             trail.is_bin |= record.unlinked_at != 0 && !record.recycled_from.is_empty();
-            self.extend(&mut trail, *entry, &record.name, 0)?;
+            self.extend(&mut trail, *entry, (&record.name, record.can_be_bin()), 0)?;
             trail.is_too_old |= (1..self.since()).contains(&record.unlinked_at);
         }
         Ok(self.judged(trail))
@@ -215,7 +215,11 @@ impl<'a> Sight<'a> {
             return Ok(Trail::UNRESTRICTED);
         }
         let entry = read::stored_id(&current.entry, "an entry id")?;
-        self.with_record(self.descend(folder.clone(), entry, name, at)?, name, current)
+        self.with_record(
+            self.descend(folder.clone(), entry, (name, current.can_be_bin()), at)?,
+            name,
+            current,
+        )
     }
 
     /// Turns a folder's trail into its member's, without the rules on the properties of files.
@@ -223,12 +227,12 @@ impl<'a> Sight<'a> {
         &self,
         mut trail: Trail,
         entry: EntryId,
-        name: &str,
+        named: (&str, bool),
         at: u64,
     ) -> Result<Trail, StateError> {
         self.state.charge(trail.origin_reads() + trail.former.len());
-        self.extend(&mut trail, entry, name, at)?;
-        let former = trail.former.into_iter().map(|former| self.descend(former, entry, name, at));
+        self.extend(&mut trail, entry, named, at)?;
+        let former = trail.former.into_iter().map(|former| self.descend(former, entry, named, at));
         Ok(self.judged(Trail { at, former: former.collect::<Result<_, _>>()?, ..trail }))
     }
 
@@ -277,7 +281,7 @@ impl<'a> Sight<'a> {
         &self,
         trail: &mut Trail,
         entry: EntryId,
-        name: &str,
+        (name, can_be_bin): (&str, bool),
         at: u64,
     ) -> Result<(), StateError> {
         if let Some(path) = &mut trail.deleted_path {
@@ -300,7 +304,8 @@ impl<'a> Sight<'a> {
             with_origin.push(entry);
         }
         // A bin that is itself recycled may get a number after its name.
-        trail.is_bin = name == BIN || (trail.is_bin && super::origin::is_bin_name(name));
+        trail.is_bin =
+            can_be_bin && (name == BIN || (trail.is_bin && super::origin::is_bin_name(name)));
         trail.is_too_old |= trail.is_bin && self.since() == PRESENT_ONLY;
         Ok(())
     }
