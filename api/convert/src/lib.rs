@@ -1,7 +1,7 @@
 //! Parses the files that users upload, for their text or a thumbnail.
 //!
-//! A crafted file can make a parser panic, loop or exhaust memory. A node therefore runs this code
-//! only in a child process, through `NodePort::convert`.
+//! A crafted file can make a parser panic, loop or exhaust memory. A node therefore runs a
+//! [`Conversion`] only in a child process, through `NodePort::convert`.
 
 use serde::{Deserialize, Serialize};
 
@@ -11,6 +11,7 @@ pub mod limits;
 mod office;
 mod pdf;
 mod picture;
+pub mod text;
 
 /// The result to derive from a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]

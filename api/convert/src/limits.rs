@@ -3,6 +3,9 @@
 /// The amount of a document's text that is indexed.
 pub const TEXT_BYTES_MAX: usize = 256 << 10;
 
+/// The amount of a file from which its encoding is guessed.
+pub const ENCODING_SAMPLE_BYTES: usize = 64 << 10;
+
 /// The amount of an office document's markup that is unpacked.
 pub(crate) const OFFICE_MARKUP_BYTES_MAX: u64 = 16 << 20;
 

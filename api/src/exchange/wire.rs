@@ -119,6 +119,7 @@ impl RestRequest {
     /// newer clients send them.
     pub(crate) fn json<T: DeserializeOwned>(&self) -> Result<T, Failure> {
         let body: &[u8] = if self.body.is_empty() { b"{}" } else { &self.body };
+        let body = body.strip_prefix(skep_convert::text::BOM.as_bytes()).unwrap_or(body);
         check_value_count(body)?;
         match Json::<T>::from_bytes(body) {
             Ok(Json(message)) => Ok(message),

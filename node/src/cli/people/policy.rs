@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
+use skep_api::convert::text::decode_file;
 
 use super::rest::{RestTarget, encoded, items};
 use super::table::{self, Column, count, text};
@@ -101,5 +102,6 @@ fn all(target: &RestTarget) -> Result<Vec<Value>, CliError> {
 }
 
 fn read(file: &Path) -> std::io::Result<Value> {
-    Ok(serde_json::from_slice(&std::fs::read(file)?)?)
+    let text = decode_file(&std::fs::read(file)?);
+    Ok(serde_json::from_str(&text.ok_or_else(|| std::io::Error::other("this file is not text"))?)?)
 }
