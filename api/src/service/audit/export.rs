@@ -5,8 +5,9 @@
 
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt, stream};
-use rust_xlsxwriter::{Workbook, XlsxError};
+use rust_xlsxwriter::{Format, Workbook, XlsxError};
 use skep_admission::Limit;
+use skep_convert::text::BOM;
 use skep_metadata::state::audit::event;
 use skep_metadata::wire::meta::v1::{AuditRecord, AuditSearch, NoteRefusal};
 use skep_placement::ids::{GroupId, RecordId};
@@ -28,6 +29,13 @@ const HEADER: &str = "Time,MsgId,UserName,Action,NodePath,Outcome,Detail,Rule,Co
     SpanUuid,Node,Protocol";
 /// The number of rows that fit below the header of a sheet.
 const SHEET_ROWS: u32 = 1_048_575;
+/// The columns that hold numbers.
+const NUMBERS: [&str; 4] = ["MsgId", "Count", "TransferSize", "Node"];
+/// A spreadsheet counts time in days, and this is its number for 1 January 1970.
+const UNIX_EPOCH_DAY: f64 = 25_569.0;
+const MICROS_PER_DAY: f64 = 86_400e6;
+/// The width of a column in characters. A date that does not fit is shown as `###`.
+const COLUMN_WIDTH: u8 = 24;
 
 impl Service {
     /// Records the export itself in the audit log, and returns a reader for the lines that were
@@ -54,9 +62,9 @@ impl Service {
     }
 }
 
-/// Streams the lines as CSV.
+/// Streams the lines as CSV. Without the byte order mark, Excel would misread accents.
 pub(crate) fn as_csv(reader: AuditReader) -> impl Stream<Item = Result<Bytes, Failure>> + Send {
-    let header = Bytes::from(format!("{HEADER}\n"));
+    let header = Bytes::from(format!("{BOM}{HEADER}\n"));
     stream::iter([Ok(header)]).chain(stream::try_unfold(reader, next_csv))
 }
 
@@ -67,7 +75,7 @@ async fn next_csv(mut reader: AuditReader) -> Result<Option<(Bytes, AuditReader)
     }
     let mut writer = csv::Writer::from_writer(Vec::new());
     for line in lines {
-        writer.write_record(cells_of(line.record)).map_err(failed)?;
+        writer.write_record(cells_of(line.record).map(harmless)).map_err(failed)?;
     }
     Ok(Some((writer.into_inner().map_err(failed)?.into(), reader)))
 }
@@ -112,19 +120,33 @@ impl Sheets {
     }
 
     fn add_sheet(&mut self) -> Result<(), XlsxError> {
-        self.workbook.add_worksheet_with_constant_memory()?.write_row(0, 0, HEADER.split(','))?;
+        let sheet = self.workbook.add_worksheet_with_constant_memory()?;
+        for (column, _) in (0..).zip(HEADER.split(',')) {
+            sheet.set_column_width(column, COLUMN_WIDTH)?;
+        }
+        sheet.set_freeze_panes(1, 0)?;
+        sheet.write_row_with_format(0, 0, HEADER.split(','), &Format::new().set_bold())?;
         (self.count, self.last_row) = (self.count + 1, 0);
         Ok(())
     }
 
     fn with(mut self, lines: Vec<FoundLine>) -> Result<Self, XlsxError> {
+        let date = Format::new().set_num_format("yyyy-mm-dd hh:mm:ss \"UTC\"");
         for line in lines {
             if self.last_row == SHEET_ROWS {
                 self.add_sheet()?;
             }
             self.last_row += 1;
             let sheet = self.workbook.worksheet_from_index(self.count - 1)?;
-            sheet.write_row(self.last_row, 0, cells_of(line.record))?;
+            let day = UNIX_EPOCH_DAY + line.record.stamp as f64 / MICROS_PER_DAY;
+            sheet.write_number_with_format(self.last_row, 0, day, &date)?;
+            let cells = HEADER.split(',').zip(cells_of(line.record));
+            for (column, (heading, text)) in (0..).zip(cells).skip(1) {
+                match text.parse::<f64>().ok().filter(|_| NUMBERS.contains(&heading)) {
+                    Some(number) => sheet.write_number(self.last_row, column, number)?,
+                    None => sheet.write_string(self.last_row, column, text)?,
+                };
+            }
         }
         Ok(self)
     }
@@ -159,7 +181,6 @@ fn cells_of(record: AuditRecord) -> [String; 21] {
         origin.node.to_string(),
         protocol.to_owned(),
     ]
-    .map(harmless)
 }
 
 /// Keeps a spreadsheet from running a text as a formula. This matters because anonymous clients can

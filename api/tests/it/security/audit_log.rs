@@ -187,6 +187,7 @@ async fn exports_are_complete_harmless_and_audited() {
     let file = office.attempt("POST /a/log/audit/export", &asked).await.body;
     let rows: Vec<_> = csv::Reader::from_reader(&file[..]).records().map(Result::unwrap).collect();
     assert_eq!(rows.len(), 300);
+    assert!(file.starts_with("\u{feff}Time,".as_bytes()));
     assert_eq!((&rows[299][4], &rows[299][11]), ("common-files/299,\"x;'=1", "'=tester"));
 
     asked["Format"] = json!("XLSX");
@@ -195,6 +196,8 @@ async fn exports_are_complete_harmless_and_audited() {
     let sheet = read_to_string(parts.by_name("xl/worksheets/sheet1.xml").unwrap()).unwrap();
     assert_eq!(sheet.matches("<row ").count(), 301);
     assert!(sheet.contains("common-files/299,") && !sheet.contains("<f>"));
+    assert!(sheet.contains(">=tester<"), "a text needs no apostrophe");
+    assert_eq!(sheet.matches("<v>").count(), 5 * 300, "each row has a date and four numbers");
     let exports = column(&office.logs("+Action:export-audit").await, "/NodePath");
     assert_eq!(exports, ["+Ts:>1 +MsgId:11"; 2]);
     office.node.stop().await;
