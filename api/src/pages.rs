@@ -3,5 +3,6 @@
 pub(crate) mod language;
 pub mod page;
 pub(crate) mod public;
+mod reader_frame;
 pub(crate) mod sign_in;
 pub mod web;

@@ -41,6 +41,7 @@ include!(concat!(env!("OUT_DIR"), "/built_page.rs"));
 pub(crate) fn routes() -> Router<App> {
     let assets =
         Router::new().route("/_/a/{name}", get(asset)).route("/service-worker.js", get(asset));
+    let assets = assets.route("/_/frame/{script}", get(super::reader_frame::frame));
     SCREENS.iter().fold(assets, |router, screen| {
         router
             .route(&format!("/{screen}"), get(index))
@@ -82,7 +83,7 @@ fn security_policy(peers: &[String]) -> String {
          img-src 'self' blob: data: {peers}; media-src 'self' blob: {peers}; \
          connect-src 'self' {peers} {sockets}; worker-src 'self'; form-action 'self'; \
          base-uri 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; \
-         trusted-types svelte-trusted-html dompurify skep-worker"
+         frame-src 'self'; trusted-types svelte-trusted-html dompurify skep-worker"
     )
 }
 
@@ -106,7 +107,8 @@ async fn asset(State(app): State<App>, context: Context, uri: Uri, request: Head
         ("cache-control", caching),
         ("vary", "accept-encoding"),
         // A web worker obeys the content security policy of its own script, not that of the page.
-        ("content-security-policy", "default-src 'self'"),
+        // The PDF reader's worker decodes scanned pages with WebAssembly.
+        ("content-security-policy", "default-src 'self' 'wasm-unsafe-eval'"),
     ];
     (headers, encoding.map(|encoding| [(CONTENT_ENCODING, encoding)]), bytes).into_response()
 }
