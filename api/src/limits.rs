@@ -365,6 +365,12 @@ pub const ARCHIVE_SELECTION: usize = 1_000;
 
 /// The maximum size of a body that is parsed into a tree of values, which takes far more memory.
 pub const JSON_TREE_BYTES: usize = 256 * 1024;
+/// The amount of a text file that the web page shows, and the largest one that it edits.
+pub const SHOWN_TEXT_BYTES: u64 = 1024 * 1024;
+/// The maximum number of people in one imported file.
+pub const IMPORTED_PEOPLE: usize = 2_000;
+/// The number of lines of an imported file in which its header is looked for.
+pub const IMPORT_TITLE_LINES: usize = 50;
 /// The maximum number of recipients that a user can name in one request.
 pub const MAIL_RECIPIENTS: usize = 20;
 /// The maximum length of the note that a user adds to a mail.

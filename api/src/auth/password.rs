@@ -192,7 +192,8 @@ fn hash_like(stored: &PasswordHash, password: &Secret) -> Result<Option<Output>,
     .map_err(|_unmapped| internal("there is too little memory to hash a password; try again"))
 }
 
-fn check_strength(password: &Secret) -> Result<(), Failure> {
+/// Refuses a password that is too short or too long.
+pub(crate) fn check_strength(password: &Secret) -> Result<(), Failure> {
     let characters = password.expose().chars().count();
     if characters < limits::PASSWORD_CHARACTERS_MIN {
         let least = limits::PASSWORD_CHARACTERS_MIN;

@@ -11,6 +11,7 @@ use crate::exchange::wire::{RestRequest, RestResult, answer};
 pub(crate) mod item_path;
 pub(crate) mod listing;
 pub(crate) mod signed;
+pub(crate) mod text;
 pub(crate) mod uploads;
 
 pub(crate) fn routes() -> Router<App> {
@@ -21,6 +22,8 @@ pub(crate) fn routes() -> Router<App> {
         .route("/skep/recent/{*path}", get(listing::recent))
         .route("/skep/usage/{*path}", get(listing::usage))
         .route("/skep/content", get(signed::content).post(signed::sign))
+        .route("/skep/text", post(text::read))
+        .route("/skep/text/encode", post(text::encode))
         .route("/skep/files/{*path}", put(uploads::put_whole))
         .route("/skep/uploads", post(uploads::open))
         .route(

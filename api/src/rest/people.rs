@@ -3,6 +3,7 @@
 
 pub(crate) mod accounts;
 pub(crate) mod contacts;
+pub(crate) mod import;
 mod messages;
 pub(crate) mod roles;
 pub(crate) mod search;
@@ -31,6 +32,7 @@ pub(crate) fn routes() -> Router<App> {
         )
         .route("/user/roles/{login}", put(accounts::put_user_roles))
         .route("/skep/user/{login}/summary", get(summary::summary))
+        .route("/skep/people/check-import", post(import::check_import))
         .route("/role", post(search::search_roles))
         .route("/role/{uuid}", get(roles::get_role).put(roles::put_role).delete(roles::delete_role))
         .route("/skep/team/{uuid}/members", get(contacts::team_members).patch(roles::change_team))

@@ -30,6 +30,7 @@ pub(super) mod arriving_bytes;
 pub(super) mod checked_download;
 pub(crate) mod quota;
 pub(crate) mod resumable;
+mod text;
 pub(super) mod upload_pin;
 
 /// Bodies up to this length are stored inline in the metadata.

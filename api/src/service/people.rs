@@ -7,6 +7,7 @@
 pub(crate) mod attributes;
 pub(crate) mod groups;
 pub mod identity;
+pub(crate) mod import;
 mod policies;
 pub(crate) mod roles;
 pub(crate) mod users;

@@ -24,6 +24,7 @@ pub(crate) enum ScanKind {
     Usage,
     JobBacklog,
     Tags,
+    Text,
     UploadCheck,
     SocketAccount,
     SocketFeed(DatasourceId),

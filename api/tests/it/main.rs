@@ -55,6 +55,7 @@ mod sign_in;
 mod socket;
 mod teams;
 mod test_clock;
+mod texts;
 mod thumbnails;
 mod unauthenticated;
 mod user_meta;

@@ -6,6 +6,7 @@ use http::header::{
 };
 use http::request::Parts;
 use http::{HeaderValue, Method};
+use skep_convert::limits::ENCODING_SAMPLE_BYTES;
 
 use crate::app::visit::Visit;
 use crate::auth::rights::{ContentAction, PreviewContent, ReadContent, ViewContent};
@@ -62,10 +63,18 @@ pub(super) async fn view(
     let kind = viewable_type(&file.entry.name).ok_or_else(|| {
         Failure::new(ErrorCode::Forbidden, "this kind of file cannot be shown in the browser")
     })?;
+    let mut content_type = HeaderValue::from_static(kind);
+    let (sample_bytes, context) = (ENCODING_SAMPLE_BYTES as u64, visit.caller.context());
+    if kind.starts_with("text/")
+        && let Some(read) = file.peek_text(sample_bytes, None, context).await?
+    {
+        let named = format!("text/plain; charset={}", read.encoding.name().to_lowercase());
+        content_type = HeaderValue::from_str(&named).unwrap_or(content_type);
+    }
     let mut response = send(visit, file, parts).await?;
     let headers = response.headers_mut();
     headers.remove(CONTENT_DISPOSITION);
-    headers.insert(CONTENT_TYPE, HeaderValue::from_static(kind));
+    headers.insert(CONTENT_TYPE, content_type);
     if kind == "application/pdf" {
         // Browsers refuse to start their PDF viewer in a sandbox. The viewer has a sandbox of its
         // own.

@@ -15,6 +15,7 @@ use skep_placement::ids::RecordId;
 use super::attributes::AttributeEdit;
 use super::{Viewer, change, forbidden, groups, malformed, require, roles};
 use crate::app::Caller;
+use crate::auth::password::check_strength;
 use crate::error_code::{ErrorCode, Failure};
 use crate::secret::Secret;
 use crate::service::count_attempt;
@@ -70,6 +71,13 @@ pub(crate) async fn save(caller: &Caller, form: &UserForm) -> Result<Viewer, Fai
         tracing::info!(%failure, "a change of an email address was not mailed to the old one");
     }
     Ok(saved)
+}
+
+/// Checks a form as [`save`] does, without changing anything.
+pub(super) fn check(viewer: &Viewer, form: &UserForm) -> Result<(), Failure> {
+    let new_id = RecordId([u8::MAX; 16]);
+    UserPlan { form, new_id, password_phc: String::new(), confirmed: None }.command(viewer)?;
+    form.password.as_ref().map_or(Ok(()), check_strength)
 }
 
 /// Mails a change of the address to the old one. The thief of a password could otherwise keep a way

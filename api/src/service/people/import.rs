@@ -1,0 +1,126 @@
+//! Reads a list of people, and checks each row as if it were saved. It changes nothing.
+
+use std::collections::BTreeMap;
+
+use skep_metadata::state::people::is_internal;
+use unicode_normalization::UnicodeNormalization;
+
+use super::attributes::{DISPLAY_NAME, EMAIL};
+use super::users::{self, UserForm};
+use super::{Viewer, malformed};
+use crate::app::Caller;
+use crate::error_code::Failure;
+use crate::secret::Secret;
+
+mod table;
+
+use table::{CsvRow, PeopleTable, PersonColumn};
+
+/// The changes that a list asks for.
+#[derive(Debug)]
+pub(crate) struct PeopleImport {
+    /// The line that names the columns, from 1. Those above it are ignored.
+    pub(crate) header_line: usize,
+    pub(crate) skipped_columns: Vec<String>,
+    pub(crate) people: Vec<ImportedPerson>,
+}
+
+/// One row of a list.
+#[derive(Debug)]
+pub(crate) struct ImportedPerson {
+    pub(crate) line: usize,
+    pub(crate) form: UserForm,
+    /// The reason why the row cannot be imported.
+    pub(crate) problem: Option<Failure>,
+}
+
+/// Checks all rows of a CSV text.
+pub(crate) fn check(caller: &Caller, text: &str) -> Result<PeopleImport, Failure> {
+    let _is_admin = caller.administer()?;
+    let viewer = Viewer::calling(caller)?;
+    let table = PeopleTable::parse(text).map_err(|error| malformed(error.to_string()))?;
+    let mut people: Vec<ImportedPerson> = Vec::new();
+    for row in &table.rows {
+        let mut form = form_of(&table, row);
+        let twin = people.iter().find(|other| other.form.login == form.login);
+        let twin = twin.map(|twin| format!("line {} has the same username", twin.line));
+        let problem = match ambiguity(&table, row, &form).or(twin) {
+            Some(why) => Some(malformed(why)),
+            None => fit_to_account(&viewer, &mut form).err(),
+        };
+        people.push(ImportedPerson { line: row.line, form, problem });
+    }
+    let (header_line, skipped_columns) = (table.header.line, table.skipped_columns());
+    Ok(PeopleImport { header_line, skipped_columns, people })
+}
+
+fn form_of(table: &PeopleTable, row: &CsvRow) -> UserForm {
+    let given = |text: String| Some(text).filter(|text| !text.is_empty());
+    let cell = |column| {
+        let visible = table.cell(row, column).replace(['\u{200b}', '\u{feff}'], "");
+        visible.replace('\u{a0}', " ").trim().nfc().collect::<String>()
+    };
+    let (first, name) = (cell(PersonColumn::FirstName), cell(PersonColumn::Name));
+    let name = match cell(PersonColumn::LastName) {
+        last if name.is_empty() => format!("{first} {last}"),
+        // Beside a first name, a column "Name" often holds only the family name.
+        last if last.is_empty()
+            && !name.split([' ', ',']).any(|word| first.split(' ').next() == Some(word)) =>
+        {
+            format!("{first} {name}")
+        }
+        _ => name,
+    };
+    let mut attributes = BTreeMap::from([
+        (DISPLAY_NAME.to_owned(), name.trim().to_owned()),
+        (EMAIL.to_owned(), cell(PersonColumn::Email)),
+    ]);
+    attributes.retain(|_, value| !value.is_empty());
+    let group = given(cell(PersonColumn::Group));
+    UserForm {
+        login: cell(PersonColumn::Login).to_lowercase().nfc().collect(),
+        id: None,
+        group_path: group.map(|path| format!("/{}", path.trim_matches('/'))),
+        attributes,
+        password: given(table.cell(row, PersonColumn::Password).to_owned()).map(Secret::new),
+        old_password: None,
+        roles: None,
+        policies: None,
+        create_only: true,
+    }
+}
+
+/// Names a sign that the row does not mean what it would be taken for.
+fn ambiguity(table: &PeopleTable, row: &CsvRow, form: &UserForm) -> Option<String> {
+    let is_alone = row.cells.iter().filter(|cell| !cell.is_empty()).count() == 1;
+    let why = if row.width() > table.header.width() {
+        "this row has more cells than there are columns; put quotation marks around a cell that \
+         contains the separator"
+    } else if row.cells.as_slice().contains(char::REPLACEMENT_CHARACTER) {
+        "this row has unreadable characters; choose another encoding"
+    } else if form.login.is_empty() {
+        "this row has no username"
+    } else if form.login.starts_with('#') || (is_alone && form.login.contains([' ', ',', ';', '|']))
+    {
+        "this row looks like a note, or has another separator; remove or correct it"
+    } else if table.cell(row, PersonColumn::Password).contains('\n') {
+        "the password contains a line break"
+    } else {
+        let email = form.attributes.get(EMAIL)?;
+        let is_wrong = email.parse::<lettre::Address>().is_err();
+        return is_wrong.then(|| format!("{email} is not an email address"));
+    };
+    Some(why.to_owned())
+}
+
+/// Turns the form into a change if the account exists, and checks it.
+fn fit_to_account(viewer: &Viewer, form: &mut UserForm) -> Result<(), Failure> {
+    if let Some(stored) = viewer.view.user_by_login(&form.login)? {
+        // Anybody can create an external user under the login of a future colleague.
+        if !is_internal(&stored) {
+            return Err(malformed("this username belongs to an external contact"));
+        }
+        (form.create_only, form.password) = (false, None);
+    }
+    users::check(viewer, form)
+}

@@ -1,0 +1,70 @@
+//! Tests that a list of people is understood as spreadsheets write it, or refused with the cause.
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use proptest::prelude::Strategy;
+use proptest::strategy::ValueTree;
+use proptest::test_runner::TestRunner;
+use serde_json::{Value, json};
+
+use super::encoded;
+use crate::harness::Node;
+
+async fn check(node: &Node, token: &str, file: &[u8]) -> Value {
+    let body = json!({"File": STANDARD.encode(file)});
+    let answer = node.rest(token, "POST", "/a/skep/people/check-import", &body).await;
+    assert!(answer.status == 200 || answer.status == 400, "{}", answer.text());
+    answer.json()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn every_layout_gives_the_same_person() {
+    let node = Node::start().await;
+    let token = node.token().await;
+    for (line, file) in [
+        (2, "username, name\njm, \"Jürgen Müller\" "),
+        (3, "sep=;\r\nUsername;Name;\r\nJM;Jürgen Müller;\r\n;;\r\n"),
+        (6, "Staff, \"all\n\nRoom\tUser name\tNAME\n\n\t\t\n1\tjm\tJürgen Müller\n"),
+        (2, "Benutzername|Name|Vorname\rjm|Müller|Jürgen\r"),
+    ] {
+        for encoding in ["utf-8", "utf-16le", "latin1"] {
+            let rows = check(&node, &token, &encoded(file, encoding)).await["Rows"].take();
+            let expected = json!([{
+                "Line": line, "Login": "jm", "Attributes": {"displayName": "Jürgen Müller"},
+                "Problem": "", "CreateOnly": true, "GroupPath": "", "Password": "",
+            }]);
+            assert_eq!(rows, expected, "{encoding}: {file}");
+        }
+    }
+    let mut runner = TestRunner::deterministic();
+    for _ in 0..50 {
+        let cell = "[aü,;\" \t\n]{0,12}".new_tree(&mut runner).unwrap().current();
+        let quoted = format!("login,password\njm, \"{}\" \n", cell.replace('"', "\"\""));
+        assert_eq!(check(&node, &token, quoted.as_bytes()).await["Rows"][0]["Password"], cell);
+        check(&node, &token, format!("login,name\n{cell}").as_bytes()).await;
+    }
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn each_fault_is_named() {
+    let node = Node::start().await;
+    let token = node.token().await;
+    for (file, cause) in [
+        ("name\nBen", "must be called username"),
+        ("login,username\na,b", "mean the same"),
+        ("login,name\na,b\nc,\"d\ne,f", "in line 3 is never closed"),
+        ("login,name\nrb,Roth, Ben", "more cells"),
+        ("login,name\nrb;Ben", "another separator"),
+        ("login\nrb\nRB", "line 2 has the same username"),
+        ("login,password\nrb,short", "at least 8"),
+        ("login,email\nrb,Ben", "not an email address"),
+        ("login,group\nrb,Sales", "the user group /Sales"),
+        ("login\nr:b", "colon"),
+        ("PK\u{3}\u{4}\0\0", "save the sheet as CSV"),
+    ] {
+        let answer = check(&node, &token, file.as_bytes()).await.to_string();
+        assert!(answer.contains(cause), "{file}: {answer}");
+    }
+    node.stop().await;
+}
