@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use skep_admission::Limit;
 use skep_admission::fair_queue::FairQueue;
 use skep_placement::ids::RecordId;
@@ -27,16 +28,21 @@ mod disk_room;
 mod follower;
 mod index;
 pub(crate) mod limits;
+mod passage;
+mod pattern;
 mod request;
 mod rescan_queue;
 mod text;
 mod text_turns;
 mod tree_reader;
+mod words;
 
 use disk_room::IndexRoom;
 use follower::FeedFollower;
 use index::SearchIndex;
 pub(crate) use index::{SearchHit, SubtreeKey};
+pub(crate) use passage::Passage;
+use passage::PassageFinder;
 pub(crate) use request::{HiddenSubtrees, SearchScope, SearchTerms, extension_of, tags_of};
 use text_turns::TextTurns;
 
@@ -204,6 +210,32 @@ impl Search {
         scopes: Vec<SearchScope>,
         count: usize,
     ) -> Result<Vec<SearchHit>, Failure> {
+        self.in_turn(move |index| index.find(&terms, &scopes, count)).await
+    }
+
+    /// Returns the matching passages of those of these versions that have one.
+    pub(crate) async fn passages(
+        &self,
+        terms: &SearchTerms,
+        versions: Vec<(SubtreeKey, Bytes)>,
+    ) -> Result<Vec<(SubtreeKey, Passage)>, Failure> {
+        let finder = PassageFinder::new(terms);
+        self.in_turn(move |index| {
+            let mut passages = Vec::new();
+            for (key, version) in versions {
+                let text = index.text_of(key, &version)?.unwrap_or_default();
+                passages.extend(finder.find(&text).map(|passage| (key, passage)));
+            }
+            Ok(passages)
+        })
+        .await
+    }
+
+    /// Reads the index once it is the account's turn.
+    async fn in_turn<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&SearchIndex) -> tantivy::Result<Vec<T>> + Send + 'static,
+    ) -> Result<Vec<T>, Failure> {
         let Some(index) = self.index.borrow().clone() else { return Ok(Vec::new()) };
         let turn = timeout(limits::TURN_WAIT, self.turns.wait(crate::request::account::id()))
             .await
@@ -213,7 +245,7 @@ impl Search {
         let finding = on_blocking_thread(move || {
             // The thread keeps its search slot, even if the request is cancelled.
             let _turn = turn;
-            index.find(&terms, &scopes, count)
+            read(&index)
         });
         finding.await.map_err(|error| {
             tracing::warn!(%error, "the search index cannot be read and will be rebuilt");

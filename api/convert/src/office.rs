@@ -4,12 +4,27 @@ use std::io::{self, Cursor, Read, Seek, SeekFrom};
 
 use crate::limits;
 
-/// The prefixes of the archive members that hold an office document's text.
-const TEXT_MEMBERS: [&str; 4] =
-    ["word/document", "xl/sharedStrings", "ppt/slides/slide", "content.xml"];
+mod markup;
+
+/// The prefixes of the archive members that hold an office document's text. The most telling come
+/// first, because the text is cut off.
+const TEXT_MEMBERS: [&str; 12] = [
+    "content.xml",
+    "word/document",
+    "word/footnotes",
+    "word/endnotes",
+    "word/header",
+    "word/footer",
+    "word/comments",
+    "xl/sharedStrings",
+    "xl/worksheets/sheet",
+    "xl/comments",
+    "ppt/slides/slide",
+    "ppt/notesSlides/notesSlide",
+];
 
 pub(super) fn text(bytes: &[u8]) -> Option<String> {
-    Some(without_markup(&office_markup(bytes)?))
+    Some(markup::without_markup(&office_markup(bytes)?))
 }
 
 /// A reader that fails after a number of bytes. The members of a crafted archive can overlap, so
@@ -37,28 +52,16 @@ fn office_markup(bytes: &[u8]) -> Option<Vec<u8>> {
     let left = limits::OFFICE_PASSES_MAX * bytes.len();
     let mut archive =
         zip::ZipArchive::new(MeteredReader { bytes: Cursor::new(bytes), left }).ok()?;
+    let mut members = Vec::new();
+    for (number, name) in archive.file_names_raw().enumerate() {
+        let rank = TEXT_MEMBERS.iter().position(|prefix| name.starts_with(prefix.as_bytes()));
+        members.extend(rank.map(|rank| (rank, number)));
+    }
+    members.sort_unstable();
     let mut markup = Vec::new();
-    for number in 0..archive.len() {
-        let member = archive.by_index(number).ok()?;
-        if TEXT_MEMBERS.iter().any(|prefix| member.name_raw().starts_with(prefix.as_bytes())) {
-            let room = limits::OFFICE_MARKUP_BYTES_MAX.saturating_sub(markup.len() as u64);
-            member.take(room).read_to_end(&mut markup).ok()?;
-        }
+    for (_, number) in members {
+        let room = limits::OFFICE_MARKUP_BYTES_MAX.saturating_sub(markup.len() as u64);
+        archive.by_index(number).ok()?.take(room).read_to_end(&mut markup).ok()?;
     }
     Some(markup)
-}
-
-/// Drops all tags. An XML parser would refuse markup that was cut off at the size limit.
-fn without_markup(markup: &[u8]) -> String {
-    let markup = String::from_utf8_lossy(markup);
-    let mut text = String::new();
-    for (tag, following) in markup.split('<').filter_map(|piece| piece.split_once('>')) {
-        let name = tag.split_whitespace().next().unwrap_or_default().trim_matches('/');
-        // Other tags only format text, and may lie in the middle of a word.
-        if matches!(name.rsplit(':').next(), Some("p" | "h" | "s" | "si" | "br" | "tab")) {
-            text.push(' ');
-        }
-        text.push_str(following);
-    }
-    text
 }

@@ -17,7 +17,7 @@ use crate::exchange::charged_response::charged;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer, number};
 use crate::search::{SearchTerms, limits};
-use crate::service::files::search::{SearchOutcome, past, search};
+use crate::service::files::search::{SearchOutcome, passages, past, search};
 use crate::service::paths::instant;
 use crate::service::paths::place::Place;
 use crate::service::paths::user_path::UserPath;
@@ -40,11 +40,14 @@ pub(crate) struct NodeSearchRequest {
     size: usize,
     /// Also counts the results by their properties, which takes longer.
     with_counts: bool,
+    /// Also returns the matching passage of each text.
+    with_passages: bool,
     /// A past instant, as RFC 3339 or Unix time. Only names are searched in the past.
     at: String,
 }
 
-/// The conditions that every result must meet. In names and tags, a word also matches as a prefix.
+/// The conditions that every result must meet. A word matches any part of a name, and the start
+/// of a word in tags and texts. Words in quotation marks are a phrase.
 #[derive(Debug, Default, Deserialize, Serialize, ToSchema)]
 #[serde(default, deny_unknown_fields, rename_all = "PascalCase")]
 #[schema(as = treeQuery)]
@@ -94,6 +97,12 @@ pub(crate) struct NodeSearchResults {
     incomplete: bool,
     /// True if a search of the past has reached its limit, or a workspace's history is shorter.
     cut_short: bool,
+    /// True if nothing matched exactly, and the results have words that are one typo away.
+    approximate: bool,
+    /// A passage for each result, in pieces of which every second one is a match. It is empty if
+    /// the text does not match, or the caller may not download the file.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    passages: Option<Vec<Vec<String>>>,
     /// The number of datasources that were asked.
     datasources: usize,
     /// Those of them that did not respond.
@@ -124,7 +133,7 @@ pub(crate) async fn search_nodes(request: RestRequest) -> RestResult {
 }
 
 async fn answer_search(caller: Caller, request: RestRequest) -> RestResult {
-    let NodeSearchRequest { query, from, size, with_counts, at } = request.json()?;
+    let NodeSearchRequest { query, from, size, with_counts, with_passages, at } = request.json()?;
     if size > limits::PAGE_MAX || from > limits::CANDIDATES_MAX {
         let (size, from) = (limits::PAGE_MAX, limits::CANDIDATES_MAX);
         let why = format!("Size may be at most {size}, and From at most {from}");
@@ -153,23 +162,28 @@ async fn answer_search(caller: Caller, request: RestRequest) -> RestResult {
         for folder in folders {
             then.extend(if_allowed(caller.authorize(folder.subject().clone().at(at)))?);
         }
-        Box::pin(past::search(&caller, then, terms, wanted + 1, &mut memory)).await?
+        Box::pin(past::search(&caller, then, terms.clone(), wanted + 1, &mut memory)).await?
     } else {
-        search(&caller, folders, terms, wanted + 1, &mut memory).await?
+        search(&caller, folders, terms.clone(), wanted + 1, &mut memory).await?
+    };
+    let page = outcome.found.get(from..outcome.found.len().min(from + size)).unwrap_or_default();
+    let terms = SearchTerms { with_typos: outcome.is_approximate, ..terms };
+    let passages = if with_passages && at.is_none() {
+        Some(passages(&caller, &terms, page).await?)
+    } else {
+        None
     };
     let now_micros = at.unwrap_or_else(|| caller.service().now_micros());
     let counts = with_counts.then(|| SearchCounts::of(&outcome.found, now_micros, caller.view()));
-    let results = outcome
-        .found
-        .iter()
-        .skip(from)
-        .take(size)
-        .map(|(entry, place)| entry_node(entry, place, caller.may::<WriteTree>(place)));
+    let results =
+        page.iter().map(|(entry, place)| entry_node(entry, place, caller.may::<WriteTree>(place)));
     let response = answer(NodeSearchResults {
         results: results.collect(),
         total: outcome.found.len().min(from + size + 1),
         incomplete: outcome.is_incomplete,
         cut_short: outcome.is_cut_short,
+        approximate: outcome.is_approximate,
+        passages,
         datasources: asked.len(),
         silent: silent_datasources(&caller, &outcome)?,
         counts: counts.transpose()?,
@@ -229,6 +243,7 @@ impl NodeSearchQuery {
             in_text: self.content.clone(),
             anywhere: self.free_string.clone(),
             with_tags: caller.visible_notes().may_read(TAGS)?,
+            with_typos: false,
             extensions: extensions.filter(|one| !one.is_empty()).collect(),
             kind,
             sizes: scaled(self.min_size..=self.max_size, 1)?,

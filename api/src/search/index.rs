@@ -8,26 +8,28 @@ use std::sync::Mutex;
 use bytes::Bytes;
 use skep_metadata::wire::meta::v1::EntryKind;
 use skep_placement::ids::{DatasourceId, EntryId};
+use tantivy::collector::DocSetCollector;
 use tantivy::directory::MmapDirectory;
+use tantivy::query::TermQuery;
+use tantivy::schema::IndexRecordOption::{Basic, WithFreqsAndPositions};
 use tantivy::schema::{
     FAST, Field, INDEXED, STORED, STRING, Schema, TextFieldIndexing, TextOptions, Value,
 };
-use tantivy::tokenizer::{
-    AsciiFoldingFilter, LowerCaser, RemoveLongFilter, SimpleTokenizer, TextAnalyzer,
-};
-use tantivy::{
-    DocAddress, Index, IndexReader, IndexWriter, ReloadPolicy, Searcher, TantivyDocument,
-    TantivyError, Term,
-};
+use tantivy::{Index, IndexReader, IndexWriter, ReloadPolicy, TantivyDocument, TantivyError, Term};
 
 use super::limits;
 use super::request::{SearchScope, SearchTerms, extension_of};
 use super::text_turns::TextAccount;
 
+mod candidates;
 mod document_set;
+mod matching;
 mod segment_search;
+mod tokens;
 
+use matching::MatchClass;
 use segment_search::{BestMatches, SegmentSearch};
+use tokens::TermSplitter;
 
 /// The names of the numeric columns.
 const SIZE: &str = "size";
@@ -38,8 +40,13 @@ const ACCOUNT: &str = "account";
 /// The index term that flags a file whose text has yet to be read.
 const UNREAD: &str = "unread";
 
-/// The name under which [`analyzer`] is registered.
-const WORDS: &str = "words";
+/// The tokenizers by name. The names are part of the schema, so a new one rebuilds the index.
+const SPLITTERS: [(&str, TermSplitter); 4] = [
+    ("name_grams", TermSplitter(tokens::name_grams)),
+    ("name_words", TermSplitter(tokens::name_words)),
+    ("text_words", TermSplitter(tokens::text_words)),
+    ("word_starts", TermSplitter(tokens::word_starts)),
+];
 
 /// An entry together with everything below it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -68,6 +75,9 @@ pub(crate) struct SearchHit {
     pub(crate) version: Bytes,
     /// The ids from the root of the tree to the entry itself.
     pub(crate) chain: Vec<EntryId>,
+    /// True if only a phrase or a part of a word in the text matched. Repeating such searches
+    /// spells out the text.
+    pub(crate) reveals_text: bool,
 }
 
 /// The searchable parts of an entry.
@@ -96,11 +106,11 @@ pub(super) enum IndexUpdate {
 }
 
 impl IndexUpdate {
-    /// Returns the memory that the update takes once its words have been expanded to prefixes.
+    /// Returns the memory that the update takes while it waits for the index's writer.
     pub(super) fn size_bytes(&self) -> usize {
         let Self::Put(entry) = self else { return size_of::<Self>() };
-        // Each letter of the name and the tags ends at most one term.
-        let words = (entry.name.len() + entry.tags.len()) * limits::TERM_BYTES + entry.text.len();
+        // The document has each of these in two fields.
+        let words = 2 * (entry.name.len() + entry.tags.len() + entry.text.len());
         size_of::<IndexedEntry>() + size_of_val(entry.hit.chain.as_slice()) + words
     }
 }
@@ -114,11 +124,13 @@ pub(super) struct SearchIndex {
     version: Field,
     /// The keys of the entry and of all folders above it.
     within: Field,
-    /// The words of the name, and their prefixes.
     name: Field,
-    /// The words of the tags, and their prefixes.
+    name_words: Field,
     tags: Field,
+    tag_words: Field,
+    /// The words of the text. The text itself is stored too, for passages.
     text: Field,
+    text_starts: Field,
     extension: Field,
     author: Field,
     /// The entry's kind, and [`UNREAD`] if that applies.
@@ -138,26 +150,37 @@ impl fmt::Debug for SearchIndex {
 impl SearchIndex {
     /// Opens or creates the index, and verifies its checksums.
     pub(super) fn open(folder: &Path) -> tantivy::Result<Self> {
-        let indexing = TextFieldIndexing::default().set_tokenizer(WORDS);
-        let words = TextOptions::default().set_indexing_options(indexing);
+        let split = |(tokenizer, _): (&str, TermSplitter), detail| {
+            let indexing = TextFieldIndexing::default().set_tokenizer(tokenizer);
+            let indexing = indexing.set_index_option(detail).set_fieldnorms(false);
+            TextOptions::default().set_indexing_options(indexing)
+        };
+        let [grams, whole, words, starts] = SPLITTERS;
         let mut schema = Schema::builder();
         let key = schema.add_bytes_field("key", INDEXED | STORED);
         let version = schema.add_bytes_field("version", STORED);
         let within = schema.add_bytes_field("within", INDEXED | STORED);
         let author = schema.add_bytes_field("author", INDEXED);
-        let text = schema.add_text_field("text", words);
-        let [name, tags, extension, marks] = ["name", "tags", "extension", "marks"]
-            .map(|field| schema.add_text_field(field, STRING));
+        let text = schema.add_text_field("text", split(words, WithFreqsAndPositions).set_stored());
+        let text_starts = schema.add_text_field("text_starts", split(starts, Basic));
+        let [name, tags] = ["name", "tags"]
+            .map(|field| schema.add_text_field(field, split(grams, WithFreqsAndPositions)));
+        let [name_words, tag_words] = ["name_words", "tag_words"]
+            .map(|field| schema.add_text_field(field, split(whole, Basic)));
+        let [extension, marks] =
+            ["extension", "marks"].map(|field| schema.add_text_field(field, STRING));
         let [size, mtime, text_due, account] =
             [SIZE, MTIME, TEXT_DUE, ACCOUNT].map(|field| schema.add_u64_field(field, FAST));
-        std::fs::create_dir_all(folder)?;
-        let index = Index::open_or_create(MmapDirectory::open(folder)?, schema.build())?;
+        let index = open_or_replace(folder, &schema.build())?;
         if let Some(file) = index.validate_checksum()?.into_iter().min() {
             return Err(TantivyError::InternalError(format!("{} is damaged", file.display())));
         }
-        index.tokenizers().register(WORDS, analyzer());
+        for (name, splitter) in SPLITTERS {
+            index.tokenizers().register(name, splitter);
+        }
         let writer = Mutex::new(index.writer_with_num_threads(1, limits::WRITER_BYTES)?);
-        let reader = index.reader_builder().reload_policy(ReloadPolicy::Manual).try_into()?;
+        let reader = index.reader_builder().reload_policy(ReloadPolicy::Manual);
+        let reader = reader.doc_store_cache_num_blocks(limits::CACHED_BLOCKS).try_into()?;
         Ok(Self {
             index,
             reader,
@@ -166,8 +189,11 @@ impl SearchIndex {
             version,
             within,
             name,
+            name_words,
             tags,
+            tag_words,
             text,
+            text_starts,
             extension,
             author,
             marks,
@@ -215,17 +241,15 @@ impl SearchIndex {
         for &entry in &indexed.hit.chain {
             document.add_bytes(self.within, &SubtreeKey { entry, ..key }.to_bytes());
         }
-        for (field, words) in [(self.name, &indexed.name), (self.tags, &indexed.tags)] {
-            for word in split(words) {
-                // Index the prefixes too. Otherwise a search for one digit would have to visit
-                // every number.
-                for (end, _) in word.char_indices().skip(1).take(limits::PREFIX_LETTERS_MAX) {
-                    document.add_text(field, &word[..end]);
-                }
-                document.add_text(field, word);
+        for (fields, words) in [
+            ([self.name, self.name_words], &indexed.name),
+            ([self.tags, self.tag_words], &indexed.tags),
+            ([self.text, self.text_starts], &indexed.text),
+        ] {
+            for field in fields {
+                document.add_text(field, words);
             }
         }
-        document.add_text(self.text, &indexed.text);
         document.add_text(self.extension, extension_of(&indexed.name));
         document.add_bytes(self.author, &indexed.author);
         document.add_text(self.marks, indexed.kind.as_str_name());
@@ -250,6 +274,22 @@ impl SearchIndex {
         count: usize,
     ) -> tantivy::Result<Vec<SearchHit>> {
         self.best(count, |segment, best| segment.offer_matches(terms, scopes, best))
+    }
+
+    /// Returns the text of a file, or `None` if the index has another version.
+    pub(super) fn text_of(
+        &self,
+        key: SubtreeKey,
+        version: &[u8],
+    ) -> tantivy::Result<Option<String>> {
+        let (searcher, query) =
+            (self.reader.searcher(), TermQuery::new(term_of(self.key, key), Basic));
+        let found = searcher.search(&query, &DocSetCollector)?;
+        let Some(address) = found.into_iter().min() else { return Ok(None) };
+        let document: TantivyDocument = searcher.doc(address)?;
+        let indexed = document.get_first(self.version).and_then(|value| value.as_bytes());
+        let text = document.get_first(self.text).and_then(|value| value.as_str());
+        Ok(text.filter(|_| indexed == Some(version)).map(str::to_owned))
     }
 
     /// Returns the accounts with files whose text should be read now.
@@ -293,11 +333,12 @@ impl SearchIndex {
         for (number, segment) in (0..).zip(searcher.segment_readers()) {
             offer(&SegmentSearch { fields: self, segment, number }, &mut best)?;
         }
-        best.into_addresses().map(|address| self.hit(&searcher, address)).collect()
+        best.into_ranks()
+            .map(|(class, _, address)| self.hit(&searcher.doc(address)?, class))
+            .collect()
     }
 
-    fn hit(&self, searcher: &Searcher, address: DocAddress) -> tantivy::Result<SearchHit> {
-        let document: TantivyDocument = searcher.doc(address)?;
+    fn hit(&self, document: &TantivyDocument, class: u8) -> tantivy::Result<SearchHit> {
         let values = |field| document.get_all(field).filter_map(|value| value.as_bytes());
         let keys = |field| values(field).filter_map(SubtreeKey::from_bytes);
         let damaged = || TantivyError::InternalError("a document has no key".to_owned());
@@ -305,26 +346,25 @@ impl SearchIndex {
             key: keys(self.key).next().ok_or_else(damaged)?,
             version: Bytes::copy_from_slice(values(self.version).next().unwrap_or_default()),
             chain: keys(self.within).map(|key| key.entry).collect(),
+            reveals_text: class == MatchClass::TextDetail as u8,
         })
     }
 }
 
-/// Returns the analyzer that splits text into words, and ignores case and accents.
-fn analyzer() -> TextAnalyzer {
-    TextAnalyzer::builder(SimpleTokenizer::default())
-        .filter(RemoveLongFilter::limit(limits::WORDS_BYTES_MAX))
-        .filter(LowerCaser)
-        .filter(AsciiFoldingFilter)
-        .build()
-}
-
-/// Returns the different words of a text, as they are indexed.
-pub(super) fn split(text: &str) -> Vec<String> {
-    let mut words = Vec::new();
-    analyzer().token_stream(text).process(&mut |token| words.push(token.text.clone()));
-    words.sort_unstable();
-    words.dedup();
-    words
+/// Opens the files of an index. Those of another release are replaced, which is not a failure.
+fn open_or_replace(folder: &Path, schema: &Schema) -> tantivy::Result<Index> {
+    let open = || -> tantivy::Result<Index> {
+        std::fs::create_dir_all(folder)?;
+        Index::open_or_create(MmapDirectory::open(folder)?, schema.clone())
+    };
+    match open() {
+        Err(TantivyError::SchemaError(_)) => {
+            tracing::info!("the search index has another format and will be rebuilt");
+            std::fs::remove_dir_all(folder)?;
+            open()
+        }
+        opened => opened,
+    }
 }
 
 fn term_of(field: Field, key: SubtreeKey) -> Term {
@@ -336,10 +376,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_size_of_an_update_covers_its_prefixes() {
+    fn the_size_of_an_update_covers_its_document() {
         let key = SubtreeKey { datasource: DatasourceId(1), entry: EntryId::ROOT };
         let entry = IndexedEntry {
-            hit: SearchHit { key, version: Bytes::new(), chain: Vec::new() },
+            hit: SearchHit { key, version: Bytes::new(), chain: Vec::new(), reveals_text: false },
             kind: EntryKind::File,
             size: 0,
             mtime: 0,

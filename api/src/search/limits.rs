@@ -69,9 +69,6 @@ pub(super) const PENDING_BYTES_MAX: usize = 8 << 20;
 /// The amount of an entry's tags that is indexed.
 pub(super) const TAGS_BYTES_MAX: usize = 1 << 10;
 
-/// The memory that a word or prefix takes on average while it waits for the index's writer.
-pub(super) const TERM_BYTES: usize = 16;
-
 /// The maximum size of an office or PDF document whose text is indexed.
 pub(super) const DOCUMENT_BYTES_MAX: u64 = 64 << 20;
 
@@ -84,8 +81,35 @@ pub(super) const TEXT_BATCH_TIME: Duration = Duration::from_secs(1);
 /// The time after which a file that could not be read is tried again.
 pub(super) const TEXT_RETRY_SECONDS: u64 = 300;
 
-/// The number of letters up to which word prefixes are indexed as terms of their own.
-pub(super) const PREFIX_LETTERS_MAX: usize = 12;
+/// The number of letters from which the start of a word is enough in a text.
+pub(super) const START_LETTERS_MIN: usize = 2;
+
+/// The number of letters up to which the starts of a text's words are terms of their own.
+pub(super) const PREFIX_LETTERS_MAX: usize = 4;
+
+/// The length of the longest runs of characters under which names and tags are indexed.
+pub(super) const GRAM_LETTERS: usize = 3;
+
+/// The number of a phrase's rarest terms that select its candidates.
+pub(super) const FILTERING_TERMS: usize = 3;
+
+/// The factor by which each round of a search checks more candidates than the one before.
+pub(super) const ROUND_GROWTH: usize = 64;
+
+/// The number of letters from which a word may have a typo.
+pub(super) const TYPO_LETTERS_MIN: usize = 4;
+
+/// The number of letters from which a word with a typo also matches the start of a word.
+pub(super) const TYPO_START_LETTERS_MIN: usize = 7;
+
+/// The length of the passage that a result shows.
+pub(super) const PASSAGE_BYTES: usize = 240;
+
+/// The part of a passage that lies before its match.
+pub(super) const PASSAGE_LEAD_BYTES: usize = 30;
+
+/// The number of blocks of stored texts that each segment keeps in memory.
+pub(super) const CACHED_BLOCKS: usize = 2;
 
 /// The maximum number of folders that wait in one queue for a rescan.
 pub(super) const WAITING_RESCANS_MAX: usize = 4_096;

@@ -7,7 +7,8 @@ use skep_metadata::wire::meta::v1::{Entry, EntryKind};
 use skep_placement::ids::{EntryId, RecordId};
 
 use super::SubtreeKey;
-use super::index::split;
+use super::pattern::SearchPattern;
+use super::words::joined;
 
 /// The conditions that every result meets.
 #[derive(Clone, Debug)]
@@ -18,6 +19,8 @@ pub(crate) struct SearchTerms {
     pub(crate) anywhere: String,
     /// True if the caller may read tags. Otherwise no tag matches.
     pub(crate) with_tags: bool,
+    /// True if a word may also match with one typo.
+    pub(crate) with_typos: bool,
     /// The user who wrote the current version. This selects only files.
     pub(crate) author: Option<RecordId>,
     /// The allowed extensions in lower case, or none to allow all.
@@ -35,6 +38,13 @@ impl SearchTerms {
         !self.in_text.is_empty() || !self.anywhere.is_empty()
     }
 
+    /// Returns true if tolerating typos could find more.
+    pub(crate) fn may_have_typos(&self) -> bool {
+        let all =
+            [&self.in_name, &self.in_text, &self.anywhere].map(|query| SearchPattern::parse(query));
+        all.iter().flatten().any(|pattern| pattern.typo_extent().is_some())
+    }
+
     /// Rechecks the search conditions on those properties of an entry that can change without a new
     /// version, and so may be stale in the index.
     pub(crate) fn admit(&self, entry: &Entry) -> bool {
@@ -44,13 +54,15 @@ impl SearchTerms {
 
     /// Returns a test for entries that are not in the index. It looks for all words in the name.
     pub(crate) fn name_test(&self) -> impl Fn(&Entry) -> bool {
-        let wanted = [split(&self.in_name), split(&self.anywhere)].concat();
+        let patterns = [&self.in_name, &self.anywhere].map(|query| SearchPattern::parse(query));
+        let wanted: Vec<String> =
+            patterns.iter().flatten().map(|pattern| joined(pattern.text())).collect();
         move |entry: &Entry| {
-            let words = split(&entry.name);
+            let name = joined(&entry.name);
             self.admit(entry)
                 && self.kind.is_none_or(|kind| kind == entry.kind())
                 && self.sizes.contains(&entry.size)
-                && wanted.iter().all(|start| words.iter().any(|word| word.starts_with(start)))
+                && wanted.iter().all(|part| name.contains(part.trim()))
         }
     }
 }

@@ -2,22 +2,31 @@
 
 use futures_util::TryStreamExt;
 use skep_convert::Conversion;
+use skep_convert::text::{TextEncoding, TextExtent};
 use skep_metadata::wire::meta::v1::{ContentQuery, Entry, EntryKind, EntryPath};
 use skep_placement::ids::DatasourceId;
 use skep_placement::limits::INLINE_LENGTH_BYTES_MAX;
 
 use super::limits;
 use super::request::extension_of;
-use crate::error_code::Failure;
+use crate::error_code::{ErrorCode, Failure};
 use crate::service::Service;
 
-/// Extensions of text files that have no `text/` media type.
-const TEXT_EXTENSIONS: [&str; 8] = ["json", "go", "sh", "sql", "ts", "tex", "proto", "rst"];
+/// Extensions of source code that are registered for pictures, sound or video.
+const TEXT_EXTENSIONS: &str = "ts mts mod";
+
+/// Extensions of common files that are not worth reading, beside pictures, sound and video.
+const BINARY_EXTENSIONS: &str =
+    "7z bin bz2 class deb dll dmg doc dwg exe gz iso jar o ppt rar rpm so tar tgz xls xz zip zst";
+
+const OFFICE_EXTENSIONS: &str =
+    "docx docm dotx xlsx xlsm xltx pptx pptm ppsx potx odt ott ods ots odp otp odg";
 
 /// A version of a file whose text can be indexed.
 #[derive(Debug, PartialEq)]
 pub(super) struct TextSource {
     range: ContentQuery,
+    file_bytes: u64,
     /// `None` for plain text.
     conversion: Option<Conversion>,
 }
@@ -27,8 +36,8 @@ impl TextSource {
     pub(super) fn of(entry: &Entry) -> Option<Self> {
         let conversion = match extension_of(&entry.name).as_str() {
             "pdf" => Some(Conversion::PdfText),
-            "docx" | "xlsx" | "pptx" | "odt" | "ods" | "odp" => Some(Conversion::OfficeText),
-            other if is_plain_text(other) => None,
+            other if is_among(other, OFFICE_EXTENSIONS) => Some(Conversion::OfficeText),
+            other if may_be_text(other) => None,
             _ => return None,
         };
         let length = match conversion {
@@ -42,7 +51,7 @@ impl TextSource {
             ..ContentQuery::default()
         };
         (entry.kind() == EntryKind::File && (1..=limits::DOCUMENT_BYTES_MAX).contains(&length))
-            .then_some(Self { range, conversion })
+            .then_some(Self { range, file_bytes: entry.size, conversion })
     }
 
     /// Returns true if the text is stored in the metadata and needs no parser.
@@ -57,15 +66,28 @@ impl TextSource {
         datasource: DatasourceId,
     ) -> Result<String, Failure> {
         let body = service.read_as_cluster(datasource, self.range.clone()).await?;
-        let bytes: Vec<u8> = match self.conversion {
-            Some(conversion) => service.node().convert(conversion, body).await?.into(),
-            None => body.map_ok(Vec::from).try_concat().await?,
-        };
-        Ok(String::from_utf8_lossy(&bytes).into_owned())
+        if let Some(conversion) = self.conversion {
+            let text = service.node().convert(conversion, body).await?;
+            return Ok(String::from_utf8_lossy(&text).into_owned());
+        }
+        let bytes: Vec<u8> = body.map_ok(Vec::from).try_concat().await?;
+        let extent = TextExtent::of(&bytes, self.file_bytes);
+        let decoding = tokio::task::spawn_blocking(move || {
+            let encoding = TextEncoding::detect(&bytes, extent);
+            encoding.map(|encoding| encoding.decode(&bytes, extent)).unwrap_or_default()
+        });
+        decoding.await.map_err(|error| Failure::new(ErrorCode::Internal, error.to_string()))
     }
 }
 
-fn is_plain_text(extension: &str) -> bool {
+/// No list has all extensions of text, so the content decides unless the name rules it out.
+fn may_be_text(extension: &str) -> bool {
     let media_type = mime_guess::from_ext(extension).first_raw().unwrap_or_default();
-    media_type.starts_with("text/") || TEXT_EXTENSIONS.contains(&extension)
+    let is_media =
+        matches!(media_type.split('/').next(), Some("image" | "audio" | "video" | "font"));
+    is_among(extension, TEXT_EXTENSIONS) || !(is_media || is_among(extension, BINARY_EXTENSIONS))
+}
+
+fn is_among(extension: &str, list: &str) -> bool {
+    list.split(' ').any(|listed| listed == extension)
 }

@@ -162,7 +162,7 @@ impl TreeReader {
         let (id, tags) = (entry_id(entry), tags_of(entry));
         let (version, chain) = (entry.version.clone(), [ancestors, &[id]].concat());
         Box::new(IndexedEntry {
-            hit: SearchHit { key: self.key(id), version, chain },
+            hit: SearchHit { key: self.key(id), version, chain, reveals_text: false },
             kind: entry.kind(),
             size: if entry.kind() == EntryKind::File { entry.size } else { 0 },
             mtime: entry.mtime,

@@ -12,6 +12,7 @@ use crate::harness::Node;
 
 mod facets;
 mod greedy;
+mod meaning;
 mod past;
 mod pdf;
 mod rescans;

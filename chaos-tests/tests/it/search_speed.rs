@@ -73,13 +73,23 @@ async fn a_million_files_are_searched_within_100_ms() {
 }
 
 /// Returns searches with their numbers of results for the administrator and the restricted user.
-fn queries(files: usize) -> [(Value, [usize; 2]); 8] {
+fn queries(files: usize) -> [(Value, [usize; 2]); 15] {
+    let has_zeros = |number: &usize| format!("{number:07}").contains("00000");
+    let budgets = |end: usize| (0..end).step_by(TOPICS.len()).filter(has_zeros).count();
     [
         (json!({"FreeString": format!("{:07}", files - 1)}), [1, 0]),
         (json!({"FreeString": "report"}), [50, 50]),
         (json!({"FreeString": "0"}), [50, 50]),
         (json!({"FreeString": "annual rep 0"}), [50, 50]),
-        (json!({"FreeString": "budget 00000"}), [15, 15]),
+        (json!({"FreeString": "budget 00000"}), [budgets(files), budgets(files / 100)]),
+        (json!({"FreeString": "nnual epor"}), [50, 50]),
+        (json!({"FreeString": "\"annual report\""}), [0, 0]),
+        (json!({"FreeString": "reprot"}), [50, 50]),
+        (json!({"FreeString": "harve"}), [50, 50]),
+        (json!({"FreeString": "蜂蜜の収穫"}), [50, 50]),
+        (json!({"FreeString": "\"honey harvest\""}), [50, 50]),
+        // Every text has these words, so all of their positions must be read.
+        (json!({"FreeString": "\"harvest honey\""}), [0, 0]),
         (json!({"Content": "honey harvest"}), [50, 50]),
         (json!({"Extension": "txt,jpg", "MinSize": 1, "MinDate": 1}), [50, 50]),
         (json!({"FreeString": "absent"}), [0, 0]),
@@ -92,7 +102,7 @@ async fn create(client: &Client, files: usize) {
         let (top, folder) = (number * 100 / files, number / FILES_PER_FOLDER);
         let name = format!("Annual {} report {number:07}", TOPICS[number % TOPICS.len()]);
         let (extension, text) = match number % 5 {
-            0 => ("txt", format!("The honey harvest of hive h{number} was good.")),
+            0 => ("txt", format!("The honey harvest of hive h{number} was good. 今年の蜂蜜の収穫")),
             _ => ("jpg", String::new()),
         };
         let path = format!("common-files/{top}/f{folder}/{name}.{extension}");
@@ -124,7 +134,8 @@ async fn restricted_user(admin: &Client) -> Client {
 }
 
 async fn search(client: &Client, query: &Value) -> Value {
-    accepted(client.request(Method::POST, "/a/search/nodes").json(&json!({"Query": query}))).await
+    let request = json!({"Query": query, "WithPassages": true});
+    accepted(client.request(Method::POST, "/a/search/nodes").json(&request)).await
 }
 
 /// Returns the time until a search has a complete answer, and checks its results.

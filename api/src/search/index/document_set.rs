@@ -1,6 +1,7 @@
 //! A set of the documents of one segment, with one bit for each.
 
 use tantivy::DocId;
+use tantivy::postings::BlockSegmentPostings;
 
 /// A set of documents. Sets are combined only with others of the same segment.
 #[derive(Clone, Debug)]
@@ -17,6 +18,24 @@ impl DocumentSet {
 
     pub(super) fn insert(&mut self, document: DocId) {
         self.0[(document / u32::BITS) as usize] |= 1 << (document % u32::BITS);
+    }
+
+    pub(super) fn insert_all(&mut self, mut postings: BlockSegmentPostings) {
+        while !postings.docs().is_empty() {
+            postings.docs().iter().for_each(|document| self.insert(*document));
+            postings.advance();
+        }
+    }
+
+    pub(super) fn remove(&mut self, document: DocId) {
+        self.0[(document / u32::BITS) as usize] &= !(1 << (document % u32::BITS));
+    }
+
+    pub(super) fn ascending(&self) -> Vec<DocId> {
+        let mut documents = Vec::new();
+        self.for_each(|document| documents.push(document));
+        documents.reverse();
+        documents
     }
 
     pub(super) fn contains(&self, document: DocId) -> bool {

@@ -1,18 +1,19 @@
 //! Evaluates a search in one segment of the index.
 //!
 //! Every word and every subtree becomes a set of bits. Combining these costs little even if all
-//! documents match, which is common for the first letter that somebody types.
+//! documents match, which is common for the first letter that somebody types. Reading positions
+//! costs more, so phrases and long parts of names are checked only for the best candidates.
 
 use std::cmp::Reverse;
 
 use skep_placement::ids::EntryId;
-use tantivy::postings::BlockSegmentPostings;
 use tantivy::schema::Field;
 use tantivy::schema::IndexRecordOption::Basic;
 use tantivy::{DocAddress, Result, SegmentReader, Term};
 
 use super::document_set::DocumentSet;
-use super::{ACCOUNT, MTIME, SIZE, SearchIndex, SubtreeKey, TEXT_DUE, UNREAD, split, term_of};
+use super::matching::PatternMatches;
+use super::{ACCOUNT, MTIME, SIZE, SearchIndex, SubtreeKey, TEXT_DUE, UNREAD, term_of};
 use crate::search::limits;
 use crate::search::request::{SearchScope, SearchTerms};
 use crate::search::text_turns::TextAccount;
@@ -36,29 +37,51 @@ impl SegmentSearch<'_> {
             return Ok(());
         }
         self.keep_required(terms, &mut found)?;
-        let (mut by_name, mut without_text) = (found.clone(), found.clone());
-        for word in split(&terms.anywhere) {
-            let mut with_word = self.starting_with(self.fields.name, &word)?;
-            by_name.intersect(&with_word);
-            with_word.unite(&self.tagged(terms, &word)?);
-            without_text.intersect(&with_word);
-            with_word.unite(&self.with_word(self.fields.text, &word)?);
-            found.intersect(&with_word);
+        let mut matches = PatternMatches::find(self, terms)?;
+        // A check can only lower a rank. So the search ends once the results are better than the
+        // best unchecked candidate could be.
+        for size in [2 * best.count, limits::ROUND_GROWTH * best.count] {
+            let mut leading = BestMatches { floor: best.settle(), ..BestMatches::new(size) };
+            self.offer_classes(terms, matches.by_class(&found), &mut leading)?;
+            let (unchecked, mut round) =
+                (leading.settle(), DocumentSet::empty(self.segment.max_doc()));
+            leading.into_ranks().for_each(|(_, _, address)| round.insert(address.doc_id));
+            matches.confirm(&round.ascending())?;
+            self.offer_classes(terms, matches.by_class(&round), best)?;
+            if unchecked <= best.settle() {
+                return Ok(());
+            }
+            found.subtract(&round);
         }
+        let mut rest = DocumentSet::empty(self.segment.max_doc());
+        matches.by_class(&found).iter().for_each(|(_, documents)| rest.unite(documents));
+        matches.confirm(&rest.ascending())?;
+        self.offer_classes(terms, matches.by_class(&rest), best)
+    }
+
+    fn offer_classes(
+        &self,
+        terms: &SearchTerms,
+        classes: Vec<(u8, DocumentSet)>,
+        best: &mut BestMatches,
+    ) -> Result<()> {
         let sizes = self.segment.fast_fields().u64(SIZE)?.first_or_default_col(0);
         let mtimes = self.segment.fast_fields().u64(MTIME)?.first_or_default_col(0);
         let is_any_size = terms.sizes == (0..=u64::MAX);
-        found.for_each(|document| {
-            let mtime = mtimes.get_val(document);
-            if terms.mtimes.contains(&mtime)
-                && (is_any_size || terms.sizes.contains(&sizes.get_val(document)))
-                && !self.segment.is_deleted(document)
-            {
-                let class = u8::from(by_name.contains(document))
-                    + u8::from(without_text.contains(document));
-                best.offer((class, mtime, DocAddress::new(self.number, document)));
+        for (class, documents) in classes {
+            if best.floor.is_some_and(|floor| (class, mtimes.max_value()) < (floor.0, floor.1)) {
+                continue;
             }
-        });
+            documents.for_each(|document| {
+                let mtime = mtimes.get_val(document);
+                if terms.mtimes.contains(&mtime)
+                    && (is_any_size || terms.sizes.contains(&sizes.get_val(document)))
+                    && !self.segment.is_deleted(document)
+                {
+                    best.offer((class, mtime, DocAddress::new(self.number, document)));
+                }
+            });
+        }
         Ok(())
     }
 
@@ -85,15 +108,6 @@ impl SegmentSearch<'_> {
 
     /// Applies the conditions that do not affect the order of the results.
     fn keep_required(&self, terms: &SearchTerms, found: &mut DocumentSet) -> Result<()> {
-        for word in split(&terms.in_name) {
-            found.intersect(&self.starting_with(self.fields.name, &word)?);
-        }
-        for word in split(&terms.in_tags) {
-            found.intersect(&self.tagged(terms, &word)?);
-        }
-        for word in split(&terms.in_text) {
-            found.intersect(&self.with_word(self.fields.text, &word)?);
-        }
         if let Some(kind) = terms.kind {
             found.intersect(&self.with_word(self.fields.marks, kind.as_str_name())?);
         }
@@ -127,23 +141,6 @@ impl SegmentSearch<'_> {
         Ok(all)
     }
 
-    fn tagged(&self, terms: &SearchTerms, word: &str) -> Result<DocumentSet> {
-        if terms.with_tags { self.starting_with(self.fields.tags, word) } else { self.with_any([]) }
-    }
-
-    fn starting_with(&self, field: Field, word: &str) -> Result<DocumentSet> {
-        if word.chars().count() <= limits::PREFIX_LETTERS_MAX {
-            return self.with_word(field, word);
-        }
-        let mut found = DocumentSet::empty(self.segment.max_doc());
-        let index = self.segment.inverted_index(field)?;
-        let mut terms = index.terms().range().ge(word).into_stream()?;
-        while terms.advance() && terms.key().starts_with(word.as_bytes()) {
-            insert_all(&mut found, index.read_block_postings_from_terminfo(terms.value(), Basic)?);
-        }
-        Ok(found)
-    }
-
     fn with_word(&self, field: Field, word: &str) -> Result<DocumentSet> {
         self.with_any([Term::from_field_text(field, word)])
     }
@@ -153,17 +150,10 @@ impl SegmentSearch<'_> {
         for term in terms {
             let index = self.segment.inverted_index(term.field())?;
             if let Some(postings) = index.read_block_postings(&term, Basic)? {
-                insert_all(&mut found, postings);
+                found.insert_all(postings);
             }
         }
         Ok(found)
-    }
-}
-
-fn insert_all(set: &mut DocumentSet, mut postings: BlockSegmentPostings) {
-    while !postings.docs().is_empty() {
-        postings.docs().iter().for_each(|document| set.insert(*document));
-        postings.advance();
     }
 }
 
@@ -175,29 +165,37 @@ pub(super) struct BestMatches {
     count: usize,
     kept: Vec<Reverse<MatchRank>>,
     /// The best rank that has been dropped.
-    dropped: Option<MatchRank>,
+    floor: Option<MatchRank>,
 }
 
 impl BestMatches {
     pub(super) fn new(count: usize) -> Self {
-        Self { count, kept: Vec::new(), dropped: None }
+        Self { count, kept: Vec::new(), floor: None }
     }
 
     pub(super) fn offer(&mut self, rank: MatchRank) {
-        if self.dropped.is_some_and(|dropped| rank < dropped) {
+        if self.floor.is_some_and(|floor| rank < floor) {
             return;
         }
         self.kept.push(Reverse(rank));
         if self.kept.len() > 2 * self.count {
-            let (_, Reverse(dropped), _) = self.kept.select_nth_unstable(self.count);
-            self.dropped = Some(*dropped);
-            self.kept.truncate(self.count);
+            self.settle();
         }
     }
 
+    /// Drops all but the best documents. Returns the best rank that has been dropped.
+    fn settle(&mut self) -> Option<MatchRank> {
+        if self.kept.len() > self.count {
+            let (_, Reverse(dropped), _) = self.kept.select_nth_unstable(self.count);
+            self.floor = Some(*dropped);
+            self.kept.truncate(self.count);
+        }
+        self.floor
+    }
+
     /// Returns the documents, best first.
-    pub(super) fn into_addresses(mut self) -> impl Iterator<Item = DocAddress> {
+    pub(super) fn into_ranks(mut self) -> impl Iterator<Item = MatchRank> {
         self.kept.sort_unstable();
-        self.kept.into_iter().take(self.count).map(|Reverse((_, _, address))| address)
+        self.kept.into_iter().take(self.count).map(|Reverse(rank)| rank)
     }
 }

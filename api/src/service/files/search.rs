@@ -6,15 +6,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::join_all;
+use skep_metadata::state::rights::bits;
 use skep_metadata::wire::meta::v1::Entry;
 use skep_placement::ids::DatasourceId;
 
 use crate::app::Caller;
-use crate::auth::rights::{Authorized, ReadTree};
+use crate::auth::rights::{Authorized, ReadContent, ReadTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::ports::Random;
-use crate::search::{SearchHit, SearchTerms, limits};
+use crate::search::{Passage, SearchHit, SearchTerms, SubtreeKey, limits};
 use crate::service::collected_size::CollectedSize;
+use crate::service::files::tree::entry_id;
 use crate::service::paths::place::Place;
 
 mod folder;
@@ -30,6 +32,8 @@ pub(crate) struct SearchOutcome {
     pub(crate) is_incomplete: bool,
     /// True if a part of the past was not searched, and trying again will not help.
     pub(crate) is_cut_short: bool,
+    /// True if nothing matched exactly, and the results have similar words.
+    pub(crate) is_approximate: bool,
     /// The datasources that did not answer, with the slugs of the workspaces that lack results.
     pub(crate) silent: BTreeMap<DatasourceId, BTreeSet<String>>,
 }
@@ -69,7 +73,53 @@ pub(crate) async fn search(
     for (place, folder) in places.into_iter().zip(located) {
         folders.extend(outcome.tolerate(&place, folder)?.flatten());
     }
-    let mut examined = BTreeSet::new();
+    outcome.found = visible_matches(caller, &mut folders, &terms, count, memory).await?;
+    // Only visible results decide this, or it would tell that a hidden file matches.
+    if outcome.found.is_empty() && terms.may_have_typos() {
+        let terms = SearchTerms { with_typos: true, ..terms };
+        outcome.found = visible_matches(caller, &mut folders, &terms, count, memory).await?;
+        outcome.is_approximate = !outcome.found.is_empty();
+    }
+    Ok(outcome)
+}
+
+/// Returns a passage for each result. It is empty unless the caller may download the file.
+pub(crate) async fn passages(
+    caller: &Caller,
+    terms: &SearchTerms,
+    results: &[(Entry, Place)],
+) -> Result<Vec<Passage>, Failure> {
+    let key = |(entry, place): &(Entry, Place)| SubtreeKey {
+        datasource: place.datasource(),
+        entry: entry_id(entry),
+    };
+    let mut versions = Vec::new();
+    for result in results {
+        if terms.need_texts() && may_read_text(caller, result) {
+            versions.push((key(result), result.0.version.clone()));
+        }
+    }
+    let mut found = BTreeMap::from_iter(caller.app().search().passages(terms, versions).await?);
+    Ok(results.iter().map(|result| found.remove(&key(result)).unwrap_or_default()).collect())
+}
+
+/// The visitors of a link get no text here, because their downloads are counted.
+fn may_read_text(caller: &Caller, (entry, place): &(Entry, Place)) -> bool {
+    !caller.identity().link
+        && match entry.rights {
+            Some(rights) => rights & bits::DOWNLOAD != 0,
+            None => caller.may::<ReadContent>(place),
+        }
+}
+
+async fn visible_matches(
+    caller: &Caller,
+    folders: &mut [SearchedFolder],
+    terms: &SearchTerms,
+    count: usize,
+    memory: &mut CollectedSize,
+) -> Result<Vec<(Entry, Place)>, Failure> {
+    let (index, mut examined, mut found) = (caller.app().search(), BTreeSet::new(), Vec::new());
     // The first, small round is enough unless security policies hide many of the candidates.
     for wanted in [2 * count, count + draw_hidden_max(caller.app().random())] {
         let scopes = folders.iter().map(SearchedFolder::scope).collect();
@@ -77,21 +127,21 @@ pub(crate) async fn search(
         let are_all = hits.len() < wanted;
         hits.retain(|hit| examined.insert(hit.key));
         for some in hits.chunks(limits::LOCATED_AT_ONCE) {
-            let seen = verify(caller, &mut folders, some, &terms).await?;
+            let seen = verify(caller, folders, some, terms).await?;
             for (entry, place) in &seen {
                 memory.add_entry(entry, place.path().names())?;
             }
-            outcome.found.extend(seen.into_iter().filter(|(entry, _)| terms.admit(entry)));
-            if outcome.found.len() >= count {
-                outcome.found.truncate(count);
-                return Ok(outcome);
+            found.extend(seen.into_iter().filter(|(entry, _)| terms.admit(entry)));
+            if found.len() >= count {
+                found.truncate(count);
+                return Ok(found);
             }
         }
         if are_all {
             break;
         }
     }
-    Ok(outcome)
+    Ok(found)
 }
 
 /// Draws the number of hidden candidates after which a search gives up.
@@ -136,7 +186,13 @@ async fn verify(
         let mut open: Vec<&SearchHit> = hits.iter().collect();
         open.retain(|hit| folder.held(hit) && !seen.contains_key(&hit.key));
         if !open.is_empty() {
-            seen.append(&mut folder.read(caller, &open, terms).await?);
+            let mut read = folder.read(caller, &open, terms).await?;
+            for hit in open {
+                let result = read.remove(&hit.key);
+                let result =
+                    result.filter(|found| !hit.reveals_text || may_read_text(caller, found));
+                seen.extend(result.map(|result| (hit.key, result)));
+            }
         }
     }
     Ok(hits.iter().filter_map(|hit| seen.remove(&hit.key)).collect())

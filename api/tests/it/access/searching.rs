@@ -30,3 +30,27 @@ async fn many_hidden_matches_do_not_crowd_out_a_visible_one() {
     .await;
     office.node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_those_who_may_download_a_text_get_its_passages_and_phrases() {
+    let (office, folder) = (Office::with(&["common-files/a.bin"]).await, TempDir::new().unwrap());
+    let Office { node, ana, bob, .. } = &office;
+    node.write("common-files/pay.txt", "salary 91000").await;
+    node.write("personal-files/hidden.txt", "salery").await;
+    office.rule("download", "NodeMetaExtension", "txt").await;
+    while_indexing(node, folder.path(), async {
+        for query in ["\"salary 91000\"", "910", "salery"] {
+            assert_eq!(find(node, &ana.token, json!({"Content": query})).await.len(), 1, "{query}");
+            assert!(find(node, &bob.token, json!({"Content": query})).await.is_empty(), "{query}");
+        }
+        for (who, passage) in [(ana, json!(["", "salary", " 91000"])), (bob, json!([]))] {
+            let asked = json!({"Query": {"Content": "salary"}, "WithPassages": true});
+            let answer = node.call_as(who, "POST", "/a/search/nodes", asked).await;
+            assert_eq!(answer["Passages"], json!([passage]));
+        }
+    })
+    .await;
+    let file = json!({"Path": "common-files/pay.txt"});
+    assert_eq!(node.status_as(bob, "POST", "/a/skep/text", file).await, 403);
+    office.node.stop().await;
+}
