@@ -55,7 +55,7 @@ pub use events::DeviceEvent;
 pub use failpoints::{FAILPOINTS, SKIP_SYNC};
 pub use files::{DeviceFiles, SegmentFile, Space, SystemFiles};
 pub use identity::{DeviceIdentity, GROWTH_MARK_FILE, IDENTITY_FILE, identity_of};
-pub(crate) use identity::{adopt, is_vacant, original_identity};
+pub(crate) use identity::{RECORDS_FOLDER, adopt, is_vacant, original_identity};
 pub use index::{Change, IndexBackend, IndexProvider, KeyValue, MemoryIndexes, RocksIndexes};
 pub use inspect::{InspectedRecord, SegmentInspection, inspect_segment};
 pub use options::{DeviceOptions, OptionFault};

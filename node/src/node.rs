@@ -16,6 +16,7 @@
 
 mod certificate;
 mod copy_check;
+pub(crate) mod device_records;
 mod devices;
 mod errors;
 mod growth_mark;
@@ -116,11 +117,16 @@ impl NodeBase {
     /// Loads the identity, master key and certificate, and checks that they belong together.
     fn of(config: Config) -> Result<Self, NodeStartError> {
         // Check this first, so that an uninitialised node is not reported as missing its key.
-        require_member(&config.node.data_dir)?;
+        let member = require_member(&config.node.data_dir)?;
         let master = MasterKey::load(&config.node.master_key_file)?;
         make_room(&config);
         let folder = Arc::new(DataFolder::lock(&config.node.data_dir)?);
+        let records = device_records::folders(&config, member)();
+        if let Some(boot) = device_records::last_boot(&records) {
+            folder.record_boot(boot)?;
+        }
         let identity = folder.begin_boot(master.cluster())?;
+        device_records::record_boot(&records, identity.boot);
         let credentials = NodeCredentials::load(folder.path())?;
         let expected = PeerName { cluster: identity.cluster, node: identity.node };
         let name = credentials.name()?;
@@ -145,7 +151,8 @@ impl NodeBase {
 
     async fn start_metadata(&mut self) -> Result<Metadata, NodeStartError> {
         let first_start = self.identity.membership == MembershipStage::Joined;
-        let options = metadata_options(&self.config, self.identity, first_start)?;
+        let mut options = metadata_options(&self.config, self.identity, first_start)?;
+        options.device_folders = Some(device_records::folders(&self.config, self.identity));
         let metadata = Metadata::start(options, Arc::new(self.peers.clone())).await?;
         self.identity = self.folder.record_run(self.identity)?;
         Ok(metadata)

@@ -109,6 +109,7 @@ impl StatusSource {
             });
         quotas.add_to(&mut status);
         status.warnings.extend(replicas.iter().filter_map(scrub::damage_warning));
+        status.warnings.extend(replicas.iter().flat_map(scrub::node_warnings));
         status.warnings.extend(divergence::diverged(&replicas));
         let mut silent_chunks = 0;
         for (id, datasource) in &map.datasources {

@@ -2,6 +2,7 @@
 //! the gRPC services for other nodes.
 
 use std::fmt;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
@@ -19,7 +20,9 @@ use tokio::time::Instant;
 
 use crate::consensus::context::Context;
 use crate::consensus::integrity::log_opening::{open_or_abandon_log, unusable};
-use crate::consensus::integrity::{rebuild, rejoin, rollback};
+use crate::consensus::integrity::{
+    device_marks, diverged, rebuild, rejoin, rollback, spare_keeper,
+};
 use crate::consensus::leadership::hand_over::{HandOver, hand_over};
 use crate::consensus::leadership::{clock_monitor, full_leader};
 use crate::consensus::placement::{first_voters, groups, reconciler, system_placement};
@@ -102,6 +105,9 @@ impl Metadata {
         tasks.spawn(groups::run(Arc::clone(&self.context)));
         tasks.spawn(rebuild::run(Arc::clone(&self.context)));
         tasks.spawn(rejoin::run(Arc::clone(&self.context)));
+        tasks.spawn(device_marks::run(Arc::clone(&self.context)));
+        tasks.spawn(spare_keeper::run(Arc::clone(&self.context)));
+        tasks.spawn(diverged::run(Arc::clone(&self.context)));
         tasks.spawn(full_leader::run(Arc::clone(&self.context)));
         tasks.spawn(reconciler::run(Arc::clone(&self.context)));
         tasks.spawn(clock_monitor::run(Arc::clone(&self.context)));
@@ -260,7 +266,7 @@ impl Metadata {
     /// Returns all rows of a group, including every command acknowledged before this call.
     ///
     /// # Errors
-    /// This node has no replica of the group, or it does not catch up before the deadline.
+    /// This node has no intact replica of the group, or it does not catch up before the deadline.
     pub async fn snapshot(
         &self,
         group: GroupId,
@@ -268,8 +274,20 @@ impl Metadata {
     ) -> Result<Box<dyn ReadState>, QueryError> {
         let absent = || QueryError::unavailable("this node has no replica of the group");
         let replica = self.context.replica(group).ok_or_else(absent)?;
+        if let Some(damage) = replica.alarm.damage() {
+            return Err(QueryError::unavailable(format!(
+                "the replica is damaged: {}",
+                damage.cause
+            )));
+        }
         wait_until_fresh(&replica, deadline).await?;
-        Ok(replica.state.snapshot())
+        Ok(replica.watched_state())
+    }
+
+    /// Returns true from the abandoning of a log until the groups have their voters again.
+    #[must_use]
+    pub fn is_rejoining(&self) -> bool {
+        self.context.is_rejoining.load(Ordering::Acquire)
     }
 
     /// Returns the cluster's level as this node knows it. The real level may already be higher.

@@ -4,9 +4,9 @@
 //! The log guarantees that:
 //!
 //! - Every acknowledged write survives a crash or power cut.
-//! - Corruption is reported as an error and never skipped. There is one exception: until a later
-//!   batch is durable, corruption of the newest batch looks like a torn tail. So does the loss of
-//!   the newest segment's whole end. Batches that contain a vote are written twice.
+//! - Corruption is reported as an error and never skipped. A bad or missing batch counts as a torn
+//!   tail only if no later batch and no [`end_mark`] proves that it was durable. Batches that
+//!   contain a vote are written twice.
 //!
 //! The [`writer`] makes one batch durable at a time, and [`recovery`] decides which batches are
 //! valid. Every startup creates a new [`segment`] that repeats the last valid batch. These rules
@@ -15,6 +15,7 @@
 mod batch;
 mod disk;
 mod durable;
+mod end_mark;
 mod error;
 mod files;
 mod group;
@@ -24,6 +25,8 @@ mod memory;
 pub mod metrics;
 mod record;
 mod recovery;
+pub(crate) mod salvage;
+mod scrub;
 mod segment;
 mod set_aside;
 mod shared;
@@ -42,6 +45,8 @@ use skep_placement::ids::{ClusterId, GroupId, NodeId, RaftId};
 use tokio::sync::watch;
 
 pub use disk::DiskFiles;
+pub(crate) use end_mark::open_mark;
+pub use end_mark::{END_MARK_FILE, LogEnd};
 pub use error::LogError;
 pub use files::{LogFile, LogFiles};
 pub use group::GroupLog;
@@ -134,6 +139,7 @@ pub struct Log {
     /// The folder's exclusive lock, held until the log is closed.
     lock: Mutex<Option<Box<dyn Any + Send + Sync>>>,
     files: Arc<dyn LogFiles>,
+    owner: LogOwner,
 }
 
 impl fmt::Debug for Log {
@@ -185,6 +191,7 @@ impl Log {
             recovery.next_number,
             "a new segment must repeat every batch that it supersedes"
         );
+        recovery::check_end(files.as_ref(), &recovery)?;
         remove_unfinished(files.as_ref())?;
         let segment =
             segment::create(files.as_ref(), &header, last.as_ref().map(|last| &last.body))?;
@@ -213,7 +220,26 @@ impl Log {
             unproven: last.is_some(),
         };
         writer.remove_oldest()?;
-        Ok((Self { shared, thread: Mutex::new(None), lock: Mutex::new(Some(lock)), files }, writer))
+        let (thread, lock) = (Mutex::new(None), Mutex::new(Some(lock)));
+        Ok((Self { shared, thread, lock, files, owner: identity }, writer))
+    }
+
+    /// Runs the checks of [`Self::open`] on a closed log, and changes nothing. Blocks.
+    pub(crate) fn verify(
+        files: &dyn LogFiles,
+        cluster: ClusterId,
+        node: NodeId,
+    ) -> Result<(), LogError> {
+        let mut recovery = recovery::recover(files, LogOwner { cluster, node })?;
+        recovery::check_present(files, &recovery, false)?;
+        recovery.finish(recovery.next_segment, 0)?;
+        recovery::check_end(files, &recovery)
+    }
+
+    /// Returns the end of what the log has acknowledged since it was opened.
+    #[must_use]
+    pub fn end(&self) -> LogEnd {
+        *self.shared.end.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns a group's log, creating an empty one if necessary.

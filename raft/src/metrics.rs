@@ -49,6 +49,12 @@ pub const REPLICAS_DIVERGED_TOTAL: &str = "skep_raft_replicas_diverged_total";
 pub const REPLICAS_REBUILT_TOTAL: &str = "skep_raft_replicas_rebuilt_total";
 /// Damaged logs that this process abandoned when it started.
 pub const LOGS_ABANDONED_TOTAL: &str = "skep_raft_logs_abandoned_total";
+/// Scrubs that found the log of this running node damaged.
+pub const LOGS_DAMAGED_TOTAL: &str = "skep_raft_logs_damaged_total";
+/// Times that a local leader found that a node had lost acknowledged entries.
+pub const FOLLOWERS_REVERTED_TOTAL: &str = "skep_raft_followers_reverted_total";
+/// Verified copies of a sole voter's state that were written to a device, by `group`.
+pub const SPARES_WRITTEN_TOTAL: &str = "skep_raft_spares_written_total";
 /// Seconds that this node's clock is ahead of its peers' median.
 pub const CLOCK_OFFSET_SECONDS: &str = "skep_raft_clock_offset_seconds";
 
@@ -100,6 +106,15 @@ pub fn describe() {
     describe_counter!(REPLICAS_DIVERGED_TOTAL, "Replicas here that differed from the majority.");
     describe_counter!(REPLICAS_REBUILT_TOTAL, "Damaged replicas rebuilt here, by group.");
     describe_counter!(LOGS_ABANDONED_TOTAL, "Damaged logs abandoned when this process started.");
+    describe_counter!(LOGS_DAMAGED_TOTAL, "Scrubs that found this node's Raft log damaged.");
+    describe_counter!(
+        FOLLOWERS_REVERTED_TOTAL,
+        "Followers found to have lost acknowledged entries."
+    );
+    describe_counter!(
+        SPARES_WRITTEN_TOTAL,
+        "Spare copies of a sole voter's state written, by group."
+    );
     crate::log::metrics::describe();
     crate::workers::metrics::describe();
 }

@@ -71,6 +71,10 @@ pub trait FreeSpace: Send + Sync {
 /// process.
 pub type OnFatal = Arc<dyn Fn(&str) + Send + Sync>;
 
+/// Lists a folder on each of the node's devices, for end marks and spare copies. The folders need
+/// not exist yet. It blocks.
+pub type DeviceFolderList = Arc<dyn Fn() -> Vec<PathBuf> + Send + Sync>;
+
 /// The options for starting a node's metadata.
 #[derive(Clone)]
 pub struct MetadataOptions {
@@ -82,6 +86,8 @@ pub struct MetadataOptions {
     pub boot: BootNumber,
     /// The folder for the log and the groups' states.
     pub data_dir: PathBuf,
+    /// The folders on other disks, or `None` to keep nothing outside `data_dir`.
+    pub device_folders: Option<DeviceFolderList>,
     /// The Raft id of the local system replica: 1 on the first node, otherwise the id from the join
     /// response. May be `None` if the replica already exists.
     pub system_raft_id: Option<RaftId>,
@@ -178,6 +184,7 @@ impl MetadataOptions {
             node: identity.node,
             boot: identity.boot,
             data_dir: identity.data_dir,
+            device_folders: None,
             system_raft_id: None,
             system_generation: Generation(1),
             first_start: false,
@@ -204,6 +211,11 @@ impl MetadataOptions {
             prune_sweep_interval: Duration::from_secs(10),
             collect_after: Duration::from_secs(24 * 3_600),
         }
+    }
+
+    /// Returns the current folders on the node's devices. Blocks.
+    pub(crate) fn list_device_folders(&self) -> Vec<PathBuf> {
+        self.device_folders.as_ref().map(|list| list()).unwrap_or_default()
     }
 
     /// Checks everything that can be checked without the disk.

@@ -63,6 +63,18 @@ impl Backup {
         MessageWriter::create(self.rows_path(group))
     }
 
+    /// Removes the rows that a failed attempt has written.
+    pub(crate) fn start_over(&mut self) -> Result<(), FileError> {
+        self.groups.clear();
+        let files = fs::read_dir(&self.folder).map_err(FileError::at("list", &self.folder))?;
+        for path in files.flatten().map(|file| file.path()) {
+            if path.extension().is_some_and(|extension| extension == "rows") {
+                fs::remove_file(&path).map_err(FileError::at("remove", &path))?;
+            }
+        }
+        Ok(())
+    }
+
     /// Returns the level that a release must support to restore this backup.
     pub(crate) fn level(&self) -> Level {
         level_of(self.format).expect("the format was checked when it was set")

@@ -1,11 +1,11 @@
-//! Writes a backup from the states of a stopped node whose log is damaged.
+//! Writes a backup from what is intact of a stopped node: its states, their spares and its log.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::NodeState;
 use skep_placement::ids::{DatasourceId, GroupId, Stamp};
-use skep_raft::consensus::recovery::stored_states::{StoredState, open_newest};
+use skep_raft::consensus::recovery::stored_states::{StoredState, is_log_intact, open_newest};
 
 use super::BackupError;
 use super::folder::{BackedUpGroup, Backup};
@@ -14,39 +14,70 @@ use crate::clock::System;
 use crate::config::Config;
 use crate::durable_file::FileError;
 use crate::identity::{DataFolder, require_member};
+use crate::node::device_records;
 use crate::node::metadata::metadata_options;
 
 /// The facts from which an operator can tell what an offline backup lacks.
 pub(crate) struct OfflineReport {
     /// The name and the last stamp of each group.
     pub(crate) stamps: Vec<(String, Stamp)>,
-    /// The groups that have a state, but that the system group's state does not list.
-    pub(crate) left_out: Vec<GroupId>,
-    /// True if the cluster has other nodes, whose states may be newer.
-    pub(crate) has_peers: bool,
+    /// The reasons why the backup may lack changes. If there is none, it is complete.
+    pub(crate) warnings: Vec<String>,
 }
 
-/// Writes a backup into `folder`.
-pub(crate) fn back_up(config: &Config, folder: &Path) -> Result<OfflineReport, BackupError> {
+/// Writes a backup into `folder`. The states in `set_aside` take the place of their groups' own.
+pub(crate) fn back_up(
+    config: &Config,
+    folder: &Path,
+    set_aside: &[PathBuf],
+) -> Result<OfflineReport, BackupError> {
     let identity = require_member(&config.node.data_dir)?;
     let _locked = DataFolder::lock(&config.node.data_dir)?;
-    let options = metadata_options(config, identity, false)?;
-    let states = open_newest(&options).map_err(FileError::at("read", &options.data_dir))?;
-    let state_of = |group: GroupId, name: &str| {
-        let state = states.get(&group).filter(|state| !state.is_empty());
-        state.ok_or_else(|| BackupError::NoState(name.to_owned()))
-    };
-    let view = SystemView::new(state_of(GroupId::SYSTEM, "system")?.rows());
+    let mut backup = Backup::begin(folder)?;
+    let mut options = metadata_options(config, identity, false)?;
+    options.device_folders = Some(device_records::folders(config, identity));
+    let mut states = open_newest(&options).map_err(FileError::at("read", &options.data_dir))?;
+    let mut warnings = Vec::new();
+    if !is_log_intact(&options) {
+        warnings.push("the log is damaged, so only its intact entries were applied".to_owned());
+    }
+    for path in set_aside {
+        let (group, state) =
+            StoredState::set_aside(&options, path).map_err(FileError::at("read", path))?;
+        states.insert(group, state);
+        warnings.push(format!("group {group} is taken from {}", path.display()));
+    }
+    states.retain(|_, state| !state.is_empty());
+    let system = states.get(&GroupId::SYSTEM);
+    let view =
+        SystemView::new(system.ok_or_else(|| BackupError::NoState("system".to_owned()))?.rows());
+    let has_peers = view.nodes()?.iter().filter(|it| it.state() != NodeState::Removed).count() > 1;
     let mut groups = Vec::new();
     for group in view.groups()? {
         let datasource = view.datasource(DatasourceId(group.id))?;
         let name = datasource.map_or_else(|| "system".to_owned(), |datasource| datasource.name);
-        groups.push((GroupId(group.id), state_of(GroupId(group.id), &name)?, name));
+        let state = match states.remove(&GroupId(group.id)) {
+            Some(state) => state,
+            None if has_peers => return Err(BackupError::NoState(name)),
+            None => {
+                warnings.push(format!("nothing readable is left of {name}, so it is EMPTY"));
+                StoredState::blank(&options)
+                    .map_err(FileError::at("write to", &options.data_dir))?
+            }
+        };
+        if let lost @ 1.. = state.lost_entries() {
+            warnings.push(format!("{name} lacks at least its last {lost} log entries"));
+        }
+        groups.push((GroupId(group.id), state, name));
     }
-    let is_listed = |id: &GroupId| groups.iter().any(|(listed, _, _)| listed == id);
-    let left_out = states.keys().copied().filter(|id| !is_listed(id)).collect();
-    let has_peers = view.nodes()?.iter().filter(|it| it.state() != NodeState::Removed).count() > 1;
-    let mut backup = Backup::begin(folder)?;
+    drop(view);
+    let unlisted = states.keys();
+    warnings
+        .extend(unlisted.map(|id| format!("group {id} is left out, as the system group lacks it")));
+    if has_peers {
+        warnings
+            .push("other nodes may have newer states; use the one that stopped last".to_owned());
+    }
     (backup.cluster, backup.made_at) = (identity.cluster.to_string(), System.now_micros());
     for (group, state, name) in &groups {
         let written = write_rows(&mut backup, *group, state, name)?;
@@ -54,7 +85,7 @@ pub(crate) fn back_up(config: &Config, folder: &Path) -> Result<OfflineReport, B
     }
     backup.finish()?;
     let stamps = groups.into_iter().map(|(_, state, name)| (name, state.stamp())).collect();
-    Ok(OfflineReport { stamps, left_out, has_peers })
+    Ok(OfflineReport { stamps, warnings })
 }
 
 fn write_rows(

@@ -33,6 +33,7 @@ use crate::identity::{DataFolder, MembershipStage, StoredIdentity};
 use crate::join::client::advertised;
 use crate::join::service::open_authority;
 use crate::master_key::MasterKey;
+use crate::node::device_records;
 use crate::node::metadata::METADATA_FOLDER;
 use crate::tls::authority::PublicKeyInfo;
 use crate::tls::credentials::load_or_create_key;
@@ -200,6 +201,7 @@ fn write_data_folder(
         list.of(std::slice::from_ref(*device))?;
         list.set_device(&device.path, found.device)?;
         list.set_initialised(&device.path, None)?;
+        device_records::forget_log(&device.path, identity)?;
     }
     let metadata = folder.path().join(METADATA_FOLDER);
     remove_folder(&metadata)?;

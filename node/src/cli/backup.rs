@@ -22,6 +22,9 @@ use crate::config::Config;
 /// The time for which the command tries to get mutually consistent snapshots.
 const SNAPSHOTS_WAIT_MAX: Duration = Duration::from_secs(600);
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
+/// The pause after a failed attempt. It doubles up to the maximum, and then the command gives up.
+const FAILURE_PAUSE_MIN: Duration = Duration::from_secs(1);
+const FAILURE_PAUSE_MAX: Duration = Duration::from_secs(32);
 
 const AFTER_HELP: &str = "\
 The backup holds users, rights, folders, versions and the files of up to 4 KiB, unencrypted. It
@@ -32,8 +35,8 @@ Examples:
   skep backup /var/backups/skep/$(date +%F) --config /etc/skep/skep.toml";
 
 const OFFLINE_NOTE: &str = "\
-The backup lacks all changes after these times, including revocations. After a crash there can be
-many, and `skep restore-cluster` cannot count them. Keep the data folder.";
+The backup lacks any changes after these times, including revocations, so check the shares after a
+restore. Keep the data folder.";
 
 /// Writes all metadata of the running cluster into a folder.
 #[derive(Debug, Args)]
@@ -42,9 +45,12 @@ pub(super) struct BackupArguments {
     /// A new or empty folder on this machine.
     #[arg(value_name = "DIR")]
     folder: PathBuf,
-    /// Reads a stopped node's states, without its log. A last resort if no node can start.
+    /// Reads what is intact of a stopped node's metadata. A last resort if no node can start.
     #[arg(long)]
     offline: bool,
+    /// Takes a group from a state that was set aside (metadata/diverged-GROUP). Can be repeated.
+    #[arg(long, value_name = "FOLDER", requires = "offline")]
+    with_state: Vec<PathBuf>,
     #[command(flatten)]
     source: ConfigSource,
 }
@@ -59,20 +65,14 @@ struct HeldSnapshot {
 pub(super) fn run(arguments: &BackupArguments) -> Result<(), CliError> {
     let config = arguments.source.load()?;
     if arguments.offline {
-        print_report(&offline::back_up(&config, &arguments.folder)?);
+        print_report(&offline::back_up(&config, &arguments.folder, &arguments.with_state)?);
         return Ok(());
     }
     let mut backup = Backup::begin(&arguments.folder)?;
-    block_on(async {
-        let (plan, snapshots) = take_snapshots(&config).await?;
-        (backup.cluster, backup.made_at) = (plan.cluster, System.now_micros());
-        for (source, snapshot) in plan.groups.into_iter().zip(snapshots) {
-            let group = download(&mut backup, source, snapshot).await?;
-            output::line(format!("{}: {} rows", group.name, group.rows));
-            backup.groups.push(group);
-        }
-        Ok(())
-    })?;
+    block_on(download_with_retries(&config, &mut backup))?;
+    for group in &backup.groups {
+        output::line(format!("{}: {} rows", group.name, group.rows));
+    }
     backup.finish()?;
     output::line(format!("the backup in {} is complete", arguments.folder.display()));
     Ok(())
@@ -82,13 +82,42 @@ fn print_report(report: &OfflineReport) {
     for (name, stamp) in &report.stamps {
         output::line(format!("{name}: as of {}", output::moment(stamp.0)));
     }
-    for group in &report.left_out {
-        output::line(format!("warning: group {group} is left out, as the system group lacks it"));
+    for warning in &report.warnings {
+        output::line(format!("warning: {warning}"));
     }
-    if report.has_peers {
-        output::line("warning: other nodes may have newer states; use the one that stopped last");
+    output::line(if report.warnings.is_empty() { "the backup is complete" } else { OFFLINE_NOTE });
+}
+
+/// Starts over if a node fails. A replica that turns out to be damaged refuses the next attempt
+/// until it is rebuilt, so that attempt reads another replica or the repaired one.
+async fn download_with_retries(config: &Config, backup: &mut Backup) -> Result<(), CliError> {
+    let (admin, request) = (Admin::of(config, None)?, PlanBackupRequest::default);
+    // A busy node may miss one connection, but a stopped one is reported at once.
+    if admin.ask(async |calls| calls.plan_backup(request()).await).await.is_err() {
+        admin.ask(async |calls| calls.plan_backup(request()).await).await?;
     }
-    output::line(OFFLINE_NOTE);
+    let (started, mut pause) = (Instant::now(), FAILURE_PAUSE_MIN);
+    loop {
+        match download_all(config, backup).await {
+            Err(error) if pause <= FAILURE_PAUSE_MAX && started.elapsed() < SNAPSHOTS_WAIT_MAX => {
+                output::note(&format!("{error}; trying again in {pause:?}"));
+            }
+            done => return done,
+        }
+        backup.start_over()?;
+        tokio::time::sleep(pause).await;
+        pause *= 2;
+    }
+}
+
+async fn download_all(config: &Config, backup: &mut Backup) -> Result<(), CliError> {
+    let (plan, snapshots) = take_snapshots(config).await?;
+    (backup.cluster, backup.made_at) = (plan.cluster, System.now_micros());
+    for (source, snapshot) in plan.groups.into_iter().zip(snapshots) {
+        let group = download(backup, source, snapshot).await?;
+        backup.groups.push(group);
+    }
+    Ok(())
 }
 
 /// Takes a snapshot of every group, and repeats that until they are mutually consistent.

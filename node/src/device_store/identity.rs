@@ -24,6 +24,8 @@ use crate::folder_format::FORMAT;
 pub const IDENTITY_FILE: &str = "skep-device.json";
 /// The name of the empty file that says that the device's node is not the only one.
 pub const GROWTH_MARK_FILE: &str = "skep-has-peers";
+/// The name of the folder in which the node keeps records about its metadata.
+pub(crate) const RECORDS_FOLDER: &str = "skep-metadata";
 
 const TEMPORARY: &str = "skep-device.json.tmp";
 const LOCK_FILE: &str = "skep-device.lock";
@@ -102,7 +104,15 @@ pub(super) fn lock(folder: &Path) -> Result<File, OpenError> {
 /// Returns whether the folder is empty, ignoring leftovers of an interrupted initialization.
 pub(crate) fn is_vacant(folder: &Path) -> io::Result<bool> {
     // A new file system has `lost+found`.
-    let ours = ["lost+found", LOCK_FILE, TEMPORARY, REBUILD_MARK, LOSS_MARK, GROWTH_MARK_FILE];
+    let ours = [
+        "lost+found",
+        LOCK_FILE,
+        TEMPORARY,
+        REBUILD_MARK,
+        LOSS_MARK,
+        GROWTH_MARK_FILE,
+        RECORDS_FOLDER,
+    ];
     for file in std::fs::read_dir(folder)? {
         let file = file?;
         let name = file.file_name();

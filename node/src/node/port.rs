@@ -37,6 +37,7 @@ struct ReadinessState {
     is_open: bool,
     is_stopping: bool,
     boot_registered: bool,
+    is_rejoining: bool,
     fresh_at: Option<Instant>,
     why_not_fresh: String,
     clock_off: Option<Duration>,
@@ -60,6 +61,11 @@ impl ReadinessTracker {
     /// Records that the cluster has registered this process's boot number.
     pub(super) fn boot_registered(&self) {
         self.facts().boot_registered = true;
+    }
+
+    /// Records whether the node has abandoned its log and does not vote again yet.
+    pub(super) fn rejoining(&self, is_rejoining: bool) {
+        self.facts().is_rejoining = is_rejoining;
     }
 
     /// Records the result of reading the system group.
@@ -89,6 +95,9 @@ impl ReadinessTracker {
         }
         if !facts.boot_registered {
             reasons.push("this process is not registered with the cluster yet".to_owned());
+        }
+        if facts.is_rejoining {
+            reasons.push("this node has lost its log, and does not vote again yet".to_owned());
         }
         if !is_fresh {
             let why =

@@ -192,6 +192,7 @@ pub(super) async fn watch_freshness(
     let work = async {
         loop {
             let read = metadata.system(tokio::time::Instant::now() + DEADLINE).await;
+            readiness.rejoining(metadata.is_rejoining());
             readiness.read(read.map(|_view| ()).map_err(|error| error.to_string()));
             let off = metadata
                 .clock_offset_micros()

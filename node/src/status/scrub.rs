@@ -47,9 +47,14 @@ pub(super) fn damage_warning(replica: &ReplicaStatus) -> Option<String> {
     (!damage.is_empty()).then(|| {
         format!(
             "the replica of group {group} on node {node} is damaged, and is rebuilt as soon as \
-             another node has an intact one: {damage}"
+             an intact copy is found: {damage}"
         )
     })
+}
+
+/// Returns the warnings that a node has sent with the status of a replica.
+pub(super) fn node_warnings(replica: &ReplicaStatus) -> Vec<String> {
+    replica.warnings.iter().map(|text| format!("node {} reports: {text}", replica.node)).collect()
 }
 
 /// Returns a warning until the scrub has looked for the shards that a device has lost.

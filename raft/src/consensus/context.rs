@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
 use skep_metadata::system_view::SystemView;
@@ -15,6 +16,7 @@ use tokio::time::Instant;
 
 use super::integrity::damage::{DamageAlarm, DamagedReplicas};
 use super::integrity::rollback;
+use super::integrity::warnings::Warnings;
 use super::leadership::clocks::Clocks;
 use super::leadership::space::SpaceGauge;
 use super::placement::directory::Directory;
@@ -49,6 +51,9 @@ pub(crate) struct Context {
     /// discarded a damaged log. Lower ids may have voted in that log, so they must not be reused.
     pub(crate) raft_id_floor: Option<RaftId>,
     pub(crate) damaged: DamagedReplicas,
+    pub(crate) warnings: Warnings,
+    /// Set while the groups still lack the votes that this node lost with its log.
+    pub(crate) is_rejoining: AtomicBool,
     /// Held by the task that is starting, stopping or removing replicas. Requests never take it.
     pub(crate) lifecycle: tokio::sync::Mutex<()>,
     /// Wakes the task that starts replicas, after a damaged one was stopped.
@@ -118,6 +123,8 @@ impl Context {
             log,
             raft_id_floor,
             damaged: DamagedReplicas::default(),
+            warnings: Warnings::default(),
+            is_rejoining: AtomicBool::new(raft_id_floor.is_some()),
             lifecycle: tokio::sync::Mutex::default(),
             replicas_changed: tokio::sync::Notify::new(),
             sessions: Sessions::default(),

@@ -1,6 +1,7 @@
 //! A replica's background work. [`upkeep`] compacts the log and schedules the leader's sweeps.
 
 mod collecting;
+mod compaction;
 mod due_rows;
 mod note_index;
 mod pruning;

@@ -297,6 +297,22 @@ pub const REBUILD_PAUSE_MIN: Duration = Duration::from_secs(1);
 pub const REBUILD_PAUSE_MAX: Duration = Duration::from_secs(30);
 /// The time for which a starting node with a damaged log or system replica asks its peers for help.
 pub const DAMAGED_START_DEADLINE: Duration = Duration::from_secs(60);
+/// The interval at which the end of the log is copied to devices.
+pub const END_MARK_INTERVAL: Duration = Duration::from_millis(250);
+/// The number of devices that get the end of the log.
+pub const END_MARK_DEVICES: usize = 2;
+/// The interval at which a node checks that its sole voters have spare copies.
+pub const SPARE_INTERVAL: Duration = Duration::from_secs(1);
+/// The pause after no device has taken a spare copy.
+pub const SPARE_RETRY_PAUSE: Duration = Duration::from_secs(30);
+/// The size up to which a spare copy is renewed after every snapshot.
+pub const SPARE_SMALL_BYTES: u64 = 64 * 1024 * 1024;
+/// The interval at which a node looks for diverged states that were set aside.
+pub const SET_ASIDE_INTERVAL: Duration = Duration::from_secs(2);
+/// The time for which the status shows a fault that has been repaired.
+pub const WARNING_LIFETIME: Duration = Duration::from_secs(24 * 3_600);
+/// The time after which a further report of a reverted follower counts as a new event.
+pub const REVERSION_COUNTED_AFTER: Duration = Duration::from_secs(10);
 /// The pause between the requests of a node that rejoins under new Raft ids.
 pub const REJOIN_PAUSE: Duration = Duration::from_millis(200);
 /// The time for which a replica waits for its peers to hash their states.

@@ -16,6 +16,7 @@ pub mod rocks;
 pub mod snapshot;
 pub(crate) mod snapshot_receiver;
 pub(crate) mod snapshot_sender;
+mod spare_progress;
 pub(crate) mod start;
 mod state_checksum;
 pub(crate) mod state_machine;
@@ -41,6 +42,7 @@ use tokio::time::Instant;
 
 use self::batcher::Batcher;
 use self::replica_state::ReplicaState;
+use self::spare_progress::SpareProgress;
 use self::state_machine::{LatestSnapshot, StateMachine};
 use self::timeline::ReplicaTimeline;
 use super::integrity::damage::DamageAlarm;
@@ -62,6 +64,7 @@ pub(crate) struct Replica {
     pub(crate) read_ids: ReadIds,
     pub(crate) alarm: DamageAlarm,
     pub(crate) timeline: ReplicaTimeline,
+    pub(crate) spare: SpareProgress,
     /// The hash of the state at the last comparison.
     pub(crate) hash: Mutex<Option<StateHash>>,
     /// The free space above the floor that each voter of some quorum has.
@@ -111,6 +114,12 @@ impl Replica {
             .with_raft_state(move |state| state.membership_state.effective().voter_ids().eq([id]))
             .await;
         alone.unwrap_or(false)
+    }
+
+    /// Returns true until the applied membership shows that another voter has the state too.
+    pub(crate) fn votes_alone(&self) -> bool {
+        let applied = self.state.applied_position().last_membership;
+        applied.membership().get_joint_config().iter().any(|voters| voters.iter().eq([&self.id.0]))
     }
 
     /// Starts an election at once if this replica is the only voter.

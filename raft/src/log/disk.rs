@@ -5,10 +5,12 @@ use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use rustix::fs::FlockOperation;
+use skep_placement::ids::RaftId;
 
+use super::end_mark::{END_MARK_FILE, LogEnd, open_mark};
 use super::files::{LogFile, LogFiles};
 use super::limits;
 use super::set_aside::SpaceReserve;
@@ -25,6 +27,11 @@ pub struct DiskFiles {
     folder: File,
     sector_bytes: u32,
     set_aside: SpaceReserve,
+    end_mark: OnceLock<Option<File>>,
+    /// The folders on other disks that may hold end marks.
+    devices: Vec<PathBuf>,
+    /// The Raft id to assume while the log has no replica of the system group.
+    first_system: RaftId,
 }
 
 impl DiskFiles {
@@ -44,7 +51,22 @@ impl DiskFiles {
         let sector_bytes =
             physical_sector_bytes(&folder.metadata()?).unwrap_or(limits::SECTOR_BYTES_UNKNOWN);
         let set_aside = SpaceReserve::new(&path);
-        Ok(Self { path, folder, sector_bytes, set_aside })
+        Ok(Self {
+            path,
+            folder,
+            sector_bytes,
+            set_aside,
+            end_mark: OnceLock::new(),
+            devices: Vec::new(),
+            first_system: RaftId(0),
+        })
+    }
+
+    /// Also checks the log against the end marks in `devices`. `first_system` is the Raft id with
+    /// which a new log begins after a rejoin or a restore.
+    #[must_use]
+    pub fn with_device_marks(self, devices: Vec<PathBuf>, first_system: RaftId) -> Self {
+        Self { devices, first_system, ..self }
     }
 }
 
@@ -116,6 +138,24 @@ impl LogFiles for DiskFiles {
         Some(u64::from_le_bytes(*number)).filter(|number| check == (!number).to_le_bytes())
     }
 
+    fn mark_end(&self, end: LogEnd) {
+        if let Some(mark) = self.end_mark.get_or_init(|| open_mark(&self.path).ok()) {
+            let _a_mark_may_lag = end.write(mark);
+        }
+    }
+
+    fn marks_beyond(&self, mut end: LogEnd) -> Vec<String> {
+        if end.system == RaftId(0) {
+            end.system = self.first_system;
+        }
+        std::iter::once(&self.path)
+            .chain(&self.devices)
+            .map(|folder| folder.join(END_MARK_FILE))
+            .filter(|mark| LogEnd::read(mark) > Some(end))
+            .map(|mark| mark.display().to_string())
+            .collect()
+    }
+
     fn adjust_space(&self) -> io::Result<()> {
         self.set_aside.adjust()
     }
@@ -143,6 +183,10 @@ impl LogFile for DiskFile {
 
     fn length(&self) -> io::Result<u64> {
         Ok(self.0.metadata()?.len())
+    }
+
+    fn drop_cache(&self) {
+        let _only_advice = rustix::fs::fadvise(&self.0, 0, None, rustix::fs::Advice::DontNeed);
     }
 }
 

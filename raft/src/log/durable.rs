@@ -5,6 +5,9 @@
 
 use std::collections::BTreeMap;
 
+use skep_placement::ids::GroupId;
+
+use super::end_mark::LogEnd;
 use super::header::HardState;
 use super::record::{GroupKey, Record};
 
@@ -88,6 +91,12 @@ impl DurableState {
             }
             _ => Vec::new(),
         }
+    }
+
+    /// Returns the end of the log, given the number of its last batch.
+    pub(crate) fn end(&self, batch: u64) -> LogEnd {
+        let system = self.hard_state.keys().rfind(|key| key.group == GroupId::SYSTEM);
+        LogEnd { system: system.map(|key| key.raft).unwrap_or_default(), batch }
     }
 
     /// Returns the total size of all segments.

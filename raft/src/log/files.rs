@@ -9,6 +9,8 @@ use std::fmt;
 use std::io;
 use std::sync::Arc;
 
+use super::end_mark::LogEnd;
+
 /// One folder of files.
 pub trait LogFiles: fmt::Debug + Send + Sync {
     /// Returns the folder's name for use in messages.
@@ -73,6 +75,14 @@ pub trait LogFiles: fmt::Debug + Send + Sync {
         None
     }
 
+    /// Notes an end that is already durable. The note need not be durable, and may fail silently.
+    fn mark_end(&self, _end: LogEnd) {}
+
+    /// Returns the names of the marks which show that the log once went beyond `end`.
+    fn marks_beyond(&self, _end: LogEnd) -> Vec<String> {
+        Vec::new()
+    }
+
     /// Reserves space while there is plenty, for use when the disk is full.
     ///
     /// # Errors
@@ -135,4 +145,7 @@ pub trait LogFile: fmt::Debug + Send + Sync {
     /// # Errors
     /// Any I/O error.
     fn length(&self) -> io::Result<u64>;
+
+    /// Asks the system to serve the next reads from the disk.
+    fn drop_cache(&self) {}
 }

@@ -140,6 +140,11 @@ impl LogSegmentHeader {
     }
 }
 
+/// Returns the salt of a header that may be damaged. With a wrong salt, no batch is valid.
+pub(crate) fn unverified_salt(bytes: &[u8]) -> Option<u32> {
+    Fields::new(bytes.get(FIXED_BYTES..)?).u32().ok()
+}
+
 fn put_hard_state(bytes: &mut Vec<u8>, hard_state: &HardState) {
     let bit = |present: bool, bit: u8| if present { bit } else { 0 };
     let present = bit(hard_state.vote.is_some(), HAS_VOTE)

@@ -185,6 +185,13 @@ impl Recovery {
         }
     }
 
+    /// Returns the error for a problem at the end of the newest segment.
+    pub(crate) fn damaged_end(&self, problem: String) -> LogError {
+        let newest = self.next_segment - 1;
+        let length = self.durable.segments.get(&newest).map_or(0, |segment| segment.bytes);
+        LogError::damaged(segment::name(newest), length, problem)
+    }
+
     /// Initialises the state from the header of the oldest segment that is not superseded.
     fn begin(&mut self, header: &LogSegmentHeader) {
         self.begun = true;
@@ -387,6 +394,19 @@ pub(crate) fn check_present(
     } else {
         Ok(())
     }
+}
+
+/// Fails if an end mark shows that the log has lost batches. The recovery must be finished.
+pub(crate) fn check_end(files: &dyn LogFiles, recovery: &Recovery) -> Result<(), LogError> {
+    let marks = files.marks_beyond(recovery.durable.end(recovery.next_number - 1));
+    if marks.is_empty() {
+        return Ok(());
+    }
+    Err(recovery.damaged_end(format!(
+        "the log has lost acknowledged writes, because it was shortened or put back to an old copy \
+         (if this is the only node, deleting {} accepts that loss)",
+        marks.join(" and ")
+    )))
 }
 
 /// Checks that a log with `count` groups has room for another.

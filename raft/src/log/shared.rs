@@ -2,11 +2,13 @@
 //! that wakes the writer, and failure handling.
 
 use std::fmt;
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::sync::{Semaphore, watch};
 
+use super::end_mark::LogEnd;
 use super::error::LogError;
 use super::limits;
 use super::memory::{LogMemory, OnDurable};
@@ -36,6 +38,10 @@ pub(crate) struct LogShared {
     pub(crate) room: Arc<Semaphore>,
     pub(crate) idle_delay: Duration,
     pub(crate) kept_bytes_max: u64,
+    /// The last durable batch that held requests.
+    pub(crate) end: Mutex<LogEnd>,
+    /// The newest segment that must be replaced because the log is damaged, or 0.
+    pub(crate) retired_up_to: AtomicU64,
     pressure: watch::Sender<Pressure>,
     on_fatal: OnLogFailure,
 }
@@ -59,6 +65,8 @@ impl LogShared {
             room: Arc::new(Semaphore::new(limits::WAITING_BYTES_MAX)),
             idle_delay,
             kept_bytes_max,
+            end: Mutex::default(),
+            retired_up_to: AtomicU64::new(0),
             pressure: watch::Sender::new(Pressure::default()),
             on_fatal,
         }

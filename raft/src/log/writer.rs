@@ -8,6 +8,7 @@
 
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 use std::time::Instant;
 
@@ -110,7 +111,7 @@ impl LogWriter {
                 return WriterAction::Stop;
             }
             let left = self.shared.idle_delay.saturating_sub(quiet_since.elapsed());
-            if self.unproven && left.is_zero() {
+            if (self.unproven && left.is_zero()) || self.is_retired(self.segment.number) {
                 return WriterAction::Settle;
             }
             memory = if self.unproven {
@@ -151,7 +152,8 @@ impl LogWriter {
     /// Writes a batch that holds no requests, only the commit positions that are still unwritten.
     /// It does nothing unless one of two cases applies. First, no batch follows the last one yet:
     /// recovery could then mistake damage to that batch for a torn tail, and one more batch rules
-    /// that out. Second, the log is closing, so unwritten commit positions would be lost.
+    /// that out. Second, the log is closing, so unwritten commit positions would be lost. It also
+    /// leaves a retired segment.
     ///
     /// # Errors
     /// See [`Self::step`].
@@ -163,7 +165,20 @@ impl LogWriter {
             }
             memory.closing && memory.has_committed()
         };
-        if self.unproven || last_chance { self.write(Vec::new(), false) } else { Ok(()) }
+        let is_due = self.unproven || last_chance || self.is_retired(self.segment.number);
+        if is_due { self.write(Vec::new(), false) } else { Ok(()) }
+    }
+
+    fn is_retired(&self, segment: u64) -> bool {
+        segment <= self.shared.retired_up_to.load(Ordering::Relaxed)
+    }
+
+    /// Marks the last batch as durable. The mark only reaches the page cache, so no request waits
+    /// for a second sync, and it is still exact after a crash of the process.
+    fn mark_end(&self) {
+        let end = self.durable.end(self.next_number - 1);
+        self.files.mark_end(end);
+        *self.shared.end.lock().unwrap_or_else(PoisonError::into_inner) = end;
     }
 
     fn write(&mut self, taken: Vec<QueuedWrite>, unproven: bool) -> Result<(), LogError> {
@@ -173,6 +188,9 @@ impl LogWriter {
             Ok(offset) => {
                 self.unproven = unproven;
                 self.index_batch(batched, offset);
+                if unproven {
+                    self.mark_end();
+                }
                 self.shared.acknowledge(done);
                 self.remove_oldest().inspect_err(|error| self.shared.fail(error, Vec::new()))
             }
@@ -217,7 +235,7 @@ impl LogWriter {
     fn write_batch(&mut self, body: &BatchBody) -> Result<u64, LogError> {
         let full =
             self.segment.end + body.stored_bytes(self.segment.sector) > self.segment_bytes_max;
-        if full && self.segment.end > self.segment.start {
+        if (full && self.segment.end > self.segment.start) || self.is_retired(self.segment.number) {
             self.roll()?;
         }
         let segment = &self.segment;
@@ -314,7 +332,10 @@ impl LogWriter {
             assert!(!in_use, "cannot unlink segment {oldest}: it still has live entries");
             let name = segment::name(oldest);
             fail::fail_point!("log-before-unlink");
-            self.files.unlink(&name).map_err(|error| LogError::io("unlink", &name, error))?;
+            match self.files.unlink(&name) {
+                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+                unlinked => unlinked.map_err(|error| LogError::io("unlink", &name, error))?,
+            }
             self.files
                 .sync_folder()
                 .map_err(|error| LogError::io("sync the folder of", &name, error))?;
@@ -322,7 +343,8 @@ impl LogWriter {
             self.shared.memory().files.remove(&oldest);
         }
         let kept_bytes = self.durable.kept_bytes();
-        let pressed = kept_bytes > self.shared.kept_bytes_max / limits::PRESSURE_DIVISOR;
+        let pressed = kept_bytes > self.shared.kept_bytes_max / limits::PRESSURE_DIVISOR
+            || self.durable.segments.keys().next().is_some_and(|oldest| self.is_retired(*oldest));
         let pinning = if pressed { self.durable.pinning() } else { Vec::new() };
         self.shared.publish(Pressure {
             kept_bytes,

@@ -2,15 +2,14 @@
 //! folders, and runs the sweeps while the replica leads.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
-use openraft::async_runtime::watch::WatchReceiver;
 use skep_metadata::state::GroupKind;
 use skep_metadata::wire::meta::v1::{
     CloseSessions, ContentCommand, ExpireUploads, PruneMeta, command, content_command,
 };
 use tokio::time::Instant;
 
+use super::compaction::LogCompaction;
 use super::sweep_step::{propose, turns};
 use super::{collecting, due_rows, pruning};
 use crate::consensus::context::Context;
@@ -24,7 +23,7 @@ use crate::workers::{QueuePart, WorkerName};
 pub(crate) async fn run(context: Arc<Context>, replica: Arc<Replica>) {
     let mut pressure = context.log.pressure();
     let mut sweeps = Sweeps::new(&context);
-    let mut asked_at = None;
+    let mut compaction = LogCompaction::default();
     loop {
         let wake = Instant::now() + limits::UPKEEP_INTERVAL;
         tokio::select! {
@@ -36,8 +35,8 @@ pub(crate) async fn run(context: Arc<Context>, replica: Arc<Replica>) {
         if let Some(failure) = replica.state.store().background_failure() {
             let cause =
                 format!("the state of group {} failed in the background: {failure}", replica.group);
-            // A single node has no peer from which to rebuild the replica, so the failure is fatal.
-            if context.directory().nodes.len() == 1 {
+            // A single node can replace damaged files, but cannot go on with a disk that fails.
+            if context.directory().nodes.len() == 1 && !failure.contains("Corruption") {
                 return (context.options.on_fatal)(&cause);
             }
             return replica.alarm.raise(Severity::Halted, cause);
@@ -45,7 +44,7 @@ pub(crate) async fn run(context: Arc<Context>, replica: Arc<Replica>) {
         // Avoid compacting a damaged replica's log: it must keep the entries that follow the state
         // being fetched from a peer.
         if pinned || replica.alarm.damage().is_none() {
-            compact(&context, &replica, pinned, &mut asked_at).await;
+            compaction.step(&context, &replica, pinned).await;
         }
         let (state, latest) = (Arc::clone(&replica.state), Arc::clone(&replica.latest));
         let removed = tokio::task::spawn_blocking(move || {
@@ -60,33 +59,6 @@ pub(crate) async fn run(context: Arc<Context>, replica: Arc<Replica>) {
         } else {
             sweeps.queue.set(0);
         }
-    }
-}
-
-/// Triggers a snapshot when the log has grown, and purges the log up to it.
-async fn compact(context: &Context, replica: &Replica, pinned: bool, asked_at: &mut Option<u64>) {
-    let (applied, snapshot, purged) = {
-        let metrics = replica.raft.metrics();
-        let metrics = metrics.borrow_watched();
-        let index = |id: &Option<crate::types::LogId>| id.map_or(0, |id| id.index);
-        (index(&metrics.last_applied), index(&metrics.snapshot), index(&metrics.purged))
-    };
-    let grown = replica.state.bytes.load(Ordering::Relaxed) >= context.options.snapshot_log_bytes
-        || replica.state.commands.load(Ordering::Relaxed) >= context.options.snapshot_commands;
-    // Request only one snapshot per applied index, because a second one would be identical.
-    if (grown || (pinned && applied > snapshot)) && *asked_at != Some(applied) {
-        *asked_at = Some(applied);
-        if let Err(fatal) = replica.raft.trigger().snapshot().await {
-            tracing::debug!(group = %replica.group, %fatal, "cannot trigger a snapshot");
-        }
-    }
-    // openraft keeps a tail of the log after a snapshot. Purge that too if it pins the oldest
-    // segment.
-    if pinned
-        && snapshot > purged
-        && let Err(fatal) = replica.raft.trigger().purge_log(snapshot).await
-    {
-        tracing::debug!(group = %replica.group, %fatal, "the log cannot be purged");
     }
 }
 

@@ -5,20 +5,23 @@
 //!
 //! Invariant: a replica discards its state only if a majority of the voters agree on another hash.
 
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 
 use bytes::Bytes;
 use futures_util::future::join_all;
-use skep_placement::ids::NodeId;
+use skep_placement::ids::{GroupId, NodeId};
 use tokio::time::Instant;
 
 use super::damage::Severity;
-use super::{blocking, rows};
+use super::warnings::WarningTopic;
+use super::{blocking, diverged, rows};
 use crate::consensus::context::Context;
 use crate::consensus::limits;
 use crate::consensus::placement::reconciler::status_of;
 use crate::consensus::replica::Replica;
 use crate::consensus::replica::snapshot::BuiltSnapshot;
+use crate::log::LogError;
 use crate::metrics as names;
 use crate::wire::raft::v1::StateHash;
 use crate::workers::WorkerName;
@@ -43,6 +46,10 @@ pub(crate) async fn run(context: Arc<Context>, replica: Arc<Replica>) {
                 continue;
             }
         };
+        replica.spare.needs_check.store(true, Ordering::Release);
+        if replica.group == GroupId::SYSTEM {
+            scrub_log(&context).await;
+        }
         worker.done(1);
         drop((busy, queued));
         let own = StateHash { index: meta.last_log_id.map_or(0, |last| last.index), hash };
@@ -55,7 +62,9 @@ pub(crate) async fn run(context: Arc<Context>, replica: Arc<Replica>) {
             checkpoint = replica.state.unchecked.take() => next = Some(checkpoint),
             agreed = agreed_hash(&context, &replica, &voters, own.index) => {
                 if agreed.is_some_and(|agreed| agreed != own.hash) {
-                    return give_up(&replica, own.index).await;
+                    let index = own.index;
+                    let cause = format!("its rows differ from the majority's at entry {index}");
+                    return diverged::halt(&replica, 0, cause).await;
                 }
             }
         }
@@ -94,15 +103,18 @@ fn majority<T: PartialEq>(answers: &[T], voters: usize) -> Option<&T> {
     answers.iter().find(|one| answers.iter().filter(|other| other == one).count() * 2 > voters)
 }
 
-async fn give_up(replica: &Replica, index: u64) {
-    metrics::counter!(names::REPLICAS_DIVERGED_TOTAL, "group" => replica.label.to_string())
-        .increment(1);
-    let state = Arc::clone(&replica.state);
-    if let Err(error) = blocking(move || state.mark_diverged()).await {
-        tracing::warn!(group = %replica.group, %error, "cannot mark a state as diverged");
-    }
-    let cause = format!("its rows differ from those of the majority at entry {index}");
-    replica.alarm.raise(Severity::Diverged, cause);
+/// Reads the log, which all groups of the node share. A damaged log replaces its own files.
+async fn scrub_log(context: &Arc<Context>) {
+    let shared = Arc::clone(context);
+    let Ok(Err(error)) = blocking(move || Ok(shared.log.scrub())).await else { return };
+    let finding = match error {
+        LogError::Damaged { file, problem, .. } => format!("{file}: {problem}"),
+        LogError::Io { file, source, .. } => format!("{file}: {source}"),
+        other => other.to_string(),
+    };
+    metrics::counter!(names::LOGS_DAMAGED_TOTAL).increment(1);
+    let text = format!("the Raft log was damaged, and is written anew. Check the disk ({finding})");
+    context.warnings.raise(WarningTopic::Log, text, limits::WARNING_LIFETIME);
 }
 
 #[cfg(test)]

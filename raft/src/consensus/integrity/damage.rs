@@ -75,6 +75,11 @@ impl DamageAlarm {
         self.damage().is_some_and(|damage| damage.severity >= Severity::Halted)
     }
 
+    /// Returns true if the replica's rows are known to differ from its group's.
+    pub(crate) fn is_diverged(&self) -> bool {
+        self.damage().is_some_and(|damage| damage.severity == Severity::Diverged)
+    }
+
     /// Waits until [`Self::is_halted`].
     pub(crate) async fn halted(&self) {
         let mut all = self.all.subscribe();

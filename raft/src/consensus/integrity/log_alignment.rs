@@ -31,7 +31,9 @@ pub(crate) fn align(log: &GroupLog, applied: Option<LogPosition>) -> io::Result<
     // If the log has an entry at this index, it conflicts with the committed one. Neither it nor
     // any later entry can ever be committed, so remove them.
     log.submit_truncate(index, unawaited())?;
-    Ok(log.submit_purge(applied, unawaited())?)
+    log.submit_purge(applied, unawaited())?;
+    // After a contradiction, the stored commit position is one of the entries just removed.
+    Ok(log.note_committed(applied)?)
 }
 
 /// Aligns the log, and drops the entries that the state covers, in case one of them is damaged.

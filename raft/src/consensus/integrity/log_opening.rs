@@ -5,6 +5,7 @@ use std::sync::Arc;
 use skep_placement::ids::GroupId;
 
 use super::{rejoin, rollback};
+use crate::consensus::recovery::adoption;
 use crate::errors::StartError;
 use crate::log::{DiskFiles, Log, LogError, LogOptions};
 use crate::options::{MetadataOptions, Peers};
@@ -55,10 +56,10 @@ pub(crate) async fn open_log(options: &MetadataOptions) -> Result<Log, StartErro
     log.allow_empty = options.first_start;
     log.segment_bytes_max = options.log_segment_bytes;
     log.kept_bytes_max = options.log_kept_bytes;
-    let folder = options.data_dir.join("log");
-    let shown = folder.display().to_string();
+    let shown = options.data_dir.join("log").display().to_string();
+    let options = options.clone();
     let opening = tokio::task::spawn_blocking(move || {
-        let files = DiskFiles::open(folder).map_err(|error| error.to_string())?;
+        let files = log_files(&options).map_err(|error| error.to_string())?;
         Ok::<_, String>(Log::open(log, Arc::new(files)))
     });
     let failed = |problem: String| StartError::Replica {
@@ -68,4 +69,17 @@ pub(crate) async fn open_log(options: &MetadataOptions) -> Result<Log, StartErro
     };
     let opened = opening.await.map_err(|panicked| failed(panicked.to_string()))?.map_err(failed)?;
     Ok(opened?)
+}
+
+/// Returns true if the log of a stopped node passes the checks of a start. Blocks.
+pub(crate) fn is_intact(options: &MetadataOptions) -> bool {
+    !rollback::outdated_log_mark(options).exists()
+        && log_files(options)
+            .is_ok_and(|files| Log::verify(&files, options.cluster, options.node).is_ok())
+}
+
+fn log_files(options: &MetadataOptions) -> std::io::Result<DiskFiles> {
+    let adopted = adoption::read(&options.data_dir)?.unwrap_or_default();
+    let files = DiskFiles::open(options.data_dir.join("log"))?;
+    Ok(files.with_device_marks(options.list_device_folders(), adopted.raft))
 }

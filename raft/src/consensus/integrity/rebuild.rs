@@ -5,16 +5,16 @@
 //! Without such a copy, the replica keeps its state and serves whatever is still readable.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
-use std::{fs, io};
 
 use skep_metadata::system_view::SystemView;
 use skep_placement::ids::{GroupId, NodeId, RaftId};
 use tokio::time::Instant;
 
 use super::damage::{DamageAlarm, Severity};
-use super::{blocking, log_alignment, remove_folder, rows, state_copy};
+use super::{blocking, diverged, log_alignment, rows, state_copy};
 use crate::consensus::context::Context;
 use crate::consensus::leadership::hand_over::hand_over;
 use crate::consensus::limits;
@@ -154,13 +154,22 @@ async fn find_copy(context: &Context, log: &GroupLog) -> io::Result<BuiltSnapsho
         return Err(io::Error::other("the data folder has no room for a copy"));
     }
     let (key, reader) = (log.key(), log.clone());
-    let readable_from = blocking(move || log_alignment::readable_from(&reader)).await?;
+    let folder = context.replica_folder(key.group, key.raft);
+    // A log that a leader has contradicted is as useless as an unreadable one.
+    let readable_from = blocking(move || {
+        Ok(log_alignment::readable_from(&reader)?.max(replica_state::contradicted_before(&folder)))
+    })
+    .await?;
     let mut reasons = vec!["no other node has a usable copy".to_owned()];
     for node in sources(context, key.group) {
         match state_copy::fetch(context, key, node, readable_from).await {
             Ok(copy) => return Ok(copy),
             Err(status) => reasons.push(format!("node {node}: {}", status.message())),
         }
+    }
+    match state_copy::from_spare(context, log.clone(), readable_from).await {
+        Ok(copy) => return Ok(copy),
+        Err(error) => reasons.push(format!("spare copy: {error}")),
     }
     if readable_from == 0 && log.position(0)?.is_some() {
         return state_copy::empty(context).await;
@@ -214,16 +223,15 @@ async fn keep_system_view(context: &Context, copy: Option<&BuiltSnapshot>) {
 async fn replace_state(context: &Context, log: GroupLog, copy: BuiltSnapshot) -> io::Result<()> {
     let GroupKey { group, raft } = log.key();
     let folder = context.replica_folder(group, raft);
-    let evidence = context.options.data_dir.join(format!("diverged-{group}"));
+    let is_diverged = context.alarm(group, raft).is_diverged();
     // Readers may still have the old store open, so the new one must not get its path.
     let number = context.options.clock.now_micros();
     blocking(move || {
         if log.bounds()?.0.is_some_and(|at| at.index >= state_copy::next_index(&copy.meta)) {
             return Err(io::Error::other("the log was purged while the state was copied"));
         }
-        if replica_state::is_diverged(&folder)? {
-            remove_folder(&evidence)?;
-            fs::rename(&folder, evidence)?;
+        if (is_diverged && folder.exists()) || replica_state::is_diverged(&folder)? {
+            diverged::set_aside(&folder)?;
         }
         fail::fail_point!("rebuild-copied");
         replica_state::replace(&folder, number, &copy.folder)?;

@@ -5,7 +5,7 @@
 //!    vote, and only then grants the placement. Until then the node changes nothing on its disk.
 //! 2. The node records the new id as its *floor*, moves its log and states aside, and starts empty.
 //! 3. It gives up each of its other placements, and the reconciler assigns new ones.
-//! 4. When all groups have dropped the old members, it deletes what it has moved aside.
+//! 4. When all groups have replaced the old members, it is ready, and deletes what it moved aside.
 //!
 //! Invariant: **no replica is created with a Raft id below the floor.** All groups draw their ids
 //! from one counter, so this covers every id that can have voted in the damaged log.
@@ -13,22 +13,25 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::{fs, io};
 
 use bytes::Bytes;
 use skep_metadata::wire::meta::v1::{
-    ClusterCommand, Command, MemberRole, PlaceMember, SetMemberRole, cluster_command, command,
+    ClusterCommand, Command, MemberRole, NodeState, PlaceMember, SetMemberRole, cluster_command,
+    command,
 };
 use skep_placement::ids::{Generation, GroupId, NodeId, RaftId};
 use tokio::time::{Instant, timeout};
 use tonic::Status;
 
-use super::{blocking, remove_folder};
+use super::{blocking, diverged, remove_folder, state_files};
 use crate::consensus::context::Context;
-use crate::consensus::limits;
 use crate::consensus::placement::directory::{Directory, MemberEntry};
 use crate::consensus::recovery::adoption::{self, AdoptedPlacement};
+use crate::consensus::replica::replica_state;
 use crate::consensus::replica::snapshot::sync_parent;
+use crate::consensus::{limits, voters_wanted};
 use crate::metrics as names;
 use crate::options::{MetadataOptions, Peers};
 use crate::wire::raft::v1::metadata_client::MetadataClient;
@@ -92,6 +95,11 @@ fn move_aside(folder: &Path, placement: AdoptedPlacement) -> io::Result<()> {
     adoption::write_file(&folder.join(FLOOR_FILE), placement)?;
     adoption::write(folder, placement)?;
     fail::fail_point!("rejoin-recorded");
+    for replica in state_files::children(&folder.join("groups")) {
+        if replica_state::is_diverged(&replica).unwrap_or(false) {
+            diverged::set_aside(&replica)?;
+        }
+    }
     let aside = folder.join(ABANDONED_FOLDER).join(placement.raft.to_string());
     fs::create_dir_all(&aside)?;
     sync_parent(&aside)?;
@@ -139,7 +147,9 @@ pub(crate) async fn serve(
 /// recovery of the system group can bring old placements back.
 pub(crate) async fn run(context: Arc<Context>) {
     let Some(floor) = context.raft_id_floor else { return };
-    let mut abandoned = Some(context.options.data_dir.join(ABANDONED_FOLDER));
+    let mut abandoned =
+        Some(context.options.data_dir.join(ABANDONED_FOLDER)).filter(|it| it.exists());
+    context.is_rejoining.store(abandoned.is_some(), Ordering::Release);
     while context.sleep_until(Instant::now() + context.options.reconcile_interval).await {
         let directory = context.directory();
         let own = directory.groups.iter();
@@ -153,7 +163,9 @@ pub(crate) async fn run(context: Arc<Context>) {
         lost.retain(|group, member| {
             member.raft < floor && context.log.existing(*group, member.raft).is_none()
         });
-        if lost.is_empty()
+        let is_done = abandoned.is_some() && lost.is_empty() && votes_again(&context, &directory);
+        context.is_rejoining.fetch_and(!is_done, Ordering::AcqRel);
+        if is_done
             && directory.groups.values().all(|entry| entry.recovery.is_none())
             && let Some(folder) = abandoned.take()
             && let Err(error) = blocking(move || remove_folder(&folder)).await
@@ -164,6 +176,23 @@ pub(crate) async fn run(context: Arc<Context>) {
             give_up(&context, group, member).await;
         }
     }
+}
+
+/// Returns true if, in every group, this node votes or the group has enough voters without it.
+fn votes_again(context: &Context, directory: &Directory) -> bool {
+    let active = directory.nodes.values().filter(|node| node.state == NodeState::Active).count();
+    directory.groups.iter().all(|(group, entry)| {
+        let is_voter = |member: &MemberEntry| member.role == MemberRole::Voter;
+        let Some(own) = entry.on(context.options.node).filter(is_voter) else {
+            let voters = entry.members.iter().copied().filter(is_voter).count();
+            // A group keeps an even number of voters only if no node is left to add.
+            return voters >= voters_wanted(*group, active) && (voters % 2 == 1 || voters >= active);
+        };
+        context.replica(*group).is_some_and(|replica| {
+            let applied = replica.state.applied_position().last_membership;
+            matches!(&applied.membership().get_joint_config()[..], [all] if all.contains(&own.raft.0))
+        })
+    })
 }
 
 async fn give_up(context: &Arc<Context>, group: GroupId, member: MemberEntry) {

@@ -12,14 +12,16 @@ use tokio::time::timeout;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 
-use super::{blocking, remove_folder, rows};
+use super::rows::RowReader;
+use super::spare::Spare;
+use super::{blocking, remove_folder, rows, state_files};
 use crate::consensus::context::Context;
 use crate::consensus::limits;
 use crate::consensus::replica::snapshot::{BuiltSnapshot, SnapshotFolder};
 use crate::consensus::replica::{snapshot_receiver, snapshot_sender};
 use crate::consensus::transport::admission::AdmittedPeer;
 use crate::format::raft_types::{decode_snapshot_meta, encode_snapshot_meta};
-use crate::log::GroupKey;
+use crate::log::{GroupKey, GroupLog};
 use crate::types::SnapshotMeta;
 use crate::wire::raft::v1::metadata_client::MetadataClient;
 use crate::wire::raft::v1::{CopyStateRequest, SnapshotPart};
@@ -87,6 +89,33 @@ pub(super) async fn fetch(
         snapshot_receiver::receive(folder, stores, first.files, meta.clone(), parts).await?;
     rows::hash(context, Arc::clone(&folder)).await?;
     Ok(BuiltSnapshot { meta, folder })
+}
+
+/// Copies the newest spare that covers all entries before `next_index_min`. The result is durable,
+/// and every row of it has been read.
+pub(super) async fn from_spare(
+    context: &Context,
+    log: GroupLog,
+    next_index_min: u64,
+) -> io::Result<BuiltSnapshot> {
+    let folder = Arc::new(incoming(context).await?);
+    let (options, reader) = (context.options.clone(), RowReader::of(context));
+    blocking(move || {
+        let mut spares = Spare::list(&options.list_device_folders());
+        spares
+            .retain(|spare| spare.is_continued_by(&log) && spare.last.index + 1 >= next_index_min);
+        let mut failure = io::Error::other("no device has one from which the log continues");
+        for spare in spares {
+            let copied = state_files::copy(&spare.folder, folder.path(), None);
+            match copied.and_then(|()| spare.verify(folder.path(), &reader)) {
+                Ok(meta) => return Ok(BuiltSnapshot { meta, folder }),
+                Err(error) => failure = error,
+            }
+            remove_folder(folder.path())?;
+        }
+        Err(failure)
+    })
+    .await
 }
 
 /// Returns an empty state. A replica that still has its whole log can rebuild its state from that

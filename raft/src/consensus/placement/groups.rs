@@ -26,6 +26,7 @@ use super::directory::{Directory, GroupEntry};
 use super::system_placement;
 use crate::consensus::context::{Context, Leadership};
 use crate::consensus::integrity::damage::Severity;
+use crate::consensus::integrity::diverged;
 use crate::consensus::limits;
 use crate::consensus::recovery::seed::{self, RecoverySeed};
 use crate::consensus::replica::Replica;
@@ -46,7 +47,7 @@ fn remove_orphaned_folders(groups: &Path, existing: &BTreeSet<PathBuf>) -> io::R
         let path = found?.path();
         if !existing.contains(&path) {
             tracing::info!(folder = %path.display(), "removing an orphaned replica folder");
-            fs::remove_dir_all(path)?;
+            diverged::remove_or_set_aside(&path)?;
         }
     }
     Ok(())
@@ -305,7 +306,7 @@ async fn remove(context: &Arc<Context>, group: GroupId, id: RaftId) -> io::Resul
     }
     let folder = context.replica_folder(group, id);
     tracing::info!(%group, %id, "removing a replica");
-    let removed = tokio::task::spawn_blocking(move || fs::remove_dir_all(folder))
+    let removed = tokio::task::spawn_blocking(move || diverged::remove_or_set_aside(&folder))
         .await
         .map_err(io::Error::other)?;
     match removed {

@@ -24,13 +24,14 @@ pub(crate) fn config(
         election_timeout_min,
         election_timeout_max,
         enable_pre_vote: Some(true),
-        // A disk that has lost the end of its log looks like a torn write, so its replica keeps its
-        // id. Refusing to send the entries again would protect nothing: any later leader does so.
+        // A follower whose disks were all put back gets its entries again, and `reversion.rs`
+        // reports it. Refusing to send them would protect nothing: any later leader does so.
         allow_log_reversion: Some(true),
         // A restarted leader must win a new election: its followers may have moved on without it.
         enable_leader_restore: Some(false),
         snapshot_policy: SnapshotPolicy::Never,
-        max_in_snapshot_log_to_keep: options.kept_entries,
+        // Only `housekeeping/compaction.rs` purges, because it knows what a spare covers.
+        max_in_snapshot_log_to_keep: u64::MAX,
         max_payload_entries: limits::APPEND_ENTRIES_MAX,
         install_snapshot_timeout: milliseconds(limits::SNAPSHOT_DEADLINE),
         removed_leader_step_down: StepDownPolicy::After(milliseconds(options.heartbeat)),

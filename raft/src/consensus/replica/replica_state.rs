@@ -24,7 +24,7 @@ use super::snapshot::{BuiltSnapshot, SnapshotFolder, build, read_applied, sync_p
 use super::state_checksum::StateChecksum;
 use crate::format::raft_types::encode_snapshot_meta;
 use crate::store::{ReplicaStore, StoreFactory};
-use crate::types::SnapshotMeta;
+use crate::types::{LogId, SnapshotMeta};
 use crate::wire::raft::v1::StateMark;
 
 const POINTER: &str = "CURRENT";
@@ -154,6 +154,11 @@ impl ReplicaState {
         self.position.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
+    /// Returns the last applied log id.
+    pub(crate) fn last_applied(&self) -> Option<LogId> {
+        self.position.lock().unwrap_or_else(PoisonError::into_inner).last_log_id
+    }
+
     /// Returns the log index of the last applied membership.
     pub(crate) fn membership_index(&self) -> u64 {
         let position = self.position.lock().unwrap_or_else(PoisonError::into_inner);
@@ -218,9 +223,12 @@ impl ReplicaState {
         self.build_snapshot().map(|checkpoint| self.unchecked.put(checkpoint))
     }
 
-    /// Durably marks this state as wrong. Blocks.
-    pub(crate) fn mark_diverged(&self) -> io::Result<()> {
-        File::create(self.folder.join(DIVERGED))?;
+    /// Durably marks this state as wrong, and the log before an index too. Blocks.
+    pub(crate) fn mark_diverged(&self, contradicted_before: u64) -> io::Result<()> {
+        let mut mark =
+            File::options().create(true).append(true).open(self.folder.join(DIVERGED))?;
+        mark.write_all(format!("{contradicted_before}\n").as_bytes())?;
+        mark.sync_all()?;
         File::open(&self.folder)?.sync_all()
     }
 
@@ -336,6 +344,18 @@ pub(crate) fn is_diverged(folder: &Path) -> io::Result<bool> {
     fs::exists(folder.join(DIVERGED))
 }
 
+/// Returns the index before which the log of a diverged replica must not be replayed. Blocks.
+pub(crate) fn contradicted_before(folder: &Path) -> u64 {
+    let mark = fs::read_to_string(folder.join(DIVERGED)).unwrap_or_default();
+    mark.lines().find_map(|line| line.parse().ok()).unwrap_or(0)
+}
+
+/// Returns the subfolder with a replica's current store. Blocks.
+pub(crate) fn current_folder(folder: &Path) -> io::Result<PathBuf> {
+    let number = read_pointer(folder)?.ok_or_else(|| io::Error::other("it holds no state"))?;
+    Ok(folder.join(state_name(number)))
+}
+
 /// Atomically replaces a stopped replica's state with a durable copy. `number` must be an unused
 /// state number. Blocks.
 pub(crate) fn replace(folder: &Path, number: u64, copy: &SnapshotFolder) -> io::Result<()> {
@@ -405,75 +425,4 @@ fn remove_leftovers(folder: &Path, number: u64) -> io::Result<()> {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::consensus::replica::memory::MemoryStores;
-    use crate::types::{LeaderId, LogId};
-
-    fn open(folder: &Path) -> ReplicaState {
-        ReplicaState::open(folder.join("replica"), Arc::new(MemoryStores)).expect("an empty state")
-    }
-
-    /// Applies an entry that writes its index under one key.
-    fn apply(state: &ReplicaState, index: u64) {
-        let mut changes = Changes::new();
-        changes.put(
-            Family::Tree,
-            Bytes::from_static(b"key"),
-            Bytes::copy_from_slice(&index.to_be_bytes()),
-        );
-        let leader_id = LeaderId { term: 1, node_id: 1 };
-        let position = SnapshotMeta {
-            last_log_id: Some(LogId { leader_id, index }),
-            ..SnapshotMeta::default()
-        };
-        state.commit(changes, position).expect("memory does not fail");
-    }
-
-    fn found(state: &CachedState) -> u64 {
-        let value = state.get(Family::Tree, b"key").expect("memory does not fail");
-        value.map_or(0, |value| u64::from_be_bytes(value.as_ref().try_into().expect("eight bytes")))
-    }
-
-    #[test]
-    fn readers_share_a_snapshot_until_the_next_change() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let state = open(folder.path());
-        apply(&state, 1);
-        let (one, other) = (state.shared(), state.shared());
-        assert!(Arc::ptr_eq(&one, &other));
-        let held = Arc::downgrade(&other);
-        drop(other);
-        apply(&state, 2);
-        assert_eq!((found(&one), found(&state.shared())), (1, 2), "each state stays as it was");
-        drop(one);
-        assert_eq!(held.strong_count(), 0, "an old snapshot is released");
-        let last = Arc::downgrade(&state.shared());
-        apply(&state, 3);
-        assert_eq!(last.strong_count(), 0, "it is released even without a new reader");
-    }
-
-    #[test]
-    fn a_shared_snapshot_includes_every_applied_entry() {
-        const ENTRIES: u64 = 20_000;
-        let folder = tempfile::tempdir().expect("a folder");
-        let state = open(folder.path());
-        std::thread::scope(|scope| {
-            for _reader in 0..3 {
-                scope.spawn(|| {
-                    let mut last = 0;
-                    while last < ENTRIES {
-                        let applied = *state.applied().borrow();
-                        let read = found(&state.shared());
-                        assert!(
-                            read >= applied && read >= last,
-                            "{read} was read after {last}, when {applied} was applied"
-                        );
-                        last = read;
-                    }
-                });
-            }
-            (1..=ENTRIES).for_each(|index| apply(&state, index));
-        });
-    }
-}
+mod tests;

@@ -15,6 +15,7 @@ use super::Replica;
 use super::batcher::{Stamps, batcher};
 use super::config::config;
 use super::replica_state::ReplicaState;
+use super::spare_progress::SpareProgress;
 use super::state_machine::{LatestSnapshot, StateMachine};
 use super::timeline::ReplicaTimeline;
 use crate::consensus::context::{Context, Leadership};
@@ -80,6 +81,7 @@ pub(crate) async fn start_replica(
         read_ids,
         alarm: context.alarm(group, id),
         timeline: ReplicaTimeline::default(),
+        spare: SpareProgress::default(),
         hash: Mutex::new(None),
         quorum_room_bytes: u64::MAX.into(),
         receiving: AtomicBool::new(false),

@@ -27,6 +27,9 @@ pub(crate) fn of_all(context: &Context) -> Vec<ReplicaStatus> {
         damage: damage.cause,
         ..ReplicaStatus::default()
     }));
+    if let Some(first) = all.first_mut() {
+        first.warnings = context.warnings.texts();
+    }
     all
 }
 
@@ -92,6 +95,7 @@ pub(crate) fn of(context: &Context, replica: &Replica) -> ReplicaStatus {
         state_hash: replica.hash.lock().unwrap_or_else(PoisonError::into_inner).clone(),
         damage: replica.alarm.damage().map(|damage| damage.cause).unwrap_or_default(),
         scrub: None,
+        warnings: Vec::new(),
         unsettled: metrics.membership_config != metrics.committed_membership_config,
         commit_index: index(metrics.cluster_committed),
         log_bytes: context.log.stored_bytes(replica.alarm.key),

@@ -22,6 +22,7 @@ use tonic::{Code, Response, Status};
 
 use super::codec;
 use crate::consensus::context::Context;
+use crate::consensus::integrity::reversion::{self, AcknowledgedIndex};
 use crate::consensus::limits;
 use crate::consensus::replica::snapshot::SnapshotFolder;
 use crate::consensus::replica::snapshot_sender;
@@ -50,6 +51,7 @@ impl RaftNetworkFactory<TypeConfig> for Network {
             from: self.raft,
             to: RaftId(target),
             node: node.node(),
+            acknowledged: AcknowledgedIndex::default(),
         }
     }
 }
@@ -61,6 +63,7 @@ pub(crate) struct MemberClient {
     pub(super) from: RaftId,
     pub(super) to: RaftId,
     pub(super) node: NodeId,
+    acknowledged: AcknowledgedIndex,
 }
 
 impl MemberClient {
@@ -144,7 +147,11 @@ impl RaftNetworkV2<TypeConfig> for MemberClient {
                 .await
         };
         let reply = self.call(RPCTypes::AppendEntries, timeout, sent).await?;
-        codec::read_append_reply(&reply).map_err(malformed)
+        let response = codec::read_append_reply(&reply).map_err(malformed)?;
+        if self.acknowledged.is_reverted_by(&rpc, &response) {
+            reversion::report(&self.context.warnings, self.node);
+        }
+        Ok(response)
     }
 
     async fn vote(

@@ -15,7 +15,7 @@ use tonic::{Request, Response, Status, Streaming};
 use super::admission::{admit, identity_of, refused};
 use super::codec;
 use crate::consensus::context::Context;
-use crate::consensus::integrity::rollback;
+use crate::consensus::integrity::{contradiction, rollback};
 use crate::consensus::limits;
 use crate::consensus::replica::state_machine::Snapshot;
 use crate::consensus::replica::{FlagGuard, Replica, snapshot_receiver};
@@ -93,6 +93,7 @@ async fn append(
 ) -> Result<AppendReply, Status> {
     let replica = member_call(context, identity, request.envelope.as_ref()).await?;
     let rpc = codec::read_append_request(request).map_err(malformed)?;
+    contradiction::check_append(&replica, &rpc).await?;
     let response = replica.raft.append_entries(rpc).await.map_err(stopped)?;
     Ok(codec::append_reply(&response))
 }
@@ -171,6 +172,7 @@ impl RaftCalls for RaftService {
         let replica = member_call(&self.context, identity, first.envelope.as_ref()).await?;
         let vote = decode_vote(&first.vote).map_err(malformed)?;
         let meta = decode_snapshot_meta(&first.meta).map_err(malformed)?;
+        contradiction::check_committed(&replica, meta.last_log_id).await?;
         let Some(_claim) = FlagGuard::take(&replica.receiving) else {
             return Err(Status::resource_exhausted("a snapshot is being received already"));
         };
