@@ -25,6 +25,8 @@ use crate::tls::verify::Expected;
 use crate::tls::{Alpn, NodeTls, TlsError};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// The time for all attempts to connect to a fixed address.
+const FIXED_ADDRESS_TIMEOUT: Duration = Duration::from_secs(7);
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(2);
 const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(3);
 const STREAM_WINDOW_BYTES: u32 = 2 << 20;
@@ -226,9 +228,17 @@ pub async fn dial_address(
 pub fn channel_to(tls: Arc<NodeTls>, address: String, expected: Expected) -> Channel {
     let connector = tower::service_fn(move |_uri: http::Uri| {
         let (tls, address) = (tls.clone(), address.clone());
-        async move { dial_address(&tls, &address, expected, Alpn::Control).await.map(TokioIo::new) }
+        async move {
+            // There is no other node to turn to, so a busy one gets further chances.
+            loop {
+                match dial_address(&tls, &address, expected, Alpn::Control).await {
+                    Err(DialError::TimedOut { .. }) => {}
+                    dialled => break dialled.map(TokioIo::new),
+                }
+            }
+        }
     });
-    endpoint().connect_with_connector_lazy(connector)
+    endpoint().connect_timeout(FIXED_ADDRESS_TIMEOUT).connect_with_connector_lazy(connector)
 }
 
 /// Opens a TLS connection. `target` describes the peer in error messages.

@@ -37,6 +37,7 @@ pub(super) struct BackgroundWork {
     pub(super) workers: Vec<WorkerStatus>,
     pub(super) answered_by: u64,
     progress: Option<ProgressStatus>,
+    repair_queue: u64,
     unreadable_chunks: u64,
     full_redundancy: bool,
     settled: bool,
@@ -80,6 +81,11 @@ pub(super) async fn follow(admin: &Admin) -> Result<(), CliError> {
     let result = loop {
         let work = match BackgroundWork::fetch(admin).await {
             Ok(work) if work.settled => break Ok(work.summary()),
+            Ok(work) if (1..=work.unreadable_chunks).contains(&work.repair_queue) => {
+                break Err(CliError::failed(
+                    "only chunks that cannot be repaired are left; `skep unreadable` lists their files",
+                ));
+            }
             Ok(work) => work,
             // If this node itself was being removed, the cluster refuses its certificate once the
             // removal is complete. This command authenticates with that certificate, so it cannot

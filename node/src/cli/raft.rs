@@ -30,7 +30,7 @@ enum RaftCommand {
     SetLeader {
         #[command(flatten)]
         target: TargetNode,
-        /// Name of a datasource, or `system`.
+        /// Name of a datasource, or `system`. A datasource of that name is `datasource:system`.
         group: String,
         /// Id or name of the node; without it, the cluster chooses.
         node: Option<String>,
@@ -39,7 +39,7 @@ enum RaftCommand {
     ReplaceVoter {
         #[command(flatten)]
         target: TargetNode,
-        /// Name of a datasource, or `system`.
+        /// Name of a datasource, or `system`. A datasource of that name is `datasource:system`.
         group: String,
         /// Id or name of the node that should stop voting.
         node: String,

@@ -51,7 +51,8 @@ impl ActionRequest<'_> {
     }
 
     fn group_named(&self, name: &str) -> Result<meta::GroupRecord, Failure> {
-        let id = if name == "system" { GroupId::SYSTEM.0 } else { self.datasource(name)?.id };
+        let datasource = name.strip_prefix("datasource:").unwrap_or(name);
+        let id = if name == "system" { GroupId::SYSTEM.0 } else { self.datasource(datasource)?.id };
         self.view.group(GroupId(id))?.ok_or_else(|| Failure::not_found(name))
     }
 }

@@ -175,6 +175,8 @@ async fn a_file_beyond_repair_is_named_and_does_not_block_the_removal_of_a_dead_
     wait_for_status(&cluster, 0, "the count", |status| status["unreadable_chunks"] == 1).await;
     let listed = run(&cluster, &["unreadable"]).await;
     assert!(listed.contains("pydiods1 \"/common-files/0\", current version 1"), "{listed}");
+    let waited = cluster.skep(0, &["progress"]).into_stdout().unwrap_err();
+    assert!(waited.contains("cannot be repaired"), "{waited}");
     cluster.kill(2);
     assert!(run(&cluster, &["node", "remove", "n3", "--yes"]).await.contains("declared lost"));
 }
