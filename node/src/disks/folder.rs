@@ -6,6 +6,8 @@ use std::path::{Component, Path, PathBuf};
 
 use indicatif::HumanBytes;
 
+use rustix::fs::{AtFlags, CWD, StatxFlags, statx};
+
 use crate::device_folders::{DeviceFolder, DeviceFoldersError};
 use crate::device_store::{DeviceIdentity, OpenError, identity_of, is_vacant};
 use crate::durable_file::FileError;
@@ -23,7 +25,8 @@ pub(crate) enum FolderRefusal {
     Overlaps { folder: PathBuf, taken: PathBuf },
     #[error(
         "the folder {} holds {found} or a copy of it, and a disk cannot serve twice; choose \
-         another folder, or run `skep device adopt` if this copy is to replace the original",
+         another folder. A copy that replaces its original needs that original's path and `skep \
+         device adopt`. A disk that a restore left out needs a new restore, or must be emptied",
         .folder.display()
     )]
     Copied { folder: PathBuf, found: DeviceIdentity },
@@ -115,7 +118,11 @@ pub(super) fn check_mounted(entry: &DeviceFolder) -> Result<(), FolderRefusal> {
 /// Returns the top folder of the file system that holds a folder, or would hold it.
 pub(super) fn mount_point(folder: &Path) -> Option<PathBuf> {
     let real = folder.ancestors().find_map(|path| path.canonicalize().ok())?;
-    let number = |path: &Path| path.metadata().ok().map(|metadata| metadata.dev());
+    // A bind mount has the device number of its source, but a mount id of its own.
+    let number = |path: &Path| {
+        let mount = statx(CWD, path, AtFlags::empty(), StatxFlags::MNT_ID).ok();
+        Some((path.metadata().ok()?.dev(), mount.map(|found| found.stx_mnt_id)))
+    };
     let own = number(&real)?;
     real.ancestors().take_while(|path| number(path) == Some(own)).last().map(Path::to_owned)
 }
