@@ -6,7 +6,7 @@ use skep_metadata::state::rights::{self, bits};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     DeleteWorkspace, HeldRoot, Permission, PutWorkspace, RootOf, WorkspaceCommand, WorkspaceRecord,
-    WorkspaceScope, command, workspace_command,
+    WorkspaceRoot, WorkspaceScope, command, workspace_command,
 };
 use skep_placement::ids::{DatasourceId, GroupId, RecordId};
 
@@ -183,27 +183,37 @@ impl Service {
         let first = RootFolder { datasource: request.datasource, folder: request.folder };
         let folders: Vec<RootFolder> = std::iter::once(first).chain(request.more_roots).collect();
         let mut roots = self.create_roots(&proof, view, &of, &folders, context).await?;
-        if !request.may_overlap {
-            self.check_moved_roots(view, &of, &roots, context).await?;
+        let marked = roots.clone();
+        let created = async {
+            if !request.may_overlap {
+                self.check_moved_roots(view, &of, &roots, context).await?;
+            }
+            for root in &mut roots {
+                root.folder_per_user = request.folder_per_user;
+            }
+            let bare = WorkspaceRecord {
+                id: id_bytes(id.0),
+                label: request.slug.clone(),
+                slug: request.slug,
+                scope: WorkspaceScope::Admin.into(),
+                roots: named_uniquely(roots),
+                ..WorkspaceRecord::default()
+            };
+            let put = PutWorkspace {
+                workspace: Some(request.set.of(bare)?),
+                changed_at_was: 0,
+                may_overlap: request.may_overlap,
+            };
+            self.propose_workspace(&proof, workspace_command::What::PutWorkspace(put), context)
+                .await
         }
-        for root in &mut roots {
-            root.folder_per_user = request.folder_per_user;
+        .await;
+        // After any other failure, the workspace may still come into being.
+        let refusals = [ErrorCode::AlreadyExists, ErrorCode::BadRequest, ErrorCode::TooLarge];
+        if created.as_ref().is_err_and(|failure| refusals.contains(&failure.code)) {
+            self.release_roots(id, marked, context).await;
         }
-        let bare = WorkspaceRecord {
-            id: id_bytes(id.0),
-            label: request.slug.clone(),
-            slug: request.slug,
-            scope: WorkspaceScope::Admin.into(),
-            roots: named_uniquely(roots),
-            ..WorkspaceRecord::default()
-        };
-        let put = PutWorkspace {
-            workspace: Some(request.set.of(bare)?),
-            changed_at_was: 0,
-            may_overlap: request.may_overlap,
-        };
-        self.propose_workspace(&proof, workspace_command::What::PutWorkspace(put), context).await?;
-        Ok(id)
+        created.map(|()| id)
     }
 
     /// Updates a workspace without overwriting concurrent updates. New quotas apply from the next
@@ -251,7 +261,18 @@ impl Service {
         let delete = DeleteWorkspace { workspace: id_bytes(workspace.0) };
         self.propose_workspace(&proof, workspace_command::What::DeleteWorkspace(delete), context)
             .await?;
-        for root in record.into_iter().flat_map(|record| record.roots) {
+        self.release_roots(workspace, record.unwrap_or_default().roots, context).await;
+        Ok(())
+    }
+
+    /// Lets the roots of a workspace that does not exist be deleted again.
+    async fn release_roots(
+        &self,
+        workspace: RecordId,
+        roots: Vec<WorkspaceRoot>,
+        context: &RequestContext,
+    ) {
+        for root in roots {
             let held = HeldRoot { entry: root.entry, workspace: id_bytes(workspace.0) };
             self.release_root(
                 DatasourceId(root.datasource).into(),
@@ -261,7 +282,6 @@ impl Service {
             )
             .await;
         }
-        Ok(())
     }
 
     async fn propose_workspace(

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use skep_metadata::state::limits::USERS_NAMED_MAX;
-use skep_metadata::state::people::{RoleHolder, group_of};
+use skep_metadata::state::people::{RoleHolder, group_of, is_internal};
 use skep_metadata::state::resource_policy::{ObjectAction, Visibility, namespace_denies};
 use skep_metadata::state::rights::gate::Rules;
 use skep_metadata::wire::meta::v1::identity_command::What;
@@ -108,6 +108,7 @@ pub(crate) async fn change_members(caller: &Caller, sent: &TeamChange) -> Result
         let team = record(viewer, sent.team)?;
         if !is_leaving(viewer, sent)? {
             require(viewer.is_admin() || edits_team(viewer, &team), "the members")?;
+            require(sent.add.is_empty() || is_internal(&viewer.user), "the members")?;
             check_not_in_policy(viewer, sent.team)?;
         }
         let find = |name: &String| viewer.user_named(name).map(|user| user.id);

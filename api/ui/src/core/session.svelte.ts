@@ -45,6 +45,9 @@ class Session {
       const origin = this.cannotRenew ? currentNode() : location.origin;
       const response = await send(origin);
       if (!response.ok) throw await ApiError.of(response);
+      // The Back button may bring this page back as it was left.
+      document.body.style.display = 'none';
+      addEventListener('pageshow', () => location.reload());
       location.assign(`${origin}/login`);
     });
 }
