@@ -29,11 +29,12 @@ const WAIT_LIMIT: Duration = Duration::from_secs(120);
 /// # Errors
 /// Fails if no fault is possible on this machine, or if the results cannot be written.
 pub async fn run(mut options: ChaosOptions, sandbox: &Sandbox) -> Result<bool, String> {
-    options.fault = options.wanted_faults();
-    options.fault.retain(|fault| {
-        let obstacle = sandbox.obstacle(*fault);
+    let mut faults = options.wanted_faults();
+    faults.retain(|fault| {
+        let obstacle = sandbox.obstacle(*fault).or_else(|| options.obstacle(*fault));
         obstacle.inspect(|what| say(&format!("SKIPPED: {fault}: it needs {what}"))).is_none()
     });
+    options.fault = faults;
     if options.fault.is_empty() {
         return Err("this machine can inject none of these faults".to_owned());
     }

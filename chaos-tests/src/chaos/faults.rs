@@ -4,6 +4,7 @@
 //! effect of the fault; the code says that the fault *bites*.
 
 mod bit_flips;
+mod lost_writes;
 
 use std::fs;
 use std::time::Duration;
@@ -25,6 +26,8 @@ const PAUSE_NOTICED: Duration = Duration::from_millis(500);
 /// The jumps of a clock, in seconds. Forward jumps are short, because an orphaned shard that is
 /// dated in the future is not collected until that time has come.
 const CLOCK_JUMPS: [i64; 5] = [-86_400, -3_600, -15, 5, 15];
+/// The words with which a starting node gives up its log.
+pub(super) const LOG_REFUSED: &str = "the log is unusable";
 const PROFILES: [&str; 3] = ["1+1", "1+2", "2+1"];
 
 /// A fault of a run, and the state against which its effect is measured.
@@ -32,6 +35,8 @@ const PROFILES: [&str; 3] = ["1+1", "1+2", "2+1"];
 pub(super) struct InjectedFault {
     pub(super) kind: FaultKind,
     pub(super) victim: usize,
+    /// The other victim of a fault that hits two nodes.
+    second_victim: usize,
     pub(super) bit_flips: u64,
     /// The index of the disk that fills up or fails.
     disk: usize,
@@ -54,6 +59,7 @@ impl InjectedFault {
         let mut fault = Self {
             kind,
             victim,
+            second_victim: victim,
             bit_flips: 0,
             disk: random.random_range(0..2),
             profile: other_profile(before, random),
@@ -62,6 +68,9 @@ impl InjectedFault {
         };
         match kind {
             FaultKind::Kill => host.kill(),
+            FaultKind::KillTwo => fault.second_victim = kill_two(testbed, victim, random),
+            FaultKind::ShortenLog => lost_writes::shorten_log(host, random)?,
+            FaultKind::RollBackDisk => lost_writes::roll_back(host).await?,
             FaultKind::Pause => host.signal(Signal::STOP),
             FaultKind::PowerCut => cut_power(std::slice::from_mut(host))?,
             FaultKind::PowerCutAll => cut_power(&mut testbed.hosts)?,
@@ -107,6 +116,7 @@ impl InjectedFault {
         use FaultKind::{Drain, FlipLog, FlipRocksdb, FlipSegment, Join, ProfileChange, WipeDisk};
         [FlipSegment, FlipLog, FlipRocksdb, WipeDisk, Drain, Join, ProfileChange]
             .contains(&self.kind)
+            || matches!(self.kind, FaultKind::ShortenLog | FaultKind::RollBackDisk)
     }
 
     /// Waits for evidence that the fault has taken effect.
@@ -133,6 +143,10 @@ impl InjectedFault {
             FaultKind::Kill | FaultKind::PowerCut | FaultKind::PowerCutAll => {
                 workload.was_cut_off_from(self.victim)
             }
+            FaultKind::KillTwo => {
+                [self.victim, self.second_victim].iter().all(|it| workload.was_cut_off_from(*it))
+            }
+            FaultKind::ShortenLog | FaultKind::RollBackDisk => has_logged(&[LOG_REFUSED]),
             FaultKind::Pause => {
                 tokio::time::timeout(PAUSE_NOTICED, host.client.open("/healthz")).await.is_err()
             }
@@ -177,8 +191,17 @@ impl InjectedFault {
     pub(super) async fn end(&self, testbed: &mut Testbed) -> Result<(), String> {
         let host = &mut testbed.hosts[self.victim];
         match self.kind {
-            FaultKind::Kill | FaultKind::FlipLog | FaultKind::FlipRocksdb | FaultKind::WipeDisk => {
+            FaultKind::Kill
+            | FaultKind::ShortenLog
+            | FaultKind::RollBackDisk
+            | FaultKind::FlipLog
+            | FaultKind::FlipRocksdb
+            | FaultKind::WipeDisk => {
                 host.start()?;
+            }
+            FaultKind::KillTwo => {
+                host.start()?;
+                testbed.hosts[self.second_victim].start()?;
             }
             FaultKind::Pause => host.signal(Signal::CONT),
             FaultKind::PowerCut | FaultKind::FsyncError => host.reboot().await?,
@@ -216,6 +239,16 @@ fn cut_power(hosts: &mut [Host]) -> Result<(), String> {
     Disk::cut_all(hosts.iter().flat_map(|host| &host.disks))?;
     hosts.iter_mut().for_each(Host::kill);
     Ok(())
+}
+
+/// Kills the victim and one other node, whose index it returns.
+fn kill_two(testbed: &mut Testbed, victim: usize, random: &mut StdRng) -> usize {
+    let count = testbed.hosts.len();
+    let other = (victim + random.random_range(1..count)) % count;
+    testbed.hosts[other].signal(Signal::KILL);
+    testbed.hosts[victim].kill();
+    testbed.hosts[other].kill();
+    other
 }
 
 fn separate_pair(testbed: &Testbed, victim: usize, random: &mut StdRng) -> Result<(), String> {

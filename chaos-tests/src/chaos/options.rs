@@ -7,6 +7,7 @@ use clap::{Parser, ValueEnum};
 
 use super::plan::FaultKind;
 use super::results::RunRecord;
+use super::testbed::{NODES, NODES_MAX};
 
 /// The number of runs on one cluster, unless the options name another.
 const SERIES_RUNS: u64 = 20;
@@ -29,6 +30,9 @@ pub struct ChaosOptions {
     /// Inject only these faults, separated by commas
     #[arg(long, value_name = "LIST", value_delimiter = ',')]
     pub fault: Vec<FaultKind>,
+    /// The nodes of a new cluster; the default is 4, or 6 with the fault kill-two
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(4..=6))]
+    pub nodes: Option<u8>,
     /// Run a fixed campaign
     #[arg(long, conflicts_with_all = ["fault", "runs", "series"])]
     pub campaign: Option<Campaign>,
@@ -74,8 +78,31 @@ impl ChaosOptions {
             Some(Campaign::BitFlips) => {
                 vec![FaultKind::FlipSegment, FaultKind::FlipLog, FaultKind::FlipRocksdb]
             }
-            None if self.fault.is_empty() => FaultKind::value_variants().to_vec(),
+            None if self.fault.is_empty() => {
+                let all = FaultKind::value_variants().iter().copied();
+                all.filter(|fault| self.obstacle(*fault).is_none()).collect()
+            }
             None => self.fault.clone(),
+        }
+    }
+
+    pub(super) fn node_count(&self) -> usize {
+        let default = if self.fault.contains(&FaultKind::KillTwo) { NODES_MAX } else { NODES };
+        self.nodes.map_or(default, usize::from)
+    }
+
+    /// Returns what a fault needs and these options do not give it.
+    pub(super) fn obstacle(&self, fault: FaultKind) -> Option<&'static str> {
+        match (fault, self.node_count() == NODES_MAX) {
+            (FaultKind::KillTwo, false) => Some("six nodes"),
+            (FaultKind::Join, true) => Some("fewer than six nodes"),
+            // The other profiles survive the loss of fewer nodes.
+            (FaultKind::ProfileChange, true)
+                if self.fault.is_empty() || self.fault.contains(&FaultKind::KillTwo) =>
+            {
+                Some("a series without kill-two")
+            }
+            _ => None,
         }
     }
 
@@ -101,7 +128,12 @@ impl ChaosOptions {
             "cargo xtask chaos --seed {seed} --runs {runs} --series {runs} --operations {}",
             self.operations
         );
-        if self.fault != FaultKind::value_variants() {
+        if let Some(nodes) = self.nodes {
+            command += &format!(" --nodes {nodes}");
+        }
+        if self.fault
+            != (Self { fault: Vec::new(), campaign: None, ..self.clone() }).wanted_faults()
+        {
             let names: Vec<String> = self.fault.iter().map(ToString::to_string).collect();
             command += &format!(" --fault {}", names.join(","));
         }

@@ -53,6 +53,12 @@ pub enum FaultKind {
     Join,
     /// The datasource gets another profile
     ProfileChange,
+    /// A node's Raft log loses its end
+    ShortenLog,
+    /// A node's metadata is put back to an earlier snapshot
+    RollBackDisk,
+    /// Two of six nodes get SIGKILL at once
+    KillTwo,
 }
 
 /// The part of the system that a fault hits. Faults begin in this order.
@@ -124,6 +130,9 @@ impl FaultKind {
             | Self::FlipSegment
             | Self::FlipLog
             | Self::FlipRocksdb
+            | Self::ShortenLog
+            | Self::RollBackDisk
+            | Self::KillTwo
             | Self::WipeDisk => FaultLayer::Machine,
         }
     }

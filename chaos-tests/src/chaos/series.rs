@@ -10,7 +10,7 @@ use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{Rng, SeedableRng};
 use serde_json::Value;
 
-use super::faults::InjectedFault;
+use super::faults::{InjectedFault, LOG_REFUSED};
 use super::options::{ChaosOptions, Goal};
 use super::plan::{self, FaultKind, RunPlan};
 use super::results::RunVerdict::{self, Failed, Invalid, Passed};
@@ -18,11 +18,14 @@ use super::results::{RunRecord, SeriesRecord};
 use super::sandbox::Sandbox;
 use super::testbed::{DATASOURCE, NODES_MAX, Testbed};
 use super::workload::{self, Workload};
-use super::{eventually, say, verdict};
+use super::{eventually, require, say, verdict};
+use crate::client::Outcome;
 
 /// The time for which all faults of a run are in force. It is usually longer than an election
 /// takes.
 const HOLD_MILLISECONDS: std::ops::Range<u64> = 1_000..3_500;
+/// A size at which a file is erasure-coded.
+const SURVIVOR_FILE_BYTES: usize = 300_000;
 
 struct Series<'a> {
     options: &'a ChaosOptions,
@@ -75,7 +78,7 @@ impl Series<'_> {
         runs: &mut Vec<RunRecord>,
     ) -> Result<(), RunVerdict> {
         let options = self.options;
-        self.testbed.form().await.map_err(Invalid)?;
+        self.testbed.form(options.node_count()).await.map_err(Invalid)?;
         let client = &self.testbed.hosts[0].client;
         self.admin_token = workload::prepare_series(client).await.map_err(Invalid)?;
         for (number, plan) in (1..=options.series_runs()).zip(plan::runs(seed, &options.fault)) {
@@ -108,6 +111,7 @@ impl Series<'_> {
         let workload = Workload::prepare(&clients[0], &self.admin_token, self.workloads.len() + 1);
         let workload = Arc::new(workload.await.map_err(Failed)?);
         self.workloads.push(Arc::clone(&workload));
+        let refused_logs = self.refused_logs();
         let tasks = workload.start(&clients, &mut random);
         let disturbed = self.disturb(plan, &workload, &mut random).await;
         workload.stop(tasks).await;
@@ -129,6 +133,35 @@ impl Series<'_> {
             faults.iter().filter(|fault| fault.bites_late() && fault.kind != FaultKind::Drain)
         {
             fault.wait_for_bite(&self.testbed, &workload).await.map_err(Invalid)?;
+        }
+        let harmful = [FaultKind::FlipLog, FaultKind::ShortenLog, FaultKind::RollBackDisk];
+        let is_harmed = plan.faults.iter().any(|fault| harmful.contains(fault));
+        require(
+            is_harmed || self.refused_logs() == refused_logs,
+            "a sound log was taken for damaged",
+        )
+        .map_err(Failed)
+    }
+
+    fn refused_logs(&self) -> usize {
+        self.testbed.hosts.iter().map(|host| host.log().matches(LOG_REFUSED).count()).sum()
+    }
+
+    /// Writes and reads a file through every node that is running.
+    async fn every_survivor_serves(&mut self, workload: &Workload) -> Result<(), String> {
+        for host in &mut self.testbed.hosts {
+            if !host.is_running() {
+                continue;
+            }
+            let path =
+                format!("/{}/survivor-{}-{}", workload::ROOT, host.name, workload.answered());
+            let content = bytes::Bytes::from(vec![7; SURVIVOR_FILE_BYTES]);
+            eventually(&format!("{} to serve", host.name), async || {
+                let outcome = host.client.put(&path, content.clone()).await;
+                require(outcome == Outcome::Acknowledged, format!("{outcome:?}"))?;
+                require(host.client.get(&path).await?.as_ref() == Some(&content), "other bytes")
+            })
+            .await?;
         }
         Ok(())
     }
@@ -155,6 +188,9 @@ impl Series<'_> {
                 fault.wait_for_bite(&self.testbed, workload).await.map_err(Invalid)?;
             }
             faults.push(fault);
+        }
+        if plan.faults == [FaultKind::KillTwo] {
+            self.every_survivor_serves(workload).await.map_err(Failed)?;
         }
         // Nothing happens while all nodes are without power.
         if !plan.faults.contains(&FaultKind::PowerCutAll) {

@@ -14,7 +14,7 @@ pub(super) use host::Host;
 
 /// With four nodes, data has somewhere to move, and one gateway has no replica of the datasource's
 /// Raft group.
-const NODES: usize = 4;
+pub(super) const NODES: usize = 4;
 /// The size beyond which a cluster does not grow. At this size, the profile `auto` becomes 4+2.
 pub(super) const NODES_MAX: usize = 6;
 /// The datasource that the workloads use.
@@ -39,8 +39,8 @@ impl Testbed {
     }
 
     /// Starts the nodes, and makes the cluster forget deleted files at once.
-    pub(super) async fn form(&mut self) -> Result<(), String> {
-        for _ in 0..NODES {
+    pub(super) async fn form(&mut self, nodes: usize) -> Result<(), String> {
+        for _ in 0..nodes {
             self.add_node().await?;
         }
         self.wait_until_settled().await?;
@@ -103,7 +103,7 @@ impl Testbed {
             for group in rows(&status, "groups") {
                 let (voters, learners) =
                     (rows(group, "voters").len(), rows(group, "learners").len());
-                let members = if group["name"] == "system" { self.hosts.len() } else { 3 };
+                let members = if group["name"] == "system" { self.hosts.len() } else { voters };
                 require(voters >= 3 && voters % 2 == 1 && voters + learners == members, group)?;
             }
             for device in rows(&status, "devices") {

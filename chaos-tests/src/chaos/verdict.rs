@@ -8,7 +8,8 @@ use crate::client::{Client, Outcome};
 
 /// Words that no node may ever log. A diverged replica is rebuilt automatically, so only the node's
 /// log reveals the divergence.
-const ALARMS: [&str; 2] = ["panicked", "DIFFER"];
+const ALARMS: [&str; 5] =
+    ["panicked", "DIFFER", "contradicts the applied", "had forgotten", "the Raft log was damaged"];
 
 /// Reads everything back and checks the histories. A lost write shows as a stale read.
 pub(super) async fn clients_saw_one_order(

@@ -37,6 +37,15 @@ async fn a_fixed_set_of_runs_passes() {
 }
 
 #[tokio::test]
+async fn six_nodes_serve_while_two_are_dead() {
+    if is_short_run("six_nodes_serve_while_two_are_dead") {
+        return;
+    }
+    let (has_passed, report) = run_chaos("--seed 1 --runs 3 --fault kill-two", &[]).await;
+    assert!(has_passed, "{report}");
+}
+
+#[tokio::test]
 async fn a_run_fails_if_nodes_skip_their_syncs() {
     let name = "a_run_fails_if_nodes_skip_their_syncs";
     if is_short_run(name) || is_skipped(name) {
