@@ -2,7 +2,9 @@
 
 mod leaders;
 mod log;
+mod lost_writes;
 mod shards;
+mod single_node;
 mod state;
 
 use std::fs::{self, File};
@@ -20,6 +22,7 @@ use skep_chaos_tests::wait::wait_for;
 pub(crate) const STEPS: [&str; 4] =
     ["rebuild-copied", "rebuild-replaced", "rejoin-recorded", "rejoin-moved"];
 const LIMIT: Duration = Duration::from_secs(120);
+const SEGMENTS: &[&str] = &["/metadata/log/segment-"];
 const SYSTEM: usize = 0;
 const FILES: usize = 1;
 
@@ -82,6 +85,27 @@ async fn wait_for_status(
         status => Err(format!("{} {} {}", status["warnings"], status["groups"], status["scrubs"])),
     })
     .await
+}
+
+async fn wait_for_log(cluster: &Cluster, words: &str) {
+    let is_logged = async || cluster.logs().contains(words).then_some(()).ok_or_else(String::new);
+    wait_for(words, LIMIT, is_logged).await;
+}
+
+/// Restores a stopped cluster from an offline backup of its first node, whose report it returns.
+async fn restore_offline(cluster: &mut Cluster, flags: &[&str]) -> String {
+    let (backup, nodes) = (cluster.folder().join("offline"), 0..cluster.file.nodes.len());
+    let backup = backup.to_str().unwrap();
+    let arguments = [&["backup", backup, "--offline"][..], flags].concat();
+    let report = cluster.skep(0, &arguments).into_stdout().unwrap();
+    for node in nodes.clone() {
+        fs::remove_dir_all(node_folder(cluster, node).join("node")).unwrap();
+        cluster.skep(node, &["restore-cluster", backup, "--prepare"]).into_stdout().unwrap();
+    }
+    cluster.skep(0, &["restore-cluster", backup, "--yes"]).into_stdout().unwrap();
+    nodes.for_each(|node| cluster.start_unready(node));
+    cluster.wait_node_ready(0).await;
+    report
 }
 
 fn rows<'a>(status: &'a Value, name: &str) -> impl Iterator<Item = &'a Value> {

@@ -71,10 +71,15 @@ async fn a_follower_that_has_lost_the_end_of_its_log_catches_up() {
         until("the follower catches up", || async { applied(follower).await >= wanted }).await;
     };
     has_caught_up(&cluster).await;
+    let warnings = async |cluster: &Cluster| {
+        cluster.node(leader.0).metadata.replicas().await.remove(0).warnings.concat()
+    };
+    assert_eq!(warnings(&cluster).await, "", "a restart forgets nothing");
 
     let stopped = cluster.kill(follower).await;
     replace_folder(stopped.folder(), older.path());
     cluster.restart(stopped).await;
     has_caught_up(&cluster).await;
+    assert!(warnings(&cluster).await.contains(&format!("node {follower} had forgotten")));
     cluster.close().await;
 }

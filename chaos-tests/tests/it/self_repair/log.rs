@@ -10,10 +10,10 @@ use skep_chaos_tests::processes::failpoints;
 use skep_chaos_tests::skipped::is_short_run;
 
 use super::{
-    LIMIT, STEPS, find, flip, node_folder, rows, start, store, wait_for_status, wait_until_equal,
+    LIMIT, SEGMENTS, STEPS, find, flip, node_folder, rows, start, store, wait_for_status,
+    wait_until_equal,
 };
 
-const SEGMENTS: &[&str] = &["/metadata/log/segment-"];
 /// The first node never joined, so it knows the others only from the cluster map.
 const VICTIM: usize = 0;
 

@@ -15,11 +15,11 @@ use super::{
 const SHORT_LOG: &[(&str, &str)] = &[("SKEP_RAFT_SNAPSHOT_COMMANDS", "100")];
 
 /// Flips a bit in the first block of rows of all the group's files of one kind.
-fn damage(cluster: &Cluster, node: usize, group: usize, kind: &str) {
+pub(super) fn damage(cluster: &Cluster, node: usize, group: usize, kind: &str) {
     flip(cluster, node, &[&format!("/groups/{group}-"), "/state-", kind], 12);
 }
 
-async fn wait_counted(cluster: &Cluster, node: usize, group: usize, what: &str) {
+pub(super) async fn wait_counted(cluster: &Cluster, node: usize, group: usize, what: &str) {
     let (name, label) = (format!("skep_raft_{what}_total"), format!("group=\"{group}\""));
     wait_for(&name, LIMIT, async || match cluster.client(node).counter_of(&name, &label).await? {
         0 => Err(format!("none of group {group} on node {node}")),
@@ -30,7 +30,7 @@ async fn wait_counted(cluster: &Cluster, node: usize, group: usize, what: &str) 
 
 /// Starts a cluster whose replica states have been written to files and whose datasource logs have
 /// been purged.
-async fn filled(nodes: usize) -> (Cluster, Oracle) {
+pub(super) async fn filled(nodes: usize) -> (Cluster, Oracle) {
     let (cluster, mut oracle) = (start(nodes, SHORT_LOG).await, Oracle::default());
     store(&cluster, 0, &mut oracle, 105, 1_000).await;
     for node in 0..nodes {
@@ -95,8 +95,9 @@ async fn the_last_copy_of_a_state_is_kept() {
     if is_short_run("the_last_copy_of_a_state_is_kept") {
         return;
     }
-    let (mut cluster, oracle) = filled(1).await;
+    let (mut cluster, oracle) = super::single_node::with_purged_log().await;
     cluster.stop(0).await;
+    flip(&cluster, 0, &["/spare-1-", "MANIFEST"], 12);
     damage(&cluster, 0, FILES, "MANIFEST");
     cluster.start_again(0).await;
     wait_for_status(&cluster, 0, "a failed rebuild", |status| {
