@@ -124,6 +124,10 @@ pub const PAGE_HINTS: usize = 4_096;
 pub const SETTLED_MICROS: u64 = 20_000_000;
 /// The maximum number of folder entries sorted in memory.
 pub const SORTED_ENTRIES: usize = 10_000;
+/// The maximum number of items of one recycle bin in the overview of all bins.
+pub(crate) const BIN_ITEMS_SHOWN: u32 = 5_000;
+/// The number of items after which the overview of all recycle bins only counts further ones.
+pub(crate) const BINS_ITEMS_SHOWN: usize = 15_000;
 /// The maximum size of the entries, paths and notes that one request collects in memory.
 pub const COLLECTED_BYTES: usize = 64 * 1024 * 1024;
 /// The size of results that a request may collect without charging the node's budget.

@@ -115,6 +115,7 @@ use crate::rest;
         rest::security::audit::put_audit_archive,
         rest::security::chart::chart_audit,
         rest::page::start,
+        rest::page::bins::list_bins,
         rest::page::item_path::item_path,
         rest::page::listing::list,
         rest::page::listing::recent,

@@ -8,6 +8,7 @@ use utoipa::ToSchema;
 use crate::app::App;
 use crate::exchange::wire::{RestRequest, RestResult, answer};
 
+pub(crate) mod bins;
 pub(crate) mod item_path;
 pub(crate) mod listing;
 pub(crate) mod signed;
@@ -17,6 +18,7 @@ pub(crate) mod uploads;
 pub(crate) fn routes() -> Router<App> {
     Router::new()
         .route("/skep/start", get(start))
+        .route("/skep/bins", get(bins::list_bins))
         .route("/skep/path/{uuid}", get(item_path::item_path))
         .route("/skep/list/{*path}", get(listing::list))
         .route("/skep/recent/{*path}", get(listing::recent))

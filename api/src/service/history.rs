@@ -1,5 +1,6 @@
 //! The use cases on the past: versions, the recycle bin, restores and the change feed.
 
+pub(crate) mod bins;
 pub mod feed;
 pub(crate) mod forecast;
 pub(super) mod new_readers;

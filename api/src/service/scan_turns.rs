@@ -22,6 +22,7 @@ pub(crate) enum ScanKind {
     Activity,
     RecentChanges,
     Usage,
+    Bins,
     JobBacklog,
     Tags,
     Text,

@@ -21,7 +21,7 @@ use crate::service::paths::user_path::UserPath;
 use crate::service::{Service, required};
 
 /// The note that holds a recycled entry's original path, as a JSON string.
-const NOTE: &str = "pydio:recycle_restore";
+pub(super) const NOTE: &str = "pydio:recycle_restore";
 
 /// Returns the note value that records this place as an entry's original path.
 ///
@@ -38,7 +38,7 @@ pub(crate) fn note_of_place(place: &Place) -> String {
 
 /// Returns the original path that a note in the bin at `bin` records, below that bin's root. `find`
 /// resolves one of the caller's paths.
-fn path_of_note(
+pub(super) fn path_of_note(
     bin: &Place,
     note: &str,
     find: impl FnOnce(UserPath) -> Option<Place>,

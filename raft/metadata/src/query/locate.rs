@@ -58,6 +58,8 @@ fn show(sight: &Sight<'_>, located: Option<Located>) -> Result<Option<LocateAnsw
     let record = read::get(sight.state, &ByIdKey { entry: located.entry })?.unwrap_or_default();
     Ok(Some(LocateAnswer {
         has_only_bin_name: bin_role::has_bin_name(&names) && !is_in_bin && !record.is_bin(),
+        recycled_at: record.recycled_at,
+        deleted_by: record.deleted_by,
         recycled_from: record.recycled_from.into_iter().filter(|id| !id.is_empty()).collect(),
         names,
         ancestors: located.chain.iter().map(|folder| folder.0.to_vec().into()).collect(),

@@ -130,6 +130,11 @@ impl BinOrigin {
                 .put(&RecycledKey { since: Stamp(self.recycled_at), entry: member.entry }, &());
         }
         let (key, mut record) = tree::by_id(transaction, member.entry)?;
+        if self.deleted_at == transaction.stamp() && transaction.level() >= Level::TWO {
+            record.deleted_by.clone_from(&transaction.actor().login);
+        } else if self.deleted_at != record.deleted_at {
+            record.deleted_by.clear();
+        }
         (record.recycled_from, record.recycled_at) = (self.folders, self.recycled_at);
         (record.recycled_as, record.deleted_at) = (self.path, self.deleted_at);
         transaction.put(&key, &record);
