@@ -20,8 +20,9 @@ use crate::exchange::peers;
 use crate::exchange::wire::Context;
 
 /// The first path segments that the page's own router handles.
-const SCREENS: [&str; 11] = [
+const SCREENS: [&str; 12] = [
     "f",
+    "item",
     "cells",
     "bin",
     "favourites",
