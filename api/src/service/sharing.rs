@@ -222,6 +222,7 @@ impl Share {
             workspace: Some(roots::dated(caller, self.record.clone()).await?),
             grants: grants_of(&self.members),
             changed_at_was: self.record.changed_at,
+            new_paths: roots::new_paths(caller, &self.record).await?,
         };
         propose(caller, proof, workspace_command::What::PutShare(put)).await
     }

@@ -1,5 +1,7 @@
 //! `/a/log/audit` and `/a/skep/audit`: searches, exports and the settings of the audit log.
 
+use std::collections::BTreeMap;
+
 use axum::body::Body;
 use axum::response::IntoResponse;
 use http::header::{CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_TYPE};
@@ -14,7 +16,7 @@ use crate::error_code::Failure;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::limits;
-use crate::service::audit::{archive, export, syntax};
+use crate::service::audit::{archive, export, names, syntax};
 
 const XLSX_TYPE: &str = "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet";
 const READS: [(&str, AuditReads); 3] =
@@ -49,6 +51,8 @@ pub(crate) struct LogCollection {
     cursor: Option<String>,
     /// The position of newer lines.
     live: String,
+    /// The present names of the people, teams, workspaces and shares in these lines, by id.
+    names: BTreeMap<String, String>,
 }
 
 /// The number of lines that match a query.
@@ -110,7 +114,9 @@ pub(crate) async fn search_audit(request: RestRequest) -> RestResult {
     } else {
         ((!reader.is_finished()).then_some(next), reader.ends().to_string())
     };
-    Ok(answer(LogCollection { logs: lines.into_iter().map(Into::into).collect(), cursor, live }))
+    let logs: Vec<LogMessage> = lines.into_iter().map(Into::into).collect();
+    let names = names::names_in(caller.view(), logs.iter().flat_map(LogMessage::texts_with_ids))?;
+    Ok(answer(LogCollection { logs, cursor, live, names }))
 }
 
 /// Counts the lines that an export with this query would contain.

@@ -53,6 +53,13 @@ pub(crate) struct LogMessage {
     span_uuid: String,
 }
 
+impl LogMessage {
+    /// Returns the fields that can contain the id of a person, team, workspace or share.
+    pub(super) fn texts_with_ids(&self) -> [&str; 4] {
+        [&self.user_uuid, &self.user_name, &self.node_path, &self.ws_uuid].map(String::as_str)
+    }
+}
+
 impl From<FoundLine> for LogMessage {
     fn from(line: FoundLine) -> Self {
         let FoundLine { group, position: (index, sub), record } = line;

@@ -12,7 +12,7 @@ use skep_metadata::wire::meta::v1::{AuditClause, AuditField, AuditSearch, AuditT
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 
-const FIELDS: [(&str, AuditField); 16] = [
+const FIELDS: [(&str, AuditField); 17] = [
     ("Msg", AuditField::Unspecified),
     ("MsgId", AuditField::MessageId),
     ("UserName", AuditField::Login),
@@ -28,6 +28,7 @@ const FIELDS: [(&str, AuditField); 16] = [
     ("WsUuid", AuditField::Workspace),
     ("NodeUuid", AuditField::Entry),
     ("NodePath", AuditField::Subject),
+    ("Item", AuditField::Within),
     ("SpanUuid", AuditField::RequestId),
 ];
 
@@ -49,7 +50,7 @@ pub(crate) fn parse(query: &str) -> Result<AuditSearch, Failure> {
         return Err(bad(&format!("at most {} terms are allowed", limits::AUDIT_QUERY_TERMS)));
     }
     let mut search = AuditSearch::default();
-    let mut alternatives: BTreeMap<i32, AuditClause> = BTreeMap::new();
+    let mut alternatives: BTreeMap<Option<String>, AuditClause> = BTreeMap::new();
     for word in words {
         if word.field.as_deref() == Some("Ts") {
             let (since, until) = period_of(&word)
@@ -59,7 +60,7 @@ pub(crate) fn parse(query: &str) -> Result<AuditSearch, Failure> {
         }
         let term = term_of(&word)?;
         if word.sign.is_none() && word.field.is_some() {
-            alternatives.entry(term.field).or_default().terms.push(term);
+            alternatives.entry(word.field).or_default().terms.push(term);
         } else {
             search.clauses.push(AuditClause { terms: vec![term], negated: word.sign == Some('-') });
         }
@@ -118,6 +119,9 @@ fn term_of(word: &QueryWord) -> Result<AuditTerm, Failure> {
         return Err(bad(&format!("the field {name} needs a plain value")));
     }
     let value = word.value.to_lowercase();
+    // An item is named by its id or by its path.
+    let is_path = field == AuditField::Within && uuid::Uuid::try_parse(&value).is_err();
+    let field = if is_path { AuditField::Subject } else { field };
     let value = if field == AuditField::Unspecified { format!("*{value}*") } else { value };
     Ok(AuditTerm { field: field.into(), value })
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use skep_metadata::level::Level;
 use skep_metadata::state::rights::{self, Target, bits};
 use skep_metadata::wire::meta::v1::{Entry, WorkspaceRecord, WorkspaceRoot, WorkspaceScope};
 use skep_placement::ids::{DatasourceId, EntryId, RecordId};
@@ -112,6 +113,25 @@ pub(super) async fn dated(
         root.shared_at = last + 1;
     }
     Ok(share)
+}
+
+/// Returns the paths of the first few roots that the caller is adding, for the audit log.
+pub(super) async fn new_paths(
+    caller: &Caller,
+    share: &WorkspaceRecord,
+) -> Result<Vec<String>, Failure> {
+    const PATHS_MAX: usize = 16;
+    let mut paths = Vec::new();
+    for root in &share.roots {
+        if root.shared_at == 0
+            && paths.len() < PATHS_MAX
+            && caller.service().metadata().level() >= Level::TWO
+            && let Some(place) = in_parent(&caller.continued(), root).await?
+        {
+            paths.push(place.path().to_string());
+        }
+    }
+    Ok(paths)
 }
 
 /// Returns the rights that the caller could pass on by sharing a root.

@@ -8,8 +8,10 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use skep_placement::ids::EntryId;
 
+use super::audited_object::AuditedObject;
 use super::rights_change::{Statements, workspace_of};
 use crate::command::{AuditDescription, about, about_refused_step, about_step, about_upload, hex};
+use crate::level::Level;
 use crate::state::audit::{put, shortened};
 use crate::state::path::{self, Lookup};
 use crate::state::transaction::Transaction;
@@ -21,15 +23,42 @@ use crate::wire::meta::v1::{
     TreeCommand, command, tree_command,
 };
 
-/// Captures the rights that a command may change, before it runs.
+/// The rights and the object that a command may change, at one moment.
+#[derive(Default)]
+pub(super) struct AuditedState {
+    rights: Statements,
+    object: Option<AuditedObject>,
+}
+
+impl AuditedState {
+    fn of(transaction: &Transaction<'_>, command: &Command) -> Result<Self, StateError> {
+        let rights = Statements::of(transaction.state(), command)?;
+        if transaction.level() < Level::TWO {
+            return Ok(Self { rights, object: None });
+        }
+        Ok(Self { rights, object: AuditedObject::of(transaction.state(), command)? })
+    }
+
+    /// Describes how a later state differs.
+    fn until(&self, after: &Self) -> String {
+        match self.object.as_ref().zip(after.object.as_ref()) {
+            Some((was, is)) => {
+                self.rights.with(&was.visibility).until(&after.rights.with(&is.visibility))
+            }
+            None => self.rights.until(&after.rights),
+        }
+    }
+}
+
+/// Captures what a command may change, before it runs.
 pub(super) fn before(
     transaction: &Transaction<'_>,
     command: &Command,
-) -> Result<Statements, StateError> {
+) -> Result<AuditedState, StateError> {
     if is_audited(transaction) {
-        Statements::of(transaction.state(), command)
+        AuditedState::of(transaction, command)
     } else {
-        Ok(Statements::default())
+        Ok(AuditedState::default())
     }
 }
 
@@ -42,7 +71,7 @@ pub(super) fn record_outcome(
     transaction: &mut Transaction<'_>,
     command: &Command,
     outcome: &Outcome,
-    before: &Statements,
+    before: &AuditedState,
 ) -> Result<(), StateError> {
     if !is_audited(transaction) {
         return Ok(());
@@ -63,7 +92,7 @@ fn record_success(
     transaction: &mut Transaction<'_>,
     command: &Command,
     done: &Done,
-    before: &Statements,
+    before: &AuditedState,
 ) -> Result<(), StateError> {
     let result = |done: &Done| {
         let entry = done.entry.as_ref();
@@ -84,16 +113,18 @@ fn record_success(
                 write_record(transaction, command, about, result(done), &mut bases)?;
             }
         }
-    } else if let Some(about) = about(command) {
-        let detail = shortened(before.until(&Statements::of(transaction.state(), command)?));
-        let mut bases = BasePaths::default();
-        write_record(
-            transaction,
-            command,
-            about,
-            AuditRecord { detail, ..result(done) },
-            &mut bases,
-        )?;
+    } else if let Some(mut about) = about(command) {
+        let after = AuditedState::of(transaction, command)?;
+        let mut record = AuditRecord { detail: shortened(before.until(&after)), ..result(done) };
+        let objects = || after.object.iter().chain(&before.object);
+        if let Some(object) = objects().next() {
+            about.subject = object.subject(command, about.subject);
+            record.entry.clone_from(&object.entry);
+            record.within = objects().flat_map(|object| object.within.clone()).collect();
+            record.within.sort_unstable();
+            record.within.dedup();
+        }
+        write_record(transaction, command, about, record, &mut BasePaths::default())?;
     }
     Ok(())
 }

@@ -38,6 +38,11 @@ impl Statements {
         Ok(statements)
     }
 
+    /// Returns these statements together with some more.
+    pub(super) fn with(&self, more: &BTreeSet<String>) -> Self {
+        Self(self.0.union(more).cloned().collect())
+    }
+
     /// Describes how a later state differs. The text is empty if nothing has changed.
     pub(super) fn until(&self, after: &Self) -> String {
         if self.0 == after.0 {
@@ -182,7 +187,7 @@ pub(super) fn workspace_of(command: &Command) -> Option<&Bytes> {
 
 /// Returns the name of a role for the audit log. A user is named by login, because users can set
 /// their display name to anything.
-fn name_of(state: &dyn ReadState, role: RecordId) -> Result<String, StateError> {
+pub(super) fn name_of(state: &dyn ReadState, role: RecordId) -> Result<String, StateError> {
     Ok(match people::role_holder(state, role)? {
         Some(people::RoleHolder::User(user)) => user.login,
         Some(holder) => format!("\"{}\"", holder.label()),

@@ -8,8 +8,8 @@
 //! - While a session is open, every outcome that its sender still awaits is retained.
 //! - A proposal for an unknown session never opens that session implicitly.
 
+use super::audit::AuditedState;
 use super::entry_shares::EntryShares;
-use super::rights_change::Statements;
 use super::{audit, pace};
 use crate::command;
 use crate::keys::{AnswerKey, SessionKey};
@@ -92,7 +92,7 @@ fn execute(transaction: &mut Transaction<'_>, command: &Command) -> Result<Outco
     transaction.keep();
     let totals = transaction.totals();
     transaction.set_caller(command)?;
-    let mut before = Statements::default();
+    let mut before = AuditedState::default();
     let reads_max = reads_max(transaction, command);
     let work = |it: &mut Transaction<'_>| execute_once(it, command, &mut before);
     let what = match transaction.with_read_limit(reads_max, work) {
@@ -129,7 +129,7 @@ fn reads_max(transaction: &Transaction<'_>, command: &Command) -> usize {
 fn execute_once(
     transaction: &mut Transaction<'_>,
     command: &Command,
-    before: &mut Statements,
+    before: &mut AuditedState,
 ) -> Result<What, Stop> {
     new_instances::check(transaction, command)?;
     if let Some(asked) = &command.idempotency

@@ -3,8 +3,11 @@
 //! Lines are stored in commit order and stamps only increase, so a period is found by bisection.
 //! One query reads a bounded number of lines, and says where it stopped.
 
+mod ancestry;
+
 use skep_placement::ids::RecordId;
 
+use self::ancestry::Ancestry;
 use super::{Found, page};
 use crate::keys::{AppliedIndexKey, AuditKey};
 use crate::state::audit::event;
@@ -36,6 +39,7 @@ pub(super) fn search(
         ..AuditProgress::default()
     };
     let (mut lines, mut more) = (Vec::new(), false);
+    let mut ancestry = Ancestry::of(state, search);
     for row in rows {
         let (key, record) = row?;
         let stamp = record.stamp;
@@ -50,7 +54,7 @@ pub(super) fn search(
         }
         (progress.index, progress.sub, progress.stamp) = (key.index, key.sub, stamp);
         progress.lines_read += 1;
-        if !period.contains(&stamp) || !passes(search, &record) {
+        if !period.contains(&stamp) || !passes(search, &record, &ancestry.sought_above(&record)?) {
             continue;
         }
         let bucket = search.bucket_starts.partition_point(|start| *start <= stamp);
@@ -96,12 +100,14 @@ fn first_index_since(state: &dyn ReadState, stamp: u64, end: u64) -> Result<u64,
     Ok(low)
 }
 
-fn passes(search: &AuditSearch, record: &AuditRecord) -> bool {
+fn passes(search: &AuditSearch, record: &AuditRecord, within: &[&str]) -> bool {
     let mut clauses = search.clauses.iter();
-    clauses.all(|clause| clause.terms.iter().any(|term| matches(term, record)) != clause.negated)
+    clauses.all(|clause| {
+        clause.terms.iter().any(|term| matches(term, record, within)) != clause.negated
+    })
 }
 
-fn matches(term: &AuditTerm, record: &AuditRecord) -> bool {
+fn matches(term: &AuditTerm, record: &AuditRecord, within: &[&str]) -> bool {
     let fits = |text: &str| fits_stars(&term.value, &text.to_lowercase());
     let fits_id = |id: &[u8]| RecordId::try_from(id).is_ok_and(|id| fits(&id.to_string()));
     let (actor, origin) = (record.actor.as_ref(), record.origin.as_ref());
@@ -119,6 +125,7 @@ fn matches(term: &AuditTerm, record: &AuditRecord) -> bool {
         AuditField::Address => fits(&record.from),
         AuditField::Workspace => origin.is_some_and(|origin| fits_id(&origin.workspace)),
         AuditField::Entry => fits_id(&record.entry),
+        AuditField::Within => within.contains(&term.value.as_str()),
         AuditField::Subject => fits(&record.subject),
         AuditField::RequestId => fits(&record.request_id),
         AuditField::Profile => origin.is_some_and(|origin| fits(&origin.profile)),

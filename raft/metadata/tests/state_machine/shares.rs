@@ -42,7 +42,12 @@ fn put(group: &mut Group, share: WorkspaceRecord) -> Result<WorkspaceRecord, Rej
     let (slug, changed_at_was) = (share.slug.clone(), share.changed_at);
     run(
         group,
-        What::PutShare(PutShare { workspace: Some(share), grants: Vec::new(), changed_at_was }),
+        What::PutShare(PutShare {
+            workspace: Some(share),
+            grants: Vec::new(),
+            changed_at_was,
+            new_paths: Vec::new(),
+        }),
     )?;
     Ok(group.view().workspace_by_slug(&slug).unwrap().unwrap())
 }
@@ -78,7 +83,8 @@ fn link(number: u64, hash: &str, rights: u32) -> WorkspaceRecord {
 fn a_share_with_a_bad_grant_does_not_exist_at_all() {
     let mut group = with_ana();
     let grants = vec![GrantRecord { user: id(999), rights: Some(1), ..GrantRecord::default() }];
-    let share = PutShare { workspace: Some(cell(1)), grants, changed_at_was: 0 };
+    let share =
+        PutShare { workspace: Some(cell(1)), grants, changed_at_was: 0, new_paths: Vec::new() };
     assert_eq!(code(run(&mut group, What::PutShare(share))), RejectionCode::NotFound);
     assert_eq!(group.view().workspace_by_slug("share-1").unwrap(), None);
 }
@@ -195,7 +201,8 @@ fn former_members_are_excluded_but_do_not_fill_a_cell() {
     }
     let (newcomer, mut changed_at_was) = (grants.split_off(1_000), 0);
     for grants in [grants, newcomer] {
-        let share = PutShare { workspace: Some(cell(1)), grants, changed_at_was };
+        let share =
+            PutShare { workspace: Some(cell(1)), grants, changed_at_was, new_paths: Vec::new() };
         run(&mut group, What::PutShare(share)).unwrap();
         changed_at_was = group.view().workspace_by_slug("share-1").unwrap().unwrap().changed_at;
     }

@@ -188,8 +188,12 @@ impl World {
             link.hash = hash;
         }
         let grants = self.system.view().grants_on(record_id(number)).unwrap();
-        let put =
-            meta::PutShare { changed_at_was: record.changed_at, workspace: Some(record), grants };
+        let put = meta::PutShare {
+            changed_at_was: record.changed_at,
+            workspace: Some(record),
+            grants,
+            new_paths: Vec::new(),
+        };
         self.tick();
         self.sharing(workspace_command::What::PutShare(put));
         self.tick();
