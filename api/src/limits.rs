@@ -356,6 +356,8 @@ pub const CELL_NAME_CHARACTERS: usize = 50;
 pub const NUMBERED_FOLDERS: u32 = 100;
 /// The maximum number of people that the preview of a cell counts.
 pub const PEOPLE_PREVIEWED: usize = 10_000;
+/// The maximum number of people that a cell's card counts.
+pub(crate) const PEOPLE_COUNTED: usize = 200;
 /// The lifetime of a link visitor's session.
 pub const LINK_SESSION_LIFETIME: Duration = Duration::from_secs(24 * 3_600);
 /// The maximum number of requests for unknown links from one address in [`ATTEMPT_WINDOW`].

@@ -63,6 +63,8 @@ pub(crate) struct WorkspaceSummary {
     label: String,
     description: String,
     is_cell: bool,
+    /// True for a cell that the caller owns.
+    is_mine: bool,
     is_personal: bool,
     can_edit: bool,
     skip_recycle: bool,
@@ -84,6 +86,7 @@ pub(crate) async fn start(request: RestRequest) -> RestResult {
         label: seen.record.label.clone(),
         description: seen.record.description.clone(),
         is_cell: seen.scope() == "ROOM",
+        is_mine: seen.record.owner == caller.user().0.as_slice(),
         is_personal: seen.record.roots.iter().any(|root| root.folder_per_user),
         can_edit: seen.writable,
         skip_recycle: seen.record.skip_recycle,

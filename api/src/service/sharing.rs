@@ -11,6 +11,7 @@
 //! and members.
 
 pub(crate) mod cells;
+mod delegation;
 mod downloads;
 pub(crate) mod hand_over;
 pub(crate) mod icons;
@@ -267,6 +268,8 @@ enum ShareOperation {
     Manage(RecordId),
     /// Such a change that also gives more access, which an external owner may not do.
     Widen(RecordId),
+    /// A change of a cell's members by one of its managers.
+    ManageMembers(RecordId),
     Leave(RecordId),
 }
 
@@ -309,6 +312,9 @@ impl Subject for ShareAccess {
                 share(id)?.is_managed_by(&viewer.subjects),
                 "only the owner of a share and administrators can do this",
             ),
+            ShareOperation::ManageMembers(id) => {
+                (share(id)?.has_manager(&viewer.subjects), "you may not change this share")
+            }
             ShareOperation::Leave(id) => (
                 share(id)?.has_member(&viewer.subjects),
                 "only members can leave a cell; its owner can delete it",

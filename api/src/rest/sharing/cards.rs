@@ -19,25 +19,34 @@ use super::messages::{
 use crate::app::Caller;
 use crate::error_code::Failure;
 use crate::exchange::wire::seconds;
+use crate::limits;
 use crate::rest::messages::TreeNode;
 use crate::rest::node::entry_node;
 use crate::rest::people::policies_json;
 use crate::rest::tree::is_writable;
 use crate::service::people::Viewer;
 use crate::service::people::identity::record_id;
+use crate::service::sharing::cells::count_people;
 use crate::service::sharing::links::broken_rules;
 use crate::service::sharing::{Share, recipients, roots, viewer};
 
 pub(super) async fn cell(caller: &Caller, cell: &Share) -> Result<CellMessage, Failure> {
     let (viewer, card) = (viewer(caller)?, card(caller, cell).await?);
-    let mut message = CellMessage { card, chat: cell.record.chat != 0, ..CellMessage::default() };
+    let mut message = CellMessage {
+        managers: cell.managers().into_iter().map(role_text).collect(),
+        can_invite: card.can_manage || cell.has_manager(&viewer.subjects),
+        people: count_people(caller, cell, limits::PEOPLE_COUNTED)?,
+        card,
+        chat: cell.record.chat != 0,
+        ..CellMessage::default()
+    };
     for (role, rights) in cell.members.iter().chain([(&cell.owner(), &bits::ALL)]) {
         let grant = caller.view().grant(*role, cell.id())?;
         if *rights != 0 {
             let granted_at = grant.map_or(0, |grant| grant.granted_at);
             let member = CellMember { granted_at, ..member(&viewer, *role, *rights)? };
             message.acls.insert(role_text(*role), member);
-        } else if message.card.can_manage {
+        } else if message.can_invite {
             let left = grant.map(|grant| grant.granted_by == grant.user);
             message.excluded.push(SharePerson { left, ..person(&viewer, *role)? });
         }
@@ -111,7 +120,8 @@ pub(super) async fn card(caller: &Caller, share: &Share) -> Result<ShareCard, Fa
         access_end: seconds(record.access_end).to_string(),
         owner: person(&viewer, share.owner())?,
         policies_context_editable: share.allows(&viewer.subjects, ObjectAction::EditRules),
-        can_edit: share.allows(&viewer.subjects, ObjectAction::Write),
+        can_edit: share.allows(&viewer.subjects, ObjectAction::Write)
+            || share.has_manager(&viewer.subjects),
         can_manage: share.is_managed_by(&viewer.subjects),
         ..ShareCard::default()
     };

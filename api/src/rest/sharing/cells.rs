@@ -142,12 +142,17 @@ fn request_of(sent: &PutCellRequest) -> Result<CellRequest, Failure> {
         check_count(rows.len())?;
         rows.iter().map(|(key, member)| member_of(key, member)).collect()
     });
+    let managers = sent.managers.as_ref().map(|ids| -> Result<Vec<RecordId>, Failure> {
+        check_count(ids.len())?;
+        ids.iter().map(|id| role_of(id)).collect()
+    });
     super::check_texts(&room.label, &room.description)?;
     Ok(CellRequest {
         label: room.label.clone(),
         description: room.description.clone(),
         roots: selection_of(&room.root_nodes)?,
         members: members.transpose()?,
+        managers: managers.transpose()?,
         access_end: stamp_of("AccessEnd", room.access_end)?,
         chat: sent.chat,
         with_empty_root: sent.create_empty_root,

@@ -37,6 +37,8 @@ pub(crate) struct PutCellRequest {
     pub create_empty_root: bool,
     /// Turns the chat on or off. A new cell has one by default.
     pub chat: Option<bool>,
+    /// The ids of the members who may change the other members. If absent, they are kept.
+    pub managers: Option<Vec<String>>,
 }
 
 /// A cell in a request.
@@ -163,6 +165,13 @@ pub(crate) struct CellMessage {
     pub excluded: Vec<SharePerson>,
     /// True if the cell has a chat.
     pub chat: bool,
+    /// The ids of the members who may change the other members.
+    pub managers: Vec<String>,
+    /// True for the owner, administrators and managers.
+    pub can_invite: bool,
+    /// The number of people, with those in teams and groups. Absent if there are very many.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub people: Option<usize>,
 }
 
 /// A member on a card.

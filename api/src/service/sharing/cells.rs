@@ -3,7 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use skep_metadata::state::people::RoleHolder;
+use skep_admission::fair_share::is_short_of_reads;
+use skep_metadata::state::people::{RoleHolder, is_internal};
 use skep_metadata::state::resource_policy::{ObjectAction, Subjects, Visibility};
 use skep_metadata::state::rights;
 use skep_metadata::wire::meta::v1::{
@@ -14,8 +15,8 @@ use skep_placement::ids::RecordId;
 
 use super::roots::{self, Selected};
 use super::{
-    Members, Share, ShareOperation, authorize, bad, draw_text, forbidden, grants_of, propose,
-    viewer,
+    Members, Share, ShareOperation, authorize, bad, delegation, draw_text, forbidden, grants_of,
+    propose, viewer,
 };
 use crate::app::Caller;
 use crate::auth::rights::WriteTree;
@@ -36,6 +37,7 @@ pub(crate) struct CellRequest {
     pub(crate) description: String,
     pub(crate) roots: Vec<Selected>,
     pub(crate) members: Option<Members>,
+    pub(crate) managers: Option<Vec<RecordId>>,
     /// The stamp at which access ends, or 0 for never.
     pub(crate) access_end: Option<u64>,
     pub(crate) chat: Option<bool>,
@@ -68,7 +70,7 @@ pub(crate) async fn put(
     request: &CellRequest,
 ) -> Result<RecordId, Failure> {
     let mut cell = draft(caller, was, request).await?;
-    let proof = authorize(caller, cell.operation_since(was))?;
+    let proof = authorize(caller, delegation::cell_operation(caller, was, &cell)?)?;
     let added = widened(was, &cell.members);
     check_members(caller, &cell, &added)?;
     if was.is_none() && request.with_empty_root {
@@ -107,6 +109,7 @@ async fn draft(
         cell.members.extend(members);
         cell.members.remove(&record_id(&cell.record.owner));
     }
+    delegation::choose_managers(caller, &mut cell, request.managers.as_deref())?;
     if !request.roots.is_empty() {
         cell.record.roots = selected_roots(caller, &cell, &request.roots).await?;
     }
@@ -312,7 +315,10 @@ pub(crate) async fn change_members(
     let added = widened(Some(cell), put);
     let widens = added.values().any(|rights| *rights != 0);
     let operation = if widens { ShareOperation::Widen } else { ShareOperation::Manage };
-    let proof = authorize(caller, operation(cell.id()))?;
+    let mut changed = put.clone();
+    changed.extend(remove.iter().map(|role| (*role, 0)));
+    let delegated = delegation::as_manager(caller, cell, &changed)?;
+    let proof = authorize(caller, delegated.unwrap_or_else(|| operation(cell.id())))?;
     check_members(caller, cell, &added)?;
     let viewer = viewer(caller)?;
     // Only a person can be excluded from a group that is a member.
@@ -349,7 +355,7 @@ pub(crate) async fn preview(
     policies: Option<Vec<ResourcePolicy>>,
 ) -> Result<CellPreview, Failure> {
     let mut cell = draft(caller, was, request).await?;
-    let _may_change = authorize(caller, cell.operation_since(was))?;
+    let _may_change = authorize(caller, delegation::cell_operation(caller, was, &cell)?)?;
     let refused = refused_members(caller, &cell, &widened(was, &cell.members))?;
     for member in &refused {
         cell.members.remove(&member.role);
@@ -371,6 +377,31 @@ pub(crate) async fn preview(
         tokio::task::consume_budget().await;
     }
     Ok(preview)
+}
+
+/// Counts the people in a cell, with its owner and those in its teams and groups. Returns `None` if
+/// there are more than `most`.
+pub(crate) fn count_people(
+    caller: &Caller,
+    cell: &Share,
+    most: usize,
+) -> Result<Option<usize>, Failure> {
+    let (mut people, mut room) = (BTreeSet::from([cell.owner()]), most);
+    for role in cell.roles() {
+        if is_short_of_reads() {
+            return Ok(None);
+        }
+        let users = caller.view().users_with_role(role, room + 1)?;
+        let Some(left) = room.checked_sub(users.len()) else { return Ok(None) };
+        room = left;
+        for id in users.into_iter().filter(|id| cell.members.get(id) != Some(&0)) {
+            let user = caller.view().user(id)?.filter(|user| !user.disabled);
+            if user.is_some_and(|user| role != rights::ROOT_GROUP || is_internal(&user)) {
+                people.insert(id);
+            }
+        }
+    }
+    Ok(Some(people.len()))
 }
 
 /// Returns a bounded set of the people whom the grants and the stored policies could name.

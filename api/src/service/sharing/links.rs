@@ -4,7 +4,7 @@ use skep_metadata::wire::meta::v1::{LinkRecord, SharingRules, WorkspaceRecord, W
 use skep_placement::ids::RecordId;
 
 use super::roots::{self, Selected};
-use super::{Share, authorize, bad, draw_text, forbidden, recipients, viewer};
+use super::{Share, authorize, bad, delegation, draw_text, forbidden, recipients, viewer};
 use crate::app::Caller;
 use crate::error_code::Failure;
 use crate::secret::Secret;
@@ -120,7 +120,7 @@ pub(crate) async fn put(
         (0, None) => default_end(&rules, now),
         (end, _) => end,
     };
-    let proof = authorize(caller, share.operation_since(was))?;
+    let proof = authorize(caller, delegation::link_operation(caller, was, &share).await?)?;
     roots::check_writable(caller, &share, more_rights)?;
     if let Some(rule) = broken_rules(&share.record, &rules, now).into_iter().next() {
         return Err(forbidden(rule));

@@ -52,7 +52,10 @@ impl AuditedObject {
     }
 
     fn of_workspace(state: &dyn ReadState, record: WorkspaceRecord) -> Result<Self, StateError> {
-        let visibility = statements(state, &Visibility::of_workspace(&record, &[]))?;
+        let mut visibility = statements(state, &Visibility::of_workspace(&record, &[]))?;
+        for manager in record.managers.iter().filter_map(|id| people::optional_id(id)) {
+            visibility.insert(format!("{} can manage its members", name_of(state, manager)?));
+        }
         let roots = record.roots.iter().map(|root| &root.entry);
         let above = record.roots.iter().flat_map(|root| root.above.iter().rev());
         let mut seen = BTreeSet::new();

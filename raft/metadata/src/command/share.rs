@@ -249,7 +249,7 @@ pub(super) fn change_members(
     transaction: &mut Transaction<'_>,
     command: &ChangeMembers,
 ) -> Result<Done, Stop> {
-    let (key, cell) = workspace::existing(transaction, &command.workspace)?;
+    let (key, mut cell) = workspace::existing(transaction, &command.workspace)?;
     if cell.scope() != WorkspaceScope::Room {
         return Err(invalid("only a cell has members"));
     }
@@ -263,6 +263,9 @@ pub(super) fn change_members(
         remove_member(transaction, &cell, id(role, "role id")?)?;
     }
     limit_grants(transaction, &cell)?;
+    // A manager who is removed and invited again is an ordinary member.
+    let excludes = |id: &Bytes| command.put.iter().any(|put| put.user == *id && put.rights() == 0);
+    cell.managers.retain(|id| !command.remove.contains(id) && !excludes(id));
     // Update `changed_at`, so that a concurrent `PutShare` that still has the old member list fails
     // its compare-and-set.
     transaction.put(&key, &WorkspaceRecord { changed_at: transaction.stamp(), ..cell });
