@@ -8,6 +8,7 @@
 
 mod content;
 mod layout;
+mod order;
 mod pages;
 mod scripted;
 
@@ -34,7 +35,6 @@ use crate::exchange::media_type::accepts;
 use crate::request::body::read_whole;
 use crate::request::context::{RequestContext, Transport};
 use crate::secret::Secret;
-use crate::service::files::listing::ListRequest;
 use crate::service::files::tree::{StatRequest, is_folder};
 use crate::service::paths::user_path::UserPath;
 use crate::{dav, limits};
@@ -207,14 +207,12 @@ async fn browse(visit: &Visit, below: &UserPath, parts: &Parts) -> Result<Respon
     let entry = service.stat(caller.at(&path)?, StatRequest::default(), context).await?;
     if !is_folder(&entry) {
         let size = reserve_page(caller, below, &[])?;
-        return Ok(charged(pages::file(visit, below, &entry)?, size));
+        let neighbours = order::neighbours(visit, below).await?;
+        return Ok(charged(pages::file(visit, below, &entry, &neighbours)?, size));
     }
-    let limit = Some(limits::LINK_PAGE_ENTRIES);
-    let wanted = ListRequest { skip: query.from, limit, count_total: true, ..Default::default() };
-    let mut reader = service.open_folder(caller.at(&path)?, wanted, context).await?;
-    let members = reader.next_page().await?.unwrap_or_default();
+    let (members, total) = order::page(visit, below, query.from).await?;
     let layout = query.layout.unwrap_or_else(|| FolderLayout::of(&visit.link, &parts.headers));
-    let listing = pages::Listing { size: entry.size, members, total: reader.total, query, layout };
+    let listing = pages::Listing { size: entry.size, members, total, query, layout };
     let size = reserve_page(caller, below, &listing.members)?;
     let mut response = pages::folder(visit, below, &listing)?;
     if query.layout.is_some() {

@@ -4,6 +4,7 @@ pub(crate) mod by_id;
 pub(super) mod home;
 pub mod instant;
 pub(crate) mod name;
+pub(crate) mod natural_order;
 pub mod place;
 pub(super) mod top_level;
 pub mod user_path;

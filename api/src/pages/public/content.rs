@@ -18,6 +18,7 @@ use crate::service::files::tree::{StatRequest, is_folder};
 use crate::service::paths::user_path::UserPath;
 
 const THUMBNAIL_PIXELS: u32 = 1_024;
+const NO_PICTURE: &str = include_str!("no-picture.svg");
 
 /// Returns true if a GET may count as a download. On a link with a download limit, the GET must
 /// come from a media player or a resumed download. This keeps mail scanners, which follow every
@@ -87,7 +88,15 @@ pub(super) async fn view(
 /// Sends a picture that the server has scaled down, which does not count as a download.
 pub(super) async fn thumbnail(visit: &Visit, below: &UserPath) -> Result<Response, Failure> {
     let (caller, file) = (&visit.caller, open::<PreviewContent>(visit, below).await?);
-    let made = caller.app().thumbnails().of(file, THUMBNAIL_PIXELS, caller.context()).await?;
+    let made = match caller.app().thumbnails().of(file, THUMBNAIL_PIXELS, caller.context()).await {
+        Ok(made) => made,
+        Err(failure) => {
+            // Browsers draw a picture whatever its status is, so the page shows an icon.
+            crate::exchange::wire::log(&failure);
+            let headers = [(CONTENT_TYPE, "image/svg+xml"), (CACHE_CONTROL, "no-store")];
+            return Ok((failure.code.rest_status(), headers, NO_PICTURE).into_response());
+        }
+    };
     let headers = [(CONTENT_TYPE, made.media_type), (CACHE_CONTROL, "private, no-cache")];
     Ok((headers, made.bytes).into_response())
 }

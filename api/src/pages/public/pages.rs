@@ -17,6 +17,7 @@ use time::OffsetDateTime;
 use super::BrowseQuery;
 use super::content::viewable_type;
 use super::layout::{FolderLayout, shows_preview};
+use super::order::Neighbours;
 use super::scripted::{self, SCRIPT};
 use crate::app::refusals::Refused;
 use crate::app::visit::{Visit, password_needed};
@@ -168,7 +169,12 @@ fn row(visit: &Visit, path: &UserPath, member: &Entry) -> Markup {
     }
 }
 
-pub(super) fn file(visit: &Visit, below: &UserPath, entry: &Entry) -> Result<Response, Failure> {
+pub(super) fn file(
+    visit: &Visit,
+    below: &UserPath,
+    entry: &Entry,
+    neighbours: &Neighbours,
+) -> Result<Response, Failure> {
     let (view, media_type) = (href(visit, "view", below), viewable_type(&entry.name));
     let is = |family: &str| media_type.is_some_and(|kind| kind.starts_with(family));
     let facts = html! {
@@ -193,8 +199,23 @@ pub(super) fn file(visit: &Visit, below: &UserPath, entry: &Entry) -> Result<Res
             p.soft.small { (text("Viewing or playing this file counts as a download.")) }
         }
     };
-    let main = html! { (facts) @if shows_preview(&visit.link) { (preview) } };
+    let main = html! {
+        (facts) (steps(visit, neighbours)) @if shows_preview(&visit.link) { (preview) }
+    };
     shared(visit, below, &download_button(visit, below, text("Download"), entry.size), &main)
+}
+
+fn steps(visit: &Visit, Neighbours { previous, next }: &Neighbours) -> Markup {
+    let step = |path: &Option<UserPath>, relation: &str, label: &str| {
+        html! { @if let Some(path) = path {
+            a.btn.plain rel=(relation) href=(href(visit, "browse", path)) { (label) }
+        } }
+    };
+    html! { @if previous.is_some() || next.is_some() {
+        nav.steps aria-label=(text("Files in this folder")) {
+            (step(previous, "prev", text("Previous"))) (step(next, "next", text("Next")))
+        }
+    } }
 }
 
 pub(super) fn drop_box(visit: &Visit, query: BrowseQuery) -> Result<Response, Failure> {

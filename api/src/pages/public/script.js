@@ -152,6 +152,8 @@ function actionOf(key) {
   if (key === '?') return () => keys.toggleAttribute('open');
   const focused = document.activeElement.closest('tr, li');
   const control = {
+    ArrowLeft: find('[rel=prev]'),
+    ArrowRight: find('[rel=next]'),
     Backspace: find('.trail a:last-of-type'),
     v: find('.layouts a:not([aria-current])'),
     d: focused ? find('td .btn-icon', focused) : find('header .btn'),

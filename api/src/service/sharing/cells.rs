@@ -24,6 +24,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::files::tree::FolderRequest;
 use crate::service::id_bytes;
+use crate::service::paths::natural_order::folded;
 use crate::service::people::Viewer;
 use crate::service::people::identity::record_id;
 
@@ -199,7 +200,7 @@ fn default_label(viewer: &Viewer, cell: &Share) -> Result<String, Failure> {
 /// cells have the same label.
 fn free_slug(caller: &Caller, label: &str) -> Result<String, Failure> {
     let start = label.chars().take(limits::CELL_NAME_CHARACTERS).collect::<String>();
-    let start = start.to_ascii_lowercase();
+    let start = folded(&start).replace('ß', "ss");
     let words = start.split(|letter: char| !letter.is_ascii_alphanumeric());
     let stem = words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-");
     let stem = if stem.is_empty() { "cell" } else { &stem };
