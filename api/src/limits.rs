@@ -366,6 +366,8 @@ pub const LINK_MISSES_PER_ADDRESS: u32 = 100;
 pub const LINK_DOWNLOADS_PER_ADDRESS: u32 = 10_000;
 /// The number of entries on one page of a linked folder.
 pub const LINK_PAGE_ENTRIES: u32 = 200;
+/// The maximum length of the name that a link's visitor sends with an upload.
+pub(crate) const SENDER_CHARACTERS: usize = 60;
 /// The maximum number of items that one request selects for an archive.
 pub const ARCHIVE_SELECTION: usize = 1_000;
 

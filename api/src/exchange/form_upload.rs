@@ -25,7 +25,9 @@ use crate::limits;
 use crate::ports::{BodyError, ByteStream};
 use crate::secret::Secret;
 use crate::service::content::PutRequest;
+use crate::service::files::tree::StatRequest;
 use crate::service::paths::user_path::UserPath;
+use crate::service::sharing::uploads::destination;
 
 /// The capacity of the channel between the parser and the writer.
 const PIECES_WAITING: usize = 2;
@@ -36,11 +38,15 @@ const FILES: usize = 1_000;
 const AHEAD_BYTES: usize = 16 * 1024;
 /// The maximum length of a piece that the parser gets, in bytes.
 const PIECE_BYTES: usize = 16 * 1024;
-/// The maximum length of the `proof` field, in bytes.
-const PROOF_BYTES: usize = 1_024;
+/// The maximum length of a text field, in bytes.
+const TEXT_BYTES: usize = 1_024;
 
 /// A file field whose file name is percent-encoded. A plain form cannot carry every name.
 const ENCODED_FILE: &str = "encoded-file";
+/// A file field whose file name is a relative path, as browsers send it for a chosen folder.
+const PATH: &str = "path";
+/// Like [`PATH`], but percent-encoded.
+const ENCODED_PATH: &str = "encoded-path";
 
 /// The input that the parser has consumed since it last produced output. Clones share it.
 #[derive(Clone, Default)]
@@ -121,7 +127,7 @@ async fn store_all(
     let mut form =
         Multipart::from_request(request, &()).await.map_err(|error| bad(&error.body_text()))?;
     let mut proven = session.is_none();
-    let mut stored = 0;
+    let (mut stored, mut sender) = (0, String::new());
     // The folder that got the first file must get the others too.
     let mut within = Vec::new();
     while let Some(field) =
@@ -136,15 +142,31 @@ async fn store_all(
                 }
                 proven = true;
             }
+            Some("sender") if session.is_none() => {
+                sender = sender_in(&short_text(field, ahead).await?)
+            }
             // If no file was selected, browsers send a field with an empty file name.
-            Some("file") if proven && field.file_name() == Some("") => {}
-            Some("file" | ENCODED_FILE) if proven && stored < FILES => {
-                let name = name_in(&field).ok_or_else(|| bad("the file's name cannot be read"))?;
-                let file = store(caller, &folder.child(&name)?, within, field, ahead).await?;
-                within = vec![file.parent];
+            Some("file" | PATH) if proven && field.file_name() == Some("") => {}
+            Some("file" | ENCODED_FILE | PATH | ENCODED_PATH) if proven && stored < FILES => {
+                let names =
+                    names_in(&field).ok_or_else(|| bad("the file's name cannot be read"))?;
+                let path = destination(caller, folder, &sender, names)?;
+                let is_nested = path.names().len() > folder.names().len() + 1;
+                if is_nested && within.is_empty() && !folder.below().is_empty() {
+                    // Only folders below the form's own may be created, so that one must exist.
+                    let (proof, context) = (caller.at(folder)?, caller.context().continued());
+                    within.push(
+                        caller.service().stat(proof, StatRequest::default(), &context).await?.entry,
+                    );
+                }
+                let request = PutRequest { recursive: is_nested, ..request_of(&sender, &within) };
+                let file = store(caller, &path, request, field, ahead).await?;
+                if !is_nested {
+                    within = vec![file.parent];
+                }
                 stored += 1;
             }
-            Some("file" | ENCODED_FILE) if proven => {
+            Some("file" | ENCODED_FILE | PATH | ENCODED_PATH) if proven => {
                 return Err(Failure::new(
                     ErrorCode::TooLarge,
                     format!("a form may contain at most {FILES} files"),
@@ -158,30 +180,47 @@ async fn store_all(
     Ok(stored)
 }
 
-/// Reads a field of at most [`PROOF_BYTES`].
+/// Reads a field of at most [`TEXT_BYTES`].
 async fn short_text(mut field: Field<'_>, ahead: &ReadAhead) -> Result<String, Failure> {
     let mut text = Vec::new();
     while let Some(piece) =
         ahead.found(field.chunk().await).map_err(|error| bad(&error.body_text()))?
     {
-        if text.len() + piece.len() > PROOF_BYTES {
+        if text.len() + piece.len() > TEXT_BYTES {
             return Err(Failure::new(
                 ErrorCode::TooLarge,
-                format!("proof: this field may have at most {PROOF_BYTES} bytes"),
+                format!("a text field may have at most {TEXT_BYTES} bytes"),
             ));
         }
         text.extend_from_slice(&piece);
     }
-    String::from_utf8(text).map_err(|_other| bad("proof: must be UTF-8"))
+    String::from_utf8(text).map_err(|_other| bad("a text field must be UTF-8"))
 }
 
-/// Returns the name of the file in a field.
-fn name_in(field: &Field<'_>) -> Option<String> {
+/// Makes the name that a visitor has typed fit for the name of a folder.
+fn sender_in(typed: &str) -> String {
+    let plain = typed.replace(|sign: char| sign.is_control() || matches!(sign, '/' | '\\'), " ");
+    let words: Vec<&str> = plain.split_whitespace().collect();
+    words.join(" ").chars().take(limits::SENDER_CHARACTERS).collect()
+}
+
+fn request_of(sender: &str, within: &[Bytes]) -> PutRequest {
+    let description = if sender.is_empty() { String::new() } else { format!("Sent by {sender}") };
+    let condition = Some(Precondition { within: within.to_vec(), ..Precondition::default() });
+    PutRequest { description, condition, ..PutRequest::default() }
+}
+
+/// Returns the names that lead from the form's folder to the file in a field.
+fn names_in(field: &Field<'_>) -> Option<Vec<String>> {
     let sent = field.file_name()?;
-    if field.name() == Some(ENCODED_FILE) {
-        return Some(percent_decode_str(sent).decode_utf8().ok()?.into_owned());
-    }
-    Some(file_name(sent))
+    let decoded = || percent_decode_str(sent).decode_utf8().ok();
+    Some(match field.name()? {
+        ENCODED_FILE => vec![decoded()?.into_owned()],
+        ENCODED_PATH => decoded()?.split('/').map(str::to_owned).collect(),
+        PATH => sent.split('/').map(file_name).collect(),
+        _ => vec![file_name(sent)],
+    })
+    .filter(|names: &Vec<String>| names.len() < limits::PATH_DEPTH)
 }
 
 /// Strips the directory path that some browsers send with a file name, and restores its quotes.
@@ -197,7 +236,7 @@ fn file_name(sent: &str) -> String {
 async fn store(
     caller: &Caller,
     path: &UserPath,
-    within: Vec<Bytes>,
+    request: PutRequest,
     field: Field<'_>,
     ahead: &ReadAhead,
 ) -> Result<Entry, Failure> {
@@ -207,8 +246,7 @@ async fn store(
         .filter(|kind| *kind != "application/octet-stream")
         .unwrap_or_default()
         .to_owned();
-    let condition = Some(Precondition { within, ..Precondition::default() });
-    let request = PutRequest { media_type, condition, ..PutRequest::default() };
+    let request = PutRequest { media_type, ..request };
     let (sender, mut receiver) = mpsc::channel::<Result<Bytes, BodyError>>(PIECES_WAITING);
     let body: ByteStream = Box::pin(stream::poll_fn(move |context| receiver.poll_recv(context)));
     let context = caller.context().continued();

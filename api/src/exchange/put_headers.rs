@@ -34,6 +34,7 @@ pub(crate) fn request_of(headers: &HeaderMap) -> Result<PutRequest, Failure> {
     let media_type =
         text(CONTENT_TYPE.as_str()).filter(|kind| is_specific(kind)).unwrap_or_default().to_owned();
     Ok(PutRequest {
+        description: String::new(),
         expected_length,
         expected_md5,
         media_type,

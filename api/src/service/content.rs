@@ -45,6 +45,8 @@ pub struct PutRequest {
     pub expected_md5: Option<[u8; 16]>,
     /// The media type as sent. If empty, it is guessed from the name.
     pub media_type: String,
+    /// A text that is shown with the new version.
+    pub description: String,
     /// The modification time in microseconds, or 0 for the current time.
     pub mtime: u64,
     /// The precondition, which is evaluated at commit.
@@ -130,7 +132,7 @@ impl Service {
                 format!("{}: a workspace is a folder, not a file", proof.subject().path()),
             ));
         }
-        super::sharing::uploads::check_file(proof.subject())?;
+        super::sharing::uploads::check_file(proof.subject(), proof.who())?;
         self.ensure_home(&mut proof, context).await?;
         // Inline bodies are so small that an early check would save nothing. The commit checks
         // them.
@@ -248,6 +250,7 @@ impl Service {
             size: written.size,
             blake3: Bytes::copy_from_slice(&written.blake3),
             md5: written.md5.map(|md5| Bytes::copy_from_slice(&md5)).unwrap_or_default(),
+            description: request.description.clone(),
             mtime: request.mtime,
             media_type: request.media_type.clone(),
             condition: request.condition.clone(),

@@ -22,7 +22,7 @@ use super::scripted::{self, SCRIPT};
 use crate::app::refusals::Refused;
 use crate::app::visit::{Visit, password_needed};
 use crate::error_code::{ErrorCode, Failure};
-use crate::limits::LINK_PAGE_ENTRIES;
+use crate::limits::{LINK_PAGE_ENTRIES, SENDER_CHARACTERS};
 use crate::pages::language::{self, text, text_with};
 use crate::pages::web::pages::bytes;
 use crate::service::files::tree::is_folder;
@@ -232,12 +232,23 @@ fn upload_form(visit: &Visit, below: &UserPath) -> Markup {
     let action = href(visit, "upload", below);
     html! {
         form.upload method="post" action=(action) enctype="multipart/form-data" {
-            label for="files" { (text("Choose files to upload")) }
+            label for="sender" { (text("Your name (optional)")) }
+            input id="sender" name="sender" autocomplete="name" maxlength=(SENDER_CHARACTERS);
+            div.choosers {
+                div {
+                    label for="files" { (text("Choose files to upload")) }
+                    input id="files" type="file" name="file" multiple;
+                }
+                div {
+                    label.plain for="folder" { (text("Choose a folder")) }
+                    input id="folder" type="file" name="path" webkitdirectory;
+                }
+            }
+            p.drop.soft hidden { (text("Or drop them on this page.")) }
+            p.skipped.soft hidden { (text("Empty folders were left out.")) }
             @if !visit.link.allows(bits::READ) {
                 p.soft { (text("People who upload can't see each other's files.")) }
             }
-            input id="files" type="file" name="file" multiple required;
-            p.drop.soft hidden { (text("Or drop them on this page.")) }
             button.btn { (text("Upload")) }
         }
         (scripted::tray())

@@ -14,10 +14,11 @@ let uploads = [];
 const receipt = new XMLHttpRequest();
 const inState = (...states) => uploads.filter(({ state }) => states.includes(state));
 
-function add(file, isFolder) {
+function add(file, path) {
   const line = find('template', tray).content.firstElementChild.cloneNode(true);
-  const upload = { file, line, share: 0, call: new XMLHttpRequest() };
-  find('bdi', line).textContent = file.name;
+  const sender = find('#sender').value;
+  const upload = { file, path, sender, line, share: 0, call: new XMLHttpRequest() };
+  find('bdi', line).textContent = path;
   find('.retry', line).onclick = () => {
     enter(upload, 'queued');
     find('.cancel', line).focus();
@@ -31,9 +32,24 @@ function add(file, isFolder) {
   };
   find('ul', tray).append(line);
   uploads.push(upload);
-  if (!isFolder) return enter(upload, 'queued');
-  enter(upload, 'failed', tray.dataset.folder);
+  if (file instanceof File) return enter(upload, 'queued');
+  enter(upload, 'failed', tray.dataset.unreadable);
   find('.retry', line).hidden = true;
+}
+
+/** Adds a dropped file, or all files below a dropped folder. */
+async function addEntry(entry) {
+  const path = entry.fullPath.slice(1);
+  try {
+    if (entry.isFile) return add(await new Promise((...settle) => entry.file(...settle)), path);
+    const reader = entry.createReader();
+    const read = () => new Promise((...settle) => reader.readEntries(...settle));
+    let members = await read();
+    if (members.length === 0) find('.skipped').hidden = false;
+    for (; members.length > 0; members = await read()) await Promise.all(members.map(addEntry));
+  } catch {
+    add({ size: 0 }, path);
+  }
 }
 
 function enter(upload, state, problem = '') {
@@ -57,8 +73,9 @@ function showTotal() {
 }
 
 function send(upload) {
-  const [{ call, file }, body] = [upload, new FormData()];
-  body.append('encoded-file', file, encodeURIComponent(file.name));
+  const [{ call, file, path, sender }, body] = [upload, new FormData()];
+  body.append('sender', sender);
+  body.append('encoded-path', file, encodeURIComponent(path));
   enter(upload, 'running');
   call.open('POST', form.action);
   call.setRequestHeader('prefer', 'return=minimal');
@@ -97,7 +114,7 @@ function showReceipt() {
   receipt.open('GET', `?sent=${uploads.length}`);
   receipt.responseType = 'document';
   receipt.onload = () => {
-    if (receipt.status !== 200) return;
+    if (receipt.status !== 200 || inState('done').length < uploads.length) return;
     const above = (page) => page.querySelectorAll('main > :has(~ .upload)');
     above(document).forEach((old) => old.remove());
     form.before(...above(receipt.response));
@@ -109,23 +126,29 @@ function showReceipt() {
 }
 
 function takeOverForm() {
-  const input = find('input', form);
   find('button', form).hidden = true;
-  find('label', form).className = 'btn';
   find('.drop', form).hidden = false;
-  input.required = false;
-  input.onchange = () => {
-    for (const file of input.files) add(file);
-    input.value = '';
-    advance();
-  };
+  form.onsubmit = (event) => event.preventDefault();
+  for (const input of form.querySelectorAll('[type=file]')) {
+    input.labels[0].classList.add('btn');
+    input.onchange = () => {
+      for (const file of input.files) add(file, file.webkitRelativePath || file.name);
+      input.value = '';
+      advance();
+    };
+  }
   document.ondragover = (event) => {
     if (event.dataTransfer.types.includes('Files')) event.preventDefault();
   };
-  document.ondrop = (event) => {
+  document.ondrop = async (event) => {
     event.preventDefault();
-    for (const item of event.dataTransfer.items)
-      if (item.kind === 'file') add(item.getAsFile(), item.webkitGetAsEntry()?.isDirectory);
+    const folders = [];
+    for (const item of event.dataTransfer.items) {
+      const [entry, file] = [item.webkitGetAsEntry(), item.getAsFile()];
+      if (entry?.isDirectory) folders.push(entry);
+      else if (file) add(file, file.name);
+    }
+    await Promise.all(folders.map(addEntry));
     advance();
   };
   // A picture of the page itself must not be uploaded by a slip of the mouse.
@@ -157,14 +180,14 @@ function actionOf(key) {
     Backspace: find('.trail a:last-of-type'),
     v: find('.layouts a:not([aria-current])'),
     d: focused ? find('td .btn-icon', focused) : find('header .btn'),
-    u: find('.upload input'),
+    u: find('#files'),
   }[key];
   return control ? () => control.click() : move(key);
 }
 
 document.onkeydown = (event) => {
-  if (event.ctrlKey || event.metaKey || event.altKey || event.target.closest('video, audio'))
-    return;
+  if (event.ctrlKey || event.metaKey || event.altKey) return;
+  if (event.target.closest('video, audio, #sender')) return;
   const action = event.repeat ? move(event.key) : actionOf(event.key);
   if (!action) return;
   event.preventDefault();

@@ -39,7 +39,7 @@ pub(super) fn tray() -> Markup {
         section.tray hidden aria-label=(text("Uploads"))
             data-progress=(text("Uploaded: {0}"))
             data-interrupted=(text("The connection was interrupted."))
-            data-folder=(text("Folders can’t be uploaded. Drop the files in them.")) {
+            data-unreadable=(text("This item couldn’t be read.")) {
             p role="status" {}
             progress aria-label=(text("Uploads")) {}
             ul {}
