@@ -1,6 +1,7 @@
 //! The front ends for browsers: the web page, and the pages that work without JavaScript.
 
 pub(crate) mod language;
+pub(crate) mod organisation;
 pub mod page;
 pub(crate) mod public;
 mod reader_frame;

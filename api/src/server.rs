@@ -101,6 +101,7 @@ pub fn routes(app: App) -> Router {
             web::routes()
                 .merge(crate::pages::sign_in::routes())
                 .merge(crate::pages::public::routes())
+                .route_layer(from_fn_with_state(app.clone(), crate::pages::organisation::provide))
                 .route_layer(from_fn(crate::pages::language::negotiate)),
         )
         .merge(crate::pages::page::routes())

@@ -117,6 +117,8 @@ use crate::rest;
         rest::page::start,
         rest::page::bins::list_bins,
         rest::page::item_path::item_path,
+        rest::page::organisation::get_organisation,
+        rest::page::organisation::put_organisation,
         rest::page::listing::list,
         rest::page::listing::recent,
         rest::page::listing::usage,

@@ -11,6 +11,7 @@ use crate::exchange::wire::{RestRequest, RestResult, answer};
 pub(crate) mod bins;
 pub(crate) mod item_path;
 pub(crate) mod listing;
+pub(crate) mod organisation;
 pub(crate) mod signed;
 pub(crate) mod text;
 pub(crate) mod uploads;
@@ -18,6 +19,10 @@ pub(crate) mod uploads;
 pub(crate) fn routes() -> Router<App> {
     Router::new()
         .route("/skep/start", get(start))
+        .route(
+            "/skep/organisation",
+            get(organisation::get_organisation).put(organisation::put_organisation),
+        )
         .route("/skep/bins", get(bins::list_bins))
         .route("/skep/path/{uuid}", get(item_path::item_path))
         .route("/skep/list/{*path}", get(listing::list))
@@ -51,6 +56,7 @@ pub(crate) struct StartResponse {
     workspaces: Vec<WorkspaceSummary>,
     /// The origins through which a client can continue when its node fails.
     nodes: Vec<String>,
+    organisation: organisation::OrganisationMessage,
 }
 
 /// A workspace or cell that the caller can open.
@@ -99,6 +105,7 @@ pub(crate) async fn start(request: RestRequest) -> RestResult {
         is_admin: caller.is_admin(),
         quota_bytes: caller.who().quota().0.to_string(),
         workspaces: workspaces.collect(),
+        organisation: organisation::stored(&caller)?.into(),
         nodes: crate::exchange::peers::origins(caller.app()),
     }))
 }

@@ -34,6 +34,7 @@ mod node;
 mod note;
 mod note_index;
 mod operator;
+mod organisation;
 mod owned;
 mod people_described;
 mod placement;
@@ -211,6 +212,7 @@ fn cluster(transaction: &mut Transaction<'_>, command: &ClusterCommand) -> Resul
         What::ChangeDatasource(command) => datasource::change(transaction, command),
         What::DeclareNodeLost(command) => node::declare_lost(transaction, command),
         What::Operator(command) => operator::apply(transaction, command),
+        What::PutOrganisation(command) => organisation::put(transaction, command),
         What::PutSharingRules(command) => share::put_rules(transaction, command),
         What::RaiseLevel(command) => level::check_raise(transaction, command),
     }

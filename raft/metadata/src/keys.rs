@@ -43,6 +43,7 @@ mod namespace;
 mod node;
 mod note_index;
 mod note_user;
+mod organisation;
 mod part;
 mod pause;
 mod people;
@@ -115,6 +116,7 @@ pub use namespace::NamespaceKey;
 pub use node::NodeKey;
 pub use note_index::NoteIndexKey;
 pub use note_user::NoteUserKey;
+pub use organisation::OrganisationKey;
 pub use part::{Descending, KeyPart, TerminatedName, TrailingName};
 pub use pause::PauseKey;
 pub use people::{
@@ -266,6 +268,7 @@ pub enum KeyKind {
     PolicyDigest = 120,
     AuditSettings = 121,
     AuditArchive = 122,
+    Organisation = 215,
     SignInRules = 115,
     MailSettings = 116,
     Mail = 117,

@@ -24,6 +24,7 @@ use crate::app::visit::{Visit, password_needed};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits::{LINK_PAGE_ENTRIES, SENDER_CHARACTERS};
 use crate::pages::language::{self, text, text_with};
+use crate::pages::organisation;
 use crate::pages::web::pages::bytes;
 use crate::service::files::tree::is_folder;
 use crate::service::paths::user_path::UserPath;
@@ -40,7 +41,7 @@ static POLICY: LazyLock<String> = LazyLock::new(|| {
         [STYLE, SCRIPT].map(|source| STANDARD.encode(digest(&SHA256, source.as_bytes())));
     format!(
         "default-src 'none'; style-src 'sha256-{style}'; script-src 'sha256-{script}'; \
-         img-src 'self'; media-src 'self'; connect-src 'self'; form-action 'self'; \
+         img-src 'self' data:; media-src 'self'; connect-src 'self'; form-action 'self'; \
          base-uri 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; \
          trusted-types 'none'"
     )
@@ -356,6 +357,7 @@ pub(super) fn failure(failure: Failure, hash: &str, host: &str) -> Response {
 }
 
 fn page(title: &str, host: &str, body: &Markup) -> Response {
+    let organisation = organisation::current();
     let document = html! {
         (DOCTYPE)
         html lang=(language::current()) {
@@ -366,6 +368,12 @@ fn page(title: &str, host: &str, body: &Markup) -> Response {
                 style { (PreEscaped(STYLE)) }
             }
             body {
+                @if !organisation.name.is_empty() || !organisation.logo.is_empty() {
+                    aside.organisation {
+                        @if !organisation.logo.is_empty() { img src=(organisation.logo) alt=""; }
+                        bdi { (organisation.name) }
+                    }
+                }
                 (body)
                 footer { (icon("skep")) (text_with("{0} runs on Skep", host)) }
                 (PreEscaped(ICONS))

@@ -15,6 +15,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::site::Site;
 use crate::limits;
 use crate::pages::language::{self, text, text_with};
+use crate::pages::organisation;
 use crate::secret::Secret;
 
 /// Browsers apply `form-action` to the redirect after a form, so the policy must also allow the
@@ -173,6 +174,8 @@ impl Door {
     }
 
     fn page(&self, title: &str, card: &Markup, failure: Option<Failure>) -> Response {
+        let organisation = organisation::current();
+        let name = if organisation.name.is_empty() { "Skep" } else { &organisation.name };
         let page = html! {
             (DOCTYPE)
             html lang=(language::current()) {
@@ -180,14 +183,15 @@ impl Door {
                     meta charset="utf-8";
                     meta name="viewport" content="width=device-width, initial-scale=1";
                     meta name="robots" content="noindex";
-                    title { (title) " · Skep" }
+                    title { (title) " · " (name) }
                     link rel="icon" href="data:,";
                     link rel="stylesheet" href="/login/style.css";
                 }
                 body { main {
                     header {
-                        (PreEscaped(include_str!("logo.svg")))
-                        h1 { "Skep" }
+                        @if organisation.logo.is_empty() { (PreEscaped(include_str!("logo.svg"))) }
+                        @else { img.logo src=(organisation.logo) alt=""; }
+                        h1 { (name) }
                         p { (self.host) }
                     }
                     .card {

@@ -222,6 +222,7 @@ fn cluster(what: &cluster_command::What) -> Option<AuditDescription<'static>> {
             command.policy.as_ref().map_or_else(String::new, |policy| policy.uuid.clone()),
         ),
         What::Operator(command) => super::operator::about(command)?,
+        What::PutOrganisation(put) => AuditDescription::other("put-organisation", put.name.clone()),
         What::PutSharingRules(_) => AuditDescription::other("put-sharing-rules", String::new()),
         What::RaiseLevel(raise) => AuditDescription::other("raise-level", raise.level.to_string()),
         What::DeletePolicy(_) => AuditDescription::other("delete-policy", String::new()),

@@ -251,6 +251,9 @@ pub(crate) const LINK_RECIPIENTS_MAX: usize = 20;
 pub(crate) const AUDIT_DAYS: std::ops::RangeInclusive<u32> = 30..=3_650;
 /// The maximum number of audit records that one search query reads.
 pub(crate) const AUDIT_LINES_READ_MAX: u64 = 10_000;
+
+/// The maximum length of the organisation's logo as a data URL.
+pub const LOGO_BYTES_MAX: usize = 64 * 1024;
 /// The maximum number of stored policy groups.
 pub(crate) const POLICY_GROUPS_MAX: u64 = 256;
 /// The maximum encoded size of a policy group.
