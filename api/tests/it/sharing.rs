@@ -2,12 +2,15 @@
 
 mod archives;
 mod cells;
+mod delegation;
+mod folder_uploads;
 mod hand_over;
 mod links;
 mod members;
 mod protections;
 mod recipients;
 mod stale_forms;
+mod traces;
 mod visitors;
 
 use serde_json::{Value, json};
