@@ -25,6 +25,7 @@ use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{BootNumber, ClusterId, GroupId, NodeId};
 use skep_placement::profile::Profile;
+use skep_raft::consensus::VoterTargets;
 use skep_raft::handle::Metadata;
 use skep_raft::wire::raft::v1::metadata_client::MetadataClient;
 use skep_raft::wire::raft::v1::{Envelope, GroupStatusRequest, ReplicaStatus};
@@ -139,7 +140,7 @@ impl StatusSource {
         status.removed_nodes = rows::removed_nodes(&system);
         reports.into_iter().for_each(|report| report.add_to(&mut status));
         workers::sum_up(&mut status, &map, &counted);
-        voters::check(&mut status, &current);
+        voters::check(&mut status, &current, &VoterTargets::read(&system).unwrap_or_default());
         // Report full redundancy only if the view and the map are up to date. Otherwise, just after
         // an operator's change, the status would wrongly say that no work is left.
         status.full_redundancy &= is_fresh && is_mapped;

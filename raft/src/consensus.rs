@@ -33,7 +33,7 @@ pub(crate) mod requests;
 pub(crate) mod transport;
 
 pub use context::Leadership;
-pub use placement::plan::voters_wanted;
+pub use placement::voter_count::{VoterTargets, voters_wanted};
 pub use requests::gateway_calls::MetadataService;
 pub use transport::router::RaftService;
 

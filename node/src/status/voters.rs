@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use skep_api::ports::{ClusterStatus, GroupStatus, NodeStatus};
 use skep_metadata::wire::meta::v1::GroupRecord;
 use skep_placement::ids::GroupId;
-use skep_raft::consensus::voters_wanted;
+use skep_raft::consensus::VoterTargets;
 use skep_raft::wire::raft::v1::ReplicaStatus;
 
 /// Returns the reports of the replicas that are current members of their group. A node may still
@@ -29,13 +29,17 @@ pub(super) fn current_replicas(
 }
 
 /// Clears `full_redundancy` if a group lacks voters, and `settled` if a draining node still votes.
-pub(super) fn check(status: &mut ClusterStatus, replicas: &[ReplicaStatus]) {
+pub(super) fn check(
+    status: &mut ClusterStatus,
+    replicas: &[ReplicaStatus],
+    targets: &VoterTargets,
+) {
     let active: Vec<_> = status.nodes.iter().filter(|node| node.state == "active").collect();
     let needs_zones = status.pools.iter().any(|pool| {
         pool.domain == "zone" && status.datasources.iter().any(|source| source.pool == pool.id)
     });
     for group in &status.groups {
-        let wanted = voters_wanted(GroupId(group.id), active.len());
+        let wanted = targets.wanted(GroupId(group.id), active.len());
         let working = working_voters(group.id, replicas);
         if working.is_none_or(|voters| voters < wanted)
             || (needs_zones && is_crowded(group, &active))
@@ -111,7 +115,7 @@ mod tests {
     }
 
     fn verdict((mut status, replicas): (ClusterStatus, Vec<ReplicaStatus>)) -> (bool, bool) {
-        check(&mut status, &replicas);
+        check(&mut status, &replicas, &VoterTargets::default());
         (status.full_redundancy, status.settled)
     }
 

@@ -206,11 +206,14 @@ pub const STATUS_DEADLINE: Duration = Duration::from_secs(2);
 /// The period within which a node must have answered to be assigned a replica.
 pub const ALIVE_WITHIN: Duration = Duration::from_secs(10);
 
-/// The maximum number of voters in the system group.
+/// The maximum number of voters in the system group, unless a profile needs more.
 pub const SYSTEM_VOTERS_MAX: usize = 5;
 
-/// The maximum number of voters in a datasource's group.
+/// The maximum number of voters in a datasource's group, unless its profile needs more.
 pub const DATASOURCE_VOTERS_MAX: usize = 3;
+
+/// The maximum number of voters in any group, whatever its profile.
+pub const VOTERS_MAX: usize = 7;
 
 /// The time that a leader waits for its successor to take over.
 pub const HAND_OVER_DEADLINE: Duration = Duration::from_secs(5);

@@ -11,3 +11,4 @@ pub(crate) mod membership;
 pub(crate) mod plan;
 pub(crate) mod reconciler;
 pub(crate) mod system_placement;
+pub(crate) mod voter_count;

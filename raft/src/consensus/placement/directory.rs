@@ -11,6 +11,7 @@ use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{GroupRecord, MemberRole, NodeState};
 use skep_placement::ids::{BootNumber, Generation, GroupId, NodeId, RaftId};
 
+use super::voter_count::VoterTargets;
 use crate::consensus::transport::codec::optional_node;
 
 /// The nodes and groups of the cluster.
@@ -42,6 +43,8 @@ pub(crate) struct GroupEntry {
     pub(crate) preferred_leader: Option<NodeId>,
     /// The node that an operator wants to stop voting.
     pub(crate) avoided_voter: Option<NodeId>,
+    /// The number of lost nodes that the group should survive.
+    pub(crate) parity: u32,
 }
 
 /// A recovery in progress.
@@ -63,7 +66,7 @@ pub(crate) struct MemberEntry {
 
 impl GroupEntry {
     /// Converts a stored record.
-    pub(crate) fn of(record: &GroupRecord) -> Self {
+    pub(crate) fn of(record: &GroupRecord, targets: &VoterTargets) -> Self {
         let member = |member: &skep_metadata::wire::meta::v1::GroupMember| MemberEntry {
             raft: RaftId(member.raft_id),
             node: NodeId(member.node),
@@ -75,6 +78,7 @@ impl GroupEntry {
             members: record.members.iter().map(member).collect(),
             preferred_leader: optional_node(record.preferred_leader),
             avoided_voter: optional_node(record.avoided_voter),
+            parity: targets.parity(GroupId(record.id)),
             recovery: record.recovery.map(|recovery| RecoveryEntry {
                 from: RaftId(recovery.from),
                 to: RaftId(recovery.to),
@@ -104,8 +108,9 @@ impl Directory {
                 NodeEntry { zone: node.zone, boot: BootNumber(node.boot), state },
             );
         }
+        let targets = VoterTargets::read(view)?;
         for group in view.groups()? {
-            directory.groups.insert(GroupId(group.id), GroupEntry::of(&group));
+            directory.groups.insert(GroupId(group.id), GroupEntry::of(&group, &targets));
         }
         Ok(directory)
     }

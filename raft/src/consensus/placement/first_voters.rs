@@ -5,7 +5,7 @@ use skep_metadata::wire::meta::v1::NodeState;
 use skep_placement::ids::GroupId;
 use tokio::time::Instant;
 
-use super::plan::voters_wanted;
+use super::voter_count::voters_for_parity;
 use crate::consensus::context::Context;
 use crate::consensus::limits;
 use crate::consensus::replica::status;
@@ -15,13 +15,17 @@ use crate::consensus::replica::status;
 pub(crate) async fn wait(context: &Context, group: GroupId) {
     let directory = context.directory();
     let nodes = directory.nodes.values().filter(|node| node.state == NodeState::Active).count();
-    let wanted = voters_wanted(group, nodes);
     let is_complete = || {
+        // The directory may not list the new group yet.
+        let Some(parity) = context.directory().groups.get(&group).map(|entry| entry.parity) else {
+            return false;
+        };
+        let wanted = voters_for_parity(group, nodes, parity);
         let status = context.replica(group).map(|replica| status::of(context, &replica));
         status.is_some_and(|it| it.voters.len() >= wanted && !it.joint && !it.unsettled)
     };
     let deadline = Instant::now() + limits::FIRST_VOTERS_WAIT;
-    while wanted > 1 && !is_complete() && Instant::now() < deadline {
+    while nodes > 1 && !is_complete() && Instant::now() < deadline {
         tokio::time::sleep(limits::RECONCILER_STEP_PAUSE).await;
     }
 }

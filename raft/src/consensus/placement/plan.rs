@@ -10,7 +10,7 @@ use skep_metadata::wire::meta::v1::{MemberRole, NodeState};
 use skep_placement::ids::{GroupId, NodeId, RaftId};
 
 use super::directory::{GroupEntry, MemberEntry};
-use crate::consensus::limits;
+use super::voter_count::voters_for_parity;
 
 /// A node as the reconciler sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,22 +52,6 @@ pub(crate) enum ReconcileAction {
     Change,
     /// End the recovery of a group that has regrown, so that older replicas can be removed.
     FinishRecovery,
-}
-
-/// Returns the number of voters for a cluster of `nodes` nodes: the largest odd number that exceeds
-/// neither `nodes` nor the group's limit. As an exception, both nodes of a two-node cluster vote.
-#[must_use]
-pub fn voters_wanted(group: GroupId, nodes: usize) -> usize {
-    let most = if group == GroupId::SYSTEM {
-        limits::SYSTEM_VOTERS_MAX
-    } else {
-        limits::DATASOURCE_VOTERS_MAX
-    };
-    match nodes.min(most) {
-        2 => 2,
-        count if count.is_multiple_of(2) => count.saturating_sub(1),
-        count => count,
-    }
 }
 
 /// Decides the next action for a group.
@@ -144,7 +128,7 @@ fn choose_voters(
         .filter(|(_, node)| node.state == NodeState::Active)
         .map(|(id, node)| (*id, node))
         .collect();
-    let count = voters_wanted(group, active.len());
+    let count = voters_for_parity(group, active.len(), entry.parity);
     let voting = |member: &&MemberEntry| {
         member.role == MemberRole::Voter && active.contains_key(&member.node)
     };
@@ -153,8 +137,11 @@ fn choose_voters(
     kept.sort_by_key(|member| member.raft);
     let mut chosen: BTreeSet<NodeId> = kept.iter().map(|member| member.node).collect();
     while chosen.len() > count {
-        let Some(crowded) = most_crowded(&chosen, &active, entry.avoided_voter) else { break };
-        chosen.remove(&crowded);
+        // A smaller group that kept its unresponsive voters could be left without a quorum.
+        let unresponsive = chosen.iter().copied().find(|node| !nodes[node].alive);
+        let surplus = unresponsive.or_else(|| most_crowded(&chosen, &active, entry.avoided_voter));
+        let Some(surplus) = surplus else { break };
+        chosen.remove(&surplus);
     }
     let may_join = |node: &NodeId, seen: &ObservedNode| {
         seen.alive && entry.on(*node).is_none_or(|member| member.role == MemberRole::Learner)
@@ -277,7 +264,10 @@ fn next_change(
             _ => {}
         }
     }
-    for member in &entry.members {
+    // Unresponsive voters leave first, so that no step on the way costs the quorum.
+    let mut members = entry.members.clone();
+    members.sort_by_key(|member| nodes.get(&member.node).is_some_and(|node| node.alive));
+    for member in &members {
         let wanted = role_wanted(member.node).unwrap_or(MemberRole::Leaving);
         if member.role == MemberRole::Leaving || member.role == wanted {
             continue;

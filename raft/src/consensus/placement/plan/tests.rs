@@ -74,6 +74,7 @@ fn begun() -> GroupEntry {
         recovery: None,
         preferred_leader: None,
         avoided_voter: None,
+        parity: 0,
     }
 }
 
@@ -105,6 +106,27 @@ fn an_avoided_voter_is_replaced_if_the_zones_allow_it() {
         assert_eq!(after.len(), before.len(), "{zones:?}");
         assert_eq!(after.contains(avoided), !has_spare, "{zones:?}");
     }
+}
+
+#[test]
+fn voters_follow_the_parity_as_far_as_the_nodes_allow() {
+    for (count, parity, voters) in [(4, 2, 3), (6, 2, 5), (6, 3, 5), (12, 3, 7), (12, 6, 7)] {
+        for group in [DATA, GroupId::SYSTEM] {
+            let mut entry = GroupEntry { parity, ..begun() };
+            settle(group, &mut entry, &nodes(&vec!["a"; count]), &BTreeSet::new());
+            assert_eq!(on(&entry, MemberRole::Voter).len(), voters, "{count} nodes, m = {parity}");
+        }
+    }
+}
+
+#[test]
+fn a_group_that_shrinks_gives_up_its_unresponsive_voters() {
+    let (mut nodes, mut entry) = (nodes(&["a"; 6]), GroupEntry { parity: 2, ..begun() });
+    settle(DATA, &mut entry, &nodes, &BTreeSet::new());
+    nodes.values_mut().take(2).for_each(|node| node.alive = false);
+    entry.parity = 1;
+    settle(DATA, &mut entry, &nodes, &BTreeSet::new());
+    assert_eq!(on(&entry, MemberRole::Voter), [3, 4, 5]);
 }
 
 #[test]
