@@ -5,6 +5,7 @@
 mod details;
 mod divergence;
 mod growth;
+mod margin;
 mod overlaps;
 mod quotas;
 mod rows;
@@ -118,6 +119,8 @@ impl StatusSource {
             match counted.get(&id.0) {
                 Some(DatasourceCounters { totals, below_profile }) => {
                     row = counted_row(row, totals);
+                    let group = status.groups.iter().find(|group| group.id == id.0);
+                    row.inlined.stored_bytes *= group.map_or(1, |it| it.voters.len() as u64);
                     status.repair_queue += totals.repair_queue + totals.silent_chunks;
                     silent_chunks += totals.silent_chunks;
                     status.unreadable_chunks += totals.unreadable_chunks;
@@ -149,6 +152,7 @@ impl StatusSource {
             status.full_redundancy = false;
         }
         status.settled &= status.full_redundancy;
+        margin::add_to(&mut status, &current);
         status
     }
 

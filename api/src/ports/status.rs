@@ -5,6 +5,7 @@ use utoipa::ToSchema;
 
 use super::{NodeSetup, ProgressStatus, ProtocolStatus, ScrubStatus, TransferStatus, WorkerStatus};
 use crate::ports::growth::StorageGrowth;
+use crate::ports::tolerance::FailureMargin;
 
 /// A node's readiness to serve requests.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
@@ -69,6 +70,8 @@ pub struct ClusterStatus {
     /// True if every chunk is known to have all the shards of its profile on responding devices,
     /// and every Raft group has all its voters, responding and intact.
     pub full_redundancy: bool,
+    /// The further failures that both the contents and the metadata survive.
+    pub can_fail: FailureMargin,
     /// True if the redundancy is full, no data or vote has to move, and no node or device is
     /// leaving.
     pub settled: bool,
@@ -206,7 +209,7 @@ pub struct DatasourceStatus {
     pub entries: u64,
     /// Bytes of current versions.
     pub logical_bytes: u64,
-    /// Bytes on devices and inline, all shards counted.
+    /// Bytes that count towards the quota: all shards, and one copy of the inline contents.
     pub stored_bytes: u64,
     /// The number of live chunks.
     pub chunks: u64,
@@ -282,7 +285,7 @@ pub struct DiskUsage {
 pub struct StoredClass {
     /// Plaintext bytes.
     pub logical_bytes: u64,
-    /// Bytes used on devices (counting all shards) or in the metadata.
+    /// Bytes used on devices (counting all shards) or in the metadata (counting all voters).
     pub stored_bytes: u64,
 }
 

@@ -34,6 +34,18 @@ pub struct PoolTolerance {
     pub healthy: usize,
 }
 
+/// The number of failure domains that can fail at once while all files stay available: the lower of
+/// what the shards and the voters survive.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
+pub struct FailureMargin {
+    /// The smallest failure domain of any datasource: `device`, `node` or `zone`.
+    pub domain: String,
+    /// The current number, or `None` if some files may be unavailable already.
+    pub now: Option<usize>,
+    /// The number once everything responds and is repaired.
+    pub healthy: usize,
+}
+
 impl Tolerance {
     /// Estimates the tolerance of a cluster.
     #[must_use]

@@ -122,6 +122,7 @@ fn show(status: &Value) {
         whole.text("cluster"),
         whole.text("answered_by")
     ));
+    output::line(can_fail(&StatusRow(&status["can_fail"])));
     output::heading("nodes");
     let nodes = rows(status, "nodes", |row| {
         let alive = if row.flag("alive") { "up" } else { "silent" };
@@ -176,6 +177,23 @@ fn show(status: &Value) {
     }
 }
 
+/// Says how many further failures the contents and the metadata both survive.
+fn can_fail(margin: &StatusRow<'_>) -> String {
+    let counted = |count: u64| match count {
+        0 => "nothing".to_owned(),
+        1 => format!("1 {}", margin.text("domain")),
+        _ => format!("{count} {}s", margin.text("domain")),
+    };
+    let answer = match (margin.number("now"), margin.0["healthy"].as_u64()) {
+        (_, None) => "unknown, because the node runs an older release".to_owned(),
+        (now, Some(healthy)) if now == healthy => counted(now),
+        (now, Some(healthy)) => {
+            format!("{} ({} once everything is back and repaired)", counted(now), counted(healthy))
+        }
+    };
+    format!("can fail without an outage: {answer}")
+}
+
 /// Formats a clock offset.
 fn clock(offset_ms: Option<i64>) -> String {
     offset_ms.map_or_else(|| "-".to_owned(), |off| format!("{off:+} ms"))
@@ -226,7 +244,9 @@ fn show_storage(status: &Value) {
     output::heading("datasources");
     let datasources = rows(status, "datasources", |row| {
         let available = if row.flag("available") { "yes" } else { "no quorum" };
-        let (logical, stored) = (row.number("logical_bytes"), row.number("stored_bytes"));
+        let stored_as = |class: &str| StatusRow(&row.0[class]).number("stored_bytes");
+        let stored = stored_as("inlined") + stored_as("copies") + stored_as("coded");
+        let logical = row.number("logical_bytes");
         let mut line = vec![
             row.text("id"),
             row.text("name"),

@@ -1,0 +1,123 @@
+//! Works out the one number of further failures that both the shards and the voters survive.
+//!
+//! Invariant: the number holds for the worst choice of failures, so it is never too high.
+
+use std::collections::BTreeMap;
+
+use skep_api::ports::{ClusterStatus, GroupStatus};
+use skep_api::tolerance::{FailureMargin, Tolerance};
+use skep_raft::wire::raft::v1::ReplicaStatus;
+
+/// The failure domains, smallest first.
+const DOMAINS: [&str; 3] = ["device", "node", "zone"];
+
+/// Sets `can_fail`, and warns if the voters survive less than the shards.
+pub(super) fn add_to(status: &mut ClusterStatus, replicas: &[ReplicaStatus]) {
+    let pools = Tolerance::of(status).pools;
+    // Whatever survives the loss of some zones also survives that of as many nodes or devices.
+    let is_used = |domain: &&str| pools.iter().any(|pool| pool.domain == *domain);
+    let domain = DOMAINS.into_iter().find(is_used).unwrap_or("node");
+    let of_shards = pools.iter().map(|pool| pool.healthy).min().unwrap_or(0);
+    let mut healthy = of_shards;
+    let mut now = pools.iter().map(|pool| pool.now).min().flatten();
+    if status.unreadable_chunks > 0 {
+        now = None;
+    } else if status.below_profile > 0 {
+        // A chunk with a smaller code may have a single parity shard.
+        now = now.min(Some(1));
+    }
+    for group in &status.groups {
+        let works = |node: u64| {
+            let mut own = replicas.iter().filter(|it| (it.group, it.node) == (group.id, node));
+            own.any(|replica| replica.damage.is_empty() && replica.state != "stopped")
+        };
+        now = now.min(spare_domains(status, group, domain, works));
+        healthy = healthy.min(spare_domains(status, group, domain, |_node| true).unwrap_or(0));
+    }
+    // Groups with two voters have a warning of their own.
+    if healthy < of_shards && status.groups.iter().all(|group| group.voters.len() > 2) {
+        status.warnings.push(format!(
+            "the contents survive the loss of {of_shards} of the {domain}s, but the metadata only \
+             of {healthy}: its groups have too few voters in different {domain}s"
+        ));
+    }
+    status.can_fail = FailureMargin { domain: domain.to_owned(), now, healthy };
+}
+
+/// Returns how many failure domains a group can lose, or `None` if it has no quorum.
+fn spare_domains(
+    status: &ClusterStatus,
+    group: &GroupStatus,
+    domain: &str,
+    works: impl Fn(u64) -> bool,
+) -> Option<usize> {
+    let voters = status.nodes.iter().filter(|it| group.voters.contains(&it.id) && works(it.id));
+    let mut by_zone = BTreeMap::<&str, usize>::new();
+    for node in voters {
+        *by_zone.entry(&node.zone).or_default() += 1;
+    }
+    let mut votes: Vec<usize> = by_zone.into_values().collect();
+    let spare = votes.iter().sum::<usize>().checked_sub(group.voters.len() / 2 + 1)?;
+    Some(match domain {
+        // Devices hold no metadata.
+        "device" => usize::MAX,
+        "zone" => {
+            votes.sort_unstable();
+            let lost = |zones: usize| votes.iter().rev().take(zones).sum::<usize>();
+            (1..votes.len()).take_while(|zones| lost(*zones) <= spare).count()
+        }
+        _ => spare,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use skep_api::ports::{DatasourceStatus, DeviceStatus, NodeStatus, PoolStatus};
+
+    use super::*;
+
+    /// Returns a cluster with two parity shards, a node for each letter of `zones`, and one group
+    /// whose voters are the first nodes.
+    fn cluster(domain: &str, zones: &str, voters: u64) -> (ClusterStatus, Vec<ReplicaStatus>) {
+        let pool = PoolStatus { code: "1+2".into(), domain: domain.into(), ..Default::default() };
+        let mut status = ClusterStatus {
+            pools: vec![pool],
+            datasources: vec![DatasourceStatus::default()],
+            groups: vec![GroupStatus { voters: (1..=voters).collect(), ..GroupStatus::default() }],
+            ..ClusterStatus::default()
+        };
+        for (id, zone) in (1..).zip(zones.chars()) {
+            status.nodes.push(NodeStatus { id, zone: zone.into(), ..NodeStatus::default() });
+            status.devices.push(DeviceStatus { id, node: id, ..DeviceStatus::default() });
+        }
+        let replica = |node| ReplicaStatus { node, ..ReplicaStatus::default() };
+        (status, (1..=voters).map(replica).collect())
+    }
+
+    #[test]
+    fn the_weaker_of_shards_and_voters_decides() {
+        for (domain, zones, voters, margin) in [
+            ("node", "aaaaaa", 3, 1),
+            ("node", "aaaaaa", 5, 2),
+            ("node", "aaaaaaa", 7, 2),
+            ("zone", "abcabc", 5, 1),
+            ("zone", "abcde", 5, 2),
+            ("device", "aaa", 3, 2),
+        ] {
+            let (mut status, replicas) = cluster(domain, zones, voters);
+            add_to(&mut status, &replicas);
+            assert_eq!((status.can_fail.now, status.can_fail.healthy), (Some(margin), margin));
+            assert_eq!(status.warnings.is_empty(), margin == 2, "{domain} {zones} {voters}");
+        }
+    }
+
+    #[test]
+    fn damaged_and_silent_voters_do_not_count() {
+        let (mut status, mut replicas) = cluster("node", "aaaaaa", 5);
+        replicas[0].damage = "a wrong checksum".into();
+        for (answering, now) in [(5, Some(1)), (4, Some(0)), (3, None)] {
+            add_to(&mut status, &replicas[..answering]);
+            assert_eq!((status.can_fail.now, status.can_fail.healthy), (now, 2));
+        }
+    }
+}
