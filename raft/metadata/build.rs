@@ -13,6 +13,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "proto/skep/meta/v1/sign_in.proto",
         "proto/skep/meta/v1/security.proto",
         "proto/skep/meta/v1/chat.proto",
+        "proto/skep/meta/v1/retention.proto",
         "proto/skep/meta/v1/scrub.proto",
         "proto/skep/meta/v1/operator.proto",
         "proto/skep/meta/v1/moves.proto",

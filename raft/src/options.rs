@@ -15,6 +15,12 @@ use crate::store::StoreFactory;
 pub trait Clock: Send + Sync {
     /// Returns the microseconds since the Unix epoch.
     fn now_micros(&self) -> u64;
+
+    /// Returns true if the jumps of this clock stand for time that has passed, as in a simulation.
+    /// Otherwise they make no data older.
+    fn skips_time(&self) -> bool {
+        false
+    }
 }
 
 impl<F: Fn() -> u64 + Send + Sync> Clock for F {

@@ -3,6 +3,7 @@
 pub(crate) mod bins;
 pub mod feed;
 pub(crate) mod forecast;
+mod misdated;
 pub(super) mod new_readers;
 pub(super) mod past_copy;
 pub mod policies;

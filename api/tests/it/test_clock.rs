@@ -1,7 +1,7 @@
 //! The clock of a test node. It runs like the real one, and tests can set it forward.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use skep_api::ports::Clock;
 use skep_metadata::wire::meta::v1::{
@@ -15,6 +15,8 @@ use crate::harness::{Node, now_micros};
 #[derive(Clone, Default)]
 pub(crate) struct TestClock {
     ahead_seconds: Arc<AtomicU64>,
+    /// True once the jumps are those of a wrong clock.
+    is_wrong: Arc<AtomicBool>,
 }
 
 impl TestClock {
@@ -23,8 +25,17 @@ impl TestClock {
     }
 
     pub(crate) fn port(&self) -> Arc<dyn Clock> {
-        let clock = self.clone();
-        Arc::new(move || clock.micros())
+        Arc::new(self.clone())
+    }
+}
+
+impl Clock for TestClock {
+    fn now_micros(&self) -> u64 {
+        self.micros()
+    }
+
+    fn skips_time(&self) -> bool {
+        !self.is_wrong.load(Ordering::Relaxed)
     }
 }
 
@@ -48,6 +59,7 @@ impl Node {
         let what = Some(content_command::What::AdvanceHorizon(AdvanceHorizon { collection: 0 }));
         let what = Some(command::What::Content(ContentCommand { what }));
         let nothing = Command { what, ..Command::default() };
+        self.clock.is_wrong.store(true, Ordering::Relaxed);
         for seconds in [3_600, 0] {
             self.clock.ahead_seconds.store(seconds, Ordering::Relaxed);
             self.eventually("the cluster's time", async || {

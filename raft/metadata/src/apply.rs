@@ -24,7 +24,7 @@ use self::entry_shares::EntryShares;
 use crate::keys::{AppliedIndexKey, FormatKey, StampKey};
 use crate::level::Level;
 use crate::state::transaction::Transaction;
-use crate::state::{ApplyPosition, GroupKind, read};
+use crate::state::{ApplyPosition, GroupKind, ages, read};
 use crate::store::{Changes, ReadState, StateError};
 use crate::system_view::SystemView;
 use crate::wire::meta::v1::{Batch, Command, Outcome, Outcomes, Proposal, Rejection, outcome};
@@ -54,8 +54,13 @@ pub fn apply_batch(
     let mut written_bytes = Vec::with_capacity(batch.proposals.len());
     let mut shares = EntryShares::default();
     for proposal in &batch.proposals {
+        let last_stamp = transaction.stamp();
         transaction.advance(batch);
         let before = transaction.entry_bytes();
+        // A datasource follows the system group to a new level with its next command.
+        let known_level = proposal.command.as_ref().map_or(0, |command| command.level);
+        transaction.raise_level(Level::from_wire(known_level));
+        ages::record_gap(&mut transaction, batch, last_stamp)?;
         outcomes.push(apply_proposal(&mut transaction, &mut shares, proposal)?);
         written_bytes.push((transaction.entry_bytes() - before) as u64);
     }
@@ -65,8 +70,7 @@ pub fn apply_batch(
     Ok((transaction.into_changes(), Outcomes { outcomes, written_bytes }))
 }
 
-/// Applies a proposal at no lower level than its proposer knew. A datasource thus follows the
-/// system group to a new level with its next command.
+/// Applies a proposal and raises the level if its command says so.
 fn apply_proposal(
     transaction: &mut Transaction<'_>,
     shares: &mut EntryShares,
@@ -75,7 +79,6 @@ fn apply_proposal(
     let Some(command) = &proposal.command else {
         return session::apply(transaction, shares, proposal);
     };
-    transaction.raise_level(Level::from_wire(command.level));
     let outcome = session::apply(transaction, shares, proposal)?;
     if matches!(outcome.what, Some(outcome::What::Done(_))) {
         transaction.raise_level(command.resulting_level());

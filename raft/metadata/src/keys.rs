@@ -64,6 +64,7 @@ mod sign_in;
 mod singleton;
 mod sums;
 mod surplus;
+mod time_gaps;
 mod token;
 mod upload_expiry;
 mod user;
@@ -143,6 +144,7 @@ pub use singleton::{
 };
 pub use sums::SumsKey;
 pub use surplus::SurplusKey;
+pub use time_gaps::TimeGapsKey;
 pub use token::{TokenByIdKey, TokenByUserKey, TokenExpiryKey, TokenKey};
 pub use upload_expiry::UploadExpiryKey;
 pub use user::{UserByLoginKey, UserKey};
@@ -225,6 +227,7 @@ pub enum KeyKind {
     ReadMark = 135,
     DownloadCount = 60,
     Pause = 61,
+    TimeGaps = 155,
     Cluster = 64,
     Node = 65,
     Device = 66,

@@ -27,7 +27,7 @@ use skep_placement::ids::{ChunkId, EntryId};
 
 use crate::keys::{
     AppliedIndexKey, ByIdKey, ChunkKey, DownloadCountKey, RightsIndexKey, ScrubKey, StampKey,
-    TotalsKey,
+    TimeGapsKey, TotalsKey,
 };
 use crate::state::path::{Located, Lookup};
 use crate::state::reach::{self, Sight, Trail};
@@ -87,6 +87,9 @@ fn find(sight: &Sight<'_>, query: &Query) -> Result<Found, StateError> {
         Some(What::Content(query)) => content::content(sight, query),
         Some(What::Totals(_)) => {
             Ok(Found::Totals(read::get(state, &TotalsKey {})?.unwrap_or_default()))
+        }
+        Some(What::TimeGaps(_)) => {
+            Ok(Found::TimeGaps(read::get(state, &TimeGapsKey {})?.unwrap_or_default()))
         }
         Some(What::Scrub(_)) => {
             Ok(Found::Scrub(read::get(state, &ScrubKey {})?.unwrap_or_default()))

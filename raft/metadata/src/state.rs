@@ -6,6 +6,7 @@
 #![deny(clippy::wildcard_enum_match_arm, clippy::float_arithmetic)]
 #![cfg_attr(not(test), deny(clippy::indexing_slicing))]
 
+pub mod ages;
 pub mod audit;
 pub(crate) mod bin_role;
 mod cache_misses;

@@ -28,11 +28,11 @@ pub(super) fn take_apart(
     let most = u64::from(command.limit).clamp(1, limits::RELEASED_CHUNKS_MAX);
     let stamp = transaction.stamp();
     drop_expired_pins(transaction)?;
+    let expired_until = transaction.ages()?.cutoff(grace);
     let rows = read::rows::<CondemnedKey>(transaction.state(), &[], Direction::Forward)
         .take(limits::PAGE_MAX);
-    let rows = rows.take_while(|row| {
-        row.as_ref().map_or(true, |(key, ())| is_due(key, grace, transaction.clock()))
-    });
+    let rows =
+        rows.take_while(|row| row.as_ref().map_or(true, |(key, ())| is_due(key, 0, expired_until)));
     let due = rows
         .map(|row| row.map(|(key, ())| key))
         .collect::<Result<Vec<CondemnedKey>, StateError>>()?;

@@ -36,8 +36,7 @@ pub(super) fn prune(
         return Err(invalid("the history retention must be at least one second"));
     }
     let limit = usize::try_from(command.limit.clamp(1, limits::PRUNED_ROWS_MAX)).unwrap_or(1);
-    let wanted =
-        transaction.clock().saturating_sub(command.retention_seconds.saturating_mul(1_000_000));
+    let wanted = transaction.ages()?.cutoff(command.retention_seconds.saturating_mul(1_000_000));
     let horizon = transaction.get(&HistoryHorizonKey {})?.unwrap_or(0).max(wanted);
     transaction.put(&HistoryHorizonKey {}, &horizon);
     let old = oldest(transaction, limit)?;

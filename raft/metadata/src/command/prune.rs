@@ -11,6 +11,7 @@ use skep_placement::ids::{EntryId, Stamp};
 
 use super::version;
 use crate::keys::{ByIdKey, LimitsKey, PruneDueKey, ReapKey, VersionKey};
+use crate::state::ages::Ages;
 use crate::state::policy::Rules;
 use crate::state::rejection::{Stop, invalid, required};
 use crate::state::transaction::Transaction;
@@ -70,6 +71,7 @@ pub(super) fn versions(
     let rules = rules(command.policy.as_ref())?;
     let mut room = usize::try_from(command.limit.clamp(1, limits::PRUNED_ROWS_MAX)).unwrap_or(1);
     let clock = transaction.clock();
+    let ages = transaction.ages()?;
     let rows =
         read::rows::<PruneDueKey>(transaction.state(), &[], Direction::Forward).take(FILES_MAX);
     let rows = rows.take_while(|row| row.as_ref().map_or(true, |(key, ())| key.due.0 <= clock));
@@ -84,7 +86,7 @@ pub(super) fn versions(
             more = true;
             break;
         }
-        let step = prune_file(transaction, key.entry, &rules, room)?;
+        let step = prune_file(transaction, key.entry, &rules, &ages, room)?;
         room -= step.dropped;
         count += u64::try_from(step.dropped).unwrap_or(u64::MAX);
         more |= step.is_still_due;
@@ -105,6 +107,7 @@ fn prune_file(
     transaction: &mut Transaction<'_>,
     entry: EntryId,
     rules: &Rules,
+    ages: &Ages,
     room: usize,
 ) -> Result<FileStep, Stop> {
     let by_id = ByIdKey { entry };
@@ -116,7 +119,7 @@ fn prune_file(
     let pass = resumed.unwrap_or_else(|| version_window::first_pass(ended_at));
     let limit = if rules.can_drop_versions() { limits::VERSIONS_PER_WINDOW_MAX } else { 1 };
     let window = VersionWindow::read(transaction.state(), entry, pass, limit)?;
-    let mut plan = window.plan(rules, transaction.clock());
+    let mut plan = window.plan(rules, ages);
     let current = window.versions.iter().find(|version| version.superseded_at.is_none());
     assert!(
         current.is_none_or(|current| !plan.dropped.contains(&current.number)),

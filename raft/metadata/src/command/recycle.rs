@@ -185,6 +185,7 @@ pub(super) fn holds(
 /// that are too large. The outcome's cursor resumes the scan, and is empty at the end.
 pub(super) fn empty(transaction: &mut Transaction<'_>, command: &EmptyBins) -> Result<Done, Stop> {
     let limit = usize::try_from(command.limit.clamp(1, limits::PRUNED_ROWS_MAX)).unwrap_or(1);
+    let expired_until = transaction.ages()?.cutoff(command.seconds.saturating_mul(1_000_000));
     let (after, began_at) = parse_cursor(command, transaction.stamp())?;
     let mut rows = read::rows_after::<RecycledKey>(transaction.state(), &[], &after)
         .take(limit)
@@ -229,9 +230,7 @@ pub(super) fn empty(transaction: &mut Transaction<'_>, command: &EmptyBins) -> R
             }
             continue;
         }
-        let is_old = command.seconds != 0
-            && key.since.0.saturating_add(command.seconds.saturating_mul(1_000_000))
-                <= transaction.clock();
+        let is_old = command.seconds != 0 && key.since.0 <= expired_until;
         let bin = located.chain.last().copied().unwrap_or(EntryId::ROOT);
         let sums = transaction.sums(bin)?.unwrap_or_default();
         // If the bin has grown since the scan began, the scan may have passed its older entries.

@@ -14,6 +14,7 @@ use crate::keys::{
     ByIdKey, ChangeKey, ContentKey, Descending, FeedBeginKey, HistoryHorizonKey, StampKey,
     VersionKey,
 };
+use crate::state::ages::Ages;
 use crate::state::policy::{PolicyVersion, Rules};
 use crate::state::version_window::{self, VersionWindow};
 use crate::state::{limits, read};
@@ -31,7 +32,7 @@ pub(super) fn preview(state: &dyn ReadState, query: &PruneQuery) -> Result<Found
     let preview = PruneEstimator {
         state,
         rules,
-        now: read::get(state, &StampKey {})?.unwrap_or(0).max(query.at),
+        ages: Ages::read(state, read::get(state, &StampKey {})?.unwrap_or(0).max(query.at))?,
         reaped_until: reaped_until(state)?,
     };
     let rows: Vec<(ByIdKey, ByIdRecord)> = match EntryId::try_from(query.after.as_ref()) {
@@ -93,7 +94,7 @@ fn reaped_until(state: &dyn ReadState) -> Result<u64, StateError> {
 struct PruneEstimator<'a> {
     state: &'a dyn ReadState,
     rules: Rules,
-    now: u64,
+    ages: Ages,
     reaped_until: u64,
 }
 
@@ -122,7 +123,7 @@ impl PruneEstimator<'_> {
                 is_reaped && !self.rules.keeps_on_reap(version.number, last)
             };
             window.versions.retain(|version| !is_dropped_on_reap(version));
-            let plan = window.plan(&self.rules, self.now);
+            let plan = window.plan(&self.rules, &self.ages);
             window.versions = all;
             next = window.next(&plan);
             for version in window.versions {
@@ -137,7 +138,7 @@ impl PruneEstimator<'_> {
                     if answer.oldest_kept == 0 || version.created_at < answer.oldest_kept {
                         answer.oldest_kept = version.created_at;
                     }
-                    is_protected |= self.rules.protects(&version, self.now);
+                    is_protected |= self.rules.protects(&version, self.ages.now());
                 }
             }
         }

@@ -105,10 +105,8 @@ pub(crate) fn prune(transaction: &mut Transaction<'_>, command: &PruneMeta) -> R
     let days =
         if command.audit_days == 0 { limits::AUDIT_DAYS_DEFAULT } else { command.audit_days };
     let retention = u64::from(days).saturating_mul(24 * 3_600 * 1_000_000);
-    let oldest = transaction
-        .clock()
-        .saturating_sub(retention)
-        .min(command.audit_kept_from.unwrap_or(u64::MAX));
+    let oldest =
+        transaction.ages()?.cutoff(retention).min(command.audit_kept_from.unwrap_or(u64::MAX));
     let rows = read::rows::<AuditKey>(transaction.state(), &[], Direction::Forward).take(limit);
     let count = |which| transaction.get(&CounterKey { which }).map(|count| count.unwrap_or(0));
     let lines = count(Counter::AuditWritten)?.saturating_sub(count(Counter::AuditPruned)?);

@@ -149,6 +149,10 @@ pub(crate) const CHUNKS_ANSWERED_MAX: usize = 1_024;
 pub(crate) const CLOCK_MAX: u64 = 1 << 62;
 /// The retention period for the results of idempotent requests.
 pub(crate) const IDEMPOTENT_SECONDS: u64 = 24 * 3_600;
+/// The shortest downtime or jump of the clock that is kept out of all ages.
+pub(crate) const TIME_GAP_SECONDS_MIN: u64 = 5;
+/// The number of downtimes and jumps that a group remembers separately. Older ones are merged.
+pub(crate) const TIME_GAPS_MAX: usize = 128;
 /// The default retention period for audit records.
 pub(crate) const AUDIT_DAYS_DEFAULT: u32 = 90;
 /// The default maximum number of audit records per group. The oldest are dropped first.

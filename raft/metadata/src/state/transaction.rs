@@ -330,8 +330,7 @@ impl<'a> Transaction<'a> {
     /// Returns the cluster's wall-clock time, or 0 if the leader does not know it. It is never
     /// later than the stamp.
     ///
-    /// **All deletion based on age must use this time.** Stamps never go backwards, so they can
-    /// stay far in the future after clocks have been wrong.
+    /// **Users' data must be deleted by [`Self::ages`] instead**, because this time can be wrong.
     pub(crate) fn clock(&self) -> u64 {
         self.clock
     }

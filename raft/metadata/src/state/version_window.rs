@@ -8,6 +8,7 @@
 use skep_placement::ids::EntryId;
 
 use crate::keys::{Descending, VersionKey};
+use crate::state::ages::Ages;
 use crate::state::policy::{NewerBytes, PolicyVersion, PrunePlan, Rules};
 use crate::state::read;
 use crate::store::{ReadState, StateError};
@@ -54,10 +55,15 @@ impl VersionWindow {
         Ok(Self { versions, has_older, pass })
     }
 
-    /// Decides which of these versions to drop at time `now`.
-    pub(crate) fn plan(&self, rules: &Rules, now: u64) -> PrunePlan {
+    /// Decides which of these versions to drop at their present ages.
+    pub(crate) fn plan(&self, rules: &Rules, ages: &Ages) -> PrunePlan {
         let newer = NewerBytes { current: self.pass.current_bytes, old: self.pass.old_bytes };
-        let mut plan = rules.plan_below(newer, &self.versions, now);
+        let shifted = self.versions.iter().map(|version| PolicyVersion {
+            created_at: ages.shifted(version.created_at),
+            superseded_at: version.superseded_at.map(|at| ages.shifted(at)),
+            ..*version
+        });
+        let mut plan = rules.plan_below(newer, &shifted.collect::<Vec<_>>(), ages.now());
         plan.look_again = plan.look_again.into_iter().chain(self.pass.look_again).min();
         plan
     }

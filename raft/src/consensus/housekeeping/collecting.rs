@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use skep_metadata::command::is_due;
 use skep_metadata::keys::{CondemnedKey, PinKey};
+use skep_metadata::state::ages::Ages;
 use skep_metadata::state::read;
 use skep_metadata::store::{Direction, ReadState, StateError};
 use skep_metadata::wire::meta::v1::{ContentCommand, TakeContentsApart, command, content_command};
@@ -53,7 +54,8 @@ pub(super) async fn run(context: &Arc<Context>, replica: &Replica) {
 /// Returns whether an unreferenced content is due for collection, or a reader's pin has expired.
 fn has_work(state: &dyn ReadState, grace_micros: u64, clock: u64) -> Result<bool, StateError> {
     let oldest = read::rows::<CondemnedKey>(state, &[], Direction::Forward).next().transpose()?;
-    if oldest.is_some_and(|(key, ())| is_due(&key, grace_micros, clock)) {
+    let expired_until = Ages::read(state, clock)?.cutoff(grace_micros);
+    if oldest.is_some_and(|(key, ())| is_due(&key, 0, expired_until)) {
         return Ok(true);
     }
     let mut pins = read::rows::<PinKey>(state, &[], Direction::Forward)

@@ -7,6 +7,7 @@ use skep_metadata::command::is_due;
 use skep_metadata::keys::{
     CondemnedKey, HistoryHorizonKey, LockExpiryKey, PruneDueKey, ReapKey, StateKey,
 };
+use skep_metadata::state::ages::Ages;
 use skep_metadata::state::read;
 use skep_metadata::store::{Direction, ReadState};
 
@@ -22,10 +23,11 @@ pub(super) async fn count(context: &Context, replica: &Replica) -> usize {
     let counted = tokio::task::spawn_blocking(move || {
         let state = state.snapshot();
         let horizon = read::get(&*state, &HistoryHorizonKey {}).ok().flatten().unwrap_or(0);
+        let expired_until = Ages::read(&*state, clock).map_or(0, |ages| ages.cutoff(grace));
         count_while(&*state, |key: &PruneDueKey| key.due.0 <= clock)
             + count_while(&*state, |key: &ReapKey| key.since.0 <= horizon)
             + count_while(&*state, |key: &LockExpiryKey| key.expires_at.0 <= clock)
-            + count_while(&*state, |key: &CondemnedKey| is_due(key, grace, clock))
+            + count_while(&*state, |key: &CondemnedKey| is_due(key, 0, expired_until))
     });
     counted.await.unwrap_or(0)
 }

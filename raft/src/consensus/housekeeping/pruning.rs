@@ -13,6 +13,7 @@ use skep_metadata::keys::{
     RecycledKey,
 };
 use skep_metadata::level::Level;
+use skep_metadata::state::ages::Ages;
 use skep_metadata::state::read;
 use skep_metadata::store::{Direction, ReadState, StateError};
 use skep_metadata::wire::meta::v1::{
@@ -65,7 +66,7 @@ pub(super) async fn run(
         queue_all(context, replica, record.policy_changed_at).await;
     }
     let limit = limits::PRUNED_ROWS_MAX;
-    if due.recycled.is_some_and(|since| bins_are_due(&record, since, clock)) {
+    if due.recycled.is_some_and(|since| bins_are_due(&record, since, &due.ages)) {
         empty_bins(context, replica, &record, bins_after).await;
     }
     if due.locks {
@@ -77,7 +78,7 @@ pub(super) async fn run(
         record.history_seconds
     };
     let retention = retention_seconds.saturating_mul(1_000_000);
-    let forgets = due.oldest_change.is_some_and(|stamp| stamp.saturating_add(retention) <= clock);
+    let forgets = due.oldest_change.is_some_and(|stamp| stamp <= due.ages.cutoff(retention));
     if forgets {
         steps(context, replica, || {
             tree_command::What::PruneHistory(PruneHistory { retention_seconds, limit })
@@ -104,6 +105,7 @@ pub(super) async fn run(
 
 /// The pruning work found in a group's state.
 struct DueWork {
+    ages: Ages,
     limits: DatasourceLimits,
     indexed: note_index::IndexedNamespaces,
     /// True if a lock has expired.
@@ -135,6 +137,7 @@ fn inspect(state: &dyn ReadState, clock: u64) -> Result<DueWork, StateError> {
     let first = read::rows::<PruneDueKey>(state, &[], Direction::Forward).next().transpose()?;
     let lock = read::rows::<LockExpiryKey>(state, &[], Direction::Forward).next().transpose()?;
     Ok(DueWork {
+        ages: Ages::read(state, clock)?,
         locks: lock.is_some_and(|(key, ())| key.expires_at.0 <= clock),
         limits: read::get(state, &LimitsKey {})?.unwrap_or_default(),
         indexed: note_index::inspect(state)?,
@@ -149,9 +152,9 @@ fn inspect(state: &dyn ReadState, clock: u64) -> Result<DueWork, StateError> {
 }
 
 /// Returns true if the bins need a sweep: the oldest item has expired, or bins have a size limit.
-fn bins_are_due(record: &DatasourceRecord, oldest: u64, clock: u64) -> bool {
+fn bins_are_due(record: &DatasourceRecord, oldest: u64, ages: &Ages) -> bool {
     let is_old = record.recycle_seconds != 0
-        && oldest.saturating_add(record.recycle_seconds.saturating_mul(1_000_000)) <= clock;
+        && oldest <= ages.cutoff(record.recycle_seconds.saturating_mul(1_000_000));
     is_old || record.recycle_bytes != 0
 }
 

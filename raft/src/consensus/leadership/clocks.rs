@@ -63,6 +63,11 @@ impl Clocks {
         self.time().at(self.monotonic())
     }
 
+    /// Returns the cluster time if a simulation vouches for it, and otherwise 0.
+    pub(crate) fn simulated(&self) -> u64 {
+        if self.own.skips_time() { self.now().unwrap_or(0) } else { 0 }
+    }
+
     /// Waits until the cluster time is known, but only during the first moments after the process
     /// has started. Later calls return at once.
     pub(crate) async fn wait_until_known(&self) {

@@ -102,7 +102,8 @@ pub(crate) fn middle(mut values: Vec<i64>) -> Option<(i64, i64)> {
 ///
 /// While the cluster time is unknown, stamps advance with the monotonic clock. If stamps are ahead
 /// of the cluster time, because that time was wrong for a long while, they advance at half speed.
-/// That way locks still expire, and the time eventually catches up.
+/// That way locks still expire, and the time eventually catches up. The state machine relies on
+/// this factor to tell how much time has really passed (see `skep_metadata::state::ages`).
 pub(crate) fn next_stamp(last: u64, elapsed: Duration, time_is_known: bool) -> u64 {
     let elapsed = u64::try_from(elapsed.as_micros()).unwrap_or(u64::MAX);
     last.saturating_add(if time_is_known { elapsed / 2 } else { elapsed })

@@ -83,7 +83,8 @@ impl Stamps {
     fn entry(&self) -> Batch {
         let time = self.clocks.now();
         let (last, applied_at) = self.state.last_stamp();
-        let stamp_min = cluster_time::next_stamp(last, applied_at.elapsed(), time.is_some());
+        let stamp_min = cluster_time::next_stamp(last, applied_at.elapsed(), time.is_some())
+            .max(self.clocks.simulated());
         Batch { clock: time.unwrap_or(0), stamp_min, ..Batch::default() }
     }
 }
