@@ -60,7 +60,7 @@ async fn policies_are_listed_created_updated_and_deleted() {
         .iter()
         .filter_map(|policy| policy["Uuid"].as_str())
         .collect();
-    assert_eq!(uuids, ["keep-all", "default-policy", "regular-pruning"]);
+    assert_eq!(uuids, ["keep-all", "default-policy", "regular-pruning", "keep-until-deleted"]);
     assert_eq!(
         listed["Policies"][1]["KeepPeriods"][2],
         json!({"IntervalStart": "30d", "MaxNumber": 0})
@@ -271,7 +271,7 @@ async fn datasource_quota_is_enforced() {
         (&listed["Total"], &listed["DataSources"][0]["Name"]),
         (&json!(2), &json!("pydiods1"))
     );
-    assert_eq!(listed["DataSources"][0]["VersioningPolicyName"], "keep-all");
+    assert_eq!(listed["DataSources"][0]["VersioningPolicyName"], "keep-until-deleted");
     assert_eq!(put(&node, "/dav/common-files/a", 50_000).await, 201);
     let configuration = json!({
         "skep:quota_bytes": "100000",

@@ -217,14 +217,15 @@ impl SystemView {
 
     /// Looks up a built-in or custom versioning policy by id.
     pub fn policy(&self, id: RecordId) -> Result<Option<VersioningPolicyRecord>, StateError> {
-        let built_in =
-            policy::built_in().into_iter().find(|policy| policy.id.as_ref() == id.0.as_slice());
+        let built_in = policy::built_in_at(self.level()?)
+            .into_iter()
+            .find(|policy| policy.id.as_ref() == id.0.as_slice());
         if built_in.is_some() { Ok(built_in) } else { self.one(&PolicyKey { policy: id }) }
     }
 
     /// Returns all versioning policies, starting with the built-in ones.
     pub fn policies(&self) -> Result<Vec<VersioningPolicyRecord>, StateError> {
-        let mut policies = policy::built_in();
+        let mut policies = policy::built_in_at(self.level()?);
         policies.extend(self.all::<PolicyKey>(&[])?);
         Ok(policies)
     }

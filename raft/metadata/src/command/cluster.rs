@@ -8,6 +8,8 @@ use skep_placement::ids::{DatasourceId, EntryId, GroupId, NodeId, RecordId};
 
 use super::{datasource, device, placement, user, workspace};
 use crate::keys::{ClusterKey, NodeKey};
+use crate::level::Level;
+use crate::state::policy;
 use crate::state::rejection::{Stop, id, invalid, refuse, required};
 use crate::state::transaction::Transaction;
 use crate::wire::meta::v1::{
@@ -28,7 +30,11 @@ pub(super) fn init(transaction: &mut Transaction<'_>, command: &InitCluster) -> 
     let given = required(command.cluster.as_ref(), "cluster")?;
     id::<skep_placement::ids::ClusterId>(&given.cluster, "cluster id")?;
     let stamp = transaction.stamp();
+    let level = command.node.as_ref().map(|node| Level::announced_in(&node.version));
+    let default_policy =
+        if level >= Some(Level::TWO) { policy::keep_until_deleted().id } else { Bytes::new() };
     let cluster = ClusterRecord {
+        default_policy,
         created_at: stamp,
         next_node: 2,
         next_device: 1,

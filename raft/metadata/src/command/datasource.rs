@@ -79,14 +79,17 @@ pub(super) fn add(
             format!("a datasource {:?} already exists", new.name),
         ));
     }
-    let datasource =
-        DatasourceId(cluster::next(transaction, |cluster| &mut cluster.next_datasource)?);
+    let mut policy = Bytes::new();
+    let datasource = DatasourceId(cluster::next(transaction, |cluster| {
+        policy.clone_from(&cluster.default_policy);
+        &mut cluster.next_datasource
+    })?);
     let raft_id = create_group(transaction, GroupId::from(datasource), bootstrap)?;
     let record = DatasourceRecord {
         id: datasource.0,
         name: new.name.to_owned(),
         pool: new.pool.0,
-        policy: Bytes::new(),
+        policy,
         encrypted: new.encrypted,
         quota_bytes: new.quota_bytes,
         degraded_writes_device: new.degraded_writes_device,

@@ -20,7 +20,7 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutPolicy) -> Res
     cluster::require(transaction)?;
     let given = required(command.policy.as_ref(), "policy")?;
     let key = PolicyKey { policy: id(&given.id, "policy id")? };
-    check_own(key.policy)?;
+    check_own(transaction, key.policy)?;
     text(&given.name, "name", limits::NAME_BYTES_MAX)?;
     text(&given.uuid, "Uuid", limits::NAME_BYTES_MAX)?;
     text(&given.description, "description", limits::TEXT_BYTES_MAX)?;
@@ -31,7 +31,11 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutPolicy) -> Res
     let all = read::rows::<PolicyKey>(transaction.state(), &[], Direction::Forward)
         .collect::<Result<Vec<_>, StateError>>()?;
     let others = all.iter().map(|(_, policy)| policy).filter(|policy| policy.id != given.id);
-    if others.cloned().chain(policy::built_in()).any(|policy| policy.uuid == given.uuid) {
+    if others
+        .cloned()
+        .chain(policy::built_in_at(transaction.level()))
+        .any(|policy| policy.uuid == given.uuid)
+    {
         return Err(refuse(
             RejectionCode::AlreadyExists,
             format!("a policy {:?} already exists", given.uuid),
@@ -69,7 +73,7 @@ pub(super) fn delete(
     command: &DeletePolicy,
 ) -> Result<Done, Stop> {
     let key = PolicyKey { policy: id(&command.policy, "policy id")? };
-    check_own(key.policy)?;
+    check_own(transaction, key.policy)?;
     if transaction.get(&key)?.is_none() {
         return Err(refuse(
             RejectionCode::NotFound,
@@ -90,13 +94,17 @@ pub(super) fn delete(
 
 /// Returns true if a built-in or custom policy has this id.
 pub(super) fn exists(transaction: &Transaction<'_>, policy: RecordId) -> Result<bool, StateError> {
-    let is_built_in =
-        policy::built_in().iter().any(|record| record.id.as_ref() == policy.0.as_slice());
+    let is_built_in = policy::built_in_at(transaction.level())
+        .iter()
+        .any(|record| record.id.as_ref() == policy.0.as_slice());
     Ok(is_built_in || transaction.get(&PolicyKey { policy })?.is_some())
 }
 
-fn check_own(policy: RecordId) -> Result<(), Stop> {
-    if policy::built_in().iter().any(|record| record.id.as_ref() == policy.0.as_slice()) {
+fn check_own(transaction: &Transaction<'_>, policy: RecordId) -> Result<(), Stop> {
+    if policy::built_in_at(transaction.level())
+        .iter()
+        .any(|record| record.id.as_ref() == policy.0.as_slice())
+    {
         return Err(refuse(
             RejectionCode::Forbidden,
             "a built-in policy cannot be changed; create your own",

@@ -10,6 +10,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::level::Level;
 use crate::state::limits;
 use crate::wire::meta::v1::{DeletedStrategy, KeepPeriod, VersioningPolicyRecord};
 
@@ -329,7 +330,25 @@ pub fn seconds_of(text: &str) -> Option<u64> {
     number.checked_mul(unit)
 }
 
-/// Returns the built-in policies. Their ids are fixed.
+/// Returns the policies that are built in at a level.
+pub(crate) fn built_in_at(level: Level) -> Vec<VersioningPolicyRecord> {
+    built_in().into_iter().chain((level >= Level::TWO).then(keep_until_deleted)).collect()
+}
+
+/// Returns the policy of new clusters. A file keeps all its versions until it has been permanently
+/// deleted, and the history has passed that deletion.
+#[must_use]
+pub fn keep_until_deleted() -> VersioningPolicyRecord {
+    VersioningPolicyRecord {
+        id: 4_u128.to_be_bytes().to_vec().into(),
+        uuid: "keep-until-deleted".to_owned(),
+        name: "Keep all until deleted".to_owned(),
+        node_deleted: DeletedStrategy::KeepNone.into(),
+        ..built_in().into_iter().next().unwrap_or_default()
+    }
+}
+
+/// Returns the policies that are built in at every level. Their ids are fixed.
 #[must_use]
 pub fn built_in() -> Vec<VersioningPolicyRecord> {
     let policy =
