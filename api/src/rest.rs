@@ -27,6 +27,7 @@ pub(crate) mod page;
 pub(crate) mod people;
 pub(crate) mod placement;
 pub(crate) mod policies;
+pub(crate) mod purge;
 pub(crate) mod rights;
 pub(crate) mod search;
 pub(crate) mod security;
@@ -98,6 +99,7 @@ pub(crate) fn routes() -> Router<App> {
         .route("/skep/cluster/placement/{pool}", get(placement::placement))
         .route("/skep/cluster/placement/{pool}/{group}", get(placement::placement_contents))
         .route("/skep/cluster/actions", post(cluster::act))
+        .route("/skep/purge", post(purge::purge))
         .merge(page::routes())
         .merge(security::routes())
         .merge(sign_in::routes())

@@ -23,6 +23,7 @@ mod ok_to_stop;
 mod output;
 mod people;
 mod progress;
+mod purge;
 mod raft;
 mod recover;
 mod restore;
@@ -100,6 +101,7 @@ enum Command {
     Policy(people::policy::PolicyArguments),
     Audit(people::audit::AuditArguments),
     Token(token::TokenArguments),
+    Purge(purge::PurgeArguments),
     Restore(restore::RestoreArguments),
     Recover(recover::RecoverArguments),
     Upgrade(upgrade::UpgradeArguments),
@@ -186,6 +188,7 @@ fn dispatch(command: Command) -> Result<(), CliError> {
         Command::Policy(arguments) => people::policy::run(&arguments),
         Command::Audit(arguments) => people::audit::run(&arguments),
         Command::Token(arguments) => token::run(&arguments),
+        Command::Purge(arguments) => purge::run(&arguments),
         Command::Restore(arguments) => restore::run(&arguments),
         Command::Recover(arguments) => recover::run(&arguments),
         Command::Upgrade(arguments) => upgrade::run(&arguments),

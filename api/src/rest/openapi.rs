@@ -134,6 +134,7 @@ use crate::rest;
         rest::page::uploads::abort,
         rest::cluster::overview,
         rest::cluster::act,
+        rest::purge::purge,
         rest::placement::placement,
         rest::placement::placement_contents,
     ),

@@ -12,6 +12,7 @@ use crate::request::context::RequestContext;
 
 pub mod datasources;
 pub(crate) mod placement_group;
+pub(crate) mod purge;
 
 impl Service {
     /// Checks an action, and commits it unless this is a dry run.

@@ -265,10 +265,14 @@ impl Service {
     pub(crate) fn pruned(&self, place: &Place) -> Failure {
         let policy = self
             .policy_of(place.datasource())
-            .map_or_else(String::new, |name| format!(" by the versioning policy {name:?}"));
+            .map_or_else(String::new, |name| format!(" {name:?}"));
         Failure::new(
             ErrorCode::Gone,
-            format!("{}: this content is not kept any more{policy}", place.path()),
+            format!(
+                "{}: this content is not kept any more; it was deleted, purged by an \
+                 administrator, or pruned by the versioning policy{policy}",
+                place.path()
+            ),
         )
     }
 

@@ -1,4 +1,5 @@
 //! Makes room in the full datasources that this node leads, by purging permanently deleted files.
+//! Only datasources with the policy `none` are purged this way. The others wait for `skep purge`.
 //!
 //! Invariant: only devices that keep reporting themselves as full cause a purge. An unreachable
 //! device counts as having room, so an outage never causes deleted files to be purged early.
@@ -28,7 +29,7 @@ use crate::cluster_map::{ClusterMap, ClusterMaps};
 use crate::device_health::DeviceHealth;
 
 /// How long devices must stay full before a purge starts. If a failed upload filled them, its space
-/// is freed in less time than this. Users are told that a deletion makes room within a minute.
+/// is freed in less time than this.
 const FULL_FOR: Duration = Duration::from_secs(30);
 /// The pause between rounds, in which garbage collection frees the space of the purged files.
 const ROUND_PAUSE: Duration = Duration::from_secs(20);
@@ -37,6 +38,8 @@ const ROUND_PAUSE: Duration = Duration::from_secs(20);
 const NEW_JOBS_AWAITED_FOR: Duration = Duration::from_secs(600);
 /// A round ends once it has purged this percentage of the datasource's chunk bytes.
 const ROUND_PERCENT: u64 = 5;
+/// A full device compacts before its reclaimable space reaches this percentage of its live shards.
+const RECLAIMABLE_PERCENT_MAX: u64 = 8;
 
 /// The progress in one datasource. A new leader starts over, and skips what is already purged.
 #[derive(Debug, Default)]
@@ -74,6 +77,7 @@ pub async fn run(
             let needs_room = || is_full(&maps.current(), &health, datasource);
             if purge.stays_full(needs_room, Instant::now())
                 && purge.is_due(&totals)
+                && !awaits_compaction(&health)
                 && let Err(error) = purge.round(&metadata, datasource, &totals, needs_room).await
             {
                 // The command may have been applied despite the error, so pause as after a
@@ -159,19 +163,27 @@ impl PurgeProgress {
     }
 }
 
-/// Returns false if the datasource is frozen, or a needed worker is paused.
+/// Returns false if the datasource has a versioning policy or is frozen, or a needed worker is paused.
 fn is_allowed(view: &SystemView, datasource: DatasourceId) -> bool {
     use WorkerName::{Collection, Compaction, Pruning, Purge};
     let Ok(Some(record)) = view.datasource(datasource) else { return false };
     // Do not purge a frozen datasource: it is read-only, so users have no chance to restore their
     // deleted files first.
-    if record.frozen || record.pruning_paused {
+    if !record.current_only || record.frozen || record.pruning_paused {
         return false;
     }
     let Ok(Some(cluster)) = view.cluster() else { return false };
     [Purge, Pruning, Collection, Compaction]
         .iter()
         .all(|name| cluster.workers.get(name.as_str()).is_none_or(|settings| !settings.paused))
+}
+
+/// Returns true if every full device has space that is worth compacting. Either that makes room, or
+/// compaction is stuck, and further files would be given up for nothing.
+fn awaits_compaction(health: &DeviceHealth) -> bool {
+    let (failures, usage) = (health.failures(), health.usage());
+    let mut full = usage.iter().filter(|(id, _)| failures.get(id) == Some(&DeviceFailure::Full));
+    full.all(|(_, it)| it.reclaimable_bytes > it.live_bytes / 100 * RECLAIMABLE_PERCENT_MAX)
 }
 
 /// Returns true if full devices alone leave the datasource too few failure domains for a write.

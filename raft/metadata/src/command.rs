@@ -183,6 +183,7 @@ fn content(transaction: &mut Transaction<'_>, command: &ContentCommand) -> Resul
         What::TakeContentsApart(command) => collect::take_apart(transaction, command),
         What::DeletesDone(command) => collect::deletes_done(transaction, command),
         What::PurgeDeleted(command) => purge::apply(transaction, command),
+        What::PurgeFiles(command) => purge::files(transaction, command),
         What::PinContent(command) => collect::pin(transaction, command),
         What::CountSilent(command) => repair::count_silent(transaction, command),
     }

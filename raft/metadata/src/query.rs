@@ -7,6 +7,7 @@
 
 mod audit_search;
 mod content;
+mod deleted;
 mod diff;
 mod feed;
 mod list;
@@ -115,6 +116,7 @@ fn find(sight: &Sight<'_>, query: &Query) -> Result<Found, StateError> {
         Some(What::Changes(query)) => feed::changes(sight, query),
         Some(What::Audit(query)) => feed::audit(state, query),
         Some(What::Diff(query)) => diff::diff(sight, query),
+        Some(What::Deleted(query)) => deleted::page(state, query).map(Found::Deleted),
         Some(What::Prune(query)) => prune::preview(state, query),
         Some(What::Meta(query)) => meta::meta(sight, query),
         Some(What::Locks(query)) => locks::locks(sight, query),

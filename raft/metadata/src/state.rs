@@ -15,6 +15,7 @@ pub(crate) mod closed_devices;
 pub(crate) mod cluster;
 pub(crate) mod content;
 pub(crate) mod decoded;
+pub(crate) mod deletion;
 pub(crate) mod entry;
 pub(crate) mod feed;
 pub(crate) mod history;

@@ -53,7 +53,7 @@ impl RestTarget {
         }))
     }
 
-    pub(super) fn call(&self, call: &str, body: &Value) -> Result<Value, CliError> {
+    pub(in crate::cli) fn call(&self, call: &str, body: &Value) -> Result<Value, CliError> {
         serde_json::from_slice(&self.fetch(call, body)?)
             .map_err(|error| CliError::failed(format!("{call} did not answer with JSON: {error}")))
     }

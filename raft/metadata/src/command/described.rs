@@ -105,6 +105,7 @@ pub(crate) fn about_upload(command: &Command) -> Option<AuditDescription<'static
         | Content::SurplusDeleted(_)
         | Content::TakeContentsApart(_)
         | Content::PurgeDeleted(_)
+        | Content::PurgeFiles(_)
         | Content::DeletesDone(_)
         | Content::CountSilent(_)
         | Content::PinContent(_) => return None,

@@ -1,4 +1,4 @@
-//! Purges permanently deleted files: drops their versions early, to make room on full disks.
+//! Purges permanently deleted files: drops their versions early, to make room.
 //!
 //! Invariants: only files at or below a permanently deleted entry lose versions. Their names stay
 //! in the history, where they look like pruned versions. A content is still kept while another
@@ -6,13 +6,15 @@
 
 use skep_placement::ids::{ContentId, EntryId, Stamp};
 
-use super::version;
+use super::{prune, version};
 use crate::keys::{ByIdKey, ContentKey, CurrentKey, ReapKey, VersionKey};
-use crate::state::rejection::Stop;
+use crate::state::rejection::{Stop, id};
 use crate::state::transaction::Transaction;
-use crate::state::{audit, content, limits, read, tree};
+use crate::state::{audit, content, deletion, limits, read, tree};
 use crate::store::{Direction, ReadState, StateError};
-use crate::wire::meta::v1::{AuditRecord, Done, PurgeDeleted};
+use crate::wire::meta::v1::{
+    AuditRecord, ByIdRecord, Done, PurgeDeleted, PurgeFiles, VersionRecord,
+};
 
 /// A stamp so old that every grace period since then has passed. It is not 0, because a content
 /// that is queued with the stamp 0 is collected even if a reader has pinned it.
@@ -40,34 +42,77 @@ pub(super) fn apply(
             None => last = Some(entry),
         }
     }
-    if done.count > 0 {
-        let line = AuditRecord {
-            stamp: transaction.stamp(),
-            actor: Some(transaction.actor().clone()),
-            action: "purge-deleted".to_owned(),
-            outcome: "done".to_owned(),
-            detail: format!(
-                "the disks are full; versions of deleted files dropped: {}",
-                done.count
-            ),
-            bytes: done.number,
-            ..AuditRecord::default()
-        };
-        audit::put(transaction, &line)?;
-    }
+    record_purge(transaction, &done, "the disks are full")?;
     Ok(Done { cursor: last.map(tree::bytes_of).unwrap_or_default(), ..done })
 }
 
-/// Returns true if the entry or a folder above it was permanently deleted.
-fn is_deleted(state: &dyn ReadState, mut entry: EntryId) -> Result<bool, StateError> {
-    while let Some(record) = read::get(state, &ByIdKey { entry })? {
-        if record.unlinked_at != 0 {
-            return Ok(true);
+/// Purges the files that an administrator has chosen. In the outcome, the count is the versions
+/// dropped, and the number is the bytes queued for collection. The cursor is the first file that is
+/// left for another command, if any.
+pub(super) fn files(transaction: &mut Transaction<'_>, command: &PurgeFiles) -> Result<Done, Stop> {
+    let mut done = Done::default();
+    for file in &command.files {
+        if !drop_all_versions(transaction, id(file, "entry id")?, &mut done)? {
+            done.cursor.clone_from(file);
+            break;
         }
-        let Ok(parent) = EntryId::try_from(record.parent.as_ref()) else { break };
-        entry = parent;
     }
-    Ok(false)
+    record_purge(transaction, &done, "requested by an administrator")?;
+    Ok(done)
+}
+
+/// Drops the versions of a file if it may be purged. Returns false if the command has done as much
+/// work as it may, and some could be left.
+fn drop_all_versions(
+    transaction: &mut Transaction<'_>,
+    entry: EntryId,
+    done: &mut Done,
+) -> Result<bool, Stop> {
+    if deletion::purgeable_since(transaction.state(), entry)?.is_none() {
+        return Ok(true);
+    }
+    let (by_id, mut file) = tree::by_id(transaction, entry)?;
+    let versions = read::rows::<VersionKey>(transaction.state(), &[&entry], Direction::Forward)
+        .take(limits::VERSIONS_PER_WINDOW_MAX)
+        .collect::<Result<Vec<_>, _>>()?;
+    for (key, version) in &versions {
+        if done.count > 0 && transaction.reads() > limits::UPKEEP_READS {
+            return Ok(false);
+        }
+        done.number += drop_at_once(transaction, (&by_id, &mut file), key, version)?;
+        done.count += 1;
+    }
+    let is_complete = versions.len() < limits::VERSIONS_PER_WINDOW_MAX;
+    if is_complete && file.reaped {
+        prune::leave(transaction, entry, &mut file);
+        prune::forget(transaction, entry)?;
+    }
+    Ok(is_complete)
+}
+
+fn record_purge(
+    transaction: &mut Transaction<'_>,
+    done: &Done,
+    why: &str,
+) -> Result<(), StateError> {
+    if done.count == 0 {
+        return Ok(());
+    }
+    let line = AuditRecord {
+        stamp: transaction.stamp(),
+        actor: Some(transaction.actor().clone()),
+        action: "purge-deleted".to_owned(),
+        outcome: "done".to_owned(),
+        detail: format!("{why}; versions of deleted files dropped: {}", done.count),
+        bytes: done.number,
+        ..AuditRecord::default()
+    };
+    audit::put(transaction, &line)
+}
+
+/// Returns true if the entry or a folder above it was permanently deleted.
+fn is_deleted(state: &dyn ReadState, entry: EntryId) -> Result<bool, StateError> {
+    Ok(deletion::of(state, entry)?.is_some())
 }
 
 /// Returns the entry after `last` in a depth-first walk of the trees in the reap queue.
@@ -118,16 +163,27 @@ fn drop_one_version(
         .take(limits::VERSIONS_PER_WINDOW_MAX)
         .find(|row| !matches!(row, Ok((_, version)) if is_inline(version.size)));
     let Some((key, version)) = found.transpose()? else { return Ok(None) };
+    drop_at_once(transaction, (&by_id, &mut file), &key, &version).map(Some)
+}
+
+/// Drops a version without a grace period, and returns the bytes that this queues for collection.
+fn drop_at_once(
+    transaction: &mut Transaction<'_>,
+    (by_id, file): (&ByIdKey, &mut ByIdRecord),
+    key: &VersionKey,
+    version: &VersionRecord,
+) -> Result<u64, StateError> {
+    let entry = key.entry;
     assert!(is_deleted(transaction.state(), entry)?, "the live entry {entry} would be purged");
-    version::drop_version(transaction, &key, &version)?;
+    version::drop_version(transaction, key, version)?;
     if version.number == file.last_version {
         file.purged_size = Some(version.size);
-        transaction.put(&by_id, &file);
+        transaction.put(by_id, file);
     }
     let content = ContentId(version.content);
     let unused = transaction.get(&ContentKey { content })?.filter(|record| record.references == 0);
-    let Some(mut record) = unused else { return Ok(Some(0)) };
+    let Some(mut record) = unused else { return Ok(0) };
     content::dequeue_condemned(transaction, content, &record)?;
     content::condemn(transaction, content, &mut record, LONG_AGO)?;
-    Ok(Some(record.size))
+    Ok(record.size)
 }

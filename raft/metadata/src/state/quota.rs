@@ -124,6 +124,7 @@ fn is_maintenance(command: &Command) -> bool {
         | Content::SurplusDeleted(_)
         | Content::TakeContentsApart(_)
         | Content::PurgeDeleted(_)
+        | Content::PurgeFiles(_)
         | Content::DeletesDone(_)
         | Content::CountSilent(_)
         | Content::PinContent(_) => true,

@@ -140,6 +140,7 @@ fn is_allowed_when_full(command: &Command) -> bool {
                     | content_command::What::SurplusDeleted(_)
                     | content_command::What::TakeContentsApart(_)
                     | content_command::What::PurgeDeleted(_)
+                    | content_command::What::PurgeFiles(_)
                     | content_command::What::DeletesDone(_)
                     | content_command::What::CountSilent(_)
             )

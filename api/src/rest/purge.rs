@@ -1,0 +1,73 @@
+//! `/a/skep/purge`: administrators count or free the permanently deleted files of a datasource.
+
+use serde::{Deserialize, Serialize};
+use skep_metadata::wire::meta::v1::DeletedQuery;
+use skep_placement::ids::EntryId;
+use utoipa::ToSchema;
+
+use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::rest_error::RestError;
+use crate::exchange::wire::{RestRequest, RestResult, answer};
+use crate::ports::ActionMode;
+use crate::service::id_bytes;
+use crate::service::lookup::datasource_named;
+
+/// One step of a purge. Unknown fields are refused, because a misspelt one could widen it.
+#[derive(Debug, Default, Deserialize, ToSchema)]
+#[serde(rename_all = "PascalCase", default, deny_unknown_fields)]
+pub(crate) struct PurgeRequest {
+    /// The name of the datasource.
+    datasource: String,
+    /// The time that must have passed since a deletion. 0 includes all.
+    older_than_seconds: u64,
+    /// The cursor of the previous step. Empty for the first.
+    cursor: String,
+    /// If false, the files are only counted.
+    confirm: bool,
+}
+
+/// The files that one step has found.
+#[derive(Debug, Serialize, ToSchema)]
+#[serde(rename_all = "PascalCase")]
+pub(crate) struct PurgeStep {
+    /// The number of files.
+    files: usize,
+    /// The size of all their versions. Contents that other files share are not freed.
+    bytes: u64,
+    /// The cursor for the next step. Empty after the last.
+    cursor: String,
+}
+
+/// Counts or irreversibly frees permanently deleted files. Repeat the call with each `Cursor` until
+/// that is empty. For administrators only.
+#[utoipa::path(
+    post, path = "/a/skep/purge", tag = "cluster", request_body = PurgeRequest,
+    responses(
+        (status = 200, body = PurgeStep),
+        (status = 403, body = RestError),
+        (status = 409, body = RestError, description = "refused, with the reason and advice")
+    )
+)]
+pub(crate) async fn purge(request: RestRequest) -> RestResult {
+    let caller = request.caller().await?;
+    let proof = caller.administer()?;
+    let sent: PurgeRequest = request.json()?;
+    let (service, view) = (caller.service(), caller.view());
+    let record = datasource_named(view, &sent.datasource)?;
+    let after = match sent.cursor.as_str() {
+        "" => EntryId::ROOT,
+        cursor => cursor.parse::<EntryId>().map_err(|_no_id| {
+            Failure::new(ErrorCode::BadRequest, "Cursor: send that of the previous step")
+        })?,
+    };
+    let deleted_until = match sent.older_than_seconds {
+        0 => u64::MAX,
+        seconds => service.now_micros().saturating_sub(seconds.saturating_mul(1_000_000)),
+    };
+    let wanted = DeletedQuery { after: id_bytes(after.0), deleted_until };
+    let mode = if sent.confirm { ActionMode::Apply } else { ActionMode::DryRun };
+    let page = service.purge_page(proof, (view, &record), wanted, mode, caller.context()).await?;
+    let cursor = EntryId::try_from(page.cursor.as_ref()).map(|entry| entry.to_string());
+    let cursor = cursor.unwrap_or_default();
+    Ok(answer(PurgeStep { files: page.files.len(), bytes: page.bytes, cursor }))
+}

@@ -1,0 +1,69 @@
+//! Frees permanently deleted files at an administrator's request, one page of entries at a time.
+//!
+//! The datasource's group checks again that each file is deleted, so a restore in between wins, and
+//! any step can be repeated.
+
+use bytes::Bytes;
+use skep_metadata::level::Level;
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::{
+    ContentCommand, DatasourceRecord, DeletedPage, DeletedQuery, PurgeFiles, answer, command,
+    content_command, query,
+};
+use skep_placement::ids::DatasourceId;
+
+use crate::auth::rights::{Administer, Authorized, Cluster};
+use crate::error_code::{ErrorCode, Failure};
+use crate::ports::ActionMode;
+use crate::request::context::RequestContext;
+use crate::service::Service;
+use crate::service::jobs::readers_of_the_past;
+
+impl Service {
+    /// Finds one page of deleted files, and purges them unless this is a dry run.
+    pub(crate) async fn purge_page(
+        &self,
+        proof: Authorized<Administer, Cluster>,
+        (view, record): (&SystemView, &DatasourceRecord),
+        wanted: DeletedQuery,
+        mode: ActionMode,
+        context: &RequestContext,
+    ) -> Result<DeletedPage, Failure> {
+        if view.level()? < Level::TWO {
+            let why = "a purge needs level 2: finish the upgrade first; see `skep upgrade status`";
+            return Err(Failure::new(ErrorCode::Conflict, why));
+        }
+        let datasource = DatasourceId(record.id);
+        let found = self.query_as_cluster(datasource, query::What::Deleted(wanted)).await?;
+        let Some(answer::What::Deleted(page)) = found.what else {
+            return Err(Failure::new(ErrorCode::Internal, "the group did not list deleted files"));
+        };
+        if mode == ActionMode::DryRun || page.files.is_empty() {
+            return Ok(page);
+        }
+        check_may_purge(view, record)?;
+        let mut left: &[Bytes] = &page.files;
+        while !left.is_empty() {
+            let what = Some(content_command::What::PurgeFiles(PurgeFiles { files: left.to_vec() }));
+            let what = command::What::Content(ContentCommand { what });
+            let context = context.continued().once();
+            let next = self.propose(&proof, datasource.into(), what, &context).await?.done.cursor;
+            left = &left[left.iter().position(|file| *file == next).unwrap_or(left.len())..];
+        }
+        Ok(page)
+    }
+}
+
+fn check_may_purge(view: &SystemView, record: &DatasourceRecord) -> Result<(), Failure> {
+    let name = &record.name;
+    let why = if record.frozen {
+        format!("it is frozen; first run `skep datasource freeze {name} --undo`")
+    } else if record.pruning_paused {
+        "its removal of old versions is stopped; first resume that in the console".to_owned()
+    } else if let Some(job) = readers_of_the_past(view)?.first() {
+        format!("job {job} is reading the past; wait for it or stop it")
+    } else {
+        return Ok(());
+    };
+    Err(Failure::new(ErrorCode::Conflict, format!("datasource {name} cannot be purged: {why}")))
+}

@@ -1,0 +1,93 @@
+//! `skep purge`: frees permanently deleted files before their retention ends.
+
+use clap::Args;
+use indicatif::ProgressBar;
+use serde_json::json;
+
+use super::errors::CliError;
+use super::people::rest::RestTarget;
+use super::{amount, output};
+
+const AFTER_HELP: &str = "\
+A purged file can no longer be read from the history or restored. Live files, their old versions
+and recycle bins are never purged. An interrupted purge can be repeated.
+
+Examples:
+  skep purge --config /etc/skep/skep.toml
+  skep purge pydiods1 --older-than 2d --yes --config /etc/skep/skep.toml";
+
+/// Frees the space of permanently deleted files now.
+#[derive(Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+pub(super) struct PurgeArguments {
+    #[command(flatten)]
+    target: RestTarget,
+    /// The datasources to purge; all if omitted.
+    #[arg(value_name = "DATASOURCE")]
+    datasources: Vec<String>,
+    /// Spares the files that were deleted within this time, such as 12h or 2d.
+    #[arg(long, value_name = "AGE", value_parser = amount::age)]
+    older_than: Option<u64>,
+    /// Confirms the purge, which cannot be undone and is otherwise a dry run.
+    #[arg(long)]
+    yes: bool,
+}
+
+pub(super) fn run(arguments: &PurgeArguments) -> Result<(), CliError> {
+    let (mut results, mut has_found_any) = (Vec::new(), false);
+    let verb = if arguments.yes { "purged" } else { "would purge" };
+    for name in chosen_datasources(arguments)? {
+        let (files, bytes) = purge(arguments, &name)?;
+        has_found_any |= files > 0;
+        if !arguments.target.json {
+            let noun = if files == 1 { "file" } else { "files" };
+            let size = output::bytes(bytes);
+            output::line(format!("{name}: {verb} {files} permanently deleted {noun}, {size}"));
+        }
+        results.push(json!({"Datasource": name, "Files": files, "Bytes": bytes}));
+    }
+    if arguments.target.json {
+        output::line(json!({"Purged": arguments.yes, "Datasources": results}).to_string());
+    } else if !has_found_any {
+        output::note("recycle bins are not purged; to free their space, empty them first");
+    } else if arguments.yes {
+        output::note("the devices free the space in the background; `skep status` shows it");
+    } else {
+        output::note("nothing was changed; this cannot be undone, so confirm it with --yes");
+    }
+    Ok(())
+}
+
+/// Checks all names first, so that a misspelt one purges nothing.
+fn chosen_datasources(arguments: &PurgeArguments) -> Result<Vec<String>, CliError> {
+    let listed = arguments.target.call("GET /a/config/datasource", &json!({}))?;
+    let rows = listed["DataSources"].as_array().into_iter().flatten();
+    let mut names: Vec<String> =
+        rows.filter_map(|row| row["Name"].as_str()).map(str::to_owned).collect();
+    if let Some(unknown) = arguments.datasources.iter().find(|name| !names.contains(name)) {
+        let why = format!("there is no datasource {unknown}; choose from {}", names.join(", "));
+        return Err(CliError::failed(why));
+    }
+    names.retain(|name| arguments.datasources.is_empty() || arguments.datasources.contains(name));
+    Ok(names)
+}
+
+/// Goes through one datasource, and returns the number and the size of its deleted files.
+fn purge(arguments: &PurgeArguments, name: &str) -> Result<(u64, u64), CliError> {
+    let mut request = json!({
+        "Datasource": name,
+        "OlderThanSeconds": arguments.older_than.unwrap_or(0),
+        "Confirm": arguments.yes,
+    });
+    let (mut files, mut bytes, progress) = (0, 0, ProgressBar::new_spinner());
+    loop {
+        let step = arguments.target.call("POST /a/skep/purge", &request)?;
+        files += step["Files"].as_u64().unwrap_or(0);
+        bytes += step["Bytes"].as_u64().unwrap_or(0);
+        let Some(cursor) = step["Cursor"].as_str().filter(|cursor| !cursor.is_empty()) else {
+            return Ok((files, bytes));
+        };
+        request["Cursor"] = json!(cursor);
+        progress.set_message(format!("{name}: {files} files so far, {}", output::bytes(bytes)));
+    }
+}

@@ -1,0 +1,49 @@
+//! Finds the permanently deleted files that still take space.
+//!
+//! No queue lists the files that a versioning policy keeps beyond the history, so this pages through
+//! all entries.
+
+use std::collections::BTreeMap;
+
+use skep_placement::ids::EntryId;
+
+use crate::keys::{ByIdKey, VersionKey};
+use crate::state::{deletion, limits, read, tree};
+use crate::store::{Direction, ReadState, StateError};
+use crate::wire::meta::v1::{DeletedPage, DeletedQuery, EntryKind};
+
+pub(super) fn page(state: &dyn ReadState, query: &DeletedQuery) -> Result<DeletedPage, StateError> {
+    let after = ByIdKey { entry: EntryId::try_from(query.after.as_ref()).unwrap_or(EntryId::ROOT) };
+    let (mut page, mut deletions) = (DeletedPage::default(), BTreeMap::new());
+    for (number, row) in (1..=limits::PAGE_MAX).zip(read::rows_after(state, &[], &after)) {
+        let (ByIdKey { entry }, record) = row?;
+        if number == limits::PAGE_MAX {
+            page.cursor = tree::bytes_of(entry);
+        }
+        if record.kind() != EntryKind::File {
+            continue;
+        }
+        // The linked files of one folder share their fate, so it is looked up once.
+        let parent = EntryId::try_from(record.parent.as_ref()).ok();
+        let judged = parent.filter(|_| record.unlinked_at == 0).unwrap_or(entry);
+        let since = match deletions.get(&judged) {
+            Some(known) => *known,
+            None => deletion::purgeable_since(state, judged)?,
+        };
+        deletions.insert(judged, since);
+        if since.is_some_and(|since| since <= query.deleted_until)
+            && let Some(bytes) = version_bytes(state, entry)?
+        {
+            page.files.push(tree::bytes_of(entry));
+            page.bytes += bytes;
+            page.expired_bytes += if record.reaped { bytes } else { 0 };
+        }
+    }
+    Ok(page)
+}
+
+/// Returns the size of all versions of a file, or `None` if it has none left.
+fn version_bytes(state: &dyn ReadState, entry: EntryId) -> Result<Option<u64>, StateError> {
+    read::rows::<VersionKey>(state, &[&entry], Direction::Forward)
+        .try_fold(None, |sum: Option<u64>, row| Ok(Some(sum.unwrap_or(0) + row?.1.size)))
+}
