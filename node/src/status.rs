@@ -2,6 +2,7 @@
 //!
 //! Collection takes bounded time: a node or group that does not respond is shown as silent.
 
+mod deleted;
 mod details;
 mod divergence;
 mod growth;
@@ -36,6 +37,7 @@ use tokio::time::{Instant, timeout};
 use crate::cluster_map::{ClusterMap, ClusterMaps};
 use crate::device_health::DeviceHealth;
 use crate::peers::NodePeers;
+pub use deleted::DeletedScans;
 pub use details::DetailsSource;
 use rows::{
     awaiting_collection, clock_warning, counted_row, datasource_row, device_row, failure_warning,
@@ -70,6 +72,8 @@ pub struct StatusSource {
     pub growth: watch::Sender<Option<StorageGrowth>>,
     /// The facts that only this node knows.
     pub details: DetailsSource,
+    /// The progress in counting permanently deleted files.
+    pub deleted: DeletedScans,
 }
 
 /// The counters of a datasource's group.
@@ -137,6 +141,7 @@ impl StatusSource {
             }
             status.datasources.push(row);
         }
+        self.deleted.add_to(&mut status, &self.metadata).await;
         status.disk = rows::disk_usage(&status.devices, status.awaiting_collection_bytes);
         warn_about_chunks(&mut status, silent_chunks);
         status.growth = *self.growth.borrow();

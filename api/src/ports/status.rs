@@ -53,6 +53,8 @@ pub struct ClusterStatus {
     pub growth: Option<StorageGrowth>,
     /// Logical bytes of permanently deleted entries that are kept until their history expires.
     pub unlinked_bytes: u64,
+    /// Logical bytes of all versions of permanently deleted files, which `skep purge` frees.
+    pub deleted_bytes: u64,
     /// The first hundred workspace and user quotas, with their usage.
     pub quotas: Vec<QuotaStatus>,
     /// The background workers of each node.
@@ -79,6 +81,8 @@ pub struct ClusterStatus {
     pub jobs: Vec<JobStatus>,
     /// Warnings for the operator, for example about unprotected or missing data.
     pub warnings: Vec<String>,
+    /// Commands that would free space. Unlike warnings, they need no action.
+    pub advice: Vec<String>,
 }
 
 /// The status of a node.
@@ -228,6 +232,12 @@ pub struct DatasourceStatus {
     pub condemned_bytes: u64,
     /// Logical bytes of permanently deleted entries that are kept until their history expires.
     pub unlinked_bytes: u64,
+    /// Logical bytes of all versions of permanently deleted files, which `skep purge` frees.
+    pub deleted_bytes: u64,
+    /// The part of `deleted_bytes` that the history has passed, and only the policy keeps.
+    pub expired_bytes: u64,
+    /// True if the datasource was only partly scanned, so that those two are lower bounds.
+    pub deleted_at_least: bool,
     /// The number of locks, including expired ones that have not been removed yet.
     pub locks: u64,
     /// The limit on stored bytes. 0 means unlimited.
@@ -240,7 +250,8 @@ pub struct DatasourceStatus {
     pub frozen: bool,
     /// True if an administrator keeps the versioning policy from removing versions.
     pub pruning_paused: bool,
-    /// Logical bytes of the versions that are not current, without `unlinked_bytes`.
+    /// Logical bytes of the versions that are not current, without `unlinked_bytes` and
+    /// `expired_bytes`.
     pub old_version_bytes: u64,
 }
 

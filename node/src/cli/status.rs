@@ -20,7 +20,8 @@ Columns:
   REPAIR QUEUE         Chunks with a shard that is missing or on an unresponsive device. At 0,
                        every chunk has its full redundancy. `0 so far` means that more may follow.
   BELOW PROFILE        Chunks stored with a smaller code than their pool's; repair re-encodes them.
-  DELETED, STILL KEPT  Permanently deleted data that is still within the history period.
+  DELETED, STILL KEPT  Permanently deleted files that the history or the policy still keeps. Their
+                       shards count as LIVE until they expire or `skep purge` frees them.
   AWAITING COLLECTION  Condemned data: no version refers to it. It is freed after the grace period.
 
 Examples:
@@ -172,9 +173,8 @@ fn show(status: &Value) {
     show_jobs(status);
     super::scrub::show(status);
     super::worker::show(status);
-    for warning in status["warnings"].as_array().into_iter().flatten().filter_map(Value::as_str) {
-        output::note(warning);
-    }
+    let notes = ["advice", "warnings"].into_iter().filter_map(|name| status[name].as_array());
+    notes.flatten().filter_map(Value::as_str).for_each(output::note);
 }
 
 /// Says how many further failures the contents and the metadata both survive.
@@ -284,14 +284,14 @@ fn show_storage(status: &Value) {
 fn show_retention(status: &Value) {
     output::heading("versions, locks and pending deletions");
     let kept = rows(status, "datasources", |row| {
-        let (condemned, unlinked) = (row.bytes("condemned_bytes"), row.bytes("unlinked_bytes"));
+        let bound = if row.flag("deleted_at_least") { "at least " } else { "" };
         vec![
             row.text("name"),
             row.text("versions"),
             row.text("policy"),
             row.text("locks"),
-            unlinked,
-            condemned,
+            format!("{bound}{}", row.bytes("deleted_bytes")),
+            row.bytes("condemned_bytes"),
         ]
     });
     output::table(
@@ -318,7 +318,7 @@ fn show_repair(status: &Value) {
     output::table(&parts, vec![sizes.into()], "");
     output::heading("repair and collection");
     let mut counts = vec![repair_queue(&whole), below_profile(&whole)];
-    counts.extend([whole.bytes("unlinked_bytes"), whole.bytes("awaiting_collection_bytes")]);
+    counts.extend([whole.bytes("deleted_bytes"), whole.bytes("awaiting_collection_bytes")]);
     output::table(
         &["repair queue", "below profile", "deleted, still kept", "awaiting collection"],
         vec![counts],

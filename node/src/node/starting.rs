@@ -198,6 +198,7 @@ impl StartingNode {
 
     fn start_port(&self, base: &NodeBase, storage: &Storage, disks: Arc<Disks>) -> Port {
         let status = StatusSource {
+            deleted: Default::default(),
             node: base.identity.node,
             boot: base.identity.boot,
             cluster: base.identity.cluster,

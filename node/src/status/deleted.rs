@@ -1,0 +1,135 @@
+//! Reports the space that permanently deleted files still take, and the command that frees it.
+//!
+//! No counter has this size, so it takes a scan of all entries. Each status continues that scan for
+//! a moment, and shows the last complete result. Without one, it shows a lower bound.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use indicatif::HumanBytes;
+use skep_api::ports::{ClusterStatus, DatasourceStatus};
+use skep_metadata::level::Level;
+use skep_metadata::state::policy;
+use skep_metadata::wire::meta::v1::{self as meta, answer, query};
+use skep_placement::ids::GroupId;
+use skep_raft::handle::Metadata;
+use tokio::sync::Mutex;
+use tokio::time::Instant;
+
+use super::{PAGE, RESPONSE_TIMEOUT};
+
+/// The time for which one status starts further pages of scans.
+const SCAN_TIME: Duration = Duration::from_millis(300);
+/// The pause before a scan is repeated, for each page that it has needed beyond the first.
+const PAUSE_PER_PAGE: Duration = Duration::from_secs(1);
+
+/// The scans of all datasources, by id.
+#[derive(Clone, Debug, Default)]
+pub struct DeletedScans(Arc<Mutex<BTreeMap<u64, DeletedScan>>>);
+
+#[derive(Debug, Default)]
+struct DeletedScan {
+    /// The sums and the cursor of the scan in progress.
+    partial: meta::DeletedPage,
+    pages: u32,
+    /// The sums of the last complete scan, and the time at which the next may begin.
+    complete: Option<(meta::DeletedPage, Instant)>,
+}
+
+impl DeletedScans {
+    /// Adds the sizes to the datasources that have answered, and the advice to the status.
+    pub(super) async fn add_to(&self, status: &mut ClusterStatus, metadata: &Metadata) {
+        let until = Instant::now() + SCAN_TIME;
+        let mut scans = self.0.lock().await;
+        for row in &mut status.datasources {
+            if row.unlinked_bytes == 0 && row.old_version_bytes == 0 {
+                scans.remove(&row.id);
+                continue;
+            }
+            let scan = scans.entry(row.id).or_default();
+            scan.advance(metadata, row, until).await;
+            let found = scan.complete.as_ref().map_or(&scan.partial, |(found, _)| found);
+            (row.deleted_bytes, row.expired_bytes) = (found.bytes, found.expired_bytes);
+            row.deleted_at_least = scan.complete.is_none();
+            row.old_version_bytes = row.old_version_bytes.saturating_sub(row.expired_bytes);
+        }
+        advise(status, metadata.level());
+    }
+}
+
+impl DeletedScan {
+    async fn advance(&mut self, metadata: &Metadata, row: &DatasourceStatus, until: Instant) {
+        if self.complete.as_ref().is_some_and(|(_, due)| Instant::now() < *due) {
+            return;
+        }
+        while Instant::now() < until {
+            let after = self.partial.cursor.clone();
+            let Some(page) = read_page(metadata, row, after).await else { return };
+            self.partial.bytes += page.bytes;
+            self.partial.expired_bytes += page.expired_bytes;
+            self.partial.cursor = page.cursor;
+            if self.partial.cursor.is_empty() {
+                let due = Instant::now() + PAUSE_PER_PAGE * std::mem::take(&mut self.pages);
+                self.complete = Some((std::mem::take(&mut self.partial), due));
+                return;
+            }
+            self.pages += 1;
+        }
+    }
+}
+
+async fn read_page(
+    metadata: &Metadata,
+    row: &DatasourceStatus,
+    after: Bytes,
+) -> Option<meta::DeletedPage> {
+    let what = if metadata.level() >= Level::TWO {
+        query::What::Deleted(meta::DeletedQuery { after, deleted_until: u64::MAX })
+    } else {
+        // Release 0.1.0 can only say what a policy that keeps no deleted files would drop.
+        let policy = Some(policy::keep_until_deleted());
+        query::What::Prune(meta::PruneQuery { policy, after, limit: PAGE, at: 0 })
+    };
+    let question = meta::Query { what: Some(what), reach: None };
+    let deadline = Instant::now() + RESPONSE_TIMEOUT;
+    match metadata.query(GroupId(row.id), question, deadline).await.ok()?.what? {
+        answer::What::Deleted(page) => Some(page),
+        answer::What::Prune(page) => Some(meta::DeletedPage {
+            bytes: page.bytes + if page.cursor.is_empty() { row.unlinked_bytes } else { 0 },
+            expired_bytes: page.bytes,
+            cursor: page.cursor,
+            files: Vec::new(),
+        }),
+        _ => None,
+    }
+}
+
+fn advise(status: &mut ClusterStatus, level: Level) {
+    let when = if level < Level::TWO { " once the upgrade is finished" } else { "" };
+    let is_partial = status.datasources.iter().any(|row| row.deleted_at_least);
+    let size =
+        |bytes| format!("{}{}", if is_partial { "at least " } else { "" }, HumanBytes(bytes));
+    status.deleted_bytes = status.datasources.iter().map(|row| row.deleted_bytes).sum();
+    if status.deleted_bytes > 0 {
+        let advice = format!(
+            "permanently deleted files take {}; `skep purge --yes` frees them{when}",
+            size(status.deleted_bytes)
+        );
+        if status.devices.iter().any(|device| device.state == "full") {
+            status.warnings.push(format!("a device is full, and {advice}"));
+        } else {
+            status.advice.push(advice);
+        }
+    }
+    let keep_all = policy::built_in().into_iter().next().unwrap_or_default().name;
+    let hoards = |row: &&DatasourceStatus| row.expired_bytes > 0 && row.policy == keep_all;
+    for DatasourceStatus { name, expired_bytes, .. } in status.datasources.iter().filter(hoards) {
+        status.advice.push(format!(
+            "datasource {name} keeps {} of deleted files for ever, although its history has passed \
+             them; `skep datasource set {name} --policy keep-until-deleted` frees them{when}",
+            size(*expired_bytes)
+        ));
+    }
+}
