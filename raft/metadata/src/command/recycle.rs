@@ -185,7 +185,8 @@ pub(super) fn holds(
 /// that are too large. The outcome's cursor resumes the scan, and is empty at the end.
 pub(super) fn empty(transaction: &mut Transaction<'_>, command: &EmptyBins) -> Result<Done, Stop> {
     let limit = usize::try_from(command.limit.clamp(1, limits::PRUNED_ROWS_MAX)).unwrap_or(1);
-    let expired_until = transaction.ages()?.cutoff(command.seconds.saturating_mul(1_000_000));
+    let ages = transaction.ages()?;
+    let expired_until = ages.cutoff(command.seconds.saturating_mul(1_000_000));
     let (after, began_at) = parse_cursor(command, transaction.stamp())?;
     let mut rows = read::rows_after::<RecycledKey>(transaction.state(), &[], &after)
         .take(limit)
@@ -237,8 +238,7 @@ pub(super) fn empty(transaction: &mut Transaction<'_>, command: &EmptyBins) -> R
         let is_settled = sums.changed_at <= began_at || settled.contains(&bin);
         settled.extend(is_settled.then_some(bin));
         let is_spared = transaction.level() >= Level::TWO
-            && key.since.0.saturating_add(limits::BIN_SPARED_SECONDS * 1_000_000)
-                > transaction.clock();
+            && key.since.0 > ages.cutoff(limits::BIN_SPARED_SECONDS * 1_000_000);
         if is_old || (command.bytes != 0 && sums.bytes > command.bytes && is_settled && !is_spared)
         {
             if !lock::delete_some_below(transaction, &located)? {
