@@ -49,7 +49,7 @@ const DATABASES: RocksOptions = RocksOptions {
 pub(crate) enum MigrationError {
     #[error("{0}")]
     Refused(String),
-    #[error("cannot write to {}: {source}; it needs room for a copy of its shards", folder.display())]
+    #[error("cannot write to {}: {source}; it needs room for all its shards", folder.display())]
     Write { folder: PathBuf, source: PutError },
     #[error(transparent)]
     File(#[from] FileError),

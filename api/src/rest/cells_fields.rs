@@ -38,7 +38,8 @@ const ROLE: Shape = Shape {
     nested: &[POLICIES],
 };
 const USER: Shape = Shape {
-    plain: "Attributes GroupLabel GroupPath IsGroup LastConnected Login PoliciesContextEditable Uuid",
+    plain: "Attributes GroupLabel GroupPath IsGroup LastConnected Login Uuid \
+            PoliciesContextEditable",
     nested: &[POLICIES, ("Roles", &ROLE)],
 };
 const USERS: Shape = Shape { plain: "Total", nested: &[("Groups", &USER), ("Users", &USER)] };

@@ -83,7 +83,7 @@ pub(super) async fn follow(admin: &Admin) -> Result<(), CliError> {
             Ok(work) if work.settled => break Ok(work.summary()),
             Ok(work) if (1..=work.unreadable_chunks).contains(&work.repair_queue) => {
                 break Err(CliError::failed(
-                    "only chunks that cannot be repaired are left; `skep unreadable` lists their files",
+                    "the remaining chunks cannot be repaired; `skep unreadable` lists their files",
                 ));
             }
             Ok(work) => work,

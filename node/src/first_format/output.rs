@@ -1,7 +1,7 @@
 //! The folder that the migration fills: a backup, and a folder for each device.
 //!
 //! Invariant: only what an unfinished migration wrote is ever removed. A mark shows that, and it
-//! goes before success is reported. The device folders themselves stay, as they may be mount points.
+//! goes before success is reported. The device folders stay, as they may be mount points.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};

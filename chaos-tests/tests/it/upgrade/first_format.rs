@@ -45,7 +45,7 @@ async fn a_cluster_of_the_first_format_is_converted_whole() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_conversion_that_would_lose_something_says_so_and_can_be_repeated() {
     let cluster = unpack().await;
-    refused(&cluster, 0, "node --set node.data_dir=old/n1/node", "upgrade first-format").await;
+    refused(&cluster, 0, "node --set node.data_dir=../old/n1/node", "upgrade first-format").await;
     for (sources, why) in [
         ("crashed old/n1/d1 old/n2/d1 old/n3/d1", "may lack its last changes"),
         ("old/n1", "may lack its last changes"),
