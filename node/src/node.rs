@@ -23,6 +23,7 @@ mod growth_mark;
 pub mod metadata;
 pub(crate) mod open_files;
 mod port;
+mod reload;
 mod shards;
 mod starting;
 mod upkeep;
@@ -45,6 +46,7 @@ use crate::peers::{AddressBook, NodePeers};
 use crate::storage::Storage;
 use crate::tasks::Tasks;
 use crate::telemetry::{self, Metrics};
+use crate::tls::api::ServedCertificate;
 use crate::tls::{NodeCredentials, NodeTls, PeerName};
 pub use errors::{NodeStartError, RunError};
 use metadata::metadata_options;
@@ -108,6 +110,7 @@ struct NodeBase {
     master: MasterKey,
     credentials: NodeCredentials,
     tls: Arc<NodeTls>,
+    https: Option<Arc<ServedCertificate>>,
     book: Arc<AddressBook>,
     peers: NodePeers,
     metrics: Metrics,
@@ -138,6 +141,10 @@ impl NodeBase {
             return Err(NodeStartError::Refused(message));
         }
         let tls = Arc::new(NodeTls::new(&credentials)?);
+        let https = config.api.tls.as_ref();
+        let https = https
+            .map(|it| ServedCertificate::load(&it.certificate_file, &it.key_file))
+            .transpose()?;
         let known = known_nodes::load(folder.path())?;
         let devices = growth_mark::own_devices(&config.devices, identity);
         growth_mark::check(&devices, identity.node, &known)?;
@@ -146,7 +153,7 @@ impl NodeBase {
         let metrics = Metrics::begin();
         telemetry::describe_all();
         telemetry::record_start(identity.boot);
-        Ok(Self { config, identity, folder, master, credentials, tls, book, peers, metrics })
+        Ok(Self { config, identity, folder, master, credentials, tls, https, book, peers, metrics })
     }
 
     async fn start_metadata(&mut self) -> Result<Metadata, NodeStartError> {
@@ -183,16 +190,13 @@ impl Node {
     /// # Errors
     /// [`NodeStartError`]. Nothing is left running.
     pub async fn start(mut config: Config) -> Result<Self, NodeStartError> {
+        // From here on, SIGHUP does not end the process, even if there is nothing to reload.
+        let hangup = signal(SignalKind::hangup())
+            .map_err(|error| NodeStartError::Refused(RunError::Signals(error).to_string()))?;
         config.limits.connections_max = open_files::make_room_for(config.limits.connections_max)?;
         let mut base = NodeBase::of(config)?;
         copy_check::refuse_copy(&base).await?;
-        let api_tls = base
-            .config
-            .api
-            .tls
-            .as_ref()
-            .map(|tls| crate::tls::api::server_config(&tls.certificate_file, &tls.key_file))
-            .transpose()?;
+        let api_tls = base.https.clone().map(ServedCertificate::server_config).transpose()?;
         let rpc_listener = listen("rpc.listen", base.config.rpc.listen).await?;
         let api_listener = listen("api.listen", base.config.api.listen).await?;
         let bound = |listener: &TcpListener, key, address| {
@@ -205,7 +209,15 @@ impl Node {
         let metadata = base.start_metadata().await?;
         let starting = StartingNode::begin(&base, &metadata, addresses, rpc_listener);
         match starting.finish(&base).await {
-            Ok(services) => Ok(starting.serve(base, services, addresses, api_listener, api_tls)),
+            Ok(services) => {
+                let https = base.https.clone();
+                let node = starting.serve(base, services, addresses, api_listener, api_tls);
+                if let Some(https) = https {
+                    node.tasks
+                        .spawn("HTTPS reload", reload::run(https, hangup, node.tasks.stopping()));
+                }
+                Ok(node)
+            }
             Err(error) => {
                 starting.abort().await;
                 Err(error)

@@ -9,6 +9,7 @@
 mod administration;
 mod backup;
 mod basics;
+mod certificates;
 mod chaos;
 mod collection;
 mod deployment;

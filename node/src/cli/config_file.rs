@@ -32,6 +32,10 @@ pub(super) fn run(arguments: &ConfigArguments) -> Result<(), CliError> {
         ConfigCommand::Example => output::line(crate::config::example().trim_end()),
         ConfigCommand::Check(source) => {
             let config = source.load()?;
+            if let Some(tls) = &config.api.tls {
+                crate::tls::api::server_config(&tls.certificate_file, &tls.key_file)
+                    .map_err(|error| CliError::usage(error.to_string()))?;
+            }
             output::line(format!(
                 "{} is valid: node {}, zone {}",
                 config.file.display(),

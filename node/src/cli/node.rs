@@ -12,7 +12,8 @@ use crate::node::{Node, RunError};
 const AFTER_HELP: &str = "\
 The node runs in the foreground and logs to standard error. On SIGTERM or Ctrl-C it reports that
 it is not ready, transfers its leaderships, finishes the requests in progress, and exits. A
-second signal makes it exit immediately; acknowledged writes are never lost.
+second signal makes it exit immediately; acknowledged writes are never lost. SIGHUP reloads the
+HTTPS certificate.
 
 Examples:
   skep node --config /etc/skep/skep.toml

@@ -207,7 +207,12 @@ impl StartingNode {
             health: storage.health.clone(),
             peers: base.peers.clone(),
             growth: watch::Sender::new(None),
-            details: DetailsSource::new(base.identity.node, &base.config, base.tls.clone()),
+            details: DetailsSource::new(
+                base.identity.node,
+                &base.config,
+                base.tls.clone(),
+                base.https.clone(),
+            ),
         };
         let data_dir = base.config.node.data_dir.clone();
         self.tasks.spawn("growth", status.clone().measure_growth(data_dir, self.tasks.stopping()));

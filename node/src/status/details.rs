@@ -12,13 +12,15 @@ use skep_raft::workers::WorkerName;
 use time::OffsetDateTime;
 
 use crate::config::Config;
-use crate::tls::{self, NodeTls, renewal};
+use crate::tls::api::ServedCertificate;
+use crate::tls::{NodeTls, renewal};
 
 /// The source of this node's own facts.
 #[derive(Clone, Debug)]
 pub struct DetailsSource {
     setup: NodeSetup,
     tls: Arc<NodeTls>,
+    served: Option<Arc<ServedCertificate>>,
     pub(crate) protocols: ProtocolMeters,
 }
 
@@ -33,7 +35,12 @@ pub(crate) struct NodeDetails {
 
 impl DetailsSource {
     /// Creates the source for a node that is starting with this configuration.
-    pub(crate) fn new(node: NodeId, config: &Config, tls: Arc<NodeTls>) -> Self {
+    pub(crate) fn new(
+        node: NodeId,
+        config: &Config,
+        tls: Arc<NodeTls>,
+        served: Option<Arc<ServedCertificate>>,
+    ) -> Self {
         let https = config.api.tls.as_ref().map(|tls| tls.certificate_file.as_path());
         let setup = NodeSetup {
             node: node.0,
@@ -43,13 +50,11 @@ impl DetailsSource {
             public_url: config.api.public_url.clone(),
             trusted_proxies: config.api.trusted_proxies.iter().map(ToString::to_string).collect(),
             https_certificate_file: https.map(|file| file.display().to_string()),
-            // The file is read only now, because the node keeps serving the certificate that it
-            // started with.
-            https_certificate_expires_at: https.and_then(tls::api::ends_at).and_then(seconds),
+            https_certificate_expires_at: None,
             connections_max: config.limits.connections_max,
             memory_budget_bytes: config.memory.budget_bytes,
         };
-        Self { setup, tls, protocols: ProtocolMeters::default() }
+        Self { setup, tls, served, protocols: ProtocolMeters::default() }
     }
 
     /// Returns the current facts.
@@ -62,7 +67,14 @@ impl DetailsSource {
         }
         let expiry = renewal::ends_at(&self.tls.certificate());
         NodeDetails {
-            setup: Some(self.setup.clone()),
+            setup: Some(NodeSetup {
+                https_certificate_expires_at: self
+                    .served
+                    .as_ref()
+                    .and_then(|it| it.ends_at())
+                    .and_then(seconds),
+                ..self.setup.clone()
+            }),
             certificate_expires_at: expiry.ok().and_then(seconds),
             protocols: self.protocols.report(self.setup.node),
             transfers,
