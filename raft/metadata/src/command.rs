@@ -23,12 +23,14 @@ mod hand_over;
 mod history;
 mod job;
 mod join_token;
+mod key;
 mod level;
 mod link;
 mod lock;
 mod member;
 mod membership;
 mod move_entry;
+mod multipart;
 mod namespace;
 mod node;
 mod note;
@@ -78,7 +80,7 @@ use crate::state::{audit, closed_devices, idempotent, reach, root};
 use crate::wire::meta::v1::command::What;
 use crate::wire::meta::v1::outcome::What as Outcome;
 use crate::wire::meta::v1::{
-    ClusterCommand, Command, ContentCommand, Done, IdentityCommand, JobCommand, RejectionCode,
+    ClusterCommand, Command, ContentCommand, Done, IdentityCommand, JobCommand, QuotaLimit, RejectionCode,
     TreeCommand, WorkspaceCommand, cluster_command, content_command, identity_command, job_command,
     tree_command, workspace_command,
 };
@@ -109,7 +111,7 @@ pub(crate) fn apply(transaction: &mut Transaction<'_>, command: &Command) -> Res
         What::OpenSession(open) => return session::open(transaction, open),
         What::CloseSessions(close) => return session::close(transaction, close),
         What::Tree(command) => tree(transaction, command),
-        What::Content(command) => content(transaction, command),
+        What::Content(inner) => content(transaction, inner, &command.quotas),
         What::Cluster(command) => {
             topology::tracked(transaction, |transaction| cluster(transaction, command))
         }
@@ -136,6 +138,7 @@ fn tree(transaction: &mut Transaction<'_>, command: &TreeCommand) -> Result<Done
         What::CreateFolder(command) => folder::create(transaction, command),
         What::OpenHidden(command) => folder::open_hidden(transaction, command),
         What::PutFile(command) => put_file::put(transaction, command),
+        What::Key(command) => key::apply(transaction, command),
         What::MoveEntry(command) => move_entry::apply(transaction, command),
         What::CopyEntry(command) => copy_entry::apply(transaction, command),
         What::DeleteEntry(command) => delete_entry::apply(transaction, command),
@@ -163,7 +166,7 @@ fn tree(transaction: &mut Transaction<'_>, command: &TreeCommand) -> Result<Done
     }
 }
 
-fn content(transaction: &mut Transaction<'_>, command: &ContentCommand) -> Result<Done, Stop> {
+fn content(transaction: &mut Transaction<'_>, command: &ContentCommand, quotas: &[QuotaLimit]) -> Result<Done, Stop> {
     use content_command::What;
     match command.what.as_ref().ok_or_else(empty)? {
         What::OpenUpload(command) => upload::open(transaction, command),
@@ -171,6 +174,9 @@ fn content(transaction: &mut Transaction<'_>, command: &ContentCommand) -> Resul
         What::RenewUpload(command) => upload::renew(transaction, command),
         What::AbortUpload(command) => upload::abort(transaction, command),
         What::ExpireUploads(command) => upload::expire(transaction, command),
+        What::OpenMultipart(given) => multipart::open(transaction, given),
+        What::PutPart(command) => multipart::put_part(transaction, command, quotas),
+        What::AbortMultipart(upload) => multipart::abort(transaction, upload),
         What::ShardRepaired(command) => repair::shard_repaired(transaction, command),
         What::Reencoded(command) => repair::reencoded(transaction, command),
         What::ReportDamage(command) => repair::report_damage(transaction, command),

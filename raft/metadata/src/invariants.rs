@@ -3,6 +3,7 @@
 
 mod contents;
 mod moves;
+mod multipart;
 mod people;
 mod rights;
 mod shares;

@@ -39,6 +39,7 @@ mod lock;
 mod mail;
 mod manifest;
 mod meta_value;
+mod multipart;
 mod namespace;
 mod node;
 mod note_index;
@@ -113,6 +114,7 @@ pub use lock::{LockBelowKey, LockByAccountKey, LockExpiryKey, LockKey};
 pub use mail::{MailCountKey, MailKey, MailSettingsKey};
 pub use manifest::ManifestKey;
 pub use meta_value::MetaValueKey;
+pub use multipart::{ContentPartsKey, MultipartExpiryKey, MultipartKey, MultipartPartKey};
 pub use namespace::NamespaceKey;
 pub use node::NodeKey;
 pub use note_index::NoteIndexKey;
@@ -202,6 +204,10 @@ pub enum KeyKind {
     Delete = 38,
     Condemned = 39,
     UploadExpiry = 40,
+    Multipart = 200,
+    MultipartPart = 201,
+    MultipartExpiry = 202,
+    ContentParts = 203,
     PruneDue = 41,
     NoteIndex = 42,
     Pin = 43,

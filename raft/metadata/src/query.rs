@@ -11,9 +11,11 @@ mod deleted;
 mod diff;
 mod feed;
 mod list;
+mod list_keys;
 mod locate;
 mod locks;
 mod meta;
+mod multipart;
 mod orphans;
 mod past;
 mod people;
@@ -107,6 +109,8 @@ fn find(sight: &Sight<'_>, query: &Query) -> Result<Found, StateError> {
         Some(What::Locate(query)) => locate::one(sight, query),
         Some(What::LocateMany(query)) => locate::many(sight, query),
         Some(What::Walk(query)) => walk::walk(sight, query),
+        Some(What::Keys(query)) => list_keys::list(sight, query),
+        Some(What::Multipart(query)) => multipart::answer(state, query).map(Found::Multipart),
         Some(What::Damaged(query)) => queues::damaged(state, query),
         Some(What::Unreadable(query)) => unreadable::versions(state, query),
         Some(What::Surplus(query)) => queues::surplus(state, query),

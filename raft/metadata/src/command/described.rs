@@ -5,7 +5,7 @@ use crate::wire::meta::v1::command::What;
 use crate::wire::meta::v1::{
     BatchStep, ClusterCommand, Command, ContentCommand, DeleteEntry, EntryPath, IdentityCommand,
     JobCommand, MoveEntry, SetMeta, TreeCommand, WorkspaceCommand, WorkspaceRecord, batch_step,
-    cluster_command, content_command, identity_command, job_command, tree_command,
+    cluster_command, content_command, identity_command, job_command, key_command, tree_command,
     workspace_command,
 };
 
@@ -93,6 +93,9 @@ pub(crate) fn about_upload(command: &Command) -> Option<AuditDescription<'static
         Content::AbortUpload(command) => {
             AuditDescription::other("abort-upload", command.upload.to_string())
         }
+        Content::OpenMultipart(given) => AuditDescription::other("open-upload", given.path.clone()),
+        Content::PutPart(command) => AuditDescription::other("append-upload", hex(&command.upload)),
+        Content::AbortMultipart(upload) => AuditDescription::other("abort-upload", hex(upload)),
         Content::ExpireUploads(_)
         | Content::ShardRepaired(_)
         | Content::Reencoded(_)
@@ -155,6 +158,7 @@ fn tree(what: &tree_command::What) -> Option<AuditDescription<'_>> {
         What::DeleteEntry(command) => AuditDescription::deleted(command),
         What::SetMeta(command) => AuditDescription::noted(command),
         What::SetTimes(command) => AuditDescription::entry("set-times", command.path.as_ref()),
+        What::Key(command) => key(command.what.as_ref()?)?,
         What::OpenHidden(_) => AuditDescription::other("begin-copy", String::new()),
         What::Batch(command) => {
             AuditDescription::other("batch", format!("{} steps", command.steps.len()))
@@ -187,6 +191,18 @@ fn tree(what: &tree_command::What) -> Option<AuditDescription<'_>> {
         | What::ReapEntries(_) => {
             return None;
         }
+    })
+}
+
+fn key(what: &key_command::What) -> Option<AuditDescription<'_>> {
+    use key_command::What;
+    Some(match what {
+        What::PutFolder(put) => {
+            AuditDescription::entry("create-folder", put.create.as_ref()?.path.as_ref())
+        }
+        What::Remove(remove) => AuditDescription::deleted(remove.delete.as_ref()?),
+        What::Tag(tag) => AuditDescription::entry("describe-version", tag.path.as_ref()),
+        What::RemoveRoot(root) => AuditDescription::other("delete", hex(&root.entry)),
     })
 }
 

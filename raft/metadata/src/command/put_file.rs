@@ -9,7 +9,7 @@ use crate::state::path::Located;
 use crate::state::rejection::{Stop, id, invalid, refuse, text};
 use crate::state::transaction::Transaction;
 use crate::state::tree::{self, Parents, Target, Weight};
-use crate::state::{bin_role, content, entry, limits, precondition, reach};
+use crate::state::{bin_role, content, entry, implicit, limits, precondition, reach};
 use crate::wire::meta::v1::{
     ByIdRecord, Change, ChangeKind, CurrentRecord, Done, EntryKind, PutFile, RejectionCode,
     VersionRecord,
@@ -51,19 +51,25 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutFile) -> Resul
         description: command.description.clone(),
         rights_index: transaction.rights_index(),
         media_type: command.media_type.clone(),
+        properties: command.properties.clone(),
     };
     let created = target.existing.is_none();
     let located = match &target.existing {
         Some(existing) => add_version(transaction, &target, existing, &mut version)?,
         None => new_file(transaction, &target, id(&command.entry, "entry id")?, &mut version)?,
     };
+    if command.implicit_parents {
+        implicit::mark_new(transaction, &located.chain, &command.parents)?;
+    }
     let shown = entry::show(transaction.state(), &located, false)?;
     Ok(Done { entry: Some(shown), created, ..Done::default() })
 }
 
 fn check_form(command: &PutFile) -> Result<(), Stop> {
     id::<VersionId>(&command.version, "version id")?;
-    if command.blake3.len() != 32 {
+    // A content that was joined from parts has no hash, and neither have its copies.
+    let may_lack_hash = command.properties.is_some() && command.blake3.is_empty();
+    if command.blake3.len() != 32 && !may_lack_hash {
         return Err(invalid(format!(
             "the file's BLAKE3 has {} bytes, not 32",
             command.blake3.len()
@@ -75,6 +81,7 @@ fn check_form(command: &PutFile) -> Result<(), Stop> {
     if !matches!(command.policy.len(), 0 | 16) {
         return Err(invalid("the versioning policy id is malformed"));
     }
+    command.properties.iter().try_for_each(super::key::check_properties)?;
     text(&command.media_type, "media type", limits::NAME_BYTES_MAX)?;
     text(&command.description, "description", limits::TEXT_BYTES_MAX)
 }
@@ -176,6 +183,7 @@ fn current_of(
     entry: EntryId,
     version: &VersionRecord,
 ) -> CurrentRecord {
+    let properties = version.properties.as_ref();
     CurrentRecord {
         entry: tree::bytes_of(entry),
         kind: EntryKind::File.into(),
@@ -186,6 +194,8 @@ fn current_of(
         changed_at: transaction.stamp(),
         md5: version.md5.clone(),
         blake3: version.blake3.clone(),
+        checksum: properties.map(|it| it.checksum.clone()).unwrap_or_default(),
+        multipart_etag: properties.map(|it| it.multipart_etag.clone()).unwrap_or_default(),
         ..CurrentRecord::default()
     }
 }

@@ -8,6 +8,7 @@
 use skep_placement::ids::{ContentId, Stamp};
 
 use crate::keys::{ContentKey, Counter, UploadExpiryKey};
+use crate::level::Level;
 use crate::state::rejection::{Stop, invalid, refuse, refuse_at};
 use crate::state::transaction::Transaction;
 use crate::state::{content, limits, read};
@@ -166,6 +167,9 @@ pub(super) fn expire(
             limits::RELEASED_CHUNKS_MAX - released,
         )?;
         count += 1;
+    }
+    if transaction.level() >= Level::TWO {
+        count += super::multipart::expire(transaction, most)?;
     }
     Ok(Done { count, ..Done::default() })
 }

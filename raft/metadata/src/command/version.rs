@@ -17,7 +17,7 @@ use crate::state::tree::{self, Parents};
 use crate::state::{content, entry, history, limits, lock, precondition, read};
 use crate::store::StateError;
 use crate::wire::meta::v1::{
-    ChangeKind, CurrentRecord, DeleteVersion, DescribeVersion, Done, RejectionCode, UseVersion,
+    ChangeKind, CurrentRecord, DeleteVersion, DescribeVersion, Done, RejectionCode, TagVersion, UseVersion,
     VersionRecord,
 };
 
@@ -149,6 +149,21 @@ pub(super) fn describe(
     );
     let shown = entry::show(transaction.state(), &located, false)?;
     Ok(Done { entry: Some(shown), version: Some(version), ..Done::default() })
+}
+
+/// Replaces a version's tags.
+pub(super) fn tag(transaction: &mut Transaction<'_>, command: &TagVersion) -> Result<Done, Stop> {
+    let located = file(transaction, command.path.as_ref())?;
+    lock::check_change(transaction, &located)?;
+    let wanted = if command.version.is_empty() { &located.current.version } else { &command.version };
+    let (key, mut version) = find_of(transaction, &located, wanted)?;
+    let properties = version.properties.get_or_insert_default();
+    properties.tags.clone_from(&command.tags);
+    super::key::check_properties(properties)?;
+    transaction.put(&key, &version);
+    let change = TreeChange::in_place(ChangeKind::Meta, &located, false);
+    feed::record_note_change(transaction, change, VERSIONS);
+    Ok(Done { entry: Some(entry::show(transaction.state(), &located, false)?), ..Done::default() })
 }
 
 /// Deletes a version that is not the current one.

@@ -16,7 +16,7 @@ use crate::wire::meta::v1::{ContentRecord, ManifestPart};
 
 impl InvariantChecker<'_> {
     pub(super) fn contents(&mut self) -> Result<(), StateError> {
-        let mut references: BTreeMap<ContentId, u64> = BTreeMap::new();
+        let mut references = self.multipart_uploads()?;
         for (key, version) in self.all::<VersionKey>()? {
             self.totals.versions += 1;
             self.totals.version_bytes = self.totals.version_bytes.saturating_add(version.size);

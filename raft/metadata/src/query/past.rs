@@ -298,6 +298,7 @@ pub(super) fn show(
         changed_at: current.changed_at,
         md5: current.md5.clone(),
         blake3: current.blake3.clone(),
+        checksum: current.checksum.clone(),
         sums: None,
         meta: Vec::new(),
         etag,

@@ -3,7 +3,7 @@
 //!
 //! Invariants:
 //! - A content's reference count is the number of its versions, plus one while it is an open
-//!   upload.
+//!   upload or a part of a multipart upload.
 //! - Each manifest item holds one reference on its chunk.
 //! - A chunked content that loses its last version is *condemned*: it is queued for collection.
 //!   Readers that know its id can still read it during the grace period, but no version can refer
@@ -13,11 +13,11 @@
 
 use skep_placement::ids::{ContentId, Stamp};
 
-use crate::keys::{self, CondemnedKey, ContentKey, Counter, UploadExpiryKey};
+use crate::keys::{self, CondemnedKey, ContentKey, ContentPartsKey, Counter, UploadExpiryKey};
 use crate::state::chunk::{self, validate};
 use crate::state::rejection::{Stop, invalid, refuse, required};
 use crate::state::transaction::{Transaction, take, take_saturating};
-use crate::state::{limits, manifest, quota_charge, read};
+use crate::state::{limits, manifest, multipart, quota_charge, read};
 use crate::store::{Family, StateError};
 use crate::wire::meta::v1::new_content::From;
 use crate::wire::meta::v1::{
@@ -39,6 +39,7 @@ pub(crate) fn take_content(
         From::Chunks(list) => chunks(transaction, put, &list.chunks),
         From::Upload(upload) => committed_upload(transaction, put, ContentId(*upload)),
         From::Content(content) => shared(transaction, put, ContentId(*content)),
+        From::Parts(joined) => multipart::join(transaction, put, joined),
     }
 }
 
@@ -262,6 +263,9 @@ pub(crate) fn take_apart(
     most: u64,
 ) -> Result<u64, StateError> {
     quota_charge::remove(transaction, &mut record)?;
+    if std::mem::take(&mut record.joined) {
+        transaction.delete(&ContentPartsKey { content });
+    }
     let released = manifest::release_last(transaction, content, &mut record, most)?;
     if record.chunks > 0 {
         condemn(transaction, content, &mut record, 0)?;
@@ -310,7 +314,7 @@ pub(crate) fn end_upload(
     take_apart(transaction, content, record, most)
 }
 
-fn check_size(said: u64, found: u64) -> Result<(), Stop> {
+pub(super) fn check_size(said: u64, found: u64) -> Result<(), Stop> {
     if said == found {
         return Ok(());
     }

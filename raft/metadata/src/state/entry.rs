@@ -56,6 +56,7 @@ pub(crate) fn show_record(
         changed_at: current.changed_at,
         md5: current.md5.clone(),
         blake3: current.blake3.clone(),
+        checksum: current.checksum.clone(),
         sums,
         meta: if with_meta {
             notes(state, entry, read::get(state, &ByIdKey { entry })?.as_ref())?

@@ -101,6 +101,21 @@ pub(crate) const RESUMABLE_UPLOADS_PER_ACCOUNT_MAX: u64 = 128;
 pub(crate) const RESUMABLE_UPLOADS_PER_USER_MAX: u64 = 16;
 /// The maximum length of a resumable upload's progress.
 pub(crate) const UPLOAD_PROGRESS_BYTES_MAX: usize = 8 << 10;
+
+/// The maximum number of open multipart uploads of one user in a datasource.
+pub const MULTIPART_UPLOADS_PER_USER_MAX: u64 = 1_000;
+
+/// The maximum number of parts in a multipart upload.
+pub const MULTIPART_PARTS_MAX: u64 = 10_000;
+
+/// The time after its last part at which a multipart upload expires.
+pub const MULTIPART_SECONDS: u64 = 7 * 24 * 3_600;
+
+/// The maximum number of chunks in a file that is joined from parts.
+pub const JOINED_CHUNKS_MAX: u64 = 262_144;
+
+/// The maximum encoded size of the properties of a version.
+pub const PROPERTIES_BYTES_MAX: usize = 32 << 10;
 /// The maximum size of a content.
 pub(crate) const CONTENT_BYTES_MAX: u64 = 1 << 50;
 /// The maximum number of chunks in a manifest part, and in one append to an upload.

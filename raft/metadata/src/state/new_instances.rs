@@ -15,17 +15,17 @@ use crate::state::rejection::Stop;
 use crate::state::transaction::Transaction;
 use crate::wire::meta::v1::command::What;
 use crate::wire::meta::v1::{
-    Command, PutFile, StoredChunk, batch_step, content_command, new_content, tree_command,
+    Command, NewContent, StoredChunk, batch_step, content_command, new_content, tree_command,
 };
 
 /// Rejects a command that presents a known instance as new.
 pub(crate) fn check(transaction: &Transaction<'_>, command: &Command) -> Result<(), Stop> {
     match &command.what {
         Some(What::Tree(command)) => match &command.what {
-            Some(tree_command::What::PutFile(command)) => check_file(transaction, command),
+            Some(tree_command::What::PutFile(command)) => check_content(transaction, command.content.as_ref()),
             Some(tree_command::What::Batch(command)) => {
                 command.steps.iter().try_for_each(|step| match &step.what {
-                    Some(batch_step::What::PutFile(command)) => check_file(transaction, command),
+                    Some(batch_step::What::PutFile(command)) => check_content(transaction, command.content.as_ref()),
                     Some(_) | None => Ok(()),
                 })
             }
@@ -35,6 +35,7 @@ pub(crate) fn check(transaction: &Transaction<'_>, command: &Command) -> Result<
             Some(content_command::What::AppendUpload(command)) => {
                 check_all(transaction, &command.chunks)
             }
+            Some(content_command::What::PutPart(command)) => check_content(transaction, command.content.as_ref()),
             Some(content_command::What::Reencoded(command)) => command
                 .instance
                 .as_ref()
@@ -45,8 +46,8 @@ pub(crate) fn check(transaction: &Transaction<'_>, command: &Command) -> Result<
     }
 }
 
-fn check_file(transaction: &Transaction<'_>, command: &PutFile) -> Result<(), Stop> {
-    match command.content.as_ref().and_then(|content| content.from.as_ref()) {
+fn check_content(transaction: &Transaction<'_>, new: Option<&NewContent>) -> Result<(), Stop> {
+    match new.and_then(|content| content.from.as_ref()) {
         Some(new_content::From::Chunks(list)) => check_all(transaction, &list.chunks),
         Some(_) | None => Ok(()),
     }

@@ -110,6 +110,9 @@ fn is_maintenance(command: &Command) -> bool {
     match what {
         Content::OpenUpload(_)
         | Content::AppendUpload(_)
+        | Content::OpenMultipart(_)
+        | Content::PutPart(_)
+        | Content::AbortMultipart(_)
         | Content::RenewUpload(_)
         | Content::AbortUpload(_) => false,
         Content::ShardRepaired(_)

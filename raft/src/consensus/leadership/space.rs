@@ -128,6 +128,7 @@ fn is_allowed_when_full(command: &Command) -> bool {
             what,
             Some(
                 content_command::What::AbortUpload(_)
+                    | content_command::What::AbortMultipart(_)
                     | content_command::What::ExpireUploads(_)
                     | content_command::What::AdvanceHorizon(_)
                     | content_command::What::ShardRepaired(_)
@@ -166,8 +167,10 @@ fn is_allowed_when_full(command: &Command) -> bool {
 
 fn is_allowed_tree_command(what: &tree_command::What) -> bool {
     use batch_step::What as Step;
+    use skep_metadata::wire::meta::v1::key_command::What as Key;
     use tree_command::What;
     match what {
+        What::Key(key) => matches!(key.what, Some(Key::Remove(_) | Key::RemoveRoot(_))),
         What::DeleteEntry(_)
         | What::DeleteVersion(_)
         | What::RemoveLock(_)

@@ -1,0 +1,86 @@
+//! Implicit folders, which exist only because S3 keys lead through them. To every other protocol
+//! they are ordinary folders.
+//!
+//! Invariant: an implicit folder is removed only by the command that deletes its last member, so no
+//! cleanup races with a write. It stays if anything is attached to it.
+
+use bytes::Bytes;
+use skep_placement::ids::EntryId;
+
+use crate::keys::{CurrentKey, EntryMetaKey, LockKey, NoteUserKey, StateKey, SumsKey};
+use crate::state::path::{self, Located};
+use crate::state::rejection::Stop;
+use crate::state::transaction::Transaction;
+use crate::state::{lock, read, root, tree};
+use crate::store::{Direction, ReadState, StateError};
+use crate::wire::meta::v1::{Change, CurrentRecord};
+
+/// The namespace of the note that holds the properties of a folder's key.
+pub const KEY_NOTE: &str = "skep:s3";
+
+/// Returns true if S3 shows an entry as a key. An empty folder must be one, or it would be unseen.
+pub(crate) fn is_key(state: &dyn ReadState, current: &CurrentRecord) -> Result<bool, StateError> {
+    Ok(!current.implicit || is_empty(state, read::stored_id(&current.entry, "an entry id")?)?)
+}
+
+fn is_empty(state: &dyn ReadState, folder: EntryId) -> Result<bool, StateError> {
+    let sums = read::get(state, &SumsKey { folder })?.unwrap_or_default();
+    Ok(sums.files == 0 && sums.folders == 0)
+}
+
+/// Marks those folders of a chain as implicit that the command has created with one of `new_ids`.
+pub(crate) fn mark_new(
+    transaction: &mut Transaction<'_>,
+    chain: &[EntryId],
+    new_ids: &[Bytes],
+) -> Result<(), StateError> {
+    let is_new = |folder: &&EntryId| new_ids.iter().any(|id| *id == folder.0.as_slice());
+    chain.iter().skip(1).rev().take_while(is_new).try_for_each(|new| set(transaction, *new, true))
+}
+
+/// Sets the flag of a folder that has a parent. This is not a change that history or the feed show.
+pub(crate) fn set(
+    transaction: &mut Transaction<'_>,
+    folder: EntryId,
+    implicit: bool,
+) -> Result<(), StateError> {
+    let (_, place) = tree::by_id(transaction, folder)?;
+    let key = CurrentKey::new(read::stored_id(&place.parent, "a parent id")?, &place.name);
+    let current = read::expect(transaction.state(), &key)?;
+    transaction.put(&key, &CurrentRecord { implicit, ..current });
+    Ok(())
+}
+
+/// Deletes the empty implicit folders at the end of a chain, as far as they are in `removable`.
+pub(crate) fn remove_emptied(
+    transaction: &mut Transaction<'_>,
+    chain: &[EntryId],
+    removable: &[Bytes],
+) -> Result<(), Stop> {
+    for id in chain.iter().rev().take_while(|id| removable.contains(&tree::bytes_of(**id))) {
+        let Some(folder) = path::locate(transaction.state(), *id)? else { break };
+        if !folder.current.implicit || is_in_use(transaction, &folder)? {
+            break;
+        }
+        match lock::check_removal(transaction, &folder) {
+            // Nothing is destroyed, so the folder skips the recycle bin even in a share.
+            Ok(()) => tree::discard_duplicate(transaction, &folder, Change::Deleted)?,
+            Err(Stop::Refused(_)) => break,
+            Err(failed) => return Err(failed),
+        }
+    }
+    Ok(())
+}
+
+fn is_in_use(transaction: &Transaction<'_>, folder: &Located) -> Result<bool, StateError> {
+    let state = transaction.state();
+    Ok(tree::weight(transaction, folder)?.entries() > 1
+        || has_rows::<EntryMetaKey>(state, folder.entry)?
+        || has_rows::<NoteUserKey>(state, folder.entry)?
+        || has_rows::<LockKey>(state, folder.entry)?
+        || root::first_within(state, folder)?.is_some())
+}
+
+fn has_rows<K: StateKey + 'static>(state: &dyn ReadState, of: EntryId) -> Result<bool, StateError> {
+    Ok(read::rows::<K>(state, &[&of], Direction::Forward).next().transpose()?.is_some())
+}
