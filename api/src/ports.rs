@@ -148,7 +148,7 @@ pub trait UnnamedContent: Send + Sync + fmt::Debug {
     ) -> BoxFuture<'static, Result<Proposed, ProposeError>>;
 }
 
-/// Inserts content into a `PutFile` command, or a chunk list into an `AppendUpload` command.
+/// Inserts content into a `PutFile` or `PutPart`, or a chunk list into an `AppendUpload`.
 ///
 /// # Panics
 /// For any other command, because the content would be acknowledged but unreferenced.
@@ -159,6 +159,12 @@ pub fn with_content(mut command: Command, content: NewContent) -> Command {
         && let Some(new_content::From::Chunks(list)) = &content.from
     {
         append.chunks.clone_from(&list.chunks);
+        return command;
+    }
+    if let Some(command::What::Content(inner)) = &mut command.what
+        && let Some(content_command::What::PutPart(put)) = &mut inner.what
+    {
+        put.content = Some(content);
         return command;
     }
     let Some(command::What::Tree(TreeCommand { what: Some(tree_command::What::PutFile(put)) })) =

@@ -126,7 +126,9 @@ pub(crate) fn version_node(
     node.meta_store.insert("versionId", text(&id));
     node.meta_store.insert("versionDescription", text(&described));
     node.meta_store.insert("skep:version", version.number.to_string());
-    node.meta_store.insert("skep:blake3", quoted(&hex(&version.blake3)));
+    if !version.blake3.is_empty() {
+        node.meta_store.insert("skep:blake3", quoted(&hex(&version.blake3)));
+    }
     node
 }
 
@@ -225,7 +227,9 @@ impl WorkspaceFields {
             }
         } else {
             meta.insert("mime", quoted(guessed(name)));
-            meta.insert("skep:blake3", quoted(&hex(&entry.blake3)));
+            if !entry.blake3.is_empty() {
+                meta.insert("skep:blake3", quoted(&hex(&entry.blake3)));
+            }
             meta.insert("skep:version", entry.version_number.to_string());
         }
         TreeNode {

@@ -14,6 +14,7 @@ use skep_placement::ids::{DatasourceId, VersionId};
 use tokio::time::Instant;
 
 use self::checked_download::with_rights_checks;
+use self::extras::PutExtras;
 use self::upload_pin::{UploadPin, arrives_promptly};
 use super::audit::reads::AuditedRead;
 use super::{Service, id_bytes, required};
@@ -28,8 +29,11 @@ use crate::{limits, metrics};
 
 pub(super) mod arriving_bytes;
 pub(super) mod checked_download;
+pub(crate) mod extras;
+pub(crate) mod multipart;
 pub(crate) mod quota;
 pub(crate) mod resumable;
+mod reuse;
 mod text;
 pub(super) mod upload_pin;
 
@@ -121,8 +125,20 @@ impl Service {
     /// may or may not exist.
     pub async fn put_file(
         &self,
+        proof: Authorized<WriteContent, Place>,
+        request: PutRequest,
+        body: ByteStream,
+        context: &RequestContext,
+    ) -> Result<PutResult, Failure> {
+        self.put_file_with(proof, request, PutExtras::default(), body, context).await
+    }
+
+    /// Like [`Service::put_file`], with the options that only some protocols have.
+    pub(crate) async fn put_file_with(
+        &self,
         mut proof: Authorized<WriteContent, Place>,
         mut request: PutRequest,
+        extras: PutExtras,
         mut body: ByteStream,
         context: &RequestContext,
     ) -> Result<PutResult, Failure> {
@@ -173,33 +189,28 @@ impl Service {
             }
         }
         let (begun, body) = (Instant::now(), self.arriving.limit(proof.quotas(), body));
-        let written = self.write_body(&proof, &request, body, context).await?;
+        let writing = write_request(&proof, &request, &extras, context);
+        let written = self.write_body(&proof, writing, body).await?;
         let context = context.after_transfer(begun.elapsed());
         if let Some(fault) = self.checksum_fault(&request, &written) {
             return Err(fault);
         }
         request.condition = self.pinned(pin, request.condition)?;
-        self.commit(proof, request, written, &context).await
+        let put = PutFile {
+            size: written.size,
+            blake3: Bytes::copy_from_slice(&written.blake3),
+            md5: md5_bytes(&written),
+            ..self.put_command(proof.subject(), &request, extras)
+        };
+        self.commit(proof, put, written, &context).await
     }
 
     async fn write_body<A: Action>(
         &self,
         proof: &Authorized<A, Place>,
-        request: &PutRequest,
+        writing: ContentWriteRequest,
         body: ByteStream,
-        context: &RequestContext,
     ) -> Result<Written, Failure> {
-        let writing = ContentWriteRequest {
-            datasource: proof.subject().datasource(),
-            actor: proof.actor(),
-            account: crate::request::account::bytes(),
-            expected_length: request.expected_length,
-            want_md5: request.expected_md5.is_some(),
-            is_part: false,
-            request_id: context.request_id.to_string(),
-            from: context.remote.to_string(),
-            rights_index: proof.index(),
-        };
         let counted: ByteStream = Box::pin(body.inspect(|piece| {
             if let Ok(bytes) = piece {
                 metrics::received(u64::try_from(bytes.len()).unwrap_or(u64::MAX));
@@ -226,12 +237,11 @@ impl Service {
     async fn commit(
         &self,
         proof: Authorized<WriteContent, Place>,
-        request: PutRequest,
+        put: PutFile,
         written: Written,
         context: &RequestContext,
     ) -> Result<PutResult, Failure> {
         let place = proof.subject().clone();
-        let put = self.put_command(&place, &request, &written);
         let proposed = self.commit_content(proof, put, written, context).await;
         let proposed = proposed.map_err(|failure| failure.at(&place.path().to_string()))?;
         let created = proposed.done.created;
@@ -242,15 +252,15 @@ impl Service {
         Ok(PutResult { entry, created })
     }
 
-    fn put_command(&self, place: &Place, request: &PutRequest, written: &Written) -> PutFile {
+    /// Builds the command for a write, without its content, size and hashes.
+    fn put_command(&self, place: &Place, request: &PutRequest, extras: PutExtras) -> PutFile {
         PutFile {
             path: Some(place.entry()),
             entry: id_bytes(self.draw_entry().0),
             version: id_bytes(self.draw_version().0),
-            size: written.size,
-            blake3: Bytes::copy_from_slice(&written.blake3),
-            md5: written.md5.map(|md5| Bytes::copy_from_slice(&md5)).unwrap_or_default(),
             description: request.description.clone(),
+            implicit_parents: extras.implicit_parents,
+            properties: extras.into_properties(self.metadata().level()),
             mtime: request.mtime,
             media_type: request.media_type.clone(),
             condition: request.condition.clone(),
@@ -319,6 +329,29 @@ impl Service {
             other => Err(absent_or_fault(proof.subject(), other)),
         }
     }
+}
+
+fn write_request(
+    proof: &Authorized<WriteContent, Place>,
+    request: &PutRequest,
+    extras: &PutExtras,
+    context: &RequestContext,
+) -> ContentWriteRequest {
+    ContentWriteRequest {
+        datasource: proof.subject().datasource(),
+        actor: proof.actor(),
+        account: crate::request::account::bytes(),
+        expected_length: request.expected_length,
+        want_md5: extras.want_md5 || request.expected_md5.is_some(),
+        is_part: false,
+        request_id: context.request_id.to_string(),
+        from: context.remote.to_string(),
+        rights_index: proof.index(),
+    }
+}
+
+fn md5_bytes(written: &Written) -> Bytes {
+    written.md5.map(|md5| Bytes::copy_from_slice(&md5)).unwrap_or_default()
 }
 
 /// Checks a write before its body is read, and refuses it if it cannot succeed. Otherwise

@@ -147,7 +147,18 @@ impl Service {
         context: &RequestContext,
     ) -> Result<Proposed, Failure> {
         let what = TreeCommand { what: Some(tree_command::What::PutFile(put)) };
-        let mut command = self.command_for(&proof, command::What::Tree(what), context);
+        self.commit_written(proof, command::What::Tree(what), written, context).await
+    }
+
+    /// Like [`Service::commit_content`], for any command that takes a content.
+    pub(super) async fn commit_written<A: Action>(
+        &self,
+        proof: Authorized<A, Place>,
+        what: command::What,
+        written: Written,
+        context: &RequestContext,
+    ) -> Result<Proposed, Failure> {
+        let mut command = self.command_for(&proof, what, context);
         self.add_device_room(&mut command, proof.subject());
         let deadline = context.deadline();
         self.authorize(&proof, &mut command, deadline).await?;

@@ -80,9 +80,9 @@ use crate::state::{audit, closed_devices, idempotent, reach, root};
 use crate::wire::meta::v1::command::What;
 use crate::wire::meta::v1::outcome::What as Outcome;
 use crate::wire::meta::v1::{
-    ClusterCommand, Command, ContentCommand, Done, IdentityCommand, JobCommand, QuotaLimit, RejectionCode,
-    TreeCommand, WorkspaceCommand, cluster_command, content_command, identity_command, job_command,
-    tree_command, workspace_command,
+    ClusterCommand, Command, ContentCommand, Done, IdentityCommand, JobCommand, QuotaLimit,
+    RejectionCode, TreeCommand, WorkspaceCommand, cluster_command, content_command,
+    identity_command, job_command, tree_command, workspace_command,
 };
 
 /// Dispatches a command to its handler.
@@ -166,7 +166,11 @@ fn tree(transaction: &mut Transaction<'_>, command: &TreeCommand) -> Result<Done
     }
 }
 
-fn content(transaction: &mut Transaction<'_>, command: &ContentCommand, quotas: &[QuotaLimit]) -> Result<Done, Stop> {
+fn content(
+    transaction: &mut Transaction<'_>,
+    command: &ContentCommand,
+    quotas: &[QuotaLimit],
+) -> Result<Done, Stop> {
     use content_command::What;
     match command.what.as_ref().ok_or_else(empty)? {
         What::OpenUpload(command) => upload::open(transaction, command),

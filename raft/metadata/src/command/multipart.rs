@@ -16,7 +16,10 @@ use crate::wire::meta::v1::{
 };
 
 /// Opens an upload for the caller.
-pub(super) fn open(transaction: &mut Transaction<'_>, given: &MultipartRecord) -> Result<Done, Stop> {
+pub(super) fn open(
+    transaction: &mut Transaction<'_>,
+    given: &MultipartRecord,
+) -> Result<Done, Stop> {
     let key = multipart::key_of(transaction, &given.id)?;
     id::<VersionId>(&given.version, "version id")?;
     super::key::check_properties(given)?;
@@ -66,7 +69,11 @@ pub(super) fn put_part(
 }
 
 /// Creates a part's content. Returns its id, or 0 for an empty part.
-fn take_content(transaction: &mut Transaction<'_>, command: &PutPart, size: u64) -> Result<u64, Stop> {
+fn take_content(
+    transaction: &mut Transaction<'_>,
+    command: &PutPart,
+    size: u64,
+) -> Result<u64, Stop> {
     match command.content.as_ref().and_then(|content| content.from.as_ref()) {
         Some(From::Chunks(list)) if list.chunks.is_empty() && size == 0 => Ok(0),
         Some(From::Chunks(_) | From::Upload(_)) if size > 0 => {

@@ -17,8 +17,8 @@ use crate::state::tree::{self, Parents};
 use crate::state::{content, entry, history, limits, lock, precondition, read};
 use crate::store::StateError;
 use crate::wire::meta::v1::{
-    ChangeKind, CurrentRecord, DeleteVersion, DescribeVersion, Done, RejectionCode, TagVersion, UseVersion,
-    VersionRecord,
+    ChangeKind, CurrentRecord, DeleteVersion, DescribeVersion, Done, RejectionCode, TagVersion,
+    UseVersion, VersionRecord,
 };
 
 /// The namespace under which the feed reports version changes that do not replace the current
@@ -155,7 +155,8 @@ pub(super) fn describe(
 pub(super) fn tag(transaction: &mut Transaction<'_>, command: &TagVersion) -> Result<Done, Stop> {
     let located = file(transaction, command.path.as_ref())?;
     lock::check_change(transaction, &located)?;
-    let wanted = if command.version.is_empty() { &located.current.version } else { &command.version };
+    let wanted =
+        if command.version.is_empty() { &located.current.version } else { &command.version };
     let (key, mut version) = find_of(transaction, &located, wanted)?;
     let properties = version.properties.get_or_insert_default();
     properties.tags.clone_from(&command.tags);

@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use skep_placement::ids::ContentId;
 
 use super::{InvariantChecker, count};
-use crate::keys::{ContentKey, ContentPartsKey, MultipartExpiryKey, MultipartKey, MultipartPartKey};
+use crate::keys::{
+    ContentKey, ContentPartsKey, MultipartExpiryKey, MultipartKey, MultipartPartKey,
+};
 use crate::state::{multipart, read};
 use crate::store::StateError;
 

@@ -26,7 +26,8 @@ pub(super) fn list(sight: &Sight<'_>, query: &KeysQuery) -> Result<Found, StateE
             None => return Ok(Found::Absence(absence)),
         },
     };
-    let root = Member { key: query.root_key.clone(), trail: sight.trail(&root)?, current: root.current };
+    let root =
+        Member { key: query.root_key.clone(), trail: sight.trail(&root)?, current: root.current };
     let mut walk = KeyWalk {
         sight: *sight,
         ways: sight.ways()?,

@@ -39,7 +39,10 @@ pub(crate) fn existing(
 }
 
 /// Returns the parts of an upload, in the order of their names.
-pub(crate) fn parts(state: &dyn ReadState, of: &MultipartKey) -> Result<Vec<PartRecord>, StateError> {
+pub(crate) fn parts(
+    state: &dyn ReadState,
+    of: &MultipartKey,
+) -> Result<Vec<PartRecord>, StateError> {
     let rows = read::rows::<MultipartPartKey>(state, &[&of.owner, &of.upload], Direction::Forward);
     rows.map(|row| row.map(|(_, part)| part)).collect()
 }
@@ -121,7 +124,10 @@ pub(crate) fn end(
 }
 
 /// Condemns a part's content. It gets no grace period, because no download can be reading it.
-pub(crate) fn release(transaction: &mut Transaction<'_>, part: &PartRecord) -> Result<(), StateError> {
+pub(crate) fn release(
+    transaction: &mut Transaction<'_>,
+    part: &PartRecord,
+) -> Result<(), StateError> {
     if part.content == 0 {
         return Ok(());
     }

@@ -22,10 +22,14 @@ use crate::wire::meta::v1::{
 pub(crate) fn check(transaction: &Transaction<'_>, command: &Command) -> Result<(), Stop> {
     match &command.what {
         Some(What::Tree(command)) => match &command.what {
-            Some(tree_command::What::PutFile(command)) => check_content(transaction, command.content.as_ref()),
+            Some(tree_command::What::PutFile(command)) => {
+                check_content(transaction, command.content.as_ref())
+            }
             Some(tree_command::What::Batch(command)) => {
                 command.steps.iter().try_for_each(|step| match &step.what {
-                    Some(batch_step::What::PutFile(command)) => check_content(transaction, command.content.as_ref()),
+                    Some(batch_step::What::PutFile(command)) => {
+                        check_content(transaction, command.content.as_ref())
+                    }
                     Some(_) | None => Ok(()),
                 })
             }
@@ -35,7 +39,9 @@ pub(crate) fn check(transaction: &Transaction<'_>, command: &Command) -> Result<
             Some(content_command::What::AppendUpload(command)) => {
                 check_all(transaction, &command.chunks)
             }
-            Some(content_command::What::PutPart(command)) => check_content(transaction, command.content.as_ref()),
+            Some(content_command::What::PutPart(command)) => {
+                check_content(transaction, command.content.as_ref())
+            }
             Some(content_command::What::Reencoded(command)) => command
                 .instance
                 .as_ref()

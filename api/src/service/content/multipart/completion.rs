@@ -1,0 +1,97 @@
+//! Turns the parts of an upload into a version of a file.
+//!
+//! Invariant: just before the commit, every part has a write quorum on devices that are in service.
+
+use futures_util::future::try_join_all;
+use futures_util::{StreamExt, TryStreamExt, stream};
+use skep_metadata::wire::meta::v1::{
+    ContentQuery, JoinedParts, PartRecord, PutFile, Query, answer, new_content, query,
+};
+use skep_placement::ids::DatasourceId;
+
+use super::{Multipart, abort};
+use crate::app::Caller;
+use crate::auth::rights::WriteContent;
+use crate::error_code::Failure;
+use crate::limits;
+use crate::ports::{BodyError, ByteStream, ReadRequest};
+use crate::service::Service;
+use crate::service::content::extras::PutExtras;
+use crate::service::content::{PutRequest, PutResult};
+use crate::service::paths::user_path::UserPath;
+use crate::service::scan_turns::ScanKind;
+
+/// The number of parts whose durability is checked at once.
+const PARTS_AT_ONCE: usize = 16;
+
+/// Joins parts in the given order, and ends their upload. A refusal keeps the upload as it is. The
+/// bytes are copied only if the target is in another datasource.
+pub(crate) async fn complete(
+    caller: &Caller,
+    upload: &Multipart,
+    parts: &[PartRecord],
+    target: &UserPath,
+    request: PutRequest,
+    extras: PutExtras,
+) -> Result<PutResult, Failure> {
+    let (service, proof) = (caller.service(), caller.at::<WriteContent>(target)?);
+    let size: u64 = parts.iter().map(|part| part.size).sum();
+    if proof.subject().datasource() != upload.datasource {
+        let request = PutRequest { expected_length: Some(size), ..request };
+        let (body, context) = (read_parts(caller, upload, parts), caller.context().continued());
+        let stored = service.put_file_with(proof, request, extras, body, &context).await?;
+        if let Err(failure) = abort(caller, upload).await {
+            tracing::debug!(%failure, "the parts of a completed upload stay until they expire");
+        }
+        return Ok(stored);
+    }
+    let turn = service.scan_turns().wait(ScanKind::UploadCheck).await?;
+    for some in parts.chunks(PARTS_AT_ONCE) {
+        let mut checks = Vec::new();
+        for part in some.iter().filter(|part| part.content != 0) {
+            checks.push(service.chunks().check_upload(upload.datasource, part.content));
+        }
+        try_join_all(checks).await?;
+    }
+    drop(turn);
+    let parts = parts.iter().map(reference_to).collect();
+    let from = new_content::From::Parts(JoinedParts { upload: upload.record.id.clone(), parts });
+    let put = PutFile {
+        version: upload.record.version.clone(),
+        size,
+        ..service.put_command(proof.subject(), &request, extras)
+    };
+    service.commit_stored(proof, put, from, &caller.context().continued()).await
+}
+
+fn reference_to(part: &PartRecord) -> PartRecord {
+    PartRecord { name: part.name.clone(), content: part.content, ..PartRecord::default() }
+}
+
+/// Streams the bytes of some parts of an upload, in the given order.
+pub(crate) fn read_parts(caller: &Caller, upload: &Multipart, parts: &[PartRecord]) -> ByteStream {
+    let (service, datasource) = (caller.service().clone(), upload.datasource);
+    let stored: Vec<PartRecord> = parts.iter().filter(|part| part.content != 0).cloned().collect();
+    let opened =
+        stream::iter(stored).then(move |part| read_part(service.clone(), datasource, part));
+    Box::pin(opened.try_flatten())
+}
+
+async fn read_part(
+    service: Service,
+    datasource: DatasourceId,
+    part: PartRecord,
+) -> Result<ByteStream, BodyError> {
+    let (content, chunks_max) = (part.content, limits::CHUNKS_PER_PAGE);
+    let asked = ContentQuery { content, chunks_max, ..ContentQuery::default() };
+    let question = Query { what: Some(query::What::Content(asked)), reach: None };
+    let deadline = tokio::time::Instant::now() + limits::METADATA_WAIT;
+    let found = service.metadata().query(datasource.into(), question, deadline).await;
+    let found = found.map_err(|error| BodyError::Unreadable(error.to_string()))?;
+    let Some(answer::What::Content(first)) = found.what else {
+        return Err(BodyError::Unreadable(format!("the part {:?} was replaced", part.name)));
+    };
+    let (reader, length) = (crate::request::account::bytes(), part.size);
+    let read = ReadRequest { datasource, reader, connection: None, first, offset: 0, length };
+    Ok(service.chunks().read(read))
+}

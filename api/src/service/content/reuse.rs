@@ -1,0 +1,61 @@
+//! Writes versions from bytes that are already stored.
+
+use skep_metadata::wire::meta::v1::{
+    NewContent, PutFile, TreeCommand, command, new_content, tree_command,
+};
+
+use super::extras::PutExtras;
+use super::{OpenFile, PutRequest, PutResult};
+use crate::auth::rights::{Authorized, WriteContent};
+use crate::error_code::Failure;
+use crate::request::context::RequestContext;
+use crate::service::Service;
+use crate::service::files::tree::entry_of;
+use crate::service::paths::place::Place;
+
+impl Service {
+    /// Has the effect of downloading `source` and uploading it again. Within a datasource, both
+    /// versions share one content.
+    pub(crate) async fn put_copy(
+        &self,
+        proof: Authorized<WriteContent, Place>,
+        source: OpenFile,
+        mut request: PutRequest,
+        extras: PutExtras,
+        context: &RequestContext,
+    ) -> Result<PutResult, Failure> {
+        let size = source.size();
+        if source.place().datasource() != proof.subject().datasource() {
+            request.expected_length = Some(size);
+            let body = source.read(0, size, context).await?;
+            return self.put_file_with(proof, request, extras, body, context).await;
+        }
+        source.audit_read(context);
+        let (blake3, md5) = (source.version.blake3, source.version.md5);
+        let put =
+            PutFile { size, blake3, md5, ..self.put_command(proof.subject(), &request, extras) };
+        let from = new_content::From::Content(source.version.content);
+        self.commit_stored(proof, put, from, context).await
+    }
+
+    /// Commits a version whose chunks the group already owns, so a refusal frees nothing.
+    pub(super) async fn commit_stored(
+        &self,
+        mut proof: Authorized<WriteContent, Place>,
+        mut put: PutFile,
+        from: new_content::From,
+        context: &RequestContext,
+    ) -> Result<PutResult, Failure> {
+        self.ensure_home(&mut proof, context).await?;
+        put.content = Some(NewContent { from: Some(from), key_version: 0 });
+        // Only a version with properties may lack a hash.
+        put.properties.get_or_insert_default();
+        let place = proof.subject();
+        let what =
+            command::What::Tree(TreeCommand { what: Some(tree_command::What::PutFile(put)) });
+        let add_room = |command: &mut _| self.add_device_room(command, place);
+        let proposed = self.propose_with(&proof, place.group(), what, context, add_room).await;
+        let proposed = proposed.map_err(|failure| failure.at(&place.path().to_string()))?;
+        Ok(PutResult { created: proposed.done.created, entry: entry_of(proposed, place)? })
+    }
+}
