@@ -6,6 +6,7 @@ pub(crate) mod cells_client;
 pub(crate) mod client_address;
 pub mod conditions;
 pub mod context;
+pub(crate) mod cookies;
 pub(crate) mod facts;
 pub mod transfer_retry;
 pub(crate) mod upload_buffers;

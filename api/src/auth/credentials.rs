@@ -3,10 +3,11 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use http::HeaderMap;
-use http::header::{AUTHORIZATION, COOKIE};
+use http::header::AUTHORIZATION;
 
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
+use crate::request::cookies;
 use crate::secret::Secret;
 
 /// The cookie that holds a browser's session token.
@@ -68,15 +69,9 @@ impl Credentials {
     /// Reads the web page's session cookie, ignoring all other headers.
     #[must_use]
     pub fn from_cookie(headers: &HeaderMap) -> Self {
-        headers
-            .get_all(COOKIE)
-            .iter()
-            .filter_map(|value| value.to_str().ok())
-            .flat_map(|text| text.split(';'))
-            .filter_map(|pair| pair.trim().split_once('='))
-            .filter(|(name, _)| name.trim_start_matches(HOST_COOKIE_PREFIX) == SESSION_COOKIE)
-            .min_by_key(|(name, _)| !name.starts_with(HOST_COOKIE_PREFIX))
-            .and_then(|(_, value)| token(value))
+        cookies::value_of(headers, &format!("{HOST_COOKIE_PREFIX}{SESSION_COOKIE}"))
+            .or_else(|| cookies::value_of(headers, SESSION_COOKIE))
+            .and_then(|value| token(&value))
             .map_or(Self::None, Self::Bearer)
     }
 }

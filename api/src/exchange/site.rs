@@ -1,8 +1,10 @@
 //! The address at which a client reached the server, and the session cookie for that address.
 
 use std::convert::Infallible;
+use std::time::Duration;
 
 use axum::extract::FromRequestParts;
+use cookie::{Cookie, SameSite};
 use http::HeaderMap;
 use http::header::HOST;
 use http::request::Parts;
@@ -37,15 +39,17 @@ impl FromRequestParts<App> for Site {
 impl Site {
     /// Returns the `Set-Cookie` value that stores a session or, with `None`, removes it.
     pub(crate) fn cookie(&self, session: Option<&Secret>) -> String {
-        let (prefix, secure) =
-            if self.is_https { (HOST_COOKIE_PREFIX, "; Secure") } else { ("", "") };
-        let (value, seconds) = session.map_or(("", 0), |session| {
-            (session.expose(), limits::BROWSER_SESSION_LIFETIME.as_secs())
+        let prefix = if self.is_https { HOST_COOKIE_PREFIX } else { "" };
+        let (value, lifetime) = session.map_or(("", Duration::ZERO), |session| {
+            (session.expose(), limits::BROWSER_SESSION_LIFETIME)
         });
-        format!(
-            "{prefix}{SESSION_COOKIE}={value}; Path=/; Max-Age={seconds}; HttpOnly; \
-             SameSite=Strict{secure}"
-        )
+        Cookie::build((format!("{prefix}{SESSION_COOKIE}"), value))
+            .path("/")
+            .max_age(lifetime.try_into().unwrap_or_default())
+            .http_only(true)
+            .same_site(SameSite::Strict)
+            .secure(self.is_https)
+            .to_string()
     }
 
     pub(crate) fn issuer(&self) -> String {

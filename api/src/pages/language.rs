@@ -13,11 +13,13 @@ use axum::extract::Request;
 use axum::middleware::Next;
 use axum::response::Response;
 use http::HeaderMap;
-use http::header::{ACCEPT_LANGUAGE, COOKIE};
+use http::header::ACCEPT_LANGUAGE;
+
+use crate::request::cookies;
 
 const ENGLISH: &str = "en";
-/// The start of the cookie in which the web page stores a person's own choice.
-const COOKIE_PREFIX: &str = "skep_language=";
+/// The cookie in which the web page stores a person's own choice.
+const COOKIE_NAME: &str = "skep_language";
 const PLACEHOLDER: &str = "{0}";
 
 type Catalogue = BTreeMap<String, String>;
@@ -62,12 +64,9 @@ pub(crate) fn message(english: &str) -> String {
 
 /// Chooses by the cookie, or else by `Accept-Language`. Source: RFC 9110, section 12.5.4.
 fn preferred(headers: &HeaderMap) -> &'static str {
-    let items = |name: http::HeaderName, separator: char| {
-        let lines = headers.get_all(name).into_iter().filter_map(|line| line.to_str().ok());
-        lines.flat_map(move |line| line.split(separator)).map(str::trim)
-    };
-    let chosen = items(COOKIE, ';').find_map(|pair| known(pair.strip_prefix(COOKIE_PREFIX)?));
-    let accepted = items(ACCEPT_LANGUAGE, ',').filter_map(|item| {
+    let chosen = cookies::value_of(headers, COOKIE_NAME).and_then(|tag| known(&tag));
+    let lines = headers.get_all(ACCEPT_LANGUAGE).into_iter().filter_map(|line| line.to_str().ok());
+    let accepted = lines.flat_map(|line| line.split(',')).filter_map(|item| {
         let (tag, weight) = item.split_once(';').unwrap_or((item, "q=1"));
         Some((known(tag.trim())?, weight.trim().strip_prefix("q=")?.parse::<f32>().ok()?))
     });

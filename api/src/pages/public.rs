@@ -17,7 +17,8 @@ use axum::body::Body;
 use axum::extract::{Extension, Form, FromRequest, Path, Query, Request, State};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::any;
-use http::header::{COOKIE, REFERRER_POLICY, SET_COOKIE};
+use cookie::{Cookie, SameSite};
+use http::header::{REFERRER_POLICY, SET_COOKIE};
 use http::request::Parts;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
 use serde::Deserialize;
@@ -34,6 +35,7 @@ use crate::exchange::form_upload;
 use crate::exchange::media_type::accepts;
 use crate::request::body::read_whole;
 use crate::request::context::{RequestContext, Transport};
+use crate::request::cookies;
 use crate::secret::Secret;
 use crate::service::files::tree::{StatRequest, is_folder};
 use crate::service::paths::user_path::UserPath;
@@ -92,9 +94,10 @@ async fn serve(
         }
         _ => None,
     };
+    let token = cookies::value_of(&parts.headers, COOKIE_NAME).unwrap_or_default();
     let arrival = Arrival {
         hash: address.hash,
-        token: cookie_of(&parts.headers, COOKIE_NAME).unwrap_or_default(),
+        token: &token,
         password: password.as_ref(),
         wants_content: matches!(address.action, "download" | "view")
             || (is_webdav && parts.method == Method::GET),
@@ -106,13 +109,14 @@ async fn serve(
     let mut response = acted.map_err(|failure| for_strangers(failure, &visit.link))?;
     if !visit.has_returned {
         let is_secure = parts.extensions.get::<Transport>().is_some_and(|used| used.secure);
-        let cookie = format!(
-            "{COOKIE_NAME}={}; Path=/public/{}; Max-Age={}; HttpOnly; SameSite=Lax{}",
-            visit.session.token(app.service()).expose(),
-            visit.link.address,
-            limits::LINK_SESSION_LIFETIME.as_secs(),
-            if app.is_https(is_secure) { "; Secure" } else { "" }
-        );
+        let session = visit.session.token(app.service());
+        let cookie = Cookie::build((COOKIE_NAME, session.expose()))
+            .path(format!("/public/{}", visit.link.address))
+            .max_age(limits::LINK_SESSION_LIFETIME.try_into().unwrap_or_default())
+            .http_only(true)
+            .same_site(SameSite::Lax)
+            .secure(app.is_https(is_secure))
+            .to_string();
         let cookie = HeaderValue::from_str(&cookie).expect("tokens and hashes are plain ASCII");
         response.headers_mut().append(SET_COOKIE, cookie);
     }
@@ -164,12 +168,6 @@ fn for_strangers(mut failure: Failure, link: &OpenLink) -> Failure {
     };
     detail.clone_into(&mut failure.detail);
     failure
-}
-
-fn cookie_of<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
-    let lines = headers.get_all(COOKIE).iter().filter_map(|value| value.to_str().ok());
-    let mut pairs = lines.flat_map(|line| line.split(';'));
-    pairs.find_map(|pair| pair.trim().strip_prefix(name)?.strip_prefix('='))
 }
 
 async fn form_password(parts: &Parts, body: Body) -> Result<Secret, Failure> {

@@ -7,10 +7,11 @@ use std::borrow::Cow;
 use std::net::IpAddr;
 
 use axum::extract::Request;
-use http::header::{CONTENT_TYPE, COOKIE, HOST, HeaderName, USER_AGENT};
+use http::header::{CONTENT_TYPE, HOST, HeaderName, USER_AGENT};
 use percent_encoding::percent_decode_str;
 use skep_metadata::wire::meta::v1::RequestFacts;
 
+use super::cookies;
 use crate::limits;
 
 /// The prefixes of paths whose next component is a secret.
@@ -47,12 +48,10 @@ pub(crate) fn for_the_record(facts: &RequestFacts) -> RequestFacts {
 
 fn foreign_cookies(request: &Request) -> String {
     let mut text = String::new();
-    for header in request.headers().get_all(COOKIE) {
-        for cookie in String::from_utf8_lossy(header.as_bytes()).split(';').map(str::trim) {
-            let is_own = cookie.split('=').next().is_some_and(|name| name.contains("skep_"));
-            if !is_own && text.len() + cookie.len() < limits::COOKIES_BYTES {
-                text.extend([if text.is_empty() { "" } else { "; " }, cookie]);
-            }
+    for cookie in cookies::all(request.headers()).filter(|it| !it.name().contains("skep_")) {
+        let cookie = cookie.to_string();
+        if text.len() + cookie.len() < limits::COOKIES_BYTES {
+            text.extend([if text.is_empty() { "" } else { "; " }, &cookie]);
         }
     }
     text

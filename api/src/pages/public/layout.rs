@@ -1,12 +1,13 @@
 //! The layouts of a link's page. The owner chooses one under the template names of Cells, and a
 //! visitor can switch between list and grid. A layout never changes what a visitor may do.
 
+use cookie::{Cookie, SameSite};
 use http::{HeaderMap, HeaderValue};
 use serde::Deserialize;
 use skep_metadata::state::rights::bits;
 
-use super::cookie_of;
 use crate::app::visit::OpenLink;
+use crate::request::cookies;
 
 const COOKIE_NAME: &str = "skep_layout";
 const GRID_TEMPLATE: &str = "pydio_film_strip";
@@ -23,16 +24,18 @@ pub(super) enum FolderLayout {
 impl FolderLayout {
     /// Returns the visitor's earlier choice, or else the owner's.
     pub(super) fn of(link: &OpenLink, headers: &HeaderMap) -> Self {
-        let cookie = cookie_of(headers, COOKIE_NAME);
-        let chosen = [Self::List, Self::Grid].into_iter().find(|one| Some(one.name()) == cookie);
+        let cookie = cookies::value_of(headers, COOKIE_NAME).unwrap_or_default();
+        let chosen = [Self::List, Self::Grid].into_iter().find(|one| one.name() == cookie);
         let is_grid = link.settings.template == GRID_TEMPLATE;
         chosen.unwrap_or(if is_grid { Self::Grid } else { Self::List })
     }
 
     /// Returns the `Set-Cookie` value that keeps this choice for the other folders of the link.
     pub(super) fn cookie(self, link: &OpenLink) -> HeaderValue {
-        let (name, address) = (self.name(), &link.address);
-        let cookie = format!("{COOKIE_NAME}={name}; Path=/public/{address}; SameSite=Lax");
+        let cookie = Cookie::build((COOKIE_NAME, self.name()))
+            .path(format!("/public/{}", link.address))
+            .same_site(SameSite::Lax)
+            .to_string();
         HeaderValue::from_str(&cookie).expect("addresses are plain ASCII")
     }
 
