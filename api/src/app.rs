@@ -59,6 +59,8 @@ pub struct AppOptions {
     pub public_url: Option<String>,
     /// Proxies whose `X-Forwarded-For` header is trusted.
     pub trusted_proxies: Vec<IpNet>,
+    /// The origins of the browser applications that may use WebDAV and REST.
+    pub cors_origins: Vec<String>,
     /// The maximum size of one JSON body.
     pub json_body_bytes: usize,
     /// The maximum total size of all buffered JSON bodies.
@@ -81,6 +83,7 @@ impl Default for AppOptions {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             public_url: None,
             trusted_proxies: Vec::new(),
+            cors_origins: Vec::new(),
             json_body_bytes: limits::JSON_BODY_BYTES,
             socket_messages_bytes: limits::SOCKET_MESSAGES_BYTES,
             socket_shares_bytes: limits::SOCKET_SHARES_BYTES,

@@ -79,6 +79,8 @@ pub struct ApiConfig {
     pub public_url: Option<String>,
     /// The proxies that are trusted to report a client's address.
     pub trusted_proxies: Vec<IpNet>,
+    /// The origins of the browser applications that may use WebDAV and REST.
+    pub cors_origins: Vec<String>,
     /// True if `/metrics` needs no authentication.
     pub metrics_public: bool,
 }

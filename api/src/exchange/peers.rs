@@ -1,6 +1,7 @@
-//! Lets the web page send its requests to other nodes than the one that it was loaded from.
+//! Lets pages of other origins use this node: the web page of the cluster's other nodes, and the
+//! applications that the operator has listed.
 //!
-//! Invariant: only the origins of this cluster's nodes may read responses, and never with cookies.
+//! Invariant: no other origin may read responses, and none may do so with cookies.
 //!
 //! Source: WHATWG Fetch, "CORS protocol".
 
@@ -15,6 +16,11 @@ use http::{HeaderValue, Method, StatusCode};
 use skep_metadata::wire::meta::v1::NodeState;
 
 use crate::app::App;
+
+/// The paths that a listed origin may use. None of them is a page.
+const OPEN_PATHS: [&str; 6] = ["a", "n", "dav", "remote.php", "ocs", "status.php"];
+const METHODS: &str = "GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS, COPY, MOVE, MKCOL, PROPFIND, PROPPATCH, LOCK, \
+     UNLOCK";
 
 /// Returns the origins of all nodes. With a public URL there are none: the load balancer behind it
 /// chooses the node, and the nodes' own addresses stay private.
@@ -36,19 +42,19 @@ pub(crate) fn origins(app: &App) -> Vec<String> {
         .collect()
 }
 
-/// Answers the preflight requests of the cluster's own pages, and lets them read REST responses.
+/// Answers the preflight requests of the allowed origins, and lets them read responses.
 pub(crate) async fn allow_peers<F: Future<Output = Response>>(
     app: &App,
     request: Request,
     answer: impl FnOnce(Request) -> F,
 ) -> Response {
-    let origin = peer_origin(app, &request);
+    let origin = listed_origin(app, &request).or_else(|| peer_origin(app, &request));
     let is_preflight = origin.is_some()
         && request.method() == Method::OPTIONS
         && request.headers().contains_key(ACCESS_CONTROL_REQUEST_METHOD);
     let mut response = if is_preflight {
         let allowed = [
-            (ACCESS_CONTROL_ALLOW_METHODS, "GET, POST, PUT, PATCH, DELETE"),
+            (ACCESS_CONTROL_ALLOW_METHODS, METHODS),
             (ACCESS_CONTROL_ALLOW_HEADERS, "authorization, *"),
             (ACCESS_CONTROL_MAX_AGE, "600"),
         ];
@@ -56,12 +62,21 @@ pub(crate) async fn allow_peers<F: Future<Output = Response>>(
     } else {
         answer(request).await
     };
-    let Some(origin) = origin else { return response };
     let headers = response.headers_mut();
+    if origin.is_some() || !app.options().cors_origins.is_empty() {
+        headers.append(VARY, HeaderValue::from_static("origin"));
+    }
+    let Some(origin) = origin else { return response };
     headers.insert(ACCESS_CONTROL_ALLOW_ORIGIN, origin);
     headers.insert(ACCESS_CONTROL_EXPOSE_HEADERS, HeaderValue::from_static("*"));
-    headers.append(VARY, HeaderValue::from_static("origin"));
     response
+}
+
+fn listed_origin(app: &App, request: &Request) -> Option<HeaderValue> {
+    let origin = request.headers().get(ORIGIN)?;
+    let first = request.uri().path().split('/').find(|name| !name.is_empty())?;
+    let is_listed = app.options().cors_origins.iter().any(|listed| origin == listed.as_str());
+    (is_listed && OPEN_PATHS.contains(&first)).then(|| origin.clone())
 }
 
 fn peer_origin(app: &App, request: &Request) -> Option<HeaderValue> {

@@ -112,6 +112,13 @@ pub(super) const SECTIONS: &[Section] = &[
                  All clients behind a proxy that is not listed here count as one address.",
             ),
             optional(
+                "cors_origins",
+                "[]",
+                "Origins of browser applications that may use WebDAV and REST, never with \
+                 cookies,\n\
+                 such as \"https://app.example.org\".",
+            ),
+            optional(
                 "metrics_public",
                 "true",
                 "Serve /metrics without authentication. If false, only administrators can read it.",

@@ -7,7 +7,7 @@ use std::time::Duration;
 use skep_placement::ids::NodeId;
 
 use super::source::{Fault, Faults, Overrides, Source};
-use super::values::{host_port, name, network, node_name, socket, web_url};
+use super::values::{host_port, name, network, node_name, socket, web_origin, web_url};
 use super::{
     ApiConfig, ApiTls, CollectionConfig, Config, DeviceConfig, LimitsConfig, MemoryConfig,
     NodeConfig, RaftConfig, RpcConfig, is_loopback, keys,
@@ -82,6 +82,7 @@ fn api(source: &mut Source) -> Option<ApiConfig> {
     let insecure_http = source.flag("api.insecure_http", false);
     let public_url = source.parsed("api.public_url", web_url);
     let trusted_proxies = source.list("api.trusted_proxies", network);
+    let cors_origins = source.list("api.cors_origins", web_origin);
     let metrics_public = source.flag("api.metrics_public", true);
     for (key, file) in
         [("api.tls_certificate_file", &certificate_file), ("api.tls_key_file", &key_file)]
@@ -110,7 +111,15 @@ fn api(source: &mut Source) -> Option<ApiConfig> {
              this node terminates TLS";
         source.refuse("api.listen", reason);
     }
-    Some(ApiConfig { listen, advertise, tls, public_url, trusted_proxies, metrics_public })
+    Some(ApiConfig {
+        listen,
+        advertise,
+        tls,
+        public_url,
+        trusted_proxies,
+        cors_origins,
+        metrics_public,
+    })
 }
 
 fn rpc(source: &mut Source) -> Option<RpcConfig> {

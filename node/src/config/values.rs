@@ -247,6 +247,13 @@ pub(super) fn web_url(text: &str) -> Result<String, String> {
     }
 }
 
+/// Parses an origin into the spelling that browsers send: in lower case, without a default port.
+pub(super) fn web_origin(text: &str) -> Result<String, String> {
+    let url = web_url(&text.to_ascii_lowercase())?;
+    let port = if url.starts_with("https:") { ":443" } else { ":80" };
+    Ok(url.strip_suffix(port).unwrap_or(&url).to_owned())
+}
+
 /// Parses an IP address or a network in CIDR notation.
 pub(super) fn network(text: &str) -> Result<IpNet, String> {
     let address = text.parse::<IpAddr>().map(IpNet::from);

@@ -165,6 +165,7 @@ impl StartingNode {
             bodies_bytes: base.config.memory.requests_bytes(),
             held_bytes: base.config.memory.held_bytes(),
             trusted_proxies: api.trusted_proxies.clone(),
+            cors_origins: api.cors_origins.clone(),
             ..AppOptions::default()
         };
         let app = App::new(parts, options);
