@@ -61,7 +61,9 @@ pub(super) fn set(transaction: &mut Transaction<'_>, command: &SetMeta) -> Resul
         TreeChange::in_place(ChangeKind::Meta, &located, false),
         &command.namespace,
     );
-    let shown = entry::show(transaction.state(), &located, true)?;
+    let mut shown = entry::show(transaction.state(), &located, true)?;
+    // Outcomes are stored, and those of level 1 have no creation time.
+    shown.created_at = 0;
     Ok(Done { entry: Some(shown), ..Done::default() })
 }
 

@@ -9,7 +9,9 @@ use crate::keys::{
 use crate::state::path::Located;
 use crate::state::{lock, namespace, read};
 use crate::store::{Direction, ReadState, StateError};
-use crate::wire::meta::v1::{ByIdRecord, CurrentRecord, Entry, EntryKind, EntryMeta, LockKind};
+use crate::wire::meta::v1::{
+    ByIdRecord, CurrentRecord, Entry, EntryKind, EntryMeta, FolderSums, LockKind,
+};
 
 /// Builds the client view of a located entry.
 pub(crate) fn show(
@@ -37,12 +39,13 @@ pub(crate) fn show_record(
     };
     let size = sums.as_ref().map_or(current.size, |sums| sums.bytes);
     let etag = match &sums {
-        Some(sums) => sums.changed_at.to_string(),
+        Some(sums) => folder_etag(sums, place.map(|_| entry)),
         None => version_etag(&current.version)?,
     };
     let (parent, name) = place.map_or((bytes::Bytes::new(), String::new()), |(parent, name)| {
         (parent.0.to_vec().into(), name.to_owned())
     });
+    let by_id = if with_meta { read::get(state, &ByIdKey { entry })? } else { None };
     Ok(Entry {
         entry: current.entry.clone(),
         parent,
@@ -58,13 +61,9 @@ pub(crate) fn show_record(
         blake3: current.blake3.clone(),
         checksum: current.checksum.clone(),
         sums,
-        meta: if with_meta {
-            notes(state, entry, read::get(state, &ByIdKey { entry })?.as_ref())?
-        } else {
-            Vec::new()
-        },
+        meta: if with_meta { notes(state, entry, by_id.as_ref())? } else { Vec::new() },
         etag,
-        created_at: 0,
+        created_at: by_id.map_or(0, |record| record.created_at),
         author: bytes::Bytes::new(),
         rights: None,
         visible_since: 0,
@@ -93,12 +92,18 @@ pub(crate) fn tags(state: &dyn ReadState, entry: EntryId) -> Result<Option<Entry
 /// folder.
 pub(crate) fn etag(state: &dyn ReadState, located: &Located) -> Result<String, StateError> {
     if located.is_folder() {
-        Ok(read::get(state, &SumsKey { folder: located.entry })?
-            .unwrap_or_default()
-            .changed_at
-            .to_string())
+        let sums = read::get(state, &SumsKey { folder: located.entry })?.unwrap_or_default();
+        Ok(folder_etag(&sums, located.place.as_ref().map(|_| located.entry)))
     } else {
         version_etag(&located.current.version)
+    }
+}
+
+/// Builds a folder's ETag. `named` is `None` for a root, whose path never leads to another folder.
+fn folder_etag(sums: &FolderSums, named: Option<EntryId>) -> String {
+    match named.filter(|_| sums.etag_has_id) {
+        Some(folder) => format!("{}-{folder}", sums.changed_at),
+        None => sums.changed_at.to_string(),
     }
 }
 

@@ -485,7 +485,8 @@ impl<'a> Transaction<'a> {
         }
     }
 
-    pub(crate) fn set_sums(&mut self, folder: EntryId, sums: FolderSums) {
+    pub(crate) fn set_sums(&mut self, folder: EntryId, mut sums: FolderSums) {
+        sums.etag_has_id |= self.level >= Level::TWO && sums.changed_at == self.stamp();
         self.overlay.sums.set(folder, sums);
     }
 
