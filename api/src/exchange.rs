@@ -4,6 +4,7 @@
 pub(crate) mod archive;
 pub(crate) mod charged_response;
 pub(crate) mod conditions;
+pub(crate) mod digest;
 pub(crate) mod download;
 pub(crate) mod form_upload;
 pub(crate) mod http_date;

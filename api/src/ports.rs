@@ -76,6 +76,9 @@ pub enum BodyError {
     /// The account's other bodies in flight already exceed that quota.
     #[error("other unfinished uploads take the room; finish or abort them")]
     QuotaInFlight,
+    /// The body does not have the digest that the request names.
+    #[error("the received bytes do not match the {0} in the request; send the file again")]
+    WrongDigest(&'static str),
     /// A chunk cannot be read because too few of its shards are reachable and intact.
     #[error("a part of the file cannot be read now: {0}")]
     Unreadable(String),

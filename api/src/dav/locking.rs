@@ -53,6 +53,7 @@ pub(super) async fn lock(
         return Ok(answer(&Locked { lock, created: false }, &root));
     }
     let condition = conditions::for_change(headers)?;
+    let repeatable = caller.context().repeatable.as_ref().map(|request| request.with(&body));
     let info = xml::read(body, LockInfo::of).await?;
     // A trailing slash denotes a folder, and LOCK never creates folders.
     let make_file = !parts.uri.path().ends_with('/');
@@ -64,7 +65,8 @@ pub(super) async fn lock(
         make_file,
         condition,
     };
-    let locked = caller.service().lock(proof, request, &context(caller)).await?;
+    let locked =
+        caller.service().lock(proof, request, &context(caller).repeatable(repeatable)).await?;
     let mut response = answer(&locked, path);
     if let Ok(token) = HeaderValue::from_str(&format!("<{}>", shown(&locked.lock.token))) {
         response.headers_mut().insert(HeaderName::from_static(LOCK_TOKEN), token);

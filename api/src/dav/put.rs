@@ -6,12 +6,10 @@ use http::header::ETAG;
 use http::request::Parts;
 use http::{HeaderValue, StatusCode};
 
-use super::{context, refuse_root};
+use super::refuse_root;
 use crate::app::Caller;
-use crate::auth::rights::WriteContent;
 use crate::error_code::{ErrorCode, Failure};
-use crate::exchange::put_headers::{MTIME, request_of};
-use crate::limits;
+use crate::exchange::put_headers::{DescribedUpload, MTIME};
 use crate::service::paths::user_path::UserPath;
 
 /// Creates a file, or a new version of an existing file.
@@ -28,22 +26,9 @@ pub(super) async fn put(
             format!("{path}/: a path that ends in a slash names a folder"),
         ));
     }
-    let request = request_of(&parts.headers)?;
-    let has_mtime = request.mtime != 0;
-    let proof = caller.at::<WriteContent>(path)?;
-    let (body, leftover) = caller
-        .app()
-        .upload_buffers()
-        .open(body, caller.context().remote, limits::UPLOAD_BUFFER_BYTES)
-        .await?;
-    let context = context(caller).continued();
-    let put = match caller.service().put_file(proof, request, body, &context).await {
-        Ok(put) => put,
-        Err(failure) => {
-            leftover.discard().await;
-            return Err(failure);
-        }
-    };
+    let upload = DescribedUpload::of(&parts.headers)?;
+    let has_mtime = upload.request.mtime != 0;
+    let put = upload.store(caller, path, body).await?;
     let status = if put.created { StatusCode::CREATED } else { StatusCode::NO_CONTENT };
     let mut response = status.into_response();
     let headers = response.headers_mut();

@@ -177,6 +177,7 @@ impl From<BodyError> for Failure {
             BodyError::TooSlow(_) => ErrorCode::BodyTooSlow,
             BodyError::TooLong { .. } => ErrorCode::TooLarge,
             BodyError::OverQuota | BodyError::QuotaInFlight => ErrorCode::QuotaExceeded,
+            BodyError::WrongDigest(_) => ErrorCode::ChecksumMismatch,
             BodyError::Unreadable(_) => ErrorCode::Unavailable,
         };
         Self::new(code, format!("nothing was stored: {error}"))

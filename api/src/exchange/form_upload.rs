@@ -17,6 +17,7 @@ use percent_encoding::percent_decode_str;
 use skep_metadata::wire::meta::v1::{Entry, Precondition};
 use tokio::sync::mpsc;
 
+use super::put_headers::DescribedUpload;
 use crate::app::Caller;
 use crate::auth::rights::WriteContent;
 use crate::auth::token;
@@ -103,6 +104,10 @@ pub(crate) async fn store_files(
     session: Option<&Secret>,
 ) -> Result<usize, Failure> {
     let (parts, body) = request.into_parts();
+    let whole = DescribedUpload::of(&parts.headers)?.without_digests()?;
+    if whole.mtime != 0 || whole.condition.is_some() {
+        return Err(bad("a form cannot have a modification time or a condition; use PUT"));
+    }
     let (body, leftover) = caller
         .app()
         .upload_buffers()
@@ -241,16 +246,13 @@ async fn store(
     ahead: &ReadAhead,
 ) -> Result<Entry, Failure> {
     let proof = caller.at::<WriteContent>(path)?;
-    let media_type = field
-        .content_type()
-        .filter(|kind| *kind != "application/octet-stream")
-        .unwrap_or_default()
-        .to_owned();
-    let request = PutRequest { media_type, ..request };
+    let DescribedUpload { request: sent, digests, .. } = DescribedUpload::of(field.headers())?;
+    let PutRequest { media_type, mtime, expected_length, .. } = sent;
+    let request = PutRequest { media_type, mtime, expected_length, ..request };
     let (sender, mut receiver) = mpsc::channel::<Result<Bytes, BodyError>>(PIECES_WAITING);
     let body: ByteStream = Box::pin(stream::poll_fn(move |context| receiver.poll_recv(context)));
     let context = caller.context().continued();
-    let writing = caller.service().put_file(proof, request, body, &context);
+    let writing = caller.service().put_file(proof, request, digests.verify(body), &context);
     let (put, ()) = tokio::join!(writing, pump(field, sender, ahead));
     put.map(|put| put.entry)
 }

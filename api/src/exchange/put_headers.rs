@@ -1,73 +1,178 @@
-//! Parses the headers that describe an upload.
+//! The one table of the headers that describe an upload, for every route but S3.
+//!
+//! Invariant: each of these headers is obeyed, or its request is refused before anything changes.
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
-use http::header::{CONTENT_LENGTH, CONTENT_RANGE, CONTENT_TYPE, TRANSFER_ENCODING};
-use http::{HeaderMap, HeaderValue};
+use axum::body::Body;
+use http::HeaderMap;
 
-use super::conditions;
+use super::digest::Digests;
+use super::{conditions, http_date};
+use crate::app::Caller;
+use crate::auth::rights::WriteContent;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::service::content::PutRequest;
+use crate::service::content::extras::PutExtras;
+use crate::service::content::{PutRequest, PutResult};
+use crate::service::paths::user_path::UserPath;
 
 /// The header in which some clients send the modification time, in seconds.
 pub(crate) const MTIME: &str = "x-oc-mtime";
-/// The header in which some clients announce the length of a chunked body.
-const EXPECTED_LENGTH: &str = "x-expected-entity-length";
 
-pub(crate) fn request_of(headers: &HeaderMap) -> Result<PutRequest, Failure> {
-    if headers.contains_key(CONTENT_RANGE) {
-        return Err(Failure::new(
-            ErrorCode::BadRequest,
-            "Content-Range: partial uploads are not supported; send the whole file",
-        ));
-    }
-    let text = |name: &str| headers.get(name).and_then(|value| value.to_str().ok()).map(str::trim);
-    check_transfer_coding(headers)?;
-    let expected_length = length_of(text(CONTENT_LENGTH.as_str()), text(EXPECTED_LENGTH))?;
-    let expected_md5 = text("content-md5").map(md5).transpose()?;
-    let seconds: u64 = text(MTIME)
-        .map(str::parse)
-        .transpose()
-        .map_err(|_not_one| bad("X-OC-Mtime: expected seconds since the Unix epoch"))?
-        .unwrap_or(0);
-    let media_type =
-        text(CONTENT_TYPE.as_str()).filter(|kind| is_specific(kind)).unwrap_or_default().to_owned();
-    Ok(PutRequest {
-        description: String::new(),
-        expected_length,
-        expected_md5,
-        media_type,
-        mtime: seconds.saturating_mul(1_000_000),
-        condition: conditions::for_change(headers)?,
-        recursive: false,
-    })
+/// The meaning of a header.
+#[derive(Clone, Copy)]
+enum UploadHeader {
+    /// The length of the body. Two of them differ if a proxy has dropped a chunked body.
+    Length,
+    /// The length of the file, of which the body may be a part.
+    TotalLength,
+    Md5,
+    DigestList,
+    /// A list of the fields after the body, which are never read.
+    Trailers,
+    /// The body is only a piece of the file.
+    Partial,
+    /// A coding that the server would have to remove.
+    ContentCoding,
+    TransferCoding,
+    MediaType,
+    ModificationTime,
 }
 
-/// Refuses a transfer coding that the server does not remove, because the file would be stored in
-/// its encoded form (RFC 9112, section 6.1).
-fn check_transfer_coding(headers: &HeaderMap) -> Result<(), Failure> {
-    let mut codings = headers.get_all(TRANSFER_ENCODING).iter();
-    let is_chunked = |coding: &HeaderValue| coding.as_bytes().eq_ignore_ascii_case(b"chunked");
-    if codings.next().is_none_or(is_chunked) && codings.next().is_none() {
-        return Ok(());
-    }
-    Err(Failure::new(ErrorCode::Unsupported, "Transfer-Encoding: only chunked is supported"))
+const HEADERS: [(&str, UploadHeader); 18] = [
+    ("Content-Length", UploadHeader::Length),
+    ("X-Expected-Entity-Length", UploadHeader::Length),
+    ("OC-Total-Length", UploadHeader::TotalLength),
+    ("Content-MD5", UploadHeader::Md5),
+    ("Content-Digest", UploadHeader::DigestList),
+    ("Repr-Digest", UploadHeader::DigestList),
+    ("Digest", UploadHeader::DigestList),
+    ("OC-Checksum", UploadHeader::DigestList),
+    ("Trailer", UploadHeader::Trailers),
+    ("Content-Range", UploadHeader::Partial),
+    ("Range", UploadHeader::Partial),
+    ("X-Update-Range", UploadHeader::Partial),
+    ("OC-Chunked", UploadHeader::Partial),
+    ("Content-Encoding", UploadHeader::ContentCoding),
+    ("Content-Transfer-Encoding", UploadHeader::ContentCoding),
+    ("Transfer-Encoding", UploadHeader::TransferCoding),
+    ("Content-Type", UploadHeader::MediaType),
+    ("X-OC-Mtime", UploadHeader::ModificationTime),
+];
+
+/// The codings that leave the bytes as they are. Some clients name a character set as a coding.
+const NO_CODINGS: [&str; 5] = ["identity", "binary", "8bit", "7bit", "utf-8"];
+
+/// An upload as its headers describe it.
+#[derive(Debug, Default)]
+pub(crate) struct DescribedUpload {
+    pub(crate) request: PutRequest,
+    /// The digests, with which the route must verify the body.
+    pub(crate) digests: Digests,
+    pub(crate) total_length: Option<u64>,
 }
 
-/// Returns the length that the body must have. The two headers differ if a proxy has dropped a
-/// chunked body.
-fn length_of(stated: Option<&str>, announced: Option<&str>) -> Result<Option<u64>, Failure> {
-    let parse = |name: &str, text: Option<&str>| {
-        let length = text.map(str::parse::<u64>).transpose();
-        length.map_err(|_not_one| bad(&format!("{name}: this is not a number of bytes")))
-    };
-    match (parse("Content-Length", stated)?, parse("X-Expected-Entity-Length", announced)?) {
-        (Some(stated), Some(announced)) if stated != announced => {
-            Err(bad("X-Expected-Entity-Length: the body has another length"))
+impl DescribedUpload {
+    pub(crate) fn of(headers: &HeaderMap) -> Result<Self, Failure> {
+        let mut upload = Self::default();
+        for (name, meaning) in HEADERS {
+            for (repeats, value) in headers.get_all(name).iter().enumerate() {
+                let text = String::from_utf8_lossy(value.as_bytes());
+                let code = match meaning {
+                    // Source: RFC 9112, section 6.1.
+                    UploadHeader::TransferCoding => ErrorCode::Unsupported,
+                    _ => ErrorCode::BadRequest,
+                };
+                let read = upload.read(meaning, text.trim(), repeats);
+                read.map_err(|why| Failure::new(code, format!("{name}: {why}")))?;
+            }
         }
-        (stated, announced) => Ok(stated.or(announced)),
+        upload.request.condition = conditions::for_change(headers)?;
+        Ok(upload)
     }
+
+    fn read(
+        &mut self,
+        meaning: UploadHeader,
+        text: &str,
+        repeats: usize,
+    ) -> Result<(), &'static str> {
+        let require = |holds: bool, why: &'static str| holds.then_some(()).ok_or(why);
+        let lower = text.to_ascii_lowercase();
+        match meaning {
+            // Clients send an empty header if they do not know the value.
+            _ if text.is_empty() => Ok(()),
+            UploadHeader::Length => set_length(&mut self.request.expected_length, text),
+            UploadHeader::TotalLength => set_length(&mut self.total_length, text),
+            UploadHeader::Md5 => self.digests.add_list(&format!("MD5:{text}")),
+            UploadHeader::DigestList => self.digests.add_list(text),
+            UploadHeader::Trailers => require(
+                !["digest", "checksum", "md5"].iter().any(|word| lower.contains(word)),
+                "send the digest as a header",
+            ),
+            UploadHeader::Partial => Err("partial uploads are not supported; send the whole file"),
+            UploadHeader::ContentCoding => {
+                require(NO_CODINGS.contains(&lower.as_str()), "send the file without a coding")
+            }
+            UploadHeader::TransferCoding => {
+                require(lower == "chunked" && repeats == 0, "only chunked is supported")
+            }
+            UploadHeader::MediaType => {
+                if text.is_ascii() && is_specific(&lower) {
+                    text.clone_into(&mut self.request.media_type);
+                }
+                Ok(())
+            }
+            UploadHeader::ModificationTime => {
+                let time = http_date::modification_time(text);
+                self.request.mtime = time.ok_or("expected seconds since the Unix epoch")?;
+                Ok(())
+            }
+        }
+    }
+
+    /// Returns the options of a request whose body is not the file, and so cannot verify a digest.
+    pub(crate) fn without_digests(self) -> Result<PutRequest, Failure> {
+        if self.digests != Digests::default() {
+            let why = "this request cannot verify a digest; send it with a file or a part";
+            return Err(Failure::new(ErrorCode::BadRequest, why));
+        }
+        Ok(self.request)
+    }
+
+    /// Stores the body as a whole file.
+    pub(crate) async fn store(
+        self,
+        caller: &Caller,
+        path: &UserPath,
+        body: Body,
+    ) -> Result<PutResult, Failure> {
+        let Self { mut request, mut digests, total_length } = self;
+        if total_length.is_some_and(|total| *request.expected_length.get_or_insert(total) != total)
+        {
+            let why = "OC-Total-Length: the body has another length";
+            return Err(Failure::new(ErrorCode::BadRequest, why));
+        }
+        let proof = caller.at::<WriteContent>(path)?;
+        request.expected_md5 = digests.take_md5();
+        // rclone sends a SHA-1 to an ownCloud server, and later compares the MD5.
+        let extras = digests.checksum().map_or_else(PutExtras::default, |checksum| PutExtras {
+            want_md5: checksum.starts_with("SHA1:"),
+            ..PutExtras::with_checksum(checksum)
+        });
+        let (buffers, remote) = (caller.app().upload_buffers(), caller.context().remote);
+        let (body, leftover) = buffers.open(body, remote, limits::UPLOAD_BUFFER_BYTES).await?;
+        let (body, context) = (digests.verify(body), caller.context().continued());
+        let put = caller.service().put_file_with(proof, request, extras, body, &context).await;
+        if put.is_err() {
+            leftover.discard().await;
+        }
+        put
+    }
+}
+
+fn set_length(known: &mut Option<u64>, text: &str) -> Result<(), &'static str> {
+    let length: u64 = text.parse().map_err(|_not_one| "this is not a number of bytes")?;
+    if *known.get_or_insert(length) == length { Ok(()) } else { Err("the body has another length") }
 }
 
 /// Returns false for the generic media types that many clients send for every file. Guessing from
@@ -82,20 +187,11 @@ fn is_specific(media_type: &str) -> bool {
     ) && media_type.len() <= limits::NAME_BYTES
 }
 
-fn md5(sent: &str) -> Result<[u8; 16], Failure> {
-    let bytes = STANDARD.decode(sent).ok().and_then(|bytes| <[u8; 16]>::try_from(bytes).ok());
-    bytes.ok_or_else(|| bad("Content-MD5: expected 16 bytes in base64"))
-}
-
-fn bad(why: &str) -> Failure {
-    Failure::new(ErrorCode::BadRequest, why)
-}
-
 #[cfg(test)]
 mod tests {
     use http::{HeaderMap, HeaderName, HeaderValue};
 
-    use super::request_of;
+    use super::DescribedUpload;
     use crate::service::content::PutRequest;
 
     fn request(pairs: &[(&'static str, &'static str)]) -> Result<PutRequest, String> {
@@ -103,7 +199,8 @@ mod tests {
             .iter()
             .map(|(name, value)| (HeaderName::from_static(name), HeaderValue::from_static(value)))
             .collect();
-        request_of(&headers).map_err(|failure| failure.detail)
+        let mut upload = DescribedUpload::of(&headers).map_err(|failure| failure.detail)?;
+        Ok(PutRequest { expected_md5: upload.digests.take_md5(), ..upload.request })
     }
 
     #[test]

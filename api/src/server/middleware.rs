@@ -22,6 +22,7 @@ use crate::app::{App, remote_or_unspecified};
 use crate::auth::gate::admit_stranger;
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::peers::allow_peers;
+use crate::exchange::put_headers::MTIME;
 use crate::exchange::wire::RestFailure;
 use crate::metrics::Interface;
 use crate::ports::protocols::ProtocolMeter;
@@ -61,11 +62,7 @@ async fn with_context(
     let remote = client_address(peer, request.headers(), &app.options().trusted_proxies);
     let (method, uri, target) =
         (request.method().clone(), request.uri().clone(), destination(&request).to_vec());
-    let depth = request.headers().get("depth").map_or(&[][..], |value| value.as_bytes());
-    let repeatable = IdempotentRequest::of(
-        request.headers(),
-        &[method.as_str().as_bytes(), uri.to_string().as_bytes(), &target, depth],
-    );
+    let repeatable = idempotency_of(&request);
     let stated =
         check_single_host(&request).and_then(|()| RequestConditions::of_headers(request.headers()));
     fill_host_header(&mut request);
@@ -113,6 +110,16 @@ async fn with_context(
     }
     headers.insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     response
+}
+
+/// Reads the idempotency key, and ties it to everything in the head that says what to do.
+fn idempotency_of(request: &Request) -> Result<Option<IdempotentRequest>, Failure> {
+    let header = |name: &str| request.headers().get(name).map(HeaderValue::as_bytes);
+    let (uri, depth) = (request.uri().to_string(), header("depth").unwrap_or_default());
+    let mut parts =
+        vec![request.method().as_str().as_bytes(), uri.as_bytes(), destination(request), depth];
+    parts.extend(header(MTIME));
+    IdempotentRequest::of(request.headers(), &parts)
 }
 
 fn log_answer(allowance: &LogAllowance, status: u16, took: Duration) {

@@ -13,6 +13,7 @@ use utoipa::ToSchema;
 
 use crate::app::App;
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::put_headers::DescribedUpload;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{Context, RestRequest, RestResult, answer, number};
 use crate::limits;
@@ -63,12 +64,8 @@ pub(crate) async fn put_whole(
     body: Body,
 ) -> RestResult {
     let caller = app.caller(&headers, &context).await?;
-    let (proof, wanted) = (caller.at(&path.parse()?)?, put_request(&headers)?);
-    let (body, leftover) =
-        app.upload_buffers().open(body, context.remote, limits::UPLOAD_BUFFER_BYTES).await?;
-    let put = caller.service().put_file(proof, wanted, body, &caller.context().continued()).await;
-    leftover.discard().await;
-    Ok(stored(&put?.entry.etag))
+    let put = described(&headers)?.store(&caller, &path.parse()?, body).await?;
+    Ok(stored(&put.entry.etag))
 }
 
 /// Opens a resumable upload. It expires a day after its last use.
@@ -81,7 +78,7 @@ pub(crate) async fn open(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let sent: OpenUploadRequest = request.json()?;
     let expected_length = u64::try_from(sent.size).ok();
-    let wanted = PutRequest { expected_length, ..put_request(&request.headers)? };
+    let wanted = PutRequest { expected_length, ..described(&request.headers)?.without_digests()? };
     let proof = caller.at(&sent.path.parse()?)?;
     let (id, progress) =
         caller.service().open_resumable(proof, &wanted, sent.part_bytes, caller.context()).await?;
@@ -127,8 +124,10 @@ pub(crate) async fn put_part(
         let why = "send a number as X-Skep-Part, and 32 bytes in base64 as X-Skep-Digest";
         Failure::new(ErrorCode::BadRequest, why)
     })?;
+    let digests = DescribedUpload::of(&headers)?.digests;
     let (body, leftover) =
         app.upload_buffers().open(body, context.remote, limits::UPLOAD_BUFFER_BYTES).await?;
+    let body = digests.verify(body);
     let progress =
         caller.service().put_part(proof, part, body, &caller.context().continued()).await;
     leftover.discard().await;
@@ -147,7 +146,7 @@ pub(crate) async fn commit(
 ) -> RestResult {
     let caller = request.caller().await?;
     let (proof, id) = (caller.at(&path.parse()?)?, id.parse()?);
-    let wanted = put_request(&request.headers)?;
+    let wanted = described(&request.headers)?.without_digests()?;
     Ok(stored(&caller.service().commit_resumable(proof, id, wanted, caller.context()).await?))
 }
 
@@ -167,16 +166,16 @@ pub(crate) async fn abort(
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
-fn put_request(headers: &HeaderMap) -> Result<PutRequest, Failure> {
-    let mut request =
-        PutRequest { recursive: true, ..crate::exchange::put_headers::request_of(headers)? };
+fn described(headers: &HeaderMap) -> Result<DescribedUpload, Failure> {
+    let mut upload = DescribedUpload::of(headers)?;
+    upload.request.recursive = true;
     for value in headers.get_all("x-skep-within") {
         for id in String::from_utf8_lossy(value.as_bytes()).split(',') {
             let id = parse_entry_id(id.trim()).map_err(|failure| failure.at("X-Skep-Within"))?;
-            request.condition.get_or_insert_default().within.push(id_bytes(id.0));
+            upload.request.condition.get_or_insert_default().within.push(id_bytes(id.0));
         }
     }
-    Ok(request)
+    Ok(upload)
 }
 
 fn part_request(id: ResumableId, headers: &HeaderMap) -> Option<PartRequest> {

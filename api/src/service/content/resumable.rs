@@ -84,6 +84,7 @@ impl Service {
         let found = self.stat_creating_home(&mut proof, StatRequest::default(), context).await?;
         let growth = refuse_early(&proof, request, &found)?;
         progress.pin = UploadPin::of(proof.subject(), &found);
+        progress.mtime = request.mtime;
         progress.expected = match &request.condition {
             Some(sent) if sent.must_not_exist => Some(ExpectedFile::Absent),
             // A file that exists has one of these ETags. For a missing one, no commit will match.
@@ -249,7 +250,7 @@ impl Service {
             version: id_bytes(id.version),
             size: progress.size,
             blake3: Bytes::copy_from_slice(&blake3),
-            mtime: request.mtime,
+            mtime: if request.mtime == 0 { progress.mtime } else { request.mtime },
             condition: self.pinned(pin, progress.condition(place.name(), request.condition))?,
             content: Some(NewContent { from, key_version: 0 }),
             recursive: request.recursive,

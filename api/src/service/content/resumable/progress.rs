@@ -37,6 +37,9 @@ pub(crate) struct UploadProgress {
     /// The file that a conditional request found at that path when it opened the upload.
     #[serde(default)]
     pub(super) expected: Option<ExpectedFile>,
+    /// The modification time that the opening request has sent, in microseconds, or 0.
+    #[serde(default)]
+    pub(super) mtime: u64,
 }
 
 /// The state of a path that an upload may replace.
