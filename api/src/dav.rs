@@ -6,6 +6,7 @@
 //! Source: RFC 4918.
 
 use axum::Router;
+use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, any};
@@ -27,18 +28,20 @@ use crate::service::paths::user_path::UserPath;
 
 mod entry;
 mod folder;
-mod if_header;
+pub(crate) mod if_header;
+mod index;
 pub(crate) mod link;
 mod live;
 mod lock_xml;
 mod locking;
-mod path;
-mod propfind;
+pub(crate) mod owncloud;
+pub(crate) mod path;
+pub(crate) mod propfind;
 mod proppatch;
 pub(crate) mod put;
-mod transfer;
+pub(crate) mod transfer;
 mod transfer_job;
-mod xml;
+pub(crate) mod xml;
 
 const ALLOWED: &str =
     "OPTIONS, GET, HEAD, PUT, DELETE, COPY, MOVE, MKCOL, PROPFIND, PROPPATCH, LOCK, UNLOCK";
@@ -48,6 +51,7 @@ pub(crate) fn routes() -> Router<App> {
         .route("/dav", any(handle))
         .route("/dav/", any(handle))
         .route("/dav/{*path}", any(handle))
+        .route("//dav/{*path}", any(handle))
         // `GET /` belongs to the web UI. WebDAV handles the other methods.
         .route("/", MethodRouter::new().fallback(handle_root))
 }
@@ -70,14 +74,14 @@ async fn handle_root(State(app): State<App>, request: Request) -> Response {
 }
 
 async fn dispatch_root(app: App, request: Request) -> Result<Response, Failure> {
-    let (parts, body) = request.into_parts();
+    let (mut parts, body) = request.into_parts();
     match parts.method.as_str() {
         "OPTIONS" => Ok(options()),
         "PROPFIND" => {
-            let caller = authenticate(&app, &parts).await?;
+            let caller = authenticate(&app, &mut parts).await?;
             propfind::propfind_root(
                 &caller,
-                &parts.headers,
+                &parts,
                 read_whole(body, limits::XML_BODY_BYTES).await?,
             )
             .await
@@ -89,7 +93,11 @@ async fn dispatch_root(app: App, request: Request) -> Result<Response, Failure> 
     }
 }
 
-async fn authenticate(app: &App, parts: &Parts) -> Result<Caller, Failure> {
+/// Authenticates a request, and notes in it the address that its URLs may use.
+pub(crate) async fn authenticate(app: &App, parts: &mut Parts) -> Result<Caller, Failure> {
+    if let Some(url) = &app.options().public_url {
+        parts.extensions.insert(path::PublicUrl(url.clone()));
+    }
     let context = parts.extensions.get::<RequestContext>().cloned();
     let context =
         context.ok_or_else(|| Failure::new(ErrorCode::Internal, "the request has no context"))?;
@@ -98,13 +106,18 @@ async fn authenticate(app: &App, parts: &Parts) -> Result<Caller, Failure> {
 }
 
 async fn dispatch(app: App, request: Request) -> Result<Response, Failure> {
-    let (parts, body) = request.into_parts();
+    let (mut parts, body) = request.into_parts();
     // OPTIONS needs no authentication, because some clients send it without credentials.
     if parts.method == Method::OPTIONS {
         return Ok(options());
     }
-    let caller = authenticate(&app, &parts).await?;
-    let path = path::of_uri(parts.uri.path())?;
+    let caller = authenticate(&app, &mut parts).await?;
+    serve(caller, parts, body).await
+}
+
+/// Serves an authenticated request for a user's files, at any of their addresses.
+pub(crate) async fn serve(caller: Caller, parts: Parts, body: Body) -> Result<Response, Failure> {
+    let path = path::of_uri(parts.uri.path()).map_err(|failure| absent(failure, &parts.method))?;
     entry::check_selects_no_version(&parts)?;
     let caller = if_header::attach_to_caller(caller, &path, &parts)?;
     if matches!(parts.method.as_str(), "GET" | "HEAD" | "PROPFIND") {
@@ -119,16 +132,12 @@ async fn dispatch(app: App, request: Request) -> Result<Response, Failure> {
         "COPY" => Box::pin(transfer::copy(&caller, &path, &parts)).await,
         "MOVE" => Box::pin(transfer::rename(&caller, &path, &parts)).await,
         "UNLOCK" => Box::pin(locking::unlock(&caller, &path, &parts.headers)).await,
-        "MKCOL" => Box::pin(folder::create(&caller, &path, &parts.headers, body)).await,
+        "MKCOL" => Box::pin(folder::create(&caller, &path, &parts, body)).await,
         "PROPFIND" | "PROPPATCH" | "LOCK" => {
             let xml = read_whole(body, limits::XML_BODY_BYTES).await?;
             match parts.method.as_str() {
-                "PROPFIND" => {
-                    Box::pin(propfind::propfind(&caller, &path, &parts.headers, xml)).await
-                }
-                "PROPPATCH" => {
-                    Box::pin(proppatch::proppatch(&caller, &path, &parts.headers, xml)).await
-                }
+                "PROPFIND" => Box::pin(propfind::propfind(&caller, &path, &parts, xml)).await,
+                "PROPPATCH" => Box::pin(proppatch::proppatch(&caller, &path, &parts, xml)).await,
                 _ => Box::pin(locking::lock(&caller, &path, &parts, xml)).await,
             }
         }
@@ -139,7 +148,16 @@ async fn dispatch(app: App, request: Request) -> Result<Response, Failure> {
     }
 }
 
-fn options() -> Response {
+/// Treats a name that cannot exist as missing, unless the request would create it.
+fn absent(failure: Failure, method: &Method) -> Failure {
+    if failure.code != ErrorCode::NameInvalid || matches!(method.as_str(), "PUT" | "MKCOL" | "LOCK")
+    {
+        return failure;
+    }
+    Failure { code: ErrorCode::NotFound, ..failure }
+}
+
+pub(crate) fn options() -> Response {
     let headers = [
         ("dav", "1, 2, 3"),
         ("allow", ALLOWED),
@@ -196,11 +214,6 @@ pub(crate) fn error_response(failure: &Failure, method: &Method) -> Response {
     }
     response.extensions_mut().insert(Refused(failure.clone()));
     response
-}
-
-/// Returns the absolute URL path for `path`.
-fn href(path: &UserPath) -> String {
-    path::href(path)
 }
 
 /// Rejects the virtual root that lists the workspaces, because it is read-only.

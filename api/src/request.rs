@@ -7,6 +7,7 @@ pub(crate) mod client_address;
 pub mod conditions;
 pub mod context;
 pub(crate) mod cookies;
+pub(crate) mod dav_address;
 pub(crate) mod facts;
 pub mod transfer_retry;
 pub(crate) mod upload_buffers;

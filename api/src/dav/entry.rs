@@ -2,9 +2,11 @@
 
 use axum::extract::Query;
 use axum::response::Response;
+use http::HeaderValue;
 use http::request::Parts;
 use serde::Deserialize;
 
+use super::{index, owncloud};
 use crate::app::Caller;
 use crate::auth::rights::ReadContent;
 use crate::error_code::{ErrorCode, Failure};
@@ -50,13 +52,6 @@ pub(super) async fn get(
     mode: DownloadMode,
 ) -> Result<Response, Failure> {
     let headers = &parts.headers;
-    if path.below().is_empty() {
-        let why = format!(
-            "{}: this is a folder; open / in a browser, or mount it by WebDAV",
-            if path.slug().is_some() { "the workspace" } else { "/dav" }
-        );
-        return Err(Failure::new(ErrorCode::IsAFolder, why));
-    }
     let (offset, length) = range::prefetch_range(range::parse_range(headers));
     let Query(query) = Query::<FileQuery>::try_from_uri(&parts.uri).map_err(|error| {
         Failure::new(
@@ -72,10 +67,23 @@ pub(super) async fn get(
             "query string: send versionId or at, not both",
         ));
     }
+    let is_present = version.is_none() && query.at.is_empty();
+    if path.below().is_empty() && is_present {
+        return Box::pin(index::get(caller, path, parts, mode)).await;
+    }
     let proof = caller.at_instant::<ReadContent>(path, &query.at)?;
-    let file = caller
-        .service()
-        .open_file(proof, OpenRequest { version, offset, length }, caller.context())
-        .await?;
-    file_response(file, headers, mode, Disposition::InlineIfSafe, caller.context()).await
+    let request = OpenRequest { version, offset, length };
+    let file = match caller.service().open_file(proof, request, caller.context()).await {
+        Err(failure) if failure.code == ErrorCode::IsAFolder && is_present => {
+            return Box::pin(index::get(caller, path, parts, mode)).await;
+        }
+        opened => opened?,
+    };
+    let checksum = owncloud::checksums(&file.entry).next().filter(|_| is_present);
+    let mut response =
+        file_response(file, headers, mode, Disposition::InlineIfSafe, caller.context()).await?;
+    if let Some(Ok(checksum)) = checksum.map(HeaderValue::try_from) {
+        response.headers_mut().insert("oc-checksum", checksum);
+    }
+    Ok(response)
 }

@@ -1,17 +1,18 @@
 //! MKCOL, which creates a folder. Source: RFC 4918, section 9.3.
 
 use axum::body::Body;
-use axum::response::{IntoResponse, Response};
-use http::{HeaderMap, StatusCode};
+use axum::response::Response;
+use http::request::Parts;
 use skep_metadata::wire::meta::v1::Precondition;
 
-use super::{context, refuse_root};
+use super::{context, put, refuse_root};
 use crate::app::Caller;
 use crate::auth::rights::WriteTree;
 use crate::error_code::{ErrorCode, Failure};
-use crate::exchange::conditions;
+use crate::exchange::put_headers::DescribedUpload;
 use crate::limits;
 use crate::request::body::read_whole;
+use crate::service::content::PutResult;
 use crate::service::files::tree::FolderRequest;
 use crate::service::paths::user_path::UserPath;
 
@@ -19,7 +20,7 @@ use crate::service::paths::user_path::UserPath;
 pub(super) async fn create(
     caller: &Caller,
     path: &UserPath,
-    headers: &HeaderMap,
+    parts: &Parts,
     body: Body,
 ) -> Result<Response, Failure> {
     refuse_root(path)?;
@@ -30,15 +31,17 @@ pub(super) async fn create(
     let needs_existing = |condition: Precondition| {
         condition.must_exist || !condition.etags_any.is_empty() || condition.unmodified_since != 0
     };
-    if conditions::for_change(headers)?.is_some_and(needs_existing) {
+    let sent = DescribedUpload::of(&parts.headers)?.request;
+    if sent.condition.is_some_and(needs_existing) {
         return Err(Failure::new(
             ErrorCode::PreconditionFailed,
             format!("{path}: MKCOL cannot have a precondition on an existing entry"),
         ));
     }
-    caller
-        .service()
-        .create_folder(caller.at::<WriteTree>(path)?, FolderRequest::default(), &context(caller))
-        .await?;
-    Ok(StatusCode::CREATED.into_response())
+    let (proof, request) = (
+        caller.at::<WriteTree>(path)?,
+        FolderRequest { mtime: sent.mtime, ..FolderRequest::default() },
+    );
+    let entry = caller.service().create_folder(proof, request, &context(caller)).await?;
+    put::written(caller, path, parts, &PutResult { entry, created: true })
 }

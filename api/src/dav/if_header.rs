@@ -16,6 +16,7 @@ use super::path;
 use crate::app::Caller;
 use crate::auth::rights::ReadTree;
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::conditions::split_tag;
 use crate::limits;
 use crate::request::conditions::{RequestConditions, token_of};
 use crate::service::paths::place::Place;
@@ -44,7 +45,7 @@ pub(super) struct ResolvedList {
 }
 
 /// Adds the lock tokens and state lists of the `If` header to the caller's request context.
-pub(super) fn attach_to_caller(
+pub(crate) fn attach_to_caller(
     caller: Caller,
     path: &UserPath,
     parts: &Parts,
@@ -73,7 +74,7 @@ impl IfHeader {
         if values.next().is_some() {
             return Err(bad("send one header with all lists"));
         }
-        let text = value.to_str().map_err(|_not_ascii| bad("the header must be ASCII"))?;
+        let text = str::from_utf8(value.as_bytes()).map_err(|_other| bad("it is not in UTF-8"))?;
         parse(text).map(Some).map_err(|why| bad(&why))
     }
 
@@ -90,11 +91,10 @@ impl IfHeader {
         path: &UserPath,
         parts: &Parts,
     ) -> Vec<ResolvedList> {
-        let own_host = path::own_host(&parts.headers, &parts.uri);
         let place = |resource: &Option<String>| {
             let about = match resource {
                 None => path.clone(),
-                Some(url) => path::of_url(url, own_host).ok()?,
+                Some(url) => path::of_url(url, parts).ok()?,
             };
             // Resources that the caller may not read are treated as having no state. So are past
             // instants, which cannot be changed.
@@ -197,10 +197,7 @@ fn parse_test(text: &str) -> Result<(StateTest, &str), String> {
         .ok_or("expected a token in < and > or an entity tag in [ and ]")?
         .trim_start();
     let (weak, quoted) = after.strip_prefix("W/").map_or((false, after), |quoted| (true, quoted));
-    let (tag, after) = quoted
-        .strip_prefix('"')
-        .and_then(|tag| tag.split_once('"'))
-        .ok_or("an entity tag must be quoted")?;
+    let (tag, after) = split_tag(quoted, ']').ok_or("an entity tag is malformed")?;
     let after = after.trim_start().strip_prefix(']').ok_or("an entity tag has no closing ]")?;
     // A weak tag never matches. Source: RFC 4918, section 10.4.4.
     if !weak {
@@ -260,7 +257,7 @@ mod tests {
             "<a",
             "<a>",
             "(<a>) x",
-            "([v1])",
+            "([])",
             "([\"v1\"",
             "(Not)",
             "(Not",

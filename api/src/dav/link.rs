@@ -8,13 +8,13 @@ use http::header::{ALLOW, WWW_AUTHENTICATE};
 use http::request::Parts;
 use http::{HeaderValue, Method};
 
-use super::{entry, error_response, folder, propfind, put};
+use super::{absent, entry, error_response, folder, path, propfind, put};
 use crate::app::visit::Visit;
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::download::DownloadMode;
 use crate::limits;
 use crate::request::body::read_whole;
-use crate::service::paths::user_path::UserPath;
+use crate::request::dav_address::DavAddress;
 
 const ALLOWED: &str = "OPTIONS, GET, HEAD, PUT, MKCOL, PROPFIND";
 
@@ -22,22 +22,20 @@ pub(crate) fn options() -> Response {
     [("dav", "1"), ("allow", ALLOWED), ("accept-ranges", "bytes")].into_response()
 }
 
-/// Serves a request for the entry `below` the link's folder.
-pub(crate) async fn serve(
-    visit: &Visit,
-    below: &UserPath,
-    parts: &Parts,
-    body: Body,
-) -> Result<Response, Failure> {
-    let (caller, path) = (&visit.caller, visit.path(below)?);
+/// Serves a request for an entry below the link's folder.
+pub(crate) async fn serve(visit: &Visit, parts: &Parts, body: Body) -> Result<Response, Failure> {
+    let address =
+        DavAddress::of(parts.uri.path()).ok_or_else(|| Failure::not_found("the address"))?;
+    let below = path::decoded(address.below).map_err(|failure| absent(failure, &parts.method))?;
+    let (caller, path) = (&visit.caller, visit.path(&below)?);
     match parts.method.as_str() {
         "GET" => entry::get(caller, &path, parts, DownloadMode::Body).await,
         "HEAD" => entry::get(caller, &path, parts, DownloadMode::HeadOnly).await,
         "PUT" => put::put(caller, &path, parts, body).await,
-        "MKCOL" => folder::create(caller, &path, &parts.headers, body).await,
+        "MKCOL" => folder::create(caller, &path, parts, body).await,
         "PROPFIND" => {
             let xml = read_whole(body, limits::XML_BODY_BYTES).await?;
-            propfind::on_link::propfind(visit, &path, &parts.headers, xml).await
+            propfind::on_link::propfind(visit, &path, parts, xml).await
         }
         other => Err(Failure::new(
             ErrorCode::MethodNotAllowed,

@@ -2,16 +2,18 @@
 //!
 //! Source: RFC 4918, section 15, and RFC 4331 for quotas.
 
-use skep_metadata::wire::meta::v1::Entry;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use super::lock_xml;
+use super::owncloud::{OWNCLOUD, checksums};
+use super::path::Mount;
+use super::propfind::members::ListedEntry;
 use super::xml::{DAV, element, escaped};
 use crate::exchange::http_date;
 use crate::exchange::media_type::media_type;
 use crate::exchange::wire::seconds;
-use crate::service::content::quota::Usage;
+use crate::request::dav_address::DavArea;
 use crate::service::files::locks::SeenLock;
 use crate::service::files::properties::PropertyName;
 use crate::service::files::tree::is_folder;
@@ -35,100 +37,123 @@ pub(super) enum LiveProperty {
     QuotaUsed,
     /// The modification time, under the name that Windows uses to set it.
     WindowsModified,
+    /// The modification time in seconds, under the name that ownCloud's clients use to set it.
+    UnixModified,
+    Id,
+    NumericId,
+    Permissions,
+    /// The size of a file, or of everything in a folder.
+    Size,
+    Checksums,
+    DataFingerprint,
 }
 
+/// Each property with its namespace and name. `allprop` includes the first [`IN_ALLPROP`].
+const NAMES: [(LiveProperty, &str, &str); 19] = [
+    (LiveProperty::CreationDate, DAV, "creationdate"),
+    (LiveProperty::DisplayName, DAV, "displayname"),
+    (LiveProperty::ContentLength, DAV, "getcontentlength"),
+    (LiveProperty::ContentType, DAV, "getcontenttype"),
+    (LiveProperty::Etag, DAV, "getetag"),
+    (LiveProperty::LastModified, DAV, "getlastmodified"),
+    (LiveProperty::ResourceType, DAV, "resourcetype"),
+    (LiveProperty::SupportedLock, DAV, "supportedlock"),
+    (LiveProperty::LockDiscovery, DAV, "lockdiscovery"),
+    (LiveProperty::QuotaAvailable, DAV, "quota-available-bytes"),
+    (LiveProperty::QuotaUsed, DAV, "quota-used-bytes"),
+    (LiveProperty::WindowsModified, MICROSOFT, "Win32LastModifiedTime"),
+    (LiveProperty::UnixModified, DAV, "lastmodified"),
+    (LiveProperty::Id, OWNCLOUD, "id"),
+    (LiveProperty::NumericId, OWNCLOUD, "fileid"),
+    (LiveProperty::Permissions, OWNCLOUD, "permissions"),
+    (LiveProperty::Size, OWNCLOUD, "size"),
+    (LiveProperty::Checksums, OWNCLOUD, "checksums"),
+    (LiveProperty::DataFingerprint, OWNCLOUD, "data-fingerprint"),
+];
+/// The number of properties that RFC 4918 defines. All others must be requested by name.
+const IN_ALLPROP: usize = 9;
+
 /// The data from which the live properties of an entry are computed.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 pub(super) struct PropertySource<'a> {
-    pub(super) entry: &'a Entry,
-    /// The last component of the entry's path.
-    pub(super) name: &'a str,
+    pub(super) item: &'a ListedEntry,
+    pub(super) mount: &'a Mount,
     pub(super) locks: &'a [SeenLock],
-    /// The quota usage, or `None` if there is no quota.
-    pub(super) usage: Option<Usage>,
     pub(super) now_micros: u64,
+    /// The earliest modification time that the client accepts, in seconds.
+    pub(super) mtime_min: u64,
 }
 
 impl LiveProperty {
-    pub(super) const ALL: [LiveProperty; 12] = [
-        LiveProperty::CreationDate,
-        LiveProperty::DisplayName,
-        LiveProperty::ContentLength,
-        LiveProperty::ContentType,
-        LiveProperty::Etag,
-        LiveProperty::LastModified,
-        LiveProperty::ResourceType,
-        LiveProperty::SupportedLock,
-        LiveProperty::LockDiscovery,
-        LiveProperty::QuotaAvailable,
-        LiveProperty::QuotaUsed,
-        LiveProperty::WindowsModified,
-    ];
-
-    fn local(self) -> &'static str {
-        match self {
-            LiveProperty::CreationDate => "creationdate",
-            LiveProperty::DisplayName => "displayname",
-            LiveProperty::ContentLength => "getcontentlength",
-            LiveProperty::ContentType => "getcontenttype",
-            LiveProperty::Etag => "getetag",
-            LiveProperty::LastModified => "getlastmodified",
-            LiveProperty::ResourceType => "resourcetype",
-            LiveProperty::SupportedLock => "supportedlock",
-            LiveProperty::LockDiscovery => "lockdiscovery",
-            LiveProperty::QuotaAvailable => "quota-available-bytes",
-            LiveProperty::QuotaUsed => "quota-used-bytes",
-            LiveProperty::WindowsModified => "Win32LastModifiedTime",
-        }
+    pub(super) fn all() -> impl Iterator<Item = Self> {
+        NAMES.iter().map(|row| row.0)
     }
 
     pub(super) fn name(self) -> PropertyName {
-        let namespace = if self == LiveProperty::WindowsModified { MICROSOFT } else { DAV };
-        PropertyName { namespace: namespace.to_owned(), local: self.local().to_owned() }
+        let row = NAMES.iter().find(|row| row.0 == self).expect("every property has a name");
+        PropertyName { namespace: row.1.to_owned(), local: row.2.to_owned() }
     }
 
     pub(super) fn named(name: &PropertyName) -> Option<Self> {
-        Self::ALL.into_iter().find(|live| live.local() == name.local && live.name() == *name)
+        NAMES.iter().find(|row| row.2 == name.local && row.1 == name.namespace).map(|row| row.0)
     }
 
-    /// Returns true if `allprop` includes this property. It excludes quotas (RFC 4331, section 2).
     pub(super) fn is_in_allprop(self) -> bool {
-        !matches!(
-            self,
-            LiveProperty::QuotaAvailable | LiveProperty::QuotaUsed | LiveProperty::WindowsModified
-        )
+        Self::all().take(IN_ALLPROP).any(|live| live == self)
     }
 
     /// Renders the property as XML. Returns `None` if the entry does not have it.
     pub(super) fn show(self, shown: &PropertySource<'_>) -> Option<String> {
-        let entry = shown.entry;
+        let ListedEntry { path, entry, around } = shown.item;
+        let (name, access) = (path.last().unwrap_or_default(), around.access.as_deref());
         let is_folder = is_folder(entry);
         let content = match self {
-            // The creation time is not stored, so report the earliest of the times that are stored.
-            LiveProperty::CreationDate => rfc3339(entry.mtime.min(entry.changed_at))?,
-            LiveProperty::DisplayName => escaped(shown.name),
+            // A listing of the past has no creation times.
+            LiveProperty::CreationDate if entry.created_at == 0 => {
+                rfc3339(entry.mtime.min(entry.changed_at))?
+            }
+            LiveProperty::CreationDate => rfc3339(entry.created_at)?,
+            LiveProperty::DisplayName => escaped(name),
             LiveProperty::ContentLength => (!is_folder).then(|| entry.size.to_string())?,
             LiveProperty::ContentType if is_folder => "httpd/unix-directory".to_owned(),
-            LiveProperty::ContentType => escaped(&media_type("", shown.name)),
+            LiveProperty::ContentType => escaped(&media_type("", name)),
             // The tag is quoted, as in the `ETag` header.
+            LiveProperty::Etag if shown.mount.area == DavArea::Sync => {
+                format!("\"{}\"", access?.etag(entry))
+            }
             LiveProperty::Etag => {
                 (!entry.etag.is_empty()).then(|| format!("\"{}\"", entry.etag))?
             }
             LiveProperty::LastModified | LiveProperty::WindowsModified => {
-                http_date::format(seconds(entry.mtime))?
+                http_date::format(seconds(entry.mtime).max(shown.mtime_min))?
             }
             LiveProperty::ResourceType => {
                 (if is_folder { "<D:collection/>" } else { "" }).to_owned()
             }
             LiveProperty::SupportedLock => lock_xml::SUPPORTED.to_owned(),
-            LiveProperty::LockDiscovery => {
-                shown.locks.iter().map(|seen| lock_xml::active(seen, shown.now_micros)).collect()
-            }
+            LiveProperty::LockDiscovery => shown
+                .locks
+                .iter()
+                .map(|seen| lock_xml::active(seen, shown.mount, shown.now_micros))
+                .collect(),
             LiveProperty::QuotaAvailable => {
-                shown.usage.filter(|_| is_folder)?.available.to_string()
+                around.usage.filter(|_| is_folder)?.available.to_string()
             }
             // RFC 4331 defines this as the usage of everything that shares the folder's quota.
-            LiveProperty::QuotaUsed => shown.usage.filter(|_| is_folder)?.used.to_string(),
+            LiveProperty::QuotaUsed => around.usage.filter(|_| is_folder)?.used.to_string(),
+            LiveProperty::UnixModified => seconds(entry.mtime).to_string(),
+            LiveProperty::Id => access?.id(path, entry),
+            // Thirteen digits fit into a number of JavaScript.
+            LiveProperty::NumericId => {
+                u64::from_str_radix(access?.id(path, entry).get(..13)?, 16).ok()?.to_string()
+            }
+            LiveProperty::Permissions => access?.permissions(path, entry),
+            LiveProperty::Size => entry.size.to_string(),
+            LiveProperty::Checksums => {
+                let all = checksums(entry).reduce(|all, next| all + " " + &next)?;
+                format!("<checksum>{}</checksum>", escaped(&all))
+            }
+            LiveProperty::DataFingerprint => access?.fingerprint.to_string(),
         };
         Some(element(&self.name(), &content))
     }
@@ -143,14 +168,14 @@ fn rfc3339(micros: u64) -> Option<String> {
 mod tests {
     use skep_metadata::wire::meta::v1::{Entry, EntryKind};
 
-    use super::{LiveProperty, PropertySource};
+    use super::{ListedEntry, LiveProperty, Mount, PropertySource};
 
     fn of(entry: &Entry, live: LiveProperty) -> Option<String> {
         live.show(&PropertySource {
-            entry,
-            name: "a&b.txt",
+            item: &ListedEntry::of("ws/a&b.txt".parse().expect("a path"), entry.clone()),
+            mount: &Mount::of("/dav"),
             locks: &[],
-            usage: None,
+            mtime_min: 0,
             now_micros: 0,
         })
     }
@@ -188,7 +213,7 @@ mod tests {
 
     #[test]
     fn property_names_round_trip() {
-        for live in LiveProperty::ALL {
+        for live in LiveProperty::all() {
             assert_eq!(LiveProperty::named(&live.name()), Some(live));
         }
     }

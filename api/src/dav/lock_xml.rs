@@ -6,7 +6,7 @@ use roxmltree::Node;
 use skep_metadata::query::path_bytes;
 use skep_metadata::wire::meta::v1::LockRecord;
 
-use super::href;
+use super::path::Mount;
 use super::xml::{DAV, bad, elements, escaped, is_dav, standalone};
 use crate::error_code::Failure;
 use crate::limits;
@@ -52,16 +52,16 @@ impl LockInfo {
 }
 
 /// Renders a lock as an `activelock` element for `lockdiscovery`.
-pub(super) fn active(seen: &SeenLock, now_micros: u64) -> String {
+pub(super) fn active(seen: &SeenLock, mount: &Mount, now_micros: u64) -> String {
     active_for(
         &seen.lock,
-        &seen.path,
+        &mount.href(&seen.path),
         seen.lock.expires_at.saturating_sub(now_micros).div_ceil(1_000_000),
     )
 }
 
 /// Renders the response body for a successful LOCK.
-pub(super) fn lock_response_xml(lock: &LockRecord, root: &UserPath) -> String {
+pub(super) fn lock_response_xml(lock: &LockRecord, root: &str) -> String {
     let active = active_for(lock, root, lock.lifetime_seconds);
     format!(
         "<?xml version=\"1.0\" encoding=\"utf-8\"?>\n<D:prop xmlns:D=\"{DAV}\">\
@@ -69,7 +69,7 @@ pub(super) fn lock_response_xml(lock: &LockRecord, root: &UserPath) -> String {
     )
 }
 
-fn active_for(lock: &LockRecord, root: &UserPath, seconds: u64) -> String {
+fn active_for(lock: &LockRecord, root: &str, seconds: u64) -> String {
     let scope = if lock.shared { "shared" } else { "exclusive" };
     let depth = if lock.deep { "infinity" } else { "0" };
     let token = if lock.token.is_empty() { NO_TOKEN.to_owned() } else { shown(&lock.token) };
@@ -84,7 +84,7 @@ fn active_for(lock: &LockRecord, root: &UserPath, seconds: u64) -> String {
          <D:depth>{depth}</D:depth>{owner}<D:timeout>Second-{seconds}</D:timeout><D:locktoken>\
          <D:href>{token}</D:href></D:locktoken><D:lockroot><D:href>{}</D:href></D:lockroot>\
          </D:activelock>",
-        href(root)
+        escaped(root)
     )
 }
 
@@ -162,7 +162,7 @@ mod tests {
             ..LockRecord::default()
         };
         let root = "ws/ü.txt".parse().expect("a path");
-        let answer = lock_response_xml(&lock, &root);
+        let answer = lock_response_xml(&lock, &super::Mount::of("/dav").href(&root));
         let document = Document::parse(&answer).expect("good XML");
         let has = |namespace: &str, name: &str, text: &str| {
             document
@@ -179,7 +179,7 @@ mod tests {
         );
         lock.owner_xml.clear();
         lock.token.clear();
-        let answer = lock_response_xml(&lock, &root);
+        let answer = lock_response_xml(&lock, &super::Mount::of("/dav").href(&root));
         assert!(
             answer.contains("<D:owner>ana</D:owner>") && answer.contains("DAV:no-lock"),
             "{answer}"

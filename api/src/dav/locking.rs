@@ -11,6 +11,7 @@ use http::{HeaderMap, HeaderValue, StatusCode};
 
 use super::if_header::IfHeader;
 use super::lock_xml::{LockInfo, lock_response_xml};
+use super::path::Mount;
 use super::{context, refuse_workspace, xml};
 use crate::app::Caller;
 use crate::auth::rights::{ReadTree, WriteTree};
@@ -31,7 +32,7 @@ pub(super) async fn lock(
     body: Bytes,
 ) -> Result<Response, Failure> {
     refuse_workspace(path)?;
-    let headers = &parts.headers;
+    let (headers, mount) = (&parts.headers, Mount::of(parts.uri.path()));
     let deep = is_deep(headers)?;
     let seconds = requested_timeout(headers);
     let proof = caller.at::<WriteTree>(path)?;
@@ -50,7 +51,7 @@ pub(super) async fn lock(
             .into_iter()
             .find(|seen| seen.lock.token == lock.token)
             .map_or_else(|| path.clone(), |seen| seen.path);
-        return Ok(answer(&Locked { lock, created: false }, &root));
+        return Ok(answer(&Locked { lock, created: false }, &mount.href(&root)));
     }
     let condition = conditions::for_change(headers)?;
     let repeatable = caller.context().repeatable.as_ref().map(|request| request.with(&body));
@@ -67,7 +68,7 @@ pub(super) async fn lock(
     };
     let locked =
         caller.service().lock(proof, request, &context(caller).repeatable(repeatable)).await?;
-    let mut response = answer(&locked, path);
+    let mut response = answer(&locked, &mount.href(path));
     if let Ok(token) = HeaderValue::from_str(&format!("<{}>", shown(&locked.lock.token))) {
         response.headers_mut().insert(HeaderName::from_static(LOCK_TOKEN), token);
     }
@@ -88,7 +89,7 @@ pub(super) async fn unlock(
 
 /// Builds the response with the lock and its fencing number. The status is 201 if LOCK created the
 /// file.
-fn answer(locked: &Locked, root: &UserPath) -> Response {
+fn answer(locked: &Locked, root: &str) -> Response {
     let status = if locked.created { StatusCode::CREATED } else { StatusCode::OK };
     let headers = [(CONTENT_TYPE, "application/xml; charset=utf-8")];
     let mut response = (status, headers, lock_response_xml(&locked.lock, root)).into_response();

@@ -2,14 +2,14 @@
 //!
 //! Each segment is decoded separately, so that an escaped slash cannot split one name into two.
 
-use http::{HeaderMap, Uri};
+use http::request::Parts;
 use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
 
 use crate::error_code::{ErrorCode, Failure};
+use crate::request::dav_address::{DavAddress, DavArea, split_origin};
 use crate::service::paths::name::name_of;
 use crate::service::paths::user_path::UserPath;
 
-const PREFIX: &str = "/dav";
 /// The ASCII characters that are percent-encoded in a path segment. Source: RFC 3986.
 const ESCAPED: &AsciiSet = &CONTROLS
     .add(b' ')
@@ -34,96 +34,132 @@ const ESCAPED: &AsciiSet = &CONTROLS
     .add(b'}')
     .add(b'/');
 
-/// Converts a URL path under `/dav` to a user path.
-pub(super) fn of_uri(path: &str) -> Result<UserPath, Failure> {
-    let below = path.strip_prefix(PREFIX).filter(|rest| rest.is_empty() || rest.starts_with('/'));
-    let below = below.ok_or_else(|| {
-        Failure::new(ErrorCode::AcrossDatasources, format!("{path}: this is not below {PREFIX}"))
-    })?;
+/// A request extension with the cluster's configured URL, which a proxy may have left out of `Host`.
+#[derive(Clone, Debug)]
+pub(super) struct PublicUrl(pub(super) String);
+
+/// The address below which a client sees the files.
+#[derive(Clone, Debug)]
+pub(crate) struct Mount {
+    pub(super) area: DavArea,
+    prefix: String,
+}
+
+impl Mount {
+    pub(super) const WHOLE_SERVER: Self = Self { area: DavArea::Plain, prefix: String::new() };
+
+    /// Returns the mount that a URL path is in, or else the plain one.
+    pub(crate) fn of(path: &str) -> Self {
+        let (area, prefix) =
+            DavAddress::of(path).map_or((DavArea::Plain, "dav"), |it| (it.area, it.prefix));
+        // With two slashes in front, the first name would be taken for a host.
+        Self { area, prefix: format!("/{}", prefix.trim_start_matches('/')) }
+    }
+
+    /// Converts a user path to a URL path. A link's address stands for its slug.
+    pub(crate) fn href(&self, path: &UserPath) -> String {
+        let mut href = self.prefix.clone();
+        for name in if self.area == DavArea::Link { path.below() } else { path.names() } {
+            href.push('/');
+            href.extend(utf8_percent_encode(name, ESCAPED));
+        }
+        href
+    }
+}
+
+/// Converts the URL path of a user's file to a user path.
+pub(crate) fn of_uri(path: &str) -> Result<UserPath, Failure> {
+    match DavAddress::of(path) {
+        Some(DavAddress { area: DavArea::Plain | DavArea::Sync, below, .. }) => decoded(below),
+        _ => Err(Failure::new(
+            ErrorCode::AcrossDatasources,
+            format!("{path}: this is not below /dav"),
+        )),
+    }
+}
+
+/// Decodes the segments of a URL path. Repeated slashes count as one.
+pub(crate) fn decoded(below: &str) -> Result<UserPath, Failure> {
     let mut decoded = String::new();
-    for segment in
-        below.trim_matches('/').split('/').filter(|_| !below.trim_matches('/').is_empty())
-    {
+    for segment in below.split('/').filter(|segment| !segment.is_empty()) {
         let name = percent_decode_str(segment).decode_utf8().map_err(|_not_utf8| {
             Failure::new(ErrorCode::NameInvalid, format!("{segment}: names must be UTF-8"))
         })?;
         decoded.push('/');
-        decoded.push_str(&name_of(&name).map_err(|failure| failure.at(segment))?);
+        decoded.push_str(&name_of(&name).map_err(|failure| failure.at(&format!("{name:?}")))?);
     }
     decoded.parse()
 }
 
-/// Converts a user path to a URL path.
-pub(super) fn href(path: &UserPath) -> String {
-    let mut href = PREFIX.to_owned();
-    for name in path.names() {
-        href.push('/');
-        href.extend(utf8_percent_encode(name, ESCAPED));
-    }
-    href
-}
-
 /// Parses the `Destination` header, which must be a path or a URL on this server.
-pub(super) fn destination(
-    headers: &HeaderMap,
-    own_host: Option<&str>,
-) -> Result<UserPath, Failure> {
+pub(crate) fn destination(parts: &Parts) -> Result<UserPath, Failure> {
     let bad = |why: &str| Failure::new(ErrorCode::BadRequest, format!("Destination: {why}"));
-    let header = headers.get("destination").ok_or_else(|| bad("the header is missing"))?;
-    let text = header.to_str().map_err(|_not_ascii| bad("it is not a URL"))?;
+    let header = parts.headers.get("destination").ok_or_else(|| bad("the header is missing"))?;
+    let text = str::from_utf8(header.as_bytes()).map_err(|_other| bad("it is not in UTF-8"))?;
     if text.contains(['#', '?']) {
         return Err(bad("write # in a name as %23, and ? as %3F"));
     }
-    of_url(text, own_host).map_err(|failure| Failure {
+    of_url(text, parts).map_err(|failure| Failure {
         detail: format!("Destination: {}", failure.detail),
         ..failure
     })
 }
 
 /// Converts an absolute path, or a URL on this server, to a user path.
-pub(super) fn of_url(text: &str, own_host: Option<&str>) -> Result<UserPath, Failure> {
-    let uri: Uri =
-        text.parse().map_err(|_no_uri| Failure::new(ErrorCode::BadRequest, "it is not a URL"))?;
-    if let (Some(authority), Some(own)) = (uri.authority(), own_host)
-        && !authority.as_str().eq_ignore_ascii_case(own)
-    {
-        return Err(Failure::new(
-            ErrorCode::AcrossDatasources,
-            format!("{authority} is not this server ({own})"),
-        ));
+pub(super) fn of_url(text: &str, parts: &Parts) -> Result<UserPath, Failure> {
+    let (origin, path) = split_origin(text);
+    if origin.is_empty() && !path.starts_with('/') {
+        return Err(Failure::new(ErrorCode::BadRequest, "it is not a URL"));
     }
-    of_uri(uri.path())
+    if !is_own(origin, parts) {
+        let why = format!("{origin} is not this server; behind a proxy, set api.public_url");
+        return Err(Failure::new(ErrorCode::AcrossDatasources, why));
+    }
+    of_uri(path.split(['#', '?']).next().unwrap_or_default())
 }
 
-/// Returns the host that the request was sent to.
-pub(super) fn own_host<'a>(headers: &'a HeaderMap, uri: &'a Uri) -> Option<&'a str> {
-    uri.authority()
-        .map(http::uri::Authority::as_str)
-        .or_else(|| headers.get(http::header::HOST).and_then(|host| host.to_str().ok()))
+/// Returns true if an origin means this server. Schemes are not compared, because a proxy may have
+/// ended TLS. A forged header gains nothing, since a bare path is accepted too.
+fn is_own(origin: &str, parts: &Parts) -> bool {
+    let Some((scheme, authority)) = origin.split_once("://") else { return true };
+    let default_port = if scheme.eq_ignore_ascii_case("https") { 443 } else { 80 };
+    let meaning = |authority: &str| {
+        let parsed: http::uri::Authority = authority.trim().parse().ok()?;
+        let host = parsed.host().trim_end_matches('.').to_ascii_lowercase();
+        Some((host, parsed.port_u16().unwrap_or(default_port)))
+    };
+    let header = |name: &str| parts.headers.get(name)?.to_str().ok()?.split(',').next();
+    let own = [
+        parts.uri.authority().map(http::uri::Authority::as_str),
+        header("host"),
+        header("x-forwarded-host"),
+        parts.extensions.get::<PublicUrl>().and_then(|url| url.0.split('/').nth(2)),
+    ];
+    let own: Vec<(String, u16)> = own.into_iter().flatten().filter_map(meaning).collect();
+    own.is_empty() || meaning(authority).is_some_and(|sent| own.contains(&sent))
 }
 
 #[cfg(test)]
 mod tests {
-    use http::{HeaderMap, HeaderValue};
+    use http::Request;
 
-    use super::{destination, href, of_uri};
+    use super::{Mount, destination, of_uri};
     use crate::error_code::ErrorCode;
 
     #[test]
     fn paths_round_trip_through_urls() {
-        for path in ["", "ws", "ws/a b/ü%2f#?.txt", "ws/100%/\"x\"&'y'"] {
-            let parsed = path.parse().expect("a path");
-            assert_eq!(of_uri(&href(&parsed)).expect("a path"), parsed, "{path}");
+        for mount in ["/dav", "/remote.php/webdav/", "//remote.php/dav/files/a%40b/x"] {
+            for path in ["", "ws", "ws/a b/ü%2f#?.txt", "ws/100%/\"x\"&'y'"] {
+                let parsed = path.parse().expect("a path");
+                assert_eq!(of_uri(&Mount::of(mount).href(&parsed)), Ok(parsed), "{path}");
+            }
         }
-        assert_eq!(of_uri("/dav/ws/dir/").expect("a path").to_string(), "ws/dir");
-        assert_eq!(of_uri("/dav").expect("a path").to_string(), "");
+        assert_eq!(of_uri("/dav/ws//dir/").expect("a path").to_string(), "ws/dir");
     }
 
     #[test]
     fn escaped_slashes_dots_and_invalid_utf8_are_rejected() {
-        for bad in
-            ["/dav/ws/a%2Fb", "/dav/ws/%2e%2e/x", "/dav/ws/%ff", "/dav/ws//x", "/dav/ws/a%00"]
-        {
+        for bad in ["/dav/ws/a%2Fb", "/dav/ws/%2e%2e/x", "/dav/ws/%ff", "/dav/ws/a%00"] {
             assert_eq!(of_uri(bad).expect_err(bad).code, ErrorCode::NameInvalid);
         }
         assert!(of_uri("/davx/ws").is_err());
@@ -131,21 +167,17 @@ mod tests {
 
     #[test]
     fn destination_must_be_on_this_server() {
-        let to = |value: &'static str| {
-            let mut headers = HeaderMap::new();
-            headers.insert("destination", HeaderValue::from_static(value));
-            destination(&headers, Some("here:7000"))
+        let to = |host: &str, url: &str| {
+            let request = Request::builder().header("host", host).header("destination", url);
+            let parts = request.body(()).expect("a request").into_parts().0;
+            destination(&parts).map(|path| path.to_string()).map_err(|failure| failure.code)
         };
-        assert_eq!(to("http://here:7000/dav/ws/b%20c").expect("a path").to_string(), "ws/b c");
-        assert_eq!(to("/dav/ws/b").expect("a path").to_string(), "ws/b");
-        assert_eq!(
-            to("http://there/dav/ws/b").expect_err("refused").code,
-            ErrorCode::AcrossDatasources
-        );
-        assert_eq!(
-            to("http://here:7000/elsewhere").expect_err("refused").code,
-            ErrorCode::AcrossDatasources
-        );
-        assert!(destination(&HeaderMap::new(), None).is_err());
+        for (host, origin) in [("a", ""), ("a", "HTTPS://me@A.:443"), ("[::1]:80", "http://[::1]")]
+        {
+            assert_eq!(to(host, &format!("{origin}/dav/ws/ü 5%")).as_deref(), Ok("ws/ü 5%"));
+        }
+        for url in ["http://b/dav/ws/b", "http://a:443/dav/ws/b", "http://a/elsewhere"] {
+            assert_eq!(to("a", url), Err(ErrorCode::AcrossDatasources), "{url}");
+        }
     }
 }

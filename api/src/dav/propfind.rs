@@ -1,34 +1,35 @@
 //! PROPFIND, which returns the properties of an entry and of a folder's members.
 //!
-//! The response is streamed while the folder is read page by page. If a read fails midway, the
-//! connection is aborted, so that a client never mistakes a partial listing for a complete one.
-//!
 //! Source: RFC 4918, section 9.1.
 
+pub(crate) mod members;
 pub(super) mod on_link;
+pub(super) mod workspaces;
 
 use std::collections::BTreeSet;
-use std::vec::IntoIter;
+use std::sync::Arc;
 
-use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use futures_util::stream;
 use http::header::{CACHE_CONTROL, CONTENT_TYPE};
-use http::{HeaderMap, HeaderValue, StatusCode};
+use http::request::Parts;
+use http::{HeaderMap, StatusCode};
 use roxmltree::Node;
 use skep_metadata::state::rights::bits;
-use skep_metadata::wire::meta::v1::{Entry, EntryKind};
+use skep_metadata::wire::meta::v1::Entry;
 
+use self::members::{ListedEntry, Members};
+use super::context;
 use super::live::{LiveProperty, PropertySource};
 use super::lock_xml::ListingLocks;
+use super::owncloud::WorkspaceAccess;
+use super::path::Mount;
 use super::xml::{self, bad, elements, is_dav, name_of};
-use super::{context, href};
 use crate::app::Caller;
 use crate::auth::rights::ReadTree;
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::charged_response::charged;
-use crate::ports::BodyError;
+use crate::request::dav_address::DavArea;
 use crate::service::content::quota::Usage;
 use crate::service::files::listing::{FolderReader, ListRequest};
 use crate::service::files::locks::LocksBelow;
@@ -41,8 +42,37 @@ pub(super) const BEGIN: &str =
     "<?xml version=\"1.0\" encoding=\"utf-8\"?>\n<D:multistatus xmlns:D=\"DAV:\">";
 /// The end of a multistatus document.
 pub(super) const END: &str = "</D:multistatus>\n";
-/// The number of buffered bytes at which a piece of the response is sent.
-const PIECE_BYTES: usize = 32 * 1024;
+/// Finder's user agent. Its users report that it connects very slowly if it gets free space.
+const FINDER: &str = "WebDAVFS";
+/// The user agent of the sync clients, which refuse a file whose modification time is 0.
+const SYNC_CLIENT: &str = "mirall";
+
+/// The extent of a listing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum ListingDepth {
+    Itself,
+    WithMembers,
+    OnlyMembers,
+    Infinity,
+}
+
+impl ListingDepth {
+    /// Parses the `Depth` header. The default of RFC 4918 is infinity, which is refused for a
+    /// folder. Clients that send no header ask whether it exists or what it has, so they get 1.
+    fn of(headers: &HeaderMap) -> Result<Self, Failure> {
+        match headers.get("depth").map(|value| value.as_bytes().to_ascii_lowercase()).as_deref() {
+            Some(b"0") => Ok(Self::Itself),
+            None | Some(b"1") => Ok(Self::WithMembers),
+            Some(b"1,noroot" | b"1, noroot") => Ok(Self::OnlyMembers),
+            Some(b"infinity") => Ok(Self::Infinity),
+            Some(_) => Err(Failure::new(ErrorCode::BadRequest, "Depth: must be 0, 1 or infinity")),
+        }
+    }
+
+    fn has_members(self) -> bool {
+        matches!(self, Self::WithMembers | Self::OnlyMembers)
+    }
+}
 
 /// The properties that a client requests.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -93,107 +123,93 @@ impl PropertySelection {
     fn needs_dead_properties(&self) -> bool {
         match self {
             PropertySelection::All(_) | PropertySelection::Names => true,
-            // A display name that a client stored overrides the computed one.
-            PropertySelection::Only(names) => names.iter().any(|name| {
-                LiveProperty::named(name).is_none_or(|live| live == LiveProperty::DisplayName)
-            }),
+            PropertySelection::Only(names) => names.iter().any(is_stored),
         }
     }
+}
+
+/// Returns true if clients can store a property. A stored display name overrides the computed one.
+fn is_stored(name: &PropertyName) -> bool {
+    LiveProperty::named(name).is_none_or(|live| live == LiveProperty::DisplayName)
 }
 
 /// Handles a PROPFIND request.
 pub(super) async fn propfind(
     caller: &Caller,
     path: &UserPath,
-    headers: &HeaderMap,
+    parts: &Parts,
     xml: Bytes,
 ) -> Result<Response, Failure> {
-    let Some(with_members) = has_members(headers)? else { return Ok(refuse_infinity()) };
-    let selection = if xml.is_empty() {
-        PropertySelection::All(BTreeSet::new())
-    } else {
-        xml::read(xml, PropertySelection::of).await?
-    };
-    let mut writer = PropertyWriter {
-        selection,
-        locks: ListingLocks::default(),
-        usage: None,
-        now_micros: caller.service().now_micros(),
-    };
+    let mut writer = PropertyWriter::of(caller, parts, xml).await?;
     if path.slug().is_none() {
-        let members = if with_members { workspaces(caller)? } else { Vec::new() };
-        let items = std::iter::once(ListedEntry::folder("/dav/".to_owned())).chain(members);
-        return Ok(MultistatusStream::new(writer, items.collect(), None).into_response());
+        let items = list_workspaces(caller, &writer).await?;
+        return Ok(writer.respond(items, None));
     }
-    let with_meta = writer.selection.needs_dead_properties();
-    let folder = if with_members { open_folder(caller, path, with_meta).await? } else { None };
+    let with_meta =
+        writer.selection.needs_dead_properties() || writer.has(LiveProperty::CreationDate);
+    let folder =
+        if writer.depth.has_members() { open_folder(caller, path, with_meta).await? } else { None };
     let entry = match &folder {
         Some(folder) => folder.folder.clone(),
         None => {
-            caller
-                .service()
-                .stat(
-                    caller.at::<ReadTree>(path)?.browsing(),
-                    StatRequest { with_meta },
-                    &context(caller),
-                )
-                .await?
+            let proof = caller.at::<ReadTree>(path)?.browsing();
+            caller.service().stat(proof, StatRequest { with_meta }, caller.context()).await?
         }
     };
     let is_readable = entry.rights.is_none_or(|rights| rights & bits::READ != 0);
     let has_values = writer.selection != PropertySelection::Names;
-    if writer.selection.has(LiveProperty::LockDiscovery) && is_readable && has_values {
+    if writer.has(LiveProperty::LockDiscovery) && is_readable && has_values {
         writer.locks = locks(caller, path, folder.is_some()).await?;
     }
-    if writer.selection.has(LiveProperty::QuotaAvailable)
-        || writer.selection.has(LiveProperty::QuotaUsed)
-    {
-        writer.usage =
-            caller.service().usage(caller.at::<ReadTree>(path)?, &context(caller)).await?;
-    }
-    let itself = ListedEntry::of(path.clone(), entry);
+    let itself = writer.listed(caller, path, entry).await?;
     let mut size = caller.service().collected_size().for_listing();
     size.add(writer.locks.bytes())?;
-    let folder = folder.map(|folder| (folder, path.clone()));
-    Ok(charged(MultistatusStream::new(writer, vec![itself], folder).into_response(), size))
+    Ok(charged(writer.respond(vec![itself], folder), size))
+}
+
+/// Returns the list of workspaces and its members. Plain WebDAV asks their datasources only for
+/// properties that are requested by name, and lists them even if one is unavailable.
+async fn list_workspaces(
+    caller: &Caller,
+    writer: &PropertyWriter,
+) -> Result<Vec<ListedEntry>, Failure> {
+    let is_named = matches!(writer.selection, PropertySelection::Only(_));
+    if writer.needs_access() || writer.needs_usage() || (is_named && writer.has(LiveProperty::Etag))
+    {
+        let described = workspaces::described(caller, writer).await;
+        if described.is_ok() || writer.mount.area == DavArea::Sync {
+            return described;
+        }
+    }
+    let mut items =
+        if writer.depth.has_members() { workspaces::named(caller)? } else { Vec::new() };
+    items.insert(0, ListedEntry::folder(UserPath::default()));
+    Ok(items)
 }
 
 /// Handles PROPFIND on `/`. A client that mounts the bare host name starts here and finds `/dav/`
 /// as the only member.
 pub(super) async fn propfind_root(
     caller: &Caller,
-    headers: &HeaderMap,
+    parts: &Parts,
     xml: Bytes,
 ) -> Result<Response, Failure> {
-    let Some(with_members) = has_members(headers)? else { return Ok(refuse_infinity()) };
-    let selection = if xml.is_empty() {
-        PropertySelection::All(BTreeSet::new())
-    } else {
-        xml::read(xml, PropertySelection::of).await?
-    };
     let writer = PropertyWriter {
-        selection,
-        locks: ListingLocks::default(),
-        usage: None,
-        now_micros: caller.service().now_micros(),
+        mount: Mount::WHOLE_SERVER,
+        ..PropertyWriter::of(caller, parts, xml).await?
     };
-    let mut items = vec![ListedEntry::folder("/".to_owned())];
-    if with_members {
-        items.push(ListedEntry::folder("/dav/".to_owned()));
-    }
-    Ok(MultistatusStream::new(writer, items, None).into_response())
+    let paths = [UserPath::default(), "dav".parse()?];
+    Ok(writer.respond(paths.map(ListedEntry::folder).into(), None))
 }
 
-/// Parses the `Depth` header: `Some(false)` for 0, `Some(true)` for 1, and `None` for infinity,
-/// which is the default. Source: RFC 4918, section 9.1.
-fn has_members(headers: &HeaderMap) -> Result<Option<bool>, Failure> {
-    match headers.get("depth").map(HeaderValue::as_bytes) {
-        Some(b"0") => Ok(Some(false)),
-        Some(b"1") => Ok(Some(true)),
-        None => Ok(None),
-        Some(value) if value.eq_ignore_ascii_case(b"infinity") => Ok(None),
-        Some(_) => Err(Failure::new(ErrorCode::BadRequest, "Depth: must be 0, 1 or infinity")),
-    }
+/// Handles PROPFIND on a folder that is not part of any tree. `items` begins with the folder.
+pub(crate) async fn propfind_virtual(
+    caller: &Caller,
+    items: Vec<ListedEntry>,
+    parts: &Parts,
+    xml: Bytes,
+) -> Result<Response, Failure> {
+    Ok(PropertyWriter::of(caller, parts, xml).await?.respond(items, None))
 }
 
 fn refuse_infinity() -> Response {
@@ -235,67 +251,121 @@ async fn locks(
     Ok(ListingLocks::of(path, seen.locks))
 }
 
-fn workspaces(caller: &Caller) -> Result<Vec<ListedEntry>, Failure> {
-    let seen = caller.seen_workspaces()?;
-    let items = seen.into_iter().map(|workspace| {
-        let (slug, changed_at) = (workspace.record.slug, workspace.record.changed_at);
-        let entry = Entry {
-            kind: EntryKind::Folder.into(),
-            mtime: changed_at,
-            changed_at,
-            ..Entry::default()
-        };
-        Ok(ListedEntry::of(UserPath::default().child(&slug)?, entry))
-    });
-    items.collect()
-}
-
-/// An entry that is waiting to be written to the response.
-struct ListedEntry {
-    href: String,
-    path: UserPath,
-    entry: Entry,
-}
-
-impl ListedEntry {
-    fn of(path: UserPath, entry: Entry) -> Self {
-        let slash = if is_folder(&entry) { "/" } else { "" };
-        Self { href: format!("{}{slash}", href(&path)), path, entry }
-    }
-
-    /// Returns a virtual folder above the workspaces, which has no metadata.
-    fn folder(href: String) -> Self {
-        Self {
-            href,
-            path: UserPath::default(),
-            entry: Entry { kind: EntryKind::Folder.into(), ..Entry::default() },
-        }
-    }
+/// Returns the usage of a folder's quota, or else the free space of its disks.
+async fn usage(caller: &Caller, folder: &ListedEntry) -> Result<Option<Usage>, Failure> {
+    let (service, proof) = (caller.service(), caller.at::<ReadTree>(&folder.path)?);
+    let free =
+        service.free_bytes(&proof)?.filter(|_| !caller.context().facts.user_agent.contains(FINDER));
+    let of_disks = free.map(|available| Usage { used: folder.entry.size, available });
+    Ok(service.usage(proof, caller.context()).await?.or(of_disks))
 }
 
 /// Renders the requested properties of each entry.
 struct PropertyWriter {
     selection: PropertySelection,
+    /// The live properties of the selection.
+    live: Vec<LiveProperty>,
+    depth: ListingDepth,
+    mount: Mount,
     locks: ListingLocks,
-    usage: Option<Usage>,
     now_micros: u64,
+    mtime_min: u64,
 }
 
 impl PropertyWriter {
+    fn new(selection: PropertySelection, depth: ListingDepth, mount: Mount) -> Self {
+        let live = LiveProperty::all().filter(|live| selection.has(*live)).collect();
+        Self {
+            selection,
+            live,
+            depth,
+            mount,
+            locks: ListingLocks::default(),
+            now_micros: 0,
+            mtime_min: 0,
+        }
+    }
+
+    async fn of(caller: &Caller, parts: &Parts, xml: Bytes) -> Result<Self, Failure> {
+        let depth = ListingDepth::of(&parts.headers)?;
+        let selection = if xml.trim_ascii().is_empty() {
+            PropertySelection::All(BTreeSet::new())
+        } else {
+            xml::read(xml, PropertySelection::of).await?
+        };
+        Ok(Self {
+            now_micros: caller.service().now_micros(),
+            mtime_min: caller.context().facts.user_agent.contains(SYNC_CLIENT).into(),
+            ..Self::new(selection, depth, Mount::of(parts.uri.path()))
+        })
+    }
+
+    fn has(&self, live: LiveProperty) -> bool {
+        self.live.contains(&live)
+    }
+
+    fn needs_usage(&self) -> bool {
+        self.has(LiveProperty::QuotaAvailable) || self.has(LiveProperty::QuotaUsed)
+    }
+
+    fn needs_access(&self) -> bool {
+        use LiveProperty::{DataFingerprint, Id, NumericId, Permissions};
+        self.mount.area == DavArea::Sync
+            || [Id, NumericId, Permissions, DataFingerprint].into_iter().any(|live| self.has(live))
+    }
+
+    /// Adds to an entry what the requested properties need to know about its workspace.
+    async fn listed(
+        &self,
+        caller: &Caller,
+        path: &UserPath,
+        entry: Entry,
+    ) -> Result<ListedEntry, Failure> {
+        let mut item = ListedEntry::of(path.clone(), entry);
+        if self.needs_usage() {
+            item.around.usage = usage(caller, &item).await?;
+        }
+        if self.needs_access() {
+            item.around.access = Some(Arc::new(WorkspaceAccess::of(caller, path)?));
+        }
+        Ok(item)
+    }
+
+    /// Streams the answer. `items` begins with the entry that the request names.
+    fn respond(self, mut items: Vec<ListedEntry>, folder: Option<FolderReader>) -> Response {
+        let named_folder = items.first().filter(|item| is_folder(&item.entry));
+        // The depth means nothing for a file. Source: RFC 4918, section 10.2.
+        let skipped = match (self.depth, named_folder) {
+            (ListingDepth::Infinity, Some(_)) => return refuse_infinity(),
+            (ListingDepth::OnlyMembers, Some(item)) => Some(item.path.clone()),
+            _ => None,
+        };
+        if !self.depth.has_members() {
+            items.truncate(1);
+        }
+        let body = Members::new(items, folder).into_body([BEGIN, END], move |text, item| {
+            if skipped.as_ref() != Some(&item.path) {
+                self.write(text, item);
+            }
+        });
+        let headers =
+            [(CONTENT_TYPE, "application/xml; charset=utf-8"), (CACHE_CONTROL, "no-cache")];
+        (StatusCode::MULTI_STATUS, headers, body).into_response()
+    }
+
     /// Writes the properties that an entry has, and lists the requested ones that it lacks.
     fn write(&self, text: &mut String, item: &ListedEntry) {
-        let locks = if self.selection.has(LiveProperty::LockDiscovery) {
-            self.locks.covering(&item.path)
-        } else {
-            Vec::new()
+        let (locks, mount) = (&self.locks.covering(&item.path), &self.mount);
+        let shown = PropertySource {
+            item,
+            mount,
+            locks,
+            now_micros: self.now_micros,
+            mtime_min: self.mtime_min,
         };
-        let (name, usage, now_micros) =
-            (item.path.last().unwrap_or_default(), self.usage, self.now_micros);
-        let shown = PropertySource { entry: &item.entry, name, locks: &locks, usage, now_micros };
         let mut found = Vec::new();
-        // Stored properties take precedence over live ones.
         let mut kept = BTreeSet::new();
-        for (name, element) in properties_of(&item.entry) {
+        for (name, element) in properties_of(&item.entry).filter(|(name, _)| is_stored(name)) {
             let is_asked = if let PropertySelection::Only(names) = &self.selection {
                 names.contains(&name)
             } else {
@@ -310,7 +380,7 @@ impl PropertyWriter {
                 kept.insert(name);
             }
         }
-        for live in LiveProperty::ALL.into_iter().filter(|live| self.selection.has(*live)) {
+        for live in &self.live {
             if !kept.contains(&live.name())
                 && let Some(element) = live.show(&shown)
             {
@@ -328,7 +398,7 @@ impl PropertyWriter {
             }
             PropertySelection::Names => Vec::new(),
         };
-        text.push_str(&format!("<D:response><D:href>{}</D:href>", xml::escaped(&item.href)));
+        text.push_str(&format!("<D:response><D:href>{}</D:href>", xml::escaped(&item.href(mount))));
         if !found.is_empty() || missing.is_empty() {
             text.push_str(&propstat(&found.concat(), StatusCode::OK, ""));
         }
@@ -346,85 +416,14 @@ pub(super) fn propstat(properties: &str, status: StatusCode, error: &str) -> Str
     format!("<D:propstat><D:prop>{properties}</D:prop>{status}{error}</D:propstat>")
 }
 
-/// The state of a streaming PROPFIND response.
-struct MultistatusStream {
-    writer: PropertyWriter,
-    text: String,
-    items: IntoIter<ListedEntry>,
-    /// The rest of the current page of `folder`.
-    members: IntoIter<Entry>,
-    /// The reader and the path of the folder whose members are still to be written.
-    folder: Option<(FolderReader, UserPath)>,
-    is_ended: bool,
-    /// The hash of a public link, if the entries are to be shown under that link's URL.
-    link_hash: Option<String>,
-}
-
-impl MultistatusStream {
-    fn new(
-        writer: PropertyWriter,
-        items: Vec<ListedEntry>,
-        folder: Option<(FolderReader, UserPath)>,
-    ) -> Self {
-        let (text, items, members) = (BEGIN.to_owned(), items.into_iter(), IntoIter::default());
-        Self { writer, text, items, members, folder, is_ended: false, link_hash: None }
-    }
-
-    fn into_response(self) -> Response {
-        let pieces = stream::try_unfold(self, |mut listing| async move {
-            match listing.next_piece().await {
-                Ok(piece) => Ok(piece.map(|piece| (piece, listing))),
-                Err(failure) => {
-                    crate::exchange::wire::log(&failure);
-                    Err(BodyError::Broken(failure.to_string()))
-                }
-            }
-        });
-        let headers =
-            [(CONTENT_TYPE, "application/xml; charset=utf-8"), (CACHE_CONTROL, "no-cache")];
-        (StatusCode::MULTI_STATUS, headers, Body::from_stream(pieces)).into_response()
-    }
-
-    /// Returns the next piece of the response. The last piece closes the document, and is produced
-    /// only after the whole folder has been read.
-    async fn next_piece(&mut self) -> Result<Option<Bytes>, Failure> {
-        while !self.is_ended {
-            for item in self.items.by_ref() {
-                let item = on_link::mounted(item, self.link_hash.as_deref());
-                self.writer.write(&mut self.text, &item);
-                if self.text.len() >= PIECE_BYTES {
-                    return Ok(Some(std::mem::take(&mut self.text).into()));
-                }
-            }
-            // Each item contains its whole path, so items are built one at a time to save memory.
-            if let (Some(entry), Some((_, path))) = (self.members.next(), &self.folder) {
-                self.items = vec![ListedEntry::of(path.child(&entry.name)?, entry)].into_iter();
-                continue;
-            }
-            let page = match &mut self.folder {
-                Some((folder, _)) => folder.next_page().await?,
-                None => None,
-            };
-            let Some(entries) = page else {
-                self.is_ended = true;
-                self.text.push_str(END);
-                return Ok(Some(std::mem::take(&mut self.text).into()));
-            };
-            self.members = entries.into_iter();
-        }
-        Ok(None)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use std::time::{Duration, Instant};
 
-    use http::{HeaderMap, HeaderName, HeaderValue};
     use roxmltree::Document;
     use skep_metadata::wire::meta::v1::{Entry, EntryKind};
 
-    use super::{ListedEntry, ListingLocks, PropertySelection, PropertyWriter, has_members};
+    use super::{ListedEntry, ListingDepth, Mount, PropertySelection, PropertyWriter};
     use crate::limits;
 
     fn selection(inner: &str) -> Result<PropertySelection, crate::error_code::Failure> {
@@ -433,31 +432,11 @@ mod tests {
     }
 
     fn rendered(selection: PropertySelection) -> String {
-        let writer = PropertyWriter {
-            selection,
-            locks: ListingLocks::default(),
-            usage: None,
-            now_micros: 0,
-        };
+        let writer = PropertyWriter::new(selection, ListingDepth::Itself, Mount::of("/dav"));
         let entry = Entry { kind: EntryKind::File.into(), size: 5, ..Entry::default() };
         let mut text = String::new();
         writer.write(&mut text, &ListedEntry::of("ws/a.txt".parse().expect("a path"), entry));
         text
-    }
-
-    #[test]
-    fn a_missing_depth_is_infinity() {
-        let of = |value: &'static str| {
-            has_members(&HeaderMap::from_iter([(
-                HeaderName::from_static("depth"),
-                HeaderValue::from_static(value),
-            )]))
-        };
-        assert_eq!(
-            (of("0"), of("1"), of("infinity"), has_members(&HeaderMap::new())),
-            (Ok(Some(false)), Ok(Some(true)), Ok(None), Ok(None))
-        );
-        assert!(of("7").is_err());
     }
 
     #[test]

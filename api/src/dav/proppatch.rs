@@ -1,7 +1,7 @@
 //! PROPPATCH, which changes all properties of a request atomically.
 //!
-//! Live properties are read-only, except for the display name and the modification time that
-//! Windows sets after each copy.
+//! Live properties are read-only, except for the display name and the modification time, under the
+//! names that Windows and rclone use.
 //!
 //! Source: RFC 4918, section 9.2.
 
@@ -9,14 +9,16 @@ use std::collections::BTreeSet;
 
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
+use http::StatusCode;
 use http::header::CONTENT_TYPE;
-use http::{HeaderMap, StatusCode};
+use http::request::Parts;
 use roxmltree::Node;
 
 use super::live::LiveProperty;
+use super::path::Mount;
 use super::propfind::{BEGIN, END, propstat};
 use super::xml::{self, bad, elements, is_dav, name_of, standalone};
-use super::{context, href, refuse_workspace};
+use super::{context, refuse_workspace};
 use crate::app::Caller;
 use crate::auth::rights::{ReadTree, WriteTree};
 use crate::error_code::Failure;
@@ -82,9 +84,11 @@ impl PropertyUpdate {
                 let element = is_set.then(|| standalone(property));
                 self.patch.changes.push(PropertyChange { name, element });
             }
-            Some(LiveProperty::WindowsModified) if is_set => {
-                match property.text().and_then(http_date::parse) {
-                    Some(seconds) => self.patch.mtime = Some(seconds.saturating_mul(1_000_000)),
+            // rclone repeats the checksums with a new time, because ownCloud would drop them.
+            Some(LiveProperty::Checksums) if is_set && self.patch.mtime.is_some() => {}
+            Some(LiveProperty::WindowsModified | LiveProperty::UnixModified) if is_set => {
+                match property.text().and_then(http_date::modification_time) {
+                    Some(micros) => self.patch.mtime = Some(micros),
                     None => {
                         self.invalid.insert(name);
                     }
@@ -97,7 +101,7 @@ impl PropertyUpdate {
     }
 
     /// Renders the multistatus response with the status of each property.
-    fn answer(&self, path: &UserPath) -> String {
+    fn answer(&self, href: &str) -> String {
         let of = |names: &BTreeSet<PropertyName>, status, error| {
             let elements: String = names.iter().map(|name| xml::element(name, "")).collect();
             if elements.is_empty() { String::new() } else { propstat(&elements, status, error) }
@@ -109,7 +113,7 @@ impl PropertyUpdate {
             if refused.is_empty() { StatusCode::OK } else { StatusCode::FAILED_DEPENDENCY };
         format!(
             "{BEGIN}<D:response><D:href>{}</D:href>{}{}{}</D:response>{END}",
-            xml::escaped(&href(path)),
+            xml::escaped(href),
             of(&self.protected, StatusCode::FORBIDDEN, PROTECTED),
             of(&self.invalid, StatusCode::CONFLICT, ""),
             of(&others, status, "")
@@ -121,12 +125,12 @@ impl PropertyUpdate {
 pub(super) async fn proppatch(
     caller: &Caller,
     path: &UserPath,
-    headers: &HeaderMap,
+    parts: &Parts,
     xml: Bytes,
 ) -> Result<Response, Failure> {
     refuse_workspace(path)?;
     let proof = caller.at::<WriteTree>(path)?;
-    let condition = conditions::for_change(headers)?;
+    let condition = conditions::for_change(&parts.headers)?;
     let repeatable = caller.context().repeatable.as_ref().map(|request| request.with(&xml));
     let read = xml::read(xml, PropertyUpdate::of).await;
     let possible = read
@@ -155,7 +159,8 @@ pub(super) async fn proppatch(
     }
     let update = read?;
     let headers = [(CONTENT_TYPE, "application/xml; charset=utf-8")];
-    Ok((StatusCode::MULTI_STATUS, headers, update.answer(path)).into_response())
+    Ok((StatusCode::MULTI_STATUS, headers, update.answer(&Mount::of(parts.uri.path()).href(path)))
+        .into_response())
 }
 
 #[cfg(test)]
@@ -195,7 +200,7 @@ mod tests {
             "<D:set><D:prop><a/><D:getetag>x</D:getetag>\
              <Z:Win32LastModifiedTime>now</Z:Win32LastModifiedTime></D:prop></D:set>",
         );
-        let text = update.expect("an update").answer(&"ws/f".parse().expect("a path"));
+        let text = update.expect("an update").answer("/dav/ws/f");
         for (element, status) in
             [("<a xmlns=\"\"/>", 424), ("<D:getetag/>", 403), ("<Win32LastModifiedTime", 409)]
         {

@@ -1,15 +1,18 @@
 //! PUT, which uploads a file as a stream.
 
 use axum::body::Body;
-use axum::response::{IntoResponse, Response};
-use http::header::ETAG;
+use axum::response::{AppendHeaders, IntoResponse, Response};
+use http::StatusCode;
 use http::request::Parts;
-use http::{HeaderValue, StatusCode};
 
+use super::owncloud::file_id;
+use super::path::Mount;
 use super::refuse_root;
 use crate::app::Caller;
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::put_headers::{DescribedUpload, MTIME};
+use crate::request::dav_address::DavArea;
+use crate::service::content::PutResult;
 use crate::service::paths::user_path::UserPath;
 
 /// Creates a file, or a new version of an existing file.
@@ -27,16 +30,26 @@ pub(super) async fn put(
         ));
     }
     let upload = DescribedUpload::of(&parts.headers)?;
-    let has_mtime = upload.request.mtime != 0;
     let put = upload.store(caller, path, body).await?;
+    written(caller, path, parts, &put)
+}
+
+/// Builds the response for a file or folder that has been written.
+pub(crate) fn written(
+    caller: &Caller,
+    path: &UserPath,
+    parts: &Parts,
+    put: &PutResult,
+) -> Result<Response, Failure> {
+    let etag = format!("\"{}\"", put.entry.etag);
+    let mut headers = vec![("etag", etag.clone())];
+    if matches!(Mount::of(parts.uri.path()).area, DavArea::Sync | DavArea::Uploads) {
+        let id = file_id(&caller.place(path.clone())?.workspace().id, &put.entry.entry);
+        headers.extend([("oc-etag", etag), ("oc-fileid", id)]);
+    }
+    if parts.headers.contains_key(MTIME) {
+        headers.push((MTIME, "accepted".to_owned()));
+    }
     let status = if put.created { StatusCode::CREATED } else { StatusCode::NO_CONTENT };
-    let mut response = status.into_response();
-    let headers = response.headers_mut();
-    if let Ok(etag) = HeaderValue::from_str(&format!("\"{}\"", put.entry.etag)) {
-        headers.insert(ETAG, etag);
-    }
-    if has_mtime {
-        headers.insert(MTIME, HeaderValue::from_static("accepted"));
-    }
-    Ok(response)
+    Ok((status, AppendHeaders(headers)).into_response())
 }

@@ -6,15 +6,16 @@ use axum::response::{IntoResponse, Response};
 use http::header::LOCATION;
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue, StatusCode};
+use skep_metadata::wire::meta::v1::Precondition;
 
 use super::transfer_job::{TransferMethod, transfer_as_job};
-use super::{context, href, path, refuse_workspace};
+use super::{context, path, refuse_workspace};
 use crate::app::Caller;
-use crate::auth::rights::{ReadContent, WriteTree};
+use crate::auth::rights::{ReadContent, ReadTree, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::conditions;
 use crate::service::files::transfer::{TransferRequest, Transferred};
-use crate::service::files::tree::DeleteRequest;
+use crate::service::files::tree::{DeleteRequest, StatRequest, is_folder};
 use crate::service::paths::user_path::UserPath;
 
 /// The `Depth` header.
@@ -26,16 +27,17 @@ enum Depth {
 }
 
 /// Moves an entry to the workspace's recycle bin, or deletes it permanently if it is already there.
-pub(super) async fn delete(
+pub(crate) async fn delete(
     caller: &Caller,
     path: &UserPath,
     headers: &HeaderMap,
 ) -> Result<Response, Failure> {
     refuse_workspace(path)?;
+    let mut request =
+        DeleteRequest { permanently: false, condition: conditions::for_change(headers)? };
     if depth(headers)? != Depth::Infinity {
-        return Err(Failure::new(ErrorCode::BadRequest, "Depth: must be infinity for DELETE"));
+        require_file(caller, path, &mut request.condition).await?;
     }
-    let request = DeleteRequest { permanently: false, condition: conditions::for_change(headers)? };
     caller.service().delete(caller.at::<WriteTree>(path)?, request, &context(caller)).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }
@@ -43,11 +45,13 @@ pub(super) async fn delete(
 /// The parsed headers of a COPY or MOVE request.
 pub(super) struct TransferHeaders {
     pub(super) to: UserPath,
+    /// The URL path of `to`.
+    location: String,
     pub(super) request: TransferRequest,
 }
 
 /// Copies a file or a folder. With `Depth: 0`, a folder is copied without its members.
-pub(super) async fn copy(
+pub(crate) async fn copy(
     caller: &Caller,
     from: &UserPath,
     parts: &Parts,
@@ -57,10 +61,8 @@ pub(super) async fn copy(
         Depth::Zero => true,
         Depth::Infinity => false,
         Depth::One => {
-            return Err(Failure::new(
-                ErrorCode::BadRequest,
-                "Depth: must be 0 or infinity for COPY",
-            ));
+            require_file(caller, from, &mut transfer.request.condition).await?;
+            false
         }
     };
     let (source, target) = (caller.at::<ReadContent>(from)?, caller.at::<WriteTree>(&transfer.to)?);
@@ -72,7 +74,7 @@ pub(super) async fn copy(
         Err(failure) if needs_job(&failure) && !transfer.request.shallow => {
             transfer_as_job(caller, TransferMethod::Copy, from, &transfer, parts).await
         }
-        other => transferred(other, &transfer.to),
+        other => transferred(other, &transfer),
     }
 }
 
@@ -82,9 +84,9 @@ pub(super) async fn rename(
     from: &UserPath,
     parts: &Parts,
 ) -> Result<Response, Failure> {
-    let transfer = parse_headers(from, parts)?;
+    let mut transfer = parse_headers(from, parts)?;
     if depth(&parts.headers)? != Depth::Infinity {
-        return Err(Failure::new(ErrorCode::BadRequest, "Depth: must be infinity for MOVE"));
+        require_file(caller, from, &mut transfer.request.condition).await?;
     }
     let (source, target) = (caller.at::<WriteTree>(from)?, caller.at::<WriteTree>(&transfer.to)?);
     let done = caller
@@ -95,13 +97,38 @@ pub(super) async fn rename(
         Err(failure) if needs_job(&failure) => {
             transfer_as_job(caller, TransferMethod::Move, from, &transfer, parts).await
         }
-        other => transferred(other, &transfer.to),
+        other => transferred(other, &transfer),
+    }
+}
+
+/// Accepts a `Depth` that makes no sense for a folder, and binds the change to the file that it has
+/// found. Source: RFC 4918, section 10.2.
+async fn require_file(
+    caller: &Caller,
+    path: &UserPath,
+    condition: &mut Option<Precondition>,
+) -> Result<(), Failure> {
+    let proof = caller.at::<ReadTree>(path)?;
+    let entry = caller.service().stat(proof, StatRequest::default(), caller.context()).await?;
+    if is_folder(&entry) {
+        return Err(Failure::new(ErrorCode::BadRequest, "Depth: must be infinity for a folder"));
+    }
+    condition.get_or_insert_default().entry = entry.entry;
+    Ok(())
+}
+
+/// Returns true unless the `Overwrite` header forbids it.
+pub(crate) fn may_overwrite(headers: &HeaderMap) -> Result<bool, Failure> {
+    match headers.get("overwrite").map(|value| value.as_bytes().to_ascii_lowercase()).as_deref() {
+        None | Some(b"t" | b"true") => Ok(true),
+        Some(b"f" | b"false") => Ok(false),
+        Some(_) => Err(Failure::new(ErrorCode::BadRequest, "Overwrite: must be T or F")),
     }
 }
 
 fn parse_headers(from: &UserPath, parts: &Parts) -> Result<TransferHeaders, Failure> {
     refuse_workspace(from)?;
-    let to = path::destination(&parts.headers, path::own_host(&parts.headers, &parts.uri))?;
+    let to = path::destination(parts)?;
     refuse_workspace(&to)?;
     if from == &to || to.is_within(from) {
         return Err(Failure::new(
@@ -109,17 +136,13 @@ fn parse_headers(from: &UserPath, parts: &Parts) -> Result<TransferHeaders, Fail
             format!("cannot copy or move {from} onto or into itself ({to})"),
         ));
     }
-    let overwrite = match parts.headers.get("overwrite").map(HeaderValue::as_bytes) {
-        None | Some(b"T" | b"t") => true,
-        Some(b"F" | b"f") => false,
-        Some(_) => return Err(Failure::new(ErrorCode::BadRequest, "Overwrite: must be T or F")),
-    };
+    let overwrite = may_overwrite(&parts.headers)?;
     let request = TransferRequest {
         overwrite,
         condition: conditions::for_change(&parts.headers)?,
         ..TransferRequest::default()
     };
-    Ok(TransferHeaders { to, request })
+    Ok(TransferHeaders { location: path::Mount::of(parts.uri.path()).href(&to), to, request })
 }
 
 fn depth(headers: &HeaderMap) -> Result<Depth, Failure> {
@@ -132,14 +155,17 @@ fn depth(headers: &HeaderMap) -> Result<Depth, Failure> {
     }
 }
 
-fn transferred(done: Result<Transferred, Failure>, to: &UserPath) -> Result<Response, Failure> {
-    Ok(success_response(done?.created, to))
+fn transferred(
+    done: Result<Transferred, Failure>,
+    transfer: &TransferHeaders,
+) -> Result<Response, Failure> {
+    Ok(success_response(done?.created, transfer))
 }
 
-pub(super) fn success_response(created: bool, to: &UserPath) -> Response {
+pub(super) fn success_response(created: bool, transfer: &TransferHeaders) -> Response {
     let mut response =
         if created { StatusCode::CREATED } else { StatusCode::NO_CONTENT }.into_response();
-    if let (true, Ok(location)) = (created, HeaderValue::from_str(&href(to))) {
+    if let (true, Ok(location)) = (created, HeaderValue::from_str(&transfer.location)) {
         response.headers_mut().insert(LOCATION, location);
     }
     response

@@ -44,7 +44,7 @@ pub(super) async fn transfer_as_job(
     let context = check_conditions(caller, kind, from, transfer, parts).await?;
     let ended = run_job(caller, kind, from, transfer, &context).await?;
     match ended.state() {
-        JobState::Finished => Ok(success_response(created, &transfer.to)),
+        JobState::Finished => Ok(success_response(created, transfer)),
         JobState::Failed => Err(failure_of(&ended)),
         JobState::Cancelled => Err(Failure::new(
             ErrorCode::Conflict,

@@ -189,7 +189,7 @@ fn write_attribute(text: &mut String, name: &str, value: &str) {
 }
 
 /// Escapes text for use in element content or an attribute value.
-pub(super) fn escaped(text: &str) -> String {
+pub(crate) fn escaped(text: &str) -> String {
     let mut safe = String::with_capacity(text.len());
     for character in text.chars() {
         match character {

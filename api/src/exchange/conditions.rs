@@ -15,6 +15,10 @@ use skep_placement::ids::VersionId;
 use super::http_date;
 use crate::error_code::{ErrorCode, Failure};
 
+/// The start of the part of a folder's ETag that tells sync clients of new rights. Conditions are
+/// about the folder, so they ignore it.
+pub(crate) const RIGHTS_SUFFIX: &str = "~rights.";
+
 /// The entity tags listed in one header.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum EntityTags {
@@ -134,7 +138,7 @@ fn tags(headers: &HeaderMap, name: &HeaderName) -> Result<Option<EntityTags>, Fa
     for value in headers.get_all(name) {
         let parsed = value.to_str().ok().and_then(parse_tags);
         match parsed.ok_or_else(|| {
-            Failure::new(ErrorCode::BadRequest, format!("{name}: expected * or quoted entity tags"))
+            Failure::new(ErrorCode::BadRequest, format!("{name}: expected * or entity tags"))
         })? {
             EntityTags::Any => return Ok(Some(EntityTags::Any)),
             EntityTags::Some(tags) => all.extend(tags),
@@ -155,12 +159,23 @@ fn parse_tags(text: &str) -> Option<EntityTags> {
             Some(after) => (true, after),
             None => (false, rest),
         };
-        let (tag, after) = opened.strip_prefix('"')?.split_once('"')?;
+        let (tag, after) = split_tag(opened, ',')?;
         tags.push(EntityTag { weak, text: tag.to_owned() });
         let after = after.trim_start();
-        rest = if after.is_empty() { after } else { after.strip_prefix(',')?.trim_start() };
+        rest = if after.is_empty() { after } else { after.strip_prefix(',')? };
+        rest = rest.trim_start_matches([',', ' ', '\t']);
     }
     (!tags.is_empty()).then_some(EntityTags::Some(tags))
+}
+
+/// Splits an entity tag from the start of a text. One without quotes ends before `end`.
+pub(crate) fn split_tag(text: &str, end: char) -> Option<(&str, &str)> {
+    let (tag, after) = match text.strip_prefix('"') {
+        Some(quoted) => quoted.split_once('"')?,
+        None => Some(text.split_at(text.find([end, ' ', '"']).unwrap_or(text.len())))
+            .filter(|(tag, _)| !matches!(*tag, "" | "*"))?,
+    };
+    Some((tag.split(RIGHTS_SUFFIX).next()?, after))
 }
 
 fn date(headers: &HeaderMap, name: &HeaderName) -> Option<u64> {
@@ -209,7 +224,8 @@ mod tests {
         assert_eq!(verdict("if-modified-since", BEFORE), ReadDecision::Proceed);
         assert_eq!(verdict("if-unmodified-since", BEFORE), ReadDecision::Failed);
         assert_eq!(verdict("if-unmodified-since", "nonsense"), ReadDecision::Proceed);
-        assert!(for_read(&headers(&[("if-match", "v1")]), NOW).is_err());
+        assert_eq!(verdict("if-none-match", "v0, W/v1"), ReadDecision::NotModified);
+        assert!(for_read(&headers(&[("if-match", "\"v1")]), NOW).is_err());
     }
 
     #[test]

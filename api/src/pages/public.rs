@@ -129,11 +129,13 @@ async fn act(
     parts: &Parts,
     body: Body,
 ) -> Result<Response, Failure> {
+    if address.action == "dav" {
+        return Box::pin(dav::link::serve(visit, parts, body)).await;
+    }
     let below: UserPath = address.below.parse()?;
     let to_page =
         |query: &str| Redirect::to(&(pages::href(visit, "browse", &below) + query)).into_response();
     match (address.action, parts.method.as_str()) {
-        ("dav", _) => Box::pin(dav::link::serve(visit, &below, parts, body)).await,
         ("" | "browse", "GET" | "HEAD") => browse(visit, &below, parts).await,
         ("unlock", "GET" | "POST") | ("upload", "GET") => Ok(to_page("")),
         ("download" | "view", "GET") if !content::is_deliberate(visit, parts) => Ok(to_page("")),

@@ -300,7 +300,7 @@ async fn unsupported_requests_get_webdav_errors() {
     assert_eq!((options.status.as_u16(), options.header("dav")), (200, "1, 2, 3"));
     let report = node.dav("REPORT", "/dav/common-files/x", &[], Body::empty()).await;
     assert_eq!((report.status.as_u16(), report.header("allow").contains("PROPFIND")), (405, true));
-    assert_eq!(node.dav("GET", "/dav/common-files", &[], Body::empty()).await.status, 405);
+    assert_eq!(node.dav("GET", "/dav/common-files", &[], Body::empty()).await.status, 200);
     assert_eq!(
         node.dav("PUT", "/dav/common-files/x", &[("content-range", "bytes 0-1/2")], "ab")
             .await

@@ -146,6 +146,17 @@ impl Service {
         Ok(usage)
     }
 
+    /// Estimates how many bytes of files still fit on the devices of a place's datasource.
+    pub(crate) fn free_bytes(
+        &self,
+        proof: &Authorized<ReadTree, Place>,
+    ) -> Result<Option<u64>, Failure> {
+        let (view, datasource) = (self.metadata().system_stale(), proof.subject().datasource());
+        let Some(record) = view.datasource(datasource)? else { return Ok(None) };
+        let overhead = DatasourceQuota { code: code_of(&view, &record, u64::MAX)?, record };
+        Ok(self.chunks().room_bytes(datasource).map(|stored| overhead.logical(stored)))
+    }
+
     /// Reads the counters that a quota limits, even if they belong to a folder that the caller may
     /// not see.
     async fn counters(

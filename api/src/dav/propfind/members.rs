@@ -1,0 +1,109 @@
+//! Streams the entries of a listing while its folder is read page by page.
+//!
+//! Invariants:
+//! - If a read fails midway, the connection is aborted, so that a client never mistakes a partial
+//!   listing for a complete one.
+//! - A recycle bin is never listed as a member. A mirror job would empty it.
+
+use std::sync::Arc;
+use std::vec::IntoIter;
+
+use axum::body::Body;
+use futures_util::stream;
+use skep_metadata::wire::meta::v1::{Entry, EntryKind};
+
+use crate::dav::owncloud::WorkspaceAccess;
+use crate::dav::path::Mount;
+use crate::error_code::Failure;
+use crate::exchange::wire::log;
+use crate::ports::BodyError;
+use crate::service::content::quota::Usage;
+use crate::service::files::listing::FolderReader;
+use crate::service::files::tree::is_folder;
+use crate::service::paths::user_path::UserPath;
+
+/// The number of buffered bytes at which a piece of the response is sent.
+const PIECE_BYTES: usize = 32 * 1024;
+
+/// An entry that is waiting to be written to the response.
+#[derive(Default)]
+pub(crate) struct ListedEntry {
+    pub(crate) path: UserPath,
+    pub(crate) entry: Entry,
+    pub(in crate::dav) around: Surroundings,
+}
+
+/// The facts that a folder shares with its members. Each is present only if it was requested.
+#[derive(Clone, Default)]
+pub(in crate::dav) struct Surroundings {
+    pub(in crate::dav) usage: Option<Usage>,
+    pub(in crate::dav) access: Option<Arc<WorkspaceAccess>>,
+}
+
+impl ListedEntry {
+    pub(crate) fn of(path: UserPath, entry: Entry) -> Self {
+        Self { path, entry, ..Self::default() }
+    }
+
+    /// Returns a folder that is not stored, and so has no metadata.
+    pub(crate) fn folder(path: UserPath) -> Self {
+        Self::of(path, Entry { kind: EntryKind::Folder.into(), ..Entry::default() })
+    }
+
+    pub(in crate::dav) fn href(&self, mount: &Mount) -> String {
+        mount.href(&self.path) + if is_folder(&self.entry) { "/" } else { "" }
+    }
+}
+
+/// Some known entries, followed by the members of a folder.
+pub(in crate::dav) struct Members {
+    known: IntoIter<ListedEntry>,
+    /// The rest of the current page of `folder`.
+    page: IntoIter<Entry>,
+    folder: Option<FolderReader>,
+    around: Surroundings,
+}
+
+impl Members {
+    /// The folder's members get the surroundings of the first known entry.
+    pub(in crate::dav) fn new(known: Vec<ListedEntry>, folder: Option<FolderReader>) -> Self {
+        let around = known.first().map(|first| first.around.clone()).unwrap_or_default();
+        Self { known: known.into_iter(), page: IntoIter::default(), folder, around }
+    }
+
+    /// Writes all entries between two texts. The second is sent only if the whole folder was read.
+    pub(in crate::dav) fn into_body(
+        self,
+        [begin, end]: [&'static str; 2],
+        write: impl Fn(&mut String, &ListedEntry) + Send + 'static,
+    ) -> Body {
+        let first = Some((self, write, begin.to_owned()));
+        Body::from_stream(stream::try_unfold(first, move |state| async move {
+            let Some((mut members, write, mut text)) = state else { return Ok(None) };
+            while text.len() < PIECE_BYTES {
+                match members.next().await.inspect_err(log) {
+                    Ok(Some(item)) => write(&mut text, &item),
+                    Ok(None) => return Ok(Some((text + end, None))),
+                    Err(failure) => return Err(BodyError::Broken(failure.to_string())),
+                }
+            }
+            Ok(Some((text, Some((members, write, String::new())))))
+        }))
+    }
+
+    /// Each item contains its whole path, so items are built one at a time to save memory.
+    async fn next(&mut self) -> Result<Option<ListedEntry>, Failure> {
+        if let Some(item) = self.known.next() {
+            return Ok(Some(item));
+        }
+        let Some(folder) = &mut self.folder else { return Ok(None) };
+        loop {
+            if let Some(entry) = self.page.find(|entry| !entry.is_bin()) {
+                let path = folder.place().path().child(&entry.name)?;
+                return Ok(Some(ListedEntry { path, entry, around: self.around.clone() }));
+            }
+            let Some(page) = Box::pin(folder.next_page()).await? else { return Ok(None) };
+            self.page = page.into_iter();
+        }
+    }
+}

@@ -1,0 +1,86 @@
+//! The list of a user's workspaces and cells, as a folder.
+//!
+//! Invariant: a workspace is left out only if it is hidden or gone, never because it is
+//! unavailable. A sync client would delete its local copy.
+
+use std::sync::Arc;
+
+use futures_util::future::try_join_all;
+use skep_placement::chunk::FileHasher;
+
+use super::PropertyWriter;
+use super::members::ListedEntry;
+use crate::app::Caller;
+use crate::auth::rights::{ReadTree, if_allowed};
+use crate::dav::owncloud::WorkspaceAccess;
+use crate::error_code::Failure;
+use crate::exchange::digest::hex;
+use crate::service::files::tree::StatRequest;
+use crate::service::paths::user_path::UserPath;
+
+/// The number of workspaces that are read at the same time.
+const AT_ONCE: usize = 16;
+
+/// Returns the workspaces as the system group knows them, without asking any datasource.
+pub(in crate::dav) fn named(caller: &Caller) -> Result<Vec<ListedEntry>, Failure> {
+    let items = caller.seen_workspaces()?.into_iter().map(|seen| {
+        let mut item = ListedEntry::folder(UserPath::default().child(&seen.record.slug)?);
+        (item.entry.mtime, item.entry.changed_at) =
+            (seen.record.changed_at, seen.record.changed_at);
+        Ok(item)
+    });
+    items.collect()
+}
+
+/// Returns the list itself, followed by the workspaces with their ETags and sizes.
+pub(super) async fn described(
+    caller: &Caller,
+    writer: &PropertyWriter,
+) -> Result<Vec<ListedEntry>, Failure> {
+    let (all, mut items) = (named(caller)?, Vec::new());
+    for some in all.chunks(AT_ONCE) {
+        let (caller, mut reads) = (caller.continued(), Vec::new());
+        for item in some {
+            reads.push(describe(&caller, writer, item));
+        }
+        items.extend(try_join_all(reads).await?.into_iter().flatten());
+    }
+    let mut list = summary(&items);
+    list.around.access = Some(Arc::new(WorkspaceAccess::of_list(caller)?));
+    items.insert(0, list);
+    Ok(items)
+}
+
+async fn describe(
+    caller: &Caller,
+    writer: &PropertyWriter,
+    item: &ListedEntry,
+) -> Result<Option<ListedEntry>, Failure> {
+    let Some(proof) = if_allowed(caller.at::<ReadTree>(&item.path))? else { return Ok(None) };
+    let (mut proof, request) = (proof.browsing(), StatRequest::default());
+    let found = caller.service().stat_if_exists(&mut proof, request, caller.context()).await?;
+    let Some(mut entry) = found else { return Ok(None) };
+    entry.mtime = entry.mtime.max(item.entry.mtime);
+    writer.listed(caller, &item.path, entry).await.map(Some)
+}
+
+/// Describes the list. Its ETag changes with that of any workspace, and with the rights there.
+fn summary(workspaces: &[ListedEntry]) -> ListedEntry {
+    let (mut list, mut hasher) = (ListedEntry::folder(UserPath::default()), FileHasher::new());
+    for ListedEntry { path, entry, around } in workspaces {
+        let rights = around.access.as_ref().map(|access| access.etag(entry));
+        hasher.update(format!("{path}/{}/", rights.as_ref().unwrap_or(&entry.etag)).as_bytes());
+        list.entry.size = list.entry.size.saturating_add(entry.size);
+        list.entry.mtime = list.entry.mtime.max(entry.mtime);
+        // Workspaces can share their disks, so their free space does not add up.
+        if let Some(usage) = around.usage {
+            let all = list.around.usage.get_or_insert_default();
+            all.available = all.available.max(usage.available);
+        }
+    }
+    if let Some(all) = &mut list.around.usage {
+        all.used = list.entry.size;
+    }
+    list.entry.etag = hex(&hasher.hash()[..16]);
+    list
+}
