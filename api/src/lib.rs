@@ -33,6 +33,7 @@ pub mod search;
 pub mod secret;
 pub mod server;
 pub mod service;
+mod sync;
 mod thumbnails;
 
 // These paths are part of release 0.1.0.

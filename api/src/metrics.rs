@@ -62,7 +62,7 @@ impl Interface {
     pub fn of_path(path: &str) -> Self {
         match path.split('/').nth(1) {
             Some("a") => Self::Rest,
-            Some("dav") => Self::Dav,
+            Some("dav" | "remote.php") => Self::Dav,
             Some("" | "web") => Self::Web,
             Some("ws") => Self::Socket,
             _ => Self::Other,

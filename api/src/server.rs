@@ -97,6 +97,7 @@ pub fn routes(app: App) -> Router {
                 .method_not_allowed_fallback(rest::wrong_method),
         )
         .merge(dav::routes())
+        .merge(crate::sync::routes())
         .merge(
             web::routes()
                 .merge(crate::pages::sign_in::routes())

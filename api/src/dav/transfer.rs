@@ -27,7 +27,7 @@ enum Depth {
 }
 
 /// Moves an entry to the workspace's recycle bin, or deletes it permanently if it is already there.
-pub(crate) async fn delete(
+pub(super) async fn delete(
     caller: &Caller,
     path: &UserPath,
     headers: &HeaderMap,

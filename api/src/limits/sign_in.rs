@@ -70,3 +70,5 @@ pub const TOKEN_CHAIN: usize = 8;
 pub const SIGN_INS: u32 = 500;
 /// The period of [`SIGN_INS`].
 pub const SIGN_INS_PERIOD: Duration = Duration::from_secs(120);
+/// The time for a person to agree to a sync client, and then for the client to fetch its token.
+pub const DEVICE_SIGN_IN_LIFETIME: Duration = Duration::from_secs(20 * 60);

@@ -23,9 +23,11 @@ use crate::auth::steps;
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::site::Site;
 use crate::exchange::wire::Context;
+use crate::pages::language::text;
 use crate::pages::web::form;
 use crate::request::context::RequestContext;
 use crate::secret::Secret;
+use crate::service::sign_in::device::DeviceRequest;
 use crate::service::sign_in::{SignInFor, SignInProgress, StepInput};
 
 const ASSETS: [(&str, &str, &str); 3] = [
@@ -65,13 +67,17 @@ struct SignInForm {
 
 impl SignInForm {
     /// Validates the destination of the sign-in, and notes it in the forms that follow.
-    fn party(&self, site: &Site, door: &mut Door) -> Result<SignInFor, Failure> {
+    fn party(&self, app: &App, site: &Site, door: &mut Door) -> Result<SignInFor, Failure> {
         if self.login_challenge.is_empty() {
             door.next.clone_from(&self.next);
             return Ok(SignInFor::Browser);
         }
-        let request = Authorization::of_challenge(&self.login_challenge, &site.url)?;
         door.challenge.clone_from(&self.login_challenge);
+        if let Some(request) = DeviceRequest::of_challenge(app.service(), &self.login_challenge)? {
+            door.device = Some(request.label.clone());
+            return Ok(SignInFor::Device(request));
+        }
+        let request = Authorization::of_challenge(&self.login_challenge, &site.url)?;
         door.client = client_name(request.client());
         Ok(SignInFor::Client(request))
     }
@@ -82,9 +88,9 @@ pub(crate) fn first_page(failure: Option<Failure>) -> Response {
     Door::default().password("", failure)
 }
 
-async fn show(site: Site, Query(sent): Query<SignInForm>) -> Response {
+async fn show(State(app): State<App>, site: Site, Query(sent): Query<SignInForm>) -> Response {
     let mut door = Door::at(&site);
-    match sent.party(&site, &mut door) {
+    match sent.party(&app, &site, &mut door) {
         Ok(_) => door.password("", None),
         Err(failure) => door.dead_end(failure),
     }
@@ -98,10 +104,11 @@ async fn submit(
 ) -> Response {
     let mut door = Door::at(&site);
     let parsed = form::<SignInForm>(request).await;
-    let (party, sent) = match parsed.and_then(|sent| Ok((sent.party(&site, &mut door)?, sent))) {
-        Ok(parsed) => parsed,
-        Err(failure) => return door.dead_end(failure),
-    };
+    let (party, sent) =
+        match parsed.and_then(|sent| Ok((sent.party(&app, &site, &mut door)?, sent))) {
+            Ok(parsed) => parsed,
+            Err(failure) => return door.dead_end(failure),
+        };
     let attempt = SignInAttempt { app, site, door, party, context: context.continued() };
     let login = sent.login.clone();
     let answered = if sent.ticket.is_empty() {
@@ -168,6 +175,9 @@ impl SignInAttempt {
             (None, SignInFor::Client(request)) => {
                 Redirect::to(&request.redirect(secret)).into_response()
             }
+            (None, SignInFor::Device(_)) => self
+                .door
+                .notice(text("Your device is connected"), text("You can close this window.")),
             (None, SignInFor::Browser | SignInFor::Script) => {
                 let cookie = [(SET_COOKIE, self.site.cookie(Some(secret)))];
                 (cookie, Redirect::to(local_path(&self.door.next))).into_response()

@@ -52,6 +52,11 @@ impl<'a> DavAddress<'a> {
     }
 }
 
+/// Returns the address in a request's `Destination` header, whatever its host.
+pub(crate) fn destination_of(headers: &http::HeaderMap) -> Option<DavAddress<'_>> {
+    DavAddress::of(split_origin(str::from_utf8(headers.get("destination")?.as_bytes()).ok()?).1)
+}
+
 /// Splits a URL into its origin, which is empty for a bare path, and the rest. Unlike a strict
 /// parser, it accepts characters that a client has failed to escape.
 pub(crate) fn split_origin(url: &str) -> (&str, &str) {

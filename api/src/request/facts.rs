@@ -12,6 +12,7 @@ use percent_encoding::percent_decode_str;
 use skep_metadata::wire::meta::v1::RequestFacts;
 
 use super::cookies;
+use super::dav_address::{DavAddress, DavArea, destination_of};
 use crate::limits;
 
 /// The prefixes of paths whose next component is a secret.
@@ -23,7 +24,8 @@ pub(crate) fn facts_of(request: &Request, remote: IpAddr) -> RequestFacts {
         let value = request.headers().get(name);
         value.map(|value| bounded(&String::from_utf8_lossy(value.as_bytes()))).unwrap_or_default()
     };
-    let mut path = percent_decode_str(request.uri().path()).decode_utf8_lossy();
+    let (method, path) = equivalent(request);
+    let mut path = percent_decode_str(&path).decode_utf8_lossy();
     // Collapse repeated slashes. Otherwise a client could pad the path until the part that a rule
     // tests is cut off by the length limit.
     while path.contains("//") {
@@ -31,13 +33,31 @@ pub(crate) fn facts_of(request: &Request, remote: IpAddr) -> RequestFacts {
     }
     RequestFacts {
         address: remote.to_canonical().to_string(),
-        method: bounded(request.method().as_str()),
+        method: bounded(method),
         path: bounded(&path_without_secrets(&path)),
         user_agent: header(USER_AGENT),
         host: header(HOST),
         content_type: header(CONTENT_TYPE),
         cookies: foreign_cookies(request),
         protocol: format!("{:?}", request.version()),
+    }
+}
+
+/// Returns the method and path of a request. For a sync client, they are those of the plain request
+/// with the same effect, so that its addresses are no way around a security policy.
+fn equivalent(request: &Request) -> (&str, Cow<'_, str>) {
+    let (method, path) = (request.method().as_str(), request.uri().path());
+    match (DavAddress::of(path), path) {
+        (Some(DavAddress { area: DavArea::Sync, below, .. }), _) => {
+            (method, format!("/dav{below}").into())
+        }
+        (Some(DavAddress { area: DavArea::Uploads, .. }), _) => {
+            let target = destination_of(request.headers()).map_or("", |address| address.below);
+            ("PUT", format!("/dav{target}").into())
+        }
+        (_, "/index.php/login/v2") => (method, "/login".into()),
+        (_, "/index.php/login/v2/poll") => (method, "/a/auth/token/personal".into()),
+        _ => (method, path.into()),
     }
 }
 

@@ -3,6 +3,7 @@
 //! Invariant: between the steps the client holds only a ticket (a secret that is good only for the
 //! next step), and the next step is always derived from the current state of the account.
 
+pub(crate) mod device;
 pub(crate) mod factors;
 mod families;
 pub(crate) mod id_token;
@@ -14,6 +15,7 @@ pub mod sessions;
 use skep_admission::budget::subnet_of;
 use skep_metadata::wire::meta::v1::{TokenKind, TokenRecord, UserRecord};
 
+use self::device::{DEVICE_CLIENT, DeviceRequest};
 use self::factors::NewFactor;
 use self::issue::DrawnToken;
 use self::sessions::NewToken;
@@ -42,6 +44,8 @@ pub(crate) enum SignInFor {
     Script,
     /// An OAuth client, which gets an authorization code.
     Client(Authorization),
+    /// A sync client, whose secret becomes a ticket.
+    Device(DeviceRequest),
 }
 
 /// The result of one step.
@@ -169,6 +173,17 @@ impl Service {
                 WEB_CLIENT.clone_into(&mut session.client);
                 let lifetime = limits::BROWSER_SESSION_LIFETIME;
                 self.draw_in(&session, TokenKind::Session, lifetime, context)
+            }
+            (None, SignInFor::Device(request)) => {
+                (session.client, session.label) = (DEVICE_CLIENT.to_owned(), request.label.clone());
+                let mut code = self.draw_in(
+                    &session,
+                    TokenKind::Code,
+                    limits::DEVICE_SIGN_IN_LIFETIME,
+                    context,
+                );
+                code.secret = request.secret.clone();
+                code
             }
             (None, SignInFor::Client(request)) => {
                 request.client().clone_into(&mut session.client);

@@ -33,6 +33,8 @@ pub(super) struct Door {
     /// The request of the OAuth client, if the user signs in for one.
     pub(super) challenge: String,
     pub(super) client: Option<&'static str>,
+    /// The description of the sync client, if the user signs in for one.
+    pub(super) device: Option<String>,
 }
 
 /// The contents of the form for one step.
@@ -53,6 +55,12 @@ impl Door {
             form method="post" action="/login" aria-label=(text("Sign in")) {
                 @if let Some(client) = self.client {
                     p.note { (text_with("Sign in to give {0} access to your files.", client)) }
+                }
+                @if let Some(device) = &self.device {
+                    p.note.warn {
+                        (text_with("Sign in to give {0} access to your files.", device)) " "
+                        (text("Stop if somebody sent you this link."))
+                    }
                 }
                 (self.destination())
                 (username(login))

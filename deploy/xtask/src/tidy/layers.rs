@@ -10,7 +10,7 @@ const LAYERS: [&[&str]; 6] = [
     &["app", "auth", "search", "service", "thumbnails"],
     &["exchange"],
     PROTOCOLS,
-    &["pages"],
+    &["pages", "sync"],
     &["server"],
 ];
 const PROTOCOLS: &[&str] = &["dav", "rest"];

@@ -1,0 +1,130 @@
+//! The front end for the sync clients of Nextcloud and ownCloud.
+//!
+//! They speak WebDAV at their own addresses, so files are served by [`crate::dav`]. This module
+//! adds what is theirs alone: discovery, signing in, and uploads in chunks.
+
+mod account;
+mod chunks;
+
+use axum::Router;
+use axum::body::Body;
+use axum::extract::{Request, State};
+use axum::response::Response;
+use axum::routing::any;
+use http::header::CONTENT_TYPE;
+use http::request::Parts;
+use http::{HeaderValue, Method};
+use percent_encoding::percent_decode_str;
+use skep_metadata::state::name::folded_login;
+use skep_metadata::wire::meta::v1::Precondition;
+
+use crate::app::{App, Caller};
+use crate::auth::rights::WriteTree;
+use crate::dav::{self, if_header, path, transfer};
+use crate::error_code::{ErrorCode, Failure};
+use crate::request::dav_address::{DavAddress, DavArea, destination_of};
+use crate::service::files::tree::{DeleteRequest, StatRequest};
+use crate::service::paths::user_path::UserPath;
+
+pub(crate) fn routes() -> Router<App> {
+    account::routes()
+        .route("/remote.php/{*path}", any(handle))
+        .route("//remote.php/{*path}", any(handle))
+}
+
+async fn handle(State(app): State<App>, request: Request) -> Response {
+    let method = request.method().clone();
+    let served = Box::pin(dispatch(app, request)).await;
+    served.unwrap_or_else(|failure| error_response(&failure, &method))
+}
+
+async fn dispatch(app: App, request: Request) -> Result<Response, Failure> {
+    let (mut parts, body) = request.into_parts();
+    if parts.method == Method::OPTIONS {
+        return Ok(dav::options());
+    }
+    // Clients learn from a refusal how to sign in, before they know the rest of the address.
+    let caller = dav::authenticate(&app, &mut parts).await?;
+    let address = DavAddress::of(parts.uri.path()).ok_or_else(|| elsewhere(&caller))?;
+    let destination = destination_of(&parts.headers);
+    if !is_own(&caller, address) || destination.is_some_and(|it| !is_own(&caller, it)) {
+        return Err(elsewhere(&caller));
+    }
+    if destination.is_some() {
+        refuse_bin(&caller, &path::destination(&parts)?)?;
+    }
+    if address.area == DavArea::Uploads {
+        return chunks::serve(caller, &path::decoded(address.below)?, &parts, body).await;
+    }
+    match (parts.method.as_str(), path::decoded(address.below)) {
+        ("PUT" | "MKCOL" | "LOCK" | "DELETE", Ok(path)) => refuse_bin(&caller, &path)?,
+        ("MOVE", Ok(path)) if leaves_share(&caller, &path, &path::destination(&parts)?) => {
+            // A copy without members must not be followed by the deletion of all of them.
+            parts.headers.remove("depth");
+            return Box::pin(move_out_of_share(caller, &path, &parts)).await;
+        }
+        _ => {}
+    }
+    dav::serve(caller, parts, body).await
+}
+
+fn is_own(caller: &Caller, address: DavAddress<'_>) -> bool {
+    address.owner.is_none_or(|login| {
+        folded_login(&percent_decode_str(login).decode_utf8_lossy()) == folded_login(caller.login())
+    })
+}
+
+fn elsewhere(caller: &Caller) -> Failure {
+    let why = format!("your files are at /remote.php/dav/files/{}/", caller.login());
+    Failure::new(ErrorCode::NotFound, why)
+}
+
+/// Refuses a change in a recycle bin. Listings leave the bin out, so the next sync would take an
+/// uploaded file for deleted.
+fn refuse_bin(caller: &Caller, path: &UserPath) -> Result<(), Failure> {
+    let proof = caller.at::<WriteTree>(path);
+    if proof.is_ok_and(|proof| proof.subject().is_in_recycle_bin()) {
+        let why = format!("{path}: the recycle bin has this name; rename your folder");
+        return Err(Failure::new(ErrorCode::Forbidden, why));
+    }
+    Ok(())
+}
+
+fn leaves_share(caller: &Caller, from: &UserPath, to: &UserPath) -> bool {
+    caller.at::<WriteTree>(from).is_ok_and(|proof| {
+        let place = proof.subject();
+        place.is_share() && !place.is_workspace_root() && !place.has_same_root(to)
+    })
+}
+
+/// Copies an entry, and recycles the original unless it has changed meanwhile. Nothing can be moved
+/// out of a share, but the person has already moved the local file, and the client would retry
+/// for ever.
+async fn move_out_of_share(
+    caller: Caller,
+    from: &UserPath,
+    parts: &Parts,
+) -> Result<Response, Failure> {
+    let caller = if_header::attach_to_caller(caller, from, parts)?;
+    let (service, request) = (caller.service(), StatRequest::default());
+    let original = service.stat(caller.at(from)?, request, caller.context()).await?;
+    let copied = transfer::copy(&caller, from, parts).await?;
+    let unchanged = Precondition { etags_any: vec![original.etag], ..Precondition::default() };
+    let request = DeleteRequest { permanently: false, condition: Some(unchanged) };
+    service.delete(caller.at(from)?, request, &caller.context().continued()).await?;
+    Ok(copied)
+}
+
+/// Renders a failure in the form from which the clients take the text that they show.
+fn error_response(failure: &Failure, method: &Method) -> Response {
+    let mut response = dav::error_response(failure, method);
+    *response.body_mut() = Body::from(format!(
+        "<?xml version=\"1.0\" encoding=\"utf-8\"?>\n<d:error xmlns:d=\"DAV:\" \
+         xmlns:s=\"http://sabredav.org/ns\"><s:message>{}</s:message></d:error>\n",
+        dav::xml::escaped(&failure.detail)
+    ));
+    response
+        .headers_mut()
+        .insert(CONTENT_TYPE, HeaderValue::from_static("application/xml; charset=utf-8"));
+    response
+}

@@ -1,0 +1,137 @@
+//! The calls with which a sync client finds the server, signs in and signs out.
+//! Nextcloud calls them the OCS API and login flow v2.
+
+use axum::Router;
+use axum::extract::{Path, Query, Request, State};
+use axum::response::{IntoResponse, Response};
+use axum::routing::{any, get, post};
+use http::{HeaderMap, Method, StatusCode};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use skep_metadata::wire::meta::v1::TokenKind;
+
+use crate::app::App;
+use crate::auth::steps;
+use crate::dav::{self, owncloud};
+use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::site::Site;
+use crate::exchange::wire::{Context, RestResult, answer};
+use crate::pages::web::form_from_anywhere;
+use crate::request::context::RequestContext;
+use crate::secret::Secret;
+use crate::service::sign_in::device::{self, DeviceRequest};
+
+pub(super) fn routes() -> Router<App> {
+    Router::new()
+        .route("/status.php", get(|| async { answer(status()) }))
+        .route("/index.php/204", get(|| async { StatusCode::NO_CONTENT }))
+        .route("/index.php/login/v2", post(begin_sign_in))
+        .route("/index.php/login/v2/poll", post(poll))
+        .route("/ocs/{version}/{*call}", any(ocs))
+}
+
+/// Describes the server. Clients choose their features by the version, so it is not Skep's own.
+fn status() -> Value {
+    json!({
+        "installed": true, "maintenance": false, "needsDbUpgrade": false, "edition": "",
+        "version": "28.0.0.0", "versionstring": "28.0.0", "productname": "Skep",
+    })
+}
+
+fn capabilities() -> Value {
+    let checksums = owncloud::CHECKSUM_TYPES;
+    json!({
+        "version": {"major": 28, "minor": 0, "micro": 0, "string": "28.0.0", "edition": ""},
+        "capabilities": {
+            "core": {"status": status(), "webdav-root": "remote.php/webdav"},
+            "dav": {"chunking": "1.0"},
+            "files": {"bigfilechunking": true},
+            "files_sharing": {"api_enabled": false},
+            "checksums": {"supportedTypes": checksums, "preferredUploadType": checksums[0]},
+        },
+    })
+}
+
+async fn ocs(
+    State(app): State<App>,
+    context: Context,
+    Path((version, call)): Path<(String, String)>,
+    method: Method,
+    headers: HeaderMap,
+) -> Response {
+    match ocs_data(&app, (method.as_str(), call.trim_matches('/')), &headers, &context).await {
+        Ok(data) => {
+            let code = if version == "v1.php" { 100 } else { 200 };
+            let meta = json!({"status": "ok", "statuscode": code, "message": "OK"});
+            answer(json!({"ocs": {"meta": meta, "data": data}}))
+        }
+        Err(failure) => dav::error_response(&failure, &method),
+    }
+}
+
+async fn ocs_data(
+    app: &App,
+    call: (&str, &str),
+    headers: &HeaderMap,
+    context: &RequestContext,
+) -> Result<Value, Failure> {
+    // Clients read the capabilities to learn how to sign in.
+    if call == ("GET", "cloud/capabilities") {
+        return Ok(capabilities());
+    }
+    let caller = app.caller(headers, context).await?;
+    match call {
+        ("GET", "cloud/user") => {
+            let user = steps::account(caller.view(), caller.user())?;
+            let name = if user.display_name.is_empty() { &user.login } else { &user.display_name };
+            Ok(json!({"id": user.login, "display-name": name, "displayname": name}))
+        }
+        ("DELETE", "core/apppassword") => {
+            caller.service().close_session(caller.own()?, caller.view(), caller.context()).await?;
+            Ok(json!([]))
+        }
+        _ => Err(Failure::not_found(call.1)),
+    }
+}
+
+async fn begin_sign_in(State(app): State<App>, site: Site, context: Context) -> Response {
+    let request = DeviceRequest::draw(app.service(), &context);
+    let endpoint = format!("{}/index.php/login/v2/poll", site.url);
+    let login = format!("{}/login?login_challenge={}", site.url, request.challenge(app.service()));
+    answer(
+        json!({"poll": {"token": request.secret.expose(), "endpoint": endpoint}, "login": login}),
+    )
+}
+
+#[derive(Deserialize)]
+struct PollForm {
+    token: String,
+}
+
+/// Answers 404 until the person has agreed, and then hands out a personal token, once.
+async fn poll(
+    State(app): State<App>,
+    site: Site,
+    context: Context,
+    request: Request,
+) -> RestResult {
+    let sent = match Query::<PollForm>::try_from_uri(request.uri()).ok() {
+        Some(Query(sent)) => sent,
+        None => form_from_anywhere::<PollForm>(request).await?,
+    };
+    let collected = async {
+        let (secret, context) = (Secret::new(sent.token), context.continued());
+        let (caller, ticket) = app.caller_by_ticket(secret, &[TokenKind::Code], &context).await?;
+        let token = device::collect(&caller, &ticket).await?;
+        let (login, password) = (caller.login(), token.expose());
+        Ok::<Value, Failure>(
+            json!({"server": site.url, "loginName": login, "appPassword": password}),
+        )
+    };
+    match collected.await {
+        Err(failure) if failure.code == ErrorCode::Unauthorized => {
+            Ok((StatusCode::NOT_FOUND, answer(json!([]))).into_response())
+        }
+        other => Ok(answer(other?)),
+    }
+}
