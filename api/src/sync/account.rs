@@ -44,6 +44,8 @@ fn capabilities() -> Value {
         "version": {"major": 28, "minor": 0, "micro": 0, "string": "28.0.0", "edition": ""},
         "capabilities": {
             "core": {"status": status(), "webdav-root": "remote.php/webdav"},
+            // A conflict copy that stays on one desktop is lost with it.
+            "uploadConflictFiles": true,
             "dav": {"chunking": "1.0"},
             "files": {"bigfilechunking": true},
             "files_sharing": {"api_enabled": false},

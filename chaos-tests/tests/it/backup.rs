@@ -78,6 +78,20 @@ pub(crate) async fn store(oracle: &mut Oracle, cluster: &ManualCluster, path: &s
     .await;
 }
 
+/// Returns the answer from which sync clients learn of a restore.
+async fn data_fingerprint(cluster: &ManualCluster) -> String {
+    let asked = "<propfind xmlns='DAV:'><prop><data-fingerprint xmlns='http://owncloud.org/ns'/>\
+                 </prop></propfind>";
+    wait_for("the fingerprint", LIMIT, async || {
+        let request = cluster
+            .client(0)
+            .request("PROPFIND".parse().unwrap(), "/remote.php/webdav/common-files");
+        let answer = request.header("depth", "0").body(asked).send().await.unwrap();
+        Ok(answer.error_for_status().map_err(|error| error.to_string())?.text().await.unwrap())
+    })
+    .await
+}
+
 fn chunks(status: &Value) -> Option<u64> {
     status["datasources"][0]["chunks"].as_u64().filter(|count| *count > 0)
 }
@@ -97,6 +111,7 @@ async fn a_cluster_is_restored_from_its_disks_and_an_old_backup() {
     store(&mut Oracle::default(), &cluster, DELETED, 300_000).await;
     fs::write(cluster.root().join("sheet"), succeeds(&cluster, 0, "key export").await).unwrap();
     let job = queue_copy(&cluster).await;
+    let fingerprint = data_fingerprint(&cluster).await;
     back_up_during_writes(&cluster).await;
     refused(&cluster, 0, "backup @backup", "is not empty");
     refused(&cluster, 0, "restore-cluster @backup --prepare", "in use");
@@ -120,6 +135,7 @@ async fn a_cluster_is_restored_from_its_disks_and_an_old_backup() {
     let client = cluster.client(0);
     oracle.check(&client).await;
     assert!(client.get(DELETED).await.is_err(), "lost data is an error");
+    assert_ne!(data_fingerprint(&cluster).await, fingerprint);
     store(&mut oracle, &cluster, "/common-files/restored", 10_000).await;
     settled(&cluster, 3, |status| status["repair_queue"].as_u64() > Some(0)).await;
     assert_eq!(client.get("/common-files/later").await, Ok(None));

@@ -18,5 +18,6 @@ async fn three_nodes_serve_files_conditional_writes_locks_and_webdav() {
     basics::every_node_reads_what_one_node_wrote(&cluster).await;
     history::racing_conditional_writes_are_decided_in_one_order(&cluster).await;
     locks::the_late_write_of_a_holder_that_was_paused_is_refused(&cluster).await;
+    crate::clients::webdav_programs_transfer_files(&cluster).await;
     webdav::litmus_finds_no_fault(&cluster).await;
 }

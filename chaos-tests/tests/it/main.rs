@@ -11,6 +11,7 @@ mod backup;
 mod basics;
 mod certificates;
 mod chaos;
+mod clients;
 mod collection;
 mod deployment;
 mod devices;

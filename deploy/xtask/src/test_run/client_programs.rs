@@ -47,8 +47,12 @@ pub(super) fn install_missing(options: &TestOptions) -> Result<(), Fault> {
         let create =
             "create rclone --yes --quiet --override-channels --channel conda-forge --prefix";
         install(&rclone, "rclone", Command::new("micromamba").args(create.split(' ')));
-        let add = ["install", "--global", JOPLIN, "--prefix"];
-        install(&joplin, "joplin", Command::new("npm").args(add));
+        // Of Joplin's native modules, the command line needs only SQLite.
+        let script = format!(
+            "npm install --global --ignore-scripts {JOPLIN} --prefix \"$0\" && \
+             npm rebuild --global sqlite3 --prefix \"$0\""
+        );
+        install(&joplin, "joplin", Command::new("sh").args(["-c", &script]));
     }
     Ok(())
 }

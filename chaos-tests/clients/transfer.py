@@ -1,0 +1,84 @@
+"""Copies a tree to a node and back, with programs that transfer files over WebDAV."""
+
+import json
+import os
+
+from scene import NODES, assert_equal, files, main, new_user, run, write
+
+URL = f"{NODES[0]}/dav/personal-files/"
+TREE = {
+    "a.txt": b"aaa",
+    "empty": b"",
+    "Acme Inc./Grüße 100% & more.txt": b"text",
+    "Acme Inc./deep/large.bin": os.urandom(2_500_000),
+}
+MTIME = 1_500_000_000
+
+
+def user_with_tree():
+    for name, content in TREE.items():
+        write(f"here/{name}", content, MTIME)
+    return new_user()
+
+
+def rclone(vendor):
+    user = user_with_tree()
+    for_sync = f"{NODES[0]}/remote.php/dav/files/{user.login}/personal-files"
+    os.environ.update(
+        RCLONE_WEBDAV_URL=for_sync if vendor == "nextcloud" else URL,
+        RCLONE_WEBDAV_VENDOR=vendor,
+        RCLONE_WEBDAV_USER=user.login.title(),
+        RCLONE_WEBDAV_PASS=run("rclone", "obscure", user.password).strip(),
+        RCLONE_WEBDAV_NEXTCLOUD_CHUNK_SIZE="1M",
+        RCLONE_CONFIG=os.devnull,
+        RCLONE_RETRIES="1",
+    )
+    user.put("personal-files/recycled", b"kept")
+    run("rclone", "sync", "here", ":webdav:")
+    assert "nothing to transfer" in run("rclone", "sync", "-v", "here", ":webdav:")
+    assert user.send("GET", "/dav/personal-files/recycle_bin/recycled") == b"kept"
+    run("rclone", "copy", ":webdav:", "back")
+    assert_equal(files("back"), TREE)
+    assert json.loads(run("rclone", "about", "--json", ":webdav:"))["free"] > 0
+    if vendor != "other":
+        assert {os.path.getmtime(f"back/{name}") for name in TREE} == {MTIME}
+        write("here/a.txt", b"bbb", MTIME)
+        assert "1 differences" in run("rclone", "check", "here", ":webdav:", succeeds=False)
+        write("here/a.txt", b"bbb", 0)
+        write("here/empty", b"", MTIME + 60)
+        run("rclone", "sync", "here", ":webdav:")
+        assert "nothing to transfer" in run("rclone", "sync", "-v", "here", ":webdav:")
+        assert int(user.stat("personal-files/empty")["MTime"]) == MTIME + 60
+
+
+def lftp():
+    user = user_with_tree()
+    steps = "set cmd:fail-exit yes; set net:max-retries 2; mkdir t; cd t; mirror -R -p here .;"
+    steps += "mv a.txt b.txt; rm empty; mirror . back; quit"
+    run("lftp", "-u", f"{user.login},{user.password}", "-e", steps, URL)
+    os.rename("here/a.txt", "here/b.txt")
+    os.remove("here/empty")
+    assert_equal(files("back"), files("here"))
+
+
+def libraries():
+    from webdav3.client import Client
+    from webdav4.fsspec import WebdavFileSystem
+
+    user = user_with_tree()
+    four = WebdavFileSystem(URL, auth=(user.login, user.password), timeout=60)
+    three = Client(
+        {"webdav_hostname": URL, "webdav_login": user.login, "webdav_password": user.password}
+    )
+    four.put("here", "four", recursive=True)
+    three.upload("three", "here")
+    three.move("three", "moved")
+    assert four.client.exists("moved") and not three.check("three")
+    assert sorted(three.list()) == ["four/", "moved/"]
+    four.get("moved", "by-four", recursive=True)
+    three.download("four", "by-three")
+    assert_equal(files("by-four"), TREE)
+    assert_equal(files("by-three"), TREE)
+
+
+main(rclone, lftp, libraries)

@@ -1,0 +1,48 @@
+//! Runs everyday programs against real nodes. The scenarios are in `chaos-tests/clients`.
+
+use skep_chaos_tests::cluster::{Cluster, ClusterOptions, PASSWORD};
+use skep_chaos_tests::skipped::{is_short_run, short_or_long};
+
+use crate::programs::{has, program, run};
+
+/// Runs a script with its arguments, if the probe finds what it needs.
+async fn scenario(cluster: &Cluster, line: &str, probe: &str) {
+    if has(&format!("clients: {line}"), probe).await {
+        let nodes: Vec<String> = cluster.clients().iter().map(|it| it.base().to_owned()).collect();
+        let mut python = program("python3");
+        python.current_dir("clients").arg("-B").args(line.split(' '));
+        run(python.env("NODES", nodes.join(" ")).env("PASSWORD", PASSWORD)).await;
+    }
+}
+
+pub(crate) async fn webdav_programs_transfer_files(cluster: &Cluster) {
+    for vendor in ["other", "owncloud", "nextcloud"] {
+        scenario(cluster, &format!("transfer.py rclone {vendor}"), "command -v rclone").await;
+    }
+    scenario(cluster, "transfer.py lftp", "command -v lftp").await;
+    scenario(cluster, "transfer.py libraries", "python3 -c 'import fsspec, webdav3, webdav4'")
+        .await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn two_desktops_end_with_equal_folders() {
+    let cluster = Cluster::start(ClusterOptions::nodes(3)).await;
+    let second = short_or_long("nextcloudcmd", "owncloudcmd");
+    let probe = format!("command -v nextcloudcmd && command -v {second}");
+    scenario(&cluster, &format!("desktops.py converge {second} {}", cluster.pid(0)), &probe).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn applications_work_on_their_files() {
+    if is_short_run("clients::applications_work_on_their_files") {
+        return;
+    }
+    let cluster = Cluster::start(ClusterOptions::nodes(1)).await;
+    scenario(&cluster, "desktops.py idle 1000 10000", "command -v nextcloudcmd").await;
+    scenario(&cluster, "applications.py joplin", "command -v joplin").await;
+    for editor in ["vim", "soffice"] {
+        let probe = format!("command -v {editor} && command -v mount.davfs && test $(id -u) = 0");
+        scenario(&cluster, &format!("applications.py {editor}"), &(probe + " -a -w /dev/fuse"))
+            .await;
+    }
+}
