@@ -163,7 +163,7 @@ impl PurgeProgress {
     }
 }
 
-/// Returns false if the datasource has a versioning policy or is frozen, or a needed worker is paused.
+/// Returns false if the datasource has a policy or is frozen, or a needed worker is paused.
 fn is_allowed(view: &SystemView, datasource: DatasourceId) -> bool {
     use WorkerName::{Collection, Compaction, Pruning, Purge};
     let Ok(Some(record)) = view.datasource(datasource) else { return false };

@@ -15,6 +15,7 @@
 
 mod audit;
 mod audited_object;
+mod audit_pace;
 mod entry_shares;
 mod pace;
 mod rights_change;

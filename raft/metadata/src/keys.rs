@@ -121,7 +121,7 @@ pub use note_index::NoteIndexKey;
 pub use note_user::NoteUserKey;
 pub use organisation::OrganisationKey;
 pub use part::{Descending, KeyPart, TerminatedName, TrailingName};
-pub use pause::PauseKey;
+pub use pause::{AuditPauseKey, PauseKey};
 pub use people::{
     MemberKey, OwnedKey, OwnedKind, ProfileRolesKey, RetiredIdKey, RoleKey, UserByGroupKey,
     UserGroupByNameKey, UserGroupKey, UserRolesKey,
@@ -234,6 +234,7 @@ pub enum KeyKind {
     DownloadCount = 60,
     Pause = 61,
     TimeGaps = 155,
+    AuditPause = 156,
     Cluster = 64,
     Node = 65,
     Device = 66,

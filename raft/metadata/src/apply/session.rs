@@ -10,7 +10,7 @@
 
 use super::audit::AuditedState;
 use super::entry_shares::EntryShares;
-use super::{audit, pace};
+use super::{audit, audit_pace, pace};
 use crate::command;
 use crate::keys::{AnswerKey, SessionKey};
 use crate::state::rejection::Stop;
@@ -106,6 +106,7 @@ fn execute(transaction: &mut Transaction<'_>, command: &Command) -> Result<Outco
     };
     audit::record_outcome(transaction, command, &what, &before)?;
     pace::count(transaction, &what)?;
+    audit_pace::count(transaction, command, &what)?;
     transaction.keep();
     Ok(outcome(transaction, what))
 }
@@ -148,6 +149,7 @@ fn execute_once(
 }
 
 fn execute_new(transaction: &mut Transaction<'_>, command: &Command) -> Result<What, Stop> {
+    audit_pace::check(transaction, command)?;
     transaction.set_reaches(command)?;
     let before = quota::before(transaction, command)?;
     if_header::check(transaction, command)?;

@@ -12,3 +12,11 @@ state_key!(
         account: RecordId,
     } in Meta, Pause holds u64
 );
+state_key!(
+    /// The key of the time by which an account has paid for its lines in a full audit log (see
+    /// `apply::audit_pace`).
+    AuditPauseKey {
+        /// The id of the account.
+        account: RecordId,
+    } in Meta, AuditPause holds u64
+);

@@ -1,7 +1,7 @@
 //! Finds the permanently deleted files that still take space.
 //!
-//! No queue lists the files that a versioning policy keeps beyond the history, so this pages through
-//! all entries.
+//! No queue lists the files that a versioning policy keeps beyond the history, so this pages
+//! through all entries.
 
 use std::collections::BTreeMap;
 

@@ -3,7 +3,8 @@
 
 pub mod event;
 
-use crate::keys::{AuditArchiveKey, AuditKey, AuditSettingsKey, Counter, CounterKey};
+use crate::keys::{AuditArchiveKey, AuditKey, AuditSettingsKey, Counter, CounterKey, LimitsKey};
+use crate::level::Level;
 use crate::state::rejection::{Stop, invalid, text};
 use crate::state::transaction::Transaction;
 use crate::state::{limits, read};
@@ -98,8 +99,8 @@ pub(crate) fn refusals(
     Ok(Done::default())
 }
 
-/// Drops records that are past their retention, and the oldest records beyond the size limit.
-/// Returns the number dropped.
+/// Drops records that are past their retention, and notes whether the log is full. Level 1 drops
+/// the oldest records of a full log instead. Returns the number dropped.
 pub(crate) fn prune(transaction: &mut Transaction<'_>, command: &PruneMeta) -> Result<u64, Stop> {
     let limit = usize::try_from(command.limit).unwrap_or(usize::MAX).min(limits::PAGE_MAX);
     let days =
@@ -116,10 +117,11 @@ pub(crate) fn prune(transaction: &mut Transaction<'_>, command: &PruneMeta) -> R
         command.audit_lines_max
     };
     let too_many = usize::try_from(lines.saturating_sub(lines_max)).unwrap_or(usize::MAX);
+    let keeps_excess = transaction.level() >= Level::TWO;
     let mut old = Vec::new();
     for row in rows {
         let (key, record) = row?;
-        if record.stamp >= oldest && old.len() >= too_many {
+        if record.stamp >= oldest && (keeps_excess || old.len() >= too_many) {
             break;
         }
         old.push(key);
@@ -127,6 +129,13 @@ pub(crate) fn prune(transaction: &mut Transaction<'_>, command: &PruneMeta) -> R
     for key in &old {
         transaction.delete(key);
         transaction.next(Counter::AuditPruned)?;
+    }
+    if keeps_excess {
+        let mut limits = transaction.get(&LimitsKey {})?.unwrap_or_default();
+        let is_full = too_many > old.len();
+        if std::mem::replace(&mut limits.audit_is_full, is_full) != is_full {
+            transaction.put(&LimitsKey {}, &limits);
+        }
     }
     Ok(u64::try_from(old.len()).unwrap_or(u64::MAX))
 }

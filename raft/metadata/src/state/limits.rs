@@ -170,7 +170,11 @@ pub(crate) const TIME_GAP_SECONDS_MIN: u64 = 5;
 pub(crate) const TIME_GAPS_MAX: usize = 128;
 /// The default retention period for audit records.
 pub(crate) const AUDIT_DAYS_DEFAULT: u32 = 90;
-/// The default maximum number of audit records per group. The oldest are dropped first.
+/// The rate of one account's changes in a datasource whose audit log is full.
+pub(crate) const FULL_AUDIT_LINES_PER_SECOND: u64 = 50;
+/// The time for which an account can save up that rate.
+pub(crate) const FULL_AUDIT_BURST_SECONDS: u64 = 60;
+/// The number of records beyond which a group's audit log is full. Its writers are then slowed.
 pub(crate) const AUDIT_LINES_MAX: u64 = 10_000_000;
 /// The maximum number of steps in a batch: two for each entry that a command may touch, plus one
 /// precondition.
