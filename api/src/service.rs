@@ -29,7 +29,7 @@ use crate::service::collected_size::CollectedSize;
 pub(crate) mod access;
 pub(crate) mod activity;
 pub(crate) mod audit;
-pub(crate) mod cluster;
+pub mod cluster;
 mod cluster_reads;
 pub(crate) mod collected_size;
 pub mod content;

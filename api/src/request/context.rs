@@ -50,6 +50,8 @@ pub struct RequestContext {
     pub(crate) operator: Option<OperatorCall>,
     /// Present if the request arrived over a connection.
     pub(crate) connection: Option<ClientConnection>,
+    /// True if the request may change a frozen datasource.
+    pub even_if_frozen: bool,
     asker: Arc<ClientIdentity>,
     /// The time from a fresh start to the deadline.
     wait: Duration,
@@ -166,6 +168,7 @@ impl RequestContext {
             conditions: Arc::default(),
             operator: None,
             connection: None,
+            even_if_frozen: false,
             asker: Arc::default(),
             wait: limits::METADATA_WAIT,
             deadline: Instant::now() + limits::METADATA_WAIT,

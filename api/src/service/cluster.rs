@@ -11,6 +11,7 @@ use crate::ports::{ActionMode, ClusterAction, PreparedAction};
 use crate::request::context::RequestContext;
 
 pub mod datasources;
+pub mod freeze;
 pub(crate) mod placement_group;
 pub(crate) mod purge;
 
@@ -27,7 +28,7 @@ impl Service {
         mode: ActionMode,
         context: &RequestContext,
     ) -> Result<PreparedAction, Failure> {
-        let prepared = self.node().prepare(view, action, mode).await?;
+        let prepared = self.node().prepare(view, action.clone(), mode).await?;
         if mode == ActionMode::DryRun {
             return Ok(PreparedAction { join_token: None, ..prepared });
         }
@@ -42,6 +43,11 @@ impl Service {
         let done = self.propose_cluster(&proof, prepared.command.clone(), &context).await?;
         if matches!(prepared.command, cluster_command::What::CreateDatasource(_)) {
             self.metadata().wait_for_first_voters(DatasourceId(done.number)).await;
+        }
+        if let ClusterAction::SetFrozen { datasource, .. } = &action
+            && let Err(failure) = self.copy_freeze(datasource, &context.continued()).await
+        {
+            tracing::warn!(%failure, "the datasource's group will learn of its freeze later");
         }
         Ok(prepared)
     }

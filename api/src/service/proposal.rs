@@ -12,6 +12,7 @@ use std::time::Duration;
 use futures_util::future::OptionFuture;
 use skep_admission::Limit;
 use skep_metadata::apply::rehearse;
+use skep_metadata::level::Level;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     Command, PutFile, Reach, RejectionCode, TreeCommand, command, tree_command,
@@ -198,6 +199,7 @@ impl Service {
     ) -> Command {
         Command {
             quotas: proof.quotas(),
+            even_if_frozen: context.even_if_frozen && self.metadata().level() >= Level::TWO,
             origin: Some(self.origin(proof, context)),
             ..command_of(proof.actor(), proof.index(), what, context)
         }

@@ -37,7 +37,20 @@ async fn a_frozen_datasource_can_be_read_but_not_changed() {
     assert!(why["Summary"].to_string().contains("frozen"), "{why}");
 
     operate(&node, What::SetFrozen(SetFrozen { datasource, frozen: false })).await;
-    assert!(node.dav("PUT", FILE, &[], "new").await.status.is_success());
+    node.eventually("a write", async || node.dav("PUT", FILE, &[], "new").await.status == 204)
+        .await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_hand_over_of_frozen_files_changes_nothing() {
+    let node = Node::start().await;
+    let (admin, ana, _heir) =
+        (node.admin().await, node.person("ana").await, node.person("eva").await);
+    operate(&node, What::SetFrozen(SetFrozen { datasource: 2, frozen: true })).await;
+    let heir = json!({"Heir": "eva"});
+    assert_eq!(node.status_as(&admin, "POST", "/a/skep/user/ana/hand-over", heir).await, 403);
+    node.call_as(&ana, "POST", "/a/tree/stats", json!({"NodePaths": ["personal-files/*"]})).await;
     node.stop().await;
 }
 

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use skep_api::auth::rights::{Authorized, WriteTree};
 use skep_api::error_code::ErrorCode;
+use skep_api::service::cluster::freeze::refuse_frozen;
 use skep_api::service::instant;
 use skep_api::service::place::Place;
 use skep_api::service::restore::RestorePoint;
@@ -18,7 +19,7 @@ impl AdminParts {
     /// that runs as the given user.
     pub(super) async fn restore(
         &self,
-        call: AdminCall,
+        mut call: AdminCall,
         request: RestoreRequest,
     ) -> Result<RestoreReply, Status> {
         let at = instant::parse(&request.at).map_err(status)?;
@@ -26,6 +27,13 @@ impl AdminParts {
         let path = || request.path.parse().map_err(status);
         let proof: Authorized<WriteTree, Place> =
             Authorized::operator_at(&call.view, path()?, &request.login).map_err(status)?;
+        call.context.even_if_frozen = request.even_if_frozen;
+        if !request.even_if_frozen && !request.only_say {
+            refuse_frozen(&call.view, proof.subject().datasource()).map_err(|mut failure| {
+                failure.detail += ", or pass --even-if-frozen";
+                status(failure)
+            })?;
+        }
         let service = self.app.service();
         let done = match service.restore(proof, point, request.only_say, &call.context).await {
             Err(failure)

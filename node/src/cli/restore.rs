@@ -54,6 +54,9 @@ pub(super) struct RestoreArguments {
     /// Allows contents to enter cells and links that were created after that time.
     #[arg(long)]
     into_shares: bool,
+    /// Restores although the datasource is frozen. Only the operator can do that.
+    #[arg(long, conflicts_with = "login")]
+    even_if_frozen: bool,
     /// Prints JSON.
     #[arg(long)]
     json: bool,
@@ -66,6 +69,7 @@ pub(super) fn run(arguments: &RestoreArguments) -> Result<(), CliError> {
         login: arguments.login.clone(),
         only_say: arguments.dry_run,
         into_shares: arguments.into_shares,
+        even_if_frozen: arguments.even_if_frozen,
     };
     let ask = async |admin: Admin| {
         let done =

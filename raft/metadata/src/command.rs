@@ -18,6 +18,7 @@ mod described;
 mod device;
 mod flag_bins;
 mod folder;
+mod freeze;
 mod grant;
 mod hand_over;
 mod history;
@@ -128,6 +129,7 @@ pub(crate) fn apply(transaction: &mut Transaction<'_>, command: &Command) -> Res
             Ok(Done { count, cursor, ..Done::default() })
         }
     }?;
+    freeze::check(transaction, command)?;
     rights_revision::check_rate(transaction)?;
     Ok(Outcome::Done(reach::hide_totals(transaction, done)))
 }
@@ -157,6 +159,7 @@ fn tree(transaction: &mut Transaction<'_>, command: &TreeCommand) -> Result<Done
         What::IndexNotes(command) => note_index::step(transaction, command),
         What::ReleaseRoot(command) => root::release(transaction, command),
         What::SetDatasourceQuota(command) => datasource::set_limits(transaction, command),
+        What::CopyFreeze(command) => freeze::copy(transaction, command),
         What::SetLock(command) => lock::set(transaction, command),
         What::RefreshLock(command) => lock::refresh(transaction, command),
         What::RemoveLock(command) => lock::remove(transaction, command),

@@ -4,6 +4,7 @@
 //! whose result depends on the folder existing uses [`Service::query_creating_home`]. All other
 //! reads use [`Service::query`], which never writes.
 
+use skep_metadata::level::Level;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     Answer, Command, CreateFolder, EntryPath, FolderSums, Query, StatQuery, UserRecord,
@@ -102,8 +103,10 @@ impl Service {
             ..CreateFolder::default()
         };
         // The user has no rights on the folder that contains all home folders.
-        let unrestricted = |_view: &SystemView, command: &mut Command| {
+        let unrestricted = |view: &SystemView, command: &mut Command| {
             command.reach = None;
+            // Without the folder, the user could not even look at a frozen workspace.
+            command.even_if_frozen = view.level()? >= Level::TWO;
             Ok(())
         };
         let what = tree_command::What::CreateFolder(command);

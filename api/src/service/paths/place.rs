@@ -352,7 +352,11 @@ impl Place {
         self.below().first().is_some_and(|name| name == RECYCLE_BIN)
     }
 
-    pub(crate) fn datasource(&self) -> DatasourceId {
+    /// Returns the datasource that stores the place.
+    ///
+    /// Public: it is a pure function.
+    #[must_use]
+    pub fn datasource(&self) -> DatasourceId {
         DatasourceId(self.root_record().datasource)
     }
 

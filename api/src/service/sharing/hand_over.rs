@@ -25,6 +25,7 @@ use super::{bad, forbidden};
 use crate::app::Caller;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
+use crate::service::cluster::freeze::refuse_frozen;
 use crate::service::paths::place::home_name;
 use crate::service::people::identity::{UserChange, by_login, record_id};
 use crate::service::{id_bytes, required};
@@ -55,6 +56,9 @@ pub(crate) async fn run(
     }
     if heir.iter().any(|heir| heir.id == user.id || heir.disabled || !is_internal(heir)) {
         return Err(bad(NO_HEIR));
+    }
+    if heir.is_some() {
+        refuse_frozen_homes(caller)?;
     }
     // Drop the idempotency key. With it, later commands would be mistaken for retries of the first
     // one and never applied.
@@ -93,6 +97,13 @@ pub(crate) async fn run(
     }
     while propose_step(caller, step.clone()).await? > 0 {}
     Ok(step.revision_was)
+}
+
+/// Fails if the user's files could not be moved, before the user is disabled.
+fn refuse_frozen_homes(caller: &Caller) -> Result<(), Failure> {
+    let roots = caller.view().admin_workspaces()?.into_iter().flat_map(|workspace| workspace.roots);
+    let mut homes = roots.filter(|root| root.folder_per_user);
+    homes.try_for_each(|root| refuse_frozen(caller.view(), DatasourceId(root.datasource)))
 }
 
 fn overtaken() -> Failure {

@@ -187,6 +187,7 @@ fn tree(what: &tree_command::What) -> Option<AuditDescription<'_>> {
         | What::PruneHistory(_)
         | What::IndexNotes(_)
         | What::ReleaseRoot(_)
+        | What::CopyFreeze(_)
         | What::ForgetDownloads(_)
         | What::ReapEntries(_) => {
             return None;

@@ -1,9 +1,9 @@
 //! The pruning sweep, run by the leader of a datasource's group.
 //!
 //! It prunes versions according to the policy, history that is past its retention period,
-//! permanently deleted entries and expired locks. It also copies the datasource's quotas and
-//! indexed namespaces from the system group. Each step is a separate command that a later leader
-//! can repeat.
+//! permanently deleted entries and expired locks. It also copies the datasource's quotas, freeze
+//! and indexed namespaces from the system group. Each step is a separate command that a later
+//! leader can repeat.
 
 use std::sync::Arc;
 
@@ -16,10 +16,11 @@ use skep_metadata::level::Level;
 use skep_metadata::state::ages::Ages;
 use skep_metadata::state::read;
 use skep_metadata::store::{Direction, ReadState, StateError};
+use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
-    DatasourceLimits, DatasourceRecord, Done, EmptyBins, ExpireLocks, FlagBins, PruneHistory,
-    PruneVersions, QueuePruning, ReapEntries, SetDatasourceQuota, TreeCommand, command,
-    tree_command,
+    CopyFreeze, DatasourceLimits, DatasourceRecord, Done, EmptyBins, ExpireLocks, FlagBins,
+    PruneHistory, PruneVersions, QueuePruning, ReapEntries, SetDatasourceQuota, TreeCommand,
+    command, tree_command,
 };
 use skep_placement::ids::DatasourceId;
 
@@ -61,6 +62,7 @@ pub(super) async fn run(
     if !due.limits.are_bins_flagged && view.level().is_ok_and(|level| level >= Level::TWO) {
         flag_bins(context, replica).await;
     }
+    sync_freeze(context, replica, &view, &record, due.limits).await;
     note_index::run(context, replica, &view, &due.indexed).await;
     if record.policy_changed_at > due.limits.policy_changed_at {
         queue_all(context, replica, record.policy_changed_at).await;
@@ -171,6 +173,22 @@ async fn sync_quotas(
             entries_max: record.quota_entries,
         };
         change(context, replica, tree_command::What::SetDatasourceQuota(quota)).await;
+    }
+}
+
+async fn sync_freeze(
+    context: &Arc<Context>,
+    replica: &Replica,
+    view: &SystemView,
+    record: &DatasourceRecord,
+    current: DatasourceLimits,
+) {
+    if record.frozen != current.frozen
+        && context.directory().level >= Level::TWO
+        && let Ok(as_of) = view.stamp()
+    {
+        let copy = CopyFreeze { frozen: record.frozen, as_of };
+        change(context, replica, tree_command::What::CopyFreeze(copy)).await;
     }
 }
 
