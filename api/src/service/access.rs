@@ -13,6 +13,7 @@ mod abandoned_locks;
 pub(crate) mod acl;
 pub(crate) mod acl_rows;
 pub(crate) mod explanation;
+mod grant_edit;
 pub(crate) mod holders;
 pub(crate) mod security;
 

@@ -139,7 +139,8 @@ fn grants(
         let Ok(user) = RecordId::try_from(grant.user.as_ref()) else { continue };
         let user = call.view.user(user).map_err(|error| status(error.into()))?;
         let login = user.map_or_else(|| shown(&grant.user), |user| user.login);
-        let permission = match bits::of_grant(&grant).filter(|_| grant.at.is_empty()) {
+        let is_plain = grant.at.is_empty() && grant.root_rules.is_empty();
+        let permission = match bits::of_grant(&grant).filter(|_| is_plain) {
             Some(0) => "none",
             Some(bits::READING) => "r",
             Some(bits::ALL) => "rw",

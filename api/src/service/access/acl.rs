@@ -8,12 +8,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use skep_metadata::state::rights::{DENIALS, ROOT_GROUP, bits};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
-    EntryRights, GrantId, GrantRecord, Permission, PutGrants, WorkspaceRecord, WorkspaceScope,
-    identity_command,
+    GrantId, GrantRecord, PutGrants, WorkspaceRecord, WorkspaceScope, identity_command,
 };
 use skep_placement::ids::{DatasourceId, EntryId, RecordId};
 
 use super::acl_rows::{AclAction, AclFilter, AclNode, AclRow, AclRows, DATASOURCE_ROOT};
+use super::grant_edit::GrantEdit;
 use crate::auth::rights::{Administer, Authorized, Cluster};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
@@ -32,6 +32,12 @@ pub(crate) struct NewAclRow {
     pub(crate) node: String,
     pub(crate) action: AclAction,
     pub(crate) value: String,
+}
+
+impl NewAclRow {
+    fn names_workspace(&self) -> bool {
+        self.node.is_empty() || self.workspace.is_some_and(|id| id.to_string() == self.node)
+    }
 }
 
 impl Service {
@@ -91,6 +97,7 @@ impl Service {
             role: Some(new.role),
             workspace: new.workspace.filter(|_| new.action != AclAction::Deny).unwrap_or(DENIALS),
             node: AclRows::new(view)?.node(node.0, &node.1),
+            root: (is_all_roots && !new.names_workspace()).then(|| node.clone()),
             inner: (new.action == AclAction::Deny || !is_all_roots).then_some(node),
             action: new.action,
             value: new.value,
@@ -109,13 +116,9 @@ impl Service {
                 workspace: id_bytes(row.workspace.0),
                 ..GrantRecord::default()
             };
-            let mut grant = view.grant(new.role, row.workspace)?.unwrap_or(empty);
-            check_single_policy(&grant, &row)?;
-            match row.inner {
-                Some(_) => add_row(&mut grant, &row),
-                None => add_at_all_roots(&mut grant, &row, &admin_workspace(view, row.workspace)?),
-            }
-            Ok((vec![grant], 1))
+            let grant = view.grant(new.role, row.workspace)?.unwrap_or(empty);
+            let roots = view.workspace(row.workspace)?.unwrap_or_default().roots;
+            Ok((vec![GrantEdit { grant, roots: &roots, level: view.level()? }.add(&row)?], 1))
         };
         self.change_grants(&proof, plan, context).await?;
         Ok(row)
@@ -136,12 +139,12 @@ impl Service {
         let plan = |view: &SystemView| {
             let (rows, mut changed, mut count) = (AclRows::new(view)?, Vec::new(), 0);
             for (id, workspace) in editable_workspaces(view)? {
-                for mut grant in view.grants_on(id)? {
+                for grant in view.grants_on(id)? {
                     let mut found = rows.of_grant(&workspace, &grant);
                     found.retain(&matches);
-                    found.iter().for_each(|row| remove_row(&mut grant, row));
+                    let edit = GrantEdit { grant, roots: &workspace.roots, level: view.level()? };
                     count += found.len();
-                    changed.extend((!found.is_empty()).then_some(grant));
+                    changed.extend((!found.is_empty()).then(|| edit.remove(&found)));
                 }
             }
             Ok((changed, count))
@@ -205,7 +208,10 @@ impl Service {
                     granted_at_was: grant.granted_at,
                 };
                 command.unchanged.push(id.clone());
-                if bits::of_grant(&grant).is_none() && grant.at.is_empty() {
+                if bits::of_grant(&grant).is_none()
+                    && grant.at.is_empty()
+                    && grant.root_rules.is_empty()
+                {
                     command.delete.push(id);
                 } else {
                     command.put.push(grant);
@@ -219,7 +225,7 @@ impl Service {
         }
     }
 
-    /// Finds the entry of a new row. Also returns true if the row stands for all roots.
+    /// Finds the entry of a new row. Also returns true if the row covers all present roots.
     async fn acl_node(
         &self,
         view: &SystemView,
@@ -237,7 +243,7 @@ impl Service {
                             whole workspace, set its `read` and `write` to 0"));
         }
         let roots = workspace.map_or(&[][..], |workspace| &workspace.roots);
-        if new.node.is_empty() || new.workspace.is_some_and(|id| id.to_string() == new.node) {
+        if new.names_workspace() {
             let root = roots.first().filter(|_| !is_denial || roots.len() == 1);
             let root = root.ok_or_else(|| bad("NodeID: name the file or folder to deny"))?;
             return Ok(((root.datasource, root.entry.clone()), true));
@@ -302,81 +308,6 @@ fn quota_of(row: &AclRow) -> Result<u64, Failure> {
         ));
     }
     row.value.parse().map_err(|_no_number| bad("Action.Value: expected a number of bytes"))
-}
-
-/// Refuses a policy row that would also replace the policy on another entry, because a grant has
-/// only one policy group.
-fn check_single_policy(grant: &GrantRecord, row: &AclRow) -> Result<(), Failure> {
-    let group = &grant.policy_group;
-    if row.action != AclAction::Policy || group.is_empty() || *group == row.value {
-        return Ok(());
-    }
-    let mut others = grant.clone();
-    remove_row(&mut others, row);
-    if bits::of_grant(&others) > Some(0) || others.at.iter().any(|at| at.rights != 0) {
-        let why = format!(
-            "Action.Value: this role already has the policy {group} elsewhere in this workspace, \
-             and can have only one; use another role, or delete those rows first"
-        );
-        return Err(Failure::new(ErrorCode::Conflict, why));
-    }
-    Ok(())
-}
-
-/// Adds a row for a whole workspace, and narrows the grant's other rows that would undo it.
-fn add_at_all_roots(grant: &mut GrantRecord, row: &AclRow, workspace: &WorkspaceRecord) {
-    let had_rights = bits::of_grant(grant) > Some(0);
-    add_row(grant, row);
-    for root in workspace.roots.iter().filter(|_| row.value == "0") {
-        if grant.at.iter().any(|at| at.datasource == root.datasource && at.entry == root.entry) {
-            add_row(
-                grant,
-                &AclRow { inner: Some((root.datasource, root.entry.clone())), ..row.clone() },
-            );
-        }
-    }
-    // A client may send `write` = 0 first on its way to read-only access, which closes nothing.
-    if grant.rights == Some(0) && (had_rights || row.action == AclAction::Read) {
-        bits::narrow_rows(grant, 0);
-    }
-}
-
-fn add_row(grant: &mut GrantRecord, row: &AclRow) {
-    if row.action == AclAction::Policy {
-        grant.policy_group.clone_from(&row.value);
-    }
-    change_rights(grant, row, |rights| {
-        Some(match row.action {
-            AclAction::Policy => rights.unwrap_or(bits::ALL),
-            action if row.value == "0" => rights.unwrap_or(0) & !action.bits(),
-            action => rights.unwrap_or(0) | action.bits(),
-        })
-    });
-}
-
-/// Removes a row. Removing a policy row also removes the rights that it limited, which would
-/// otherwise become unconditional.
-fn remove_row(grant: &mut GrantRecord, row: &AclRow) {
-    let removed = if row.action == AclAction::Policy { bits::ALL } else { row.action.bits() };
-    change_rights(grant, row, |rights| {
-        rights.map(|rights| rights & !removed).filter(|left| *left != 0)
-    });
-}
-
-/// Changes the rights at a row's entry. `None` means that the grant has no rule for that entry.
-fn change_rights(
-    grant: &mut GrantRecord,
-    row: &AclRow,
-    change: impl FnOnce(Option<u32>) -> Option<u32>,
-) {
-    let Some((datasource, entry)) = row.inner.clone() else {
-        grant.rights = change(bits::of_grant(grant));
-        grant.set_permission(Permission::Unspecified);
-        return;
-    };
-    let index = grant.at.iter().position(|at| at.datasource == datasource && at.entry == entry);
-    let rights = change(index.map(|index| grant.at.remove(index).rights));
-    grant.at.extend(rights.map(|rights| EntryRights { datasource, entry, rights }));
 }
 
 fn bad(why: &str) -> Failure {

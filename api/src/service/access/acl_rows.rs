@@ -66,6 +66,8 @@ pub(crate) struct AclRow {
     pub(crate) value: String,
     /// The entry below the roots to which this row applies, or `None` for the rights at the roots.
     pub(super) inner: Option<AclNode>,
+    /// The one root that such a row is about, or `None` for the whole workspace.
+    pub(super) root: Option<AclNode>,
 }
 
 /// A filter for rows. An empty list matches anything.
@@ -135,6 +137,7 @@ impl AclRows {
                 action,
                 value,
                 inner: None,
+                root: None,
             };
             let name = if root.name.is_empty() { &workspace.slug } else { &root.name };
             rows.push(row(None, AclAction::WorkspacePath, name.clone()));
@@ -156,17 +159,17 @@ impl AclRows {
     pub(super) fn of_grant(&self, workspace: &WorkspaceRecord, grant: &GrantRecord) -> Vec<AclRow> {
         let (role, id) = (Some(record_id(&grant.user)), record_id(&workspace.id));
         let at_roots = workspace.roots.iter().filter_map(|root| {
-            Some((self.node(root.datasource, &root.entry), None, bits::of_grant(grant)?))
+            Some(((root.datasource, root.entry.clone()), true, bits::at_root(grant, root)?))
         });
-        let inside = grant.at.iter().map(|at| {
-            (
-                self.node(at.datasource, &at.entry),
-                Some((at.datasource, at.entry.clone())),
-                at.rights,
-            )
-        });
+        let at_former_roots = grant
+            .root_rules
+            .iter()
+            .filter(|rule| !workspace.roots.iter().any(|root| rule.is_for(root)))
+            .filter_map(|rule| Some(((rule.datasource, rule.entry.clone()), true, rule.rights?)));
+        let inside =
+            grant.at.iter().map(|at| ((at.datasource, at.entry.clone()), false, at.rights));
         let mut rows = Vec::new();
-        for (node, inner, rights) in at_roots.chain(inside) {
+        for (entry, is_root, rights) in at_roots.chain(at_former_roots).chain(inside) {
             let actions = [
                 (AclAction::Deny, "1", id == DENIALS),
                 (AclAction::Read, "0", id != DENIALS && rights == 0),
@@ -175,14 +178,14 @@ impl AclRows {
                 (AclAction::Policy, grant.policy_group.as_str(), !grant.policy_group.is_empty()),
             ];
             for (action, value, _) in actions.into_iter().filter(|(_, _, applies)| *applies) {
-                let (node, inner) = (node.clone(), inner.clone());
                 rows.push(AclRow {
                     role,
                     workspace: id,
-                    node,
+                    node: self.node(entry.0, &entry.1),
                     action,
                     value: value.to_owned(),
-                    inner,
+                    inner: (!is_root).then(|| entry.clone()),
+                    root: is_root.then(|| entry.clone()),
                 });
             }
         }

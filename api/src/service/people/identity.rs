@@ -249,7 +249,7 @@ impl Service {
     ///
     /// # Errors
     /// [`ErrorCode::NotFound`] for an unknown login or slug; [`ErrorCode::Conflict`] if it was
-    /// stored, but a role or group still gives the user more; [`ErrorCode::Unknown`].
+    /// stored, but an overriding role still gives the user more; [`ErrorCode::Unknown`].
     pub async fn grant(
         &self,
         proof: Authorized<Administer, Cluster>,

@@ -1,5 +1,6 @@
 //! Creates, names and replaces the roots of admin workspaces.
 
+use skep_metadata::level::Level;
 use skep_metadata::state::limits::WORKSPACE_ROOTS_MAX;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
@@ -179,6 +180,7 @@ impl Service {
             entry,
             above,
             name,
+            inherits: self.metadata().level() >= Level::TWO,
             ..WorkspaceRoot::default()
         })
     }

@@ -193,7 +193,7 @@ async fn no_access_to_a_workspace_overrides_a_right_at_one_root() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_users_permission_holds_in_the_whole_workspace_or_the_answer_says_so() {
+async fn a_users_permission_holds_in_the_whole_workspace() {
     let office = Office::with(&["common-files/hr/pay.txt", "common-files/team/plan.txt"]).await;
     let Office { node, admin, bob, .. } = &office;
     let grant = async |permission: &str| {
@@ -208,7 +208,8 @@ async fn a_users_permission_holds_in_the_whole_workspace_or_the_answer_says_so()
     for action in ["read", "write"] {
         office.set("ROOT_GROUP", action, "common-files/team").await;
     }
-    assert_eq!(grant("r").await, 409);
+    assert_eq!(grant("r").await, 200);
+    office.play(bob, "GET ~/team/plan.txt 200\nPUT ~/team/plan.txt x 403").await;
     assert_eq!(grant("").await, 200);
     office.play(bob, "GET ~/team/plan.txt 404\nGET ~/hr/pay.txt 404").await;
     assert_eq!(grant("rw").await, 200);

@@ -145,6 +145,10 @@ impl Statements {
         }
         let may = |rights| format!("{name} may {} in {place}", verbs(rights));
         self.0.extend(bits::of_grant(&grant).map(may));
+        for rule in &grant.root_rules {
+            let said = rule.rights.map_or_else(|| format!("{name} has no rule in {place}"), may);
+            self.0.extend([format!("{said} at {}", hex(&rule.entry))]);
+        }
         self.0.extend(
             grant.at.iter().map(|row| format!("{} at {}", may(row.rights), hex(&row.entry))),
         );

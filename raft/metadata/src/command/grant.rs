@@ -10,6 +10,7 @@ use skep_placement::ids::{DatasourceId, EntryId, RecordId};
 
 use super::{hex, rights_revision, user, workspace};
 use crate::keys::{DatasourceKey, GrantByWorkspaceKey, GrantKey};
+use crate::level::Level;
 use crate::state::rejection::{Stop, id, invalid, refuse};
 use crate::state::rights::{DENIALS, bits};
 use crate::state::transaction::Transaction;
@@ -17,7 +18,7 @@ use crate::state::{limits, people, policy_groups, read};
 use crate::store::{Direction, StateError};
 use crate::wire::meta::v1::{
     Done, EntryRights, GrantId, GrantRecord, Permission, PutGrant, PutGrants, RejectionCode,
-    WorkspaceRecord, WorkspaceScope,
+    RootRule, WorkspaceRecord, WorkspaceScope,
 };
 
 /// Sets a user's permission in a whole workspace. It overrides the default permission and the
@@ -33,8 +34,10 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutGrant) -> Resu
         user: command.user.clone(),
         permission: command.permission,
         rights: Some(rights),
+        caps_rows: transaction.level() >= Level::TWO,
         ..was.unwrap_or_default()
     };
+    record.root_rules.retain(|rule| !workspace.roots.iter().any(|root| rule.is_for(root)));
     bits::narrow_rows(&mut record, rights);
     write(transaction, &workspace, &record)?;
     check_count(transaction, &workspace)?;
@@ -91,6 +94,9 @@ pub(super) fn described(command: &PutGrants) -> String {
     let put = command.put.iter().map(|grant| {
         let rows =
             grant.at.iter().map(|row| format!("{} at {}", words(row.rights), hex(&row.entry)));
+        let at_root =
+            |rule: &RootRule| Some(format!("{} at {}", words(rule.rights?), hex(&rule.entry)));
+        let rows = grant.root_rules.iter().filter_map(at_root).chain(rows);
         let parts: Vec<String> = bits::of_grant(grant).map(words).into_iter().chain(rows).collect();
         format!("{}: {}", name(&grant.user, &grant.workspace), parts.join(", "))
     });
@@ -131,6 +137,13 @@ pub(super) fn write(
     if grant.rights > Some(bits::ALL) || Permission::try_from(grant.permission).is_err() {
         return Err(invalid("the grant contains an unknown right"));
     }
+    let as_row = |rule: &RootRule| EntryRights {
+        datasource: rule.datasource,
+        entry: rule.entry.clone(),
+        rights: rule.rights.unwrap_or(0),
+    };
+    let root_rows: Vec<_> = grant.root_rules.iter().map(as_row).collect();
+    check_rows(transaction, &root_rows, limits::GRANT_ROWS_MAX)?;
     let group = &grant.policy_group;
     if !group.is_empty() && !policy_groups::exists(transaction.state(), group)? {
         return Err(refuse(RejectionCode::NotFound, "there is no such policy group"));

@@ -67,10 +67,11 @@ fn charged_rights_at(state: &dyn ReadState, reach: Option<&Reach>, chain: &[Entr
 /// Returns the rights that one layer allows on an entry, and the entry named by the row that
 /// determined them, if any.
 pub(crate) fn judge(layer: &Layer, chain: &[EntryId]) -> (u32, Option<EntryId>) {
-    let mut inside = layer.within.is_empty();
+    let inherits = layer.inherits && chain.iter().any(|entry| layer.within == entry.0.as_slice());
+    let mut inside = layer.within.is_empty() || inherits;
     let mut here = (if inside { layer.rights } else { 0 }, None);
     for entry in chain {
-        if layer.within == entry.0.as_slice() {
+        if !inherits && layer.within == entry.0.as_slice() {
             (inside, here) = (true, (layer.rights, None));
         }
         let lineage = lineage::of(&entry.0);

@@ -41,7 +41,8 @@
     ];
     // A policy alone would give every right, and rights alone would be unlimited. In this order,
     // an interrupted change never gives more than was asked for.
-    return policy && canLimit ? [['write', '0'], ['policy', policy], ...rights] : rights;
+    const first = access === 'r' ? [['write', '0']] : [];
+    return policy && canLimit ? [...first, ['policy', policy], ...rights] : rights;
   });
   const calls = $derived(
     actions.map(([Name, Value]): Call => [

@@ -1,6 +1,6 @@
 //! The rights on an entry, as bits. They are stored, so their values never change.
 
-use crate::wire::meta::v1::{EntryRights, GrantRecord, Permission};
+use crate::wire::meta::v1::{EntryRights, GrantRecord, Permission, RootRule, WorkspaceRoot};
 
 /// The right to see names, sizes, notes and changes, and to view contents in the web page.
 pub const READ: u32 = 1;
@@ -39,10 +39,32 @@ pub fn of_permission(permission: Permission) -> u32 {
     }
 }
 
-/// Returns the rights that a grant gives at the roots, or `None` if it concerns only inner entries.
+/// Returns a grant's rule for the whole workspace, or `None` if it concerns only some entries.
 #[must_use]
 pub fn of_grant(grant: &GrantRecord) -> Option<u32> {
     grant.rights.or_else(|| Some(of_permission(grant.permission())).filter(|rights| *rights != 0))
+}
+
+/// Returns a grant's rule for one root, which is usually that for the whole workspace.
+#[must_use]
+pub fn at_root(grant: &GrantRecord, root: &WorkspaceRoot) -> Option<u32> {
+    let own = grant.root_rules.iter().find(|rule| rule.is_for(root));
+    own.map_or_else(|| of_grant(grant), |rule| rule.rights)
+}
+
+/// Returns the rights that a grant gives anywhere.
+#[must_use]
+pub fn anywhere(grant: &GrantRecord) -> u32 {
+    let at_roots = grant.root_rules.iter().filter_map(|rule| rule.rights).chain(of_grant(grant));
+    at_roots.chain(grant.at.iter().map(|row| row.rights)).fold(0, |all, rights| all | rights)
+}
+
+impl RootRule {
+    /// Returns true if the rule names this root.
+    #[must_use]
+    pub fn is_for(&self, root: &WorkspaceRoot) -> bool {
+        self.datasource == root.datasource && self.entry == root.entry
+    }
 }
 
 /// Returns true if a row of a grant can withhold one of `rights`. Under a policy group every row
@@ -55,6 +77,9 @@ pub fn may_withhold(grant: &GrantRecord, row: &EntryRights, rights: u32) -> bool
 /// Removes all but `most` from the rows of a grant. A row that restricts its entry stays, so that a
 /// later, wider permission does not uncover that entry.
 pub fn narrow_rows(grant: &mut GrantRecord, most: u32) {
+    for rights in grant.root_rules.iter_mut().filter_map(|rule| rule.rights.as_mut()) {
+        *rights &= most;
+    }
     let rows = std::mem::take(&mut grant.at).into_iter();
     let kept = rows.filter(|row| most == ALL || may_withhold(grant, row, ALL));
     grant.at = kept.map(|row| EntryRights { rights: row.rights & most, ..row }).collect();

@@ -48,7 +48,8 @@ impl Layers {
         let row = |(entry, rights)| EntryRights { datasource: 0, entry: bytes_of(entry), rights };
         let at = draft.rows.into_iter().map(row).collect();
         let is_limit = draft.kind == LayerKind::Limit;
-        self.reach.layers.push(Layer { within: draft.within, rights: draft.rights, at, is_limit });
+        let (within, rights, inherits) = (draft.within, draft.rights, draft.inherits);
+        self.reach.layers.push(Layer { within, rights, at, is_limit, inherits });
         self.findings.extend(draft.findings.map(|findings| (draft.kind, findings)));
     }
 }
@@ -58,6 +59,7 @@ pub(super) struct LayerDraft {
     kind: LayerKind,
     pub(super) within: Bytes,
     pub(super) rights: u32,
+    pub(super) inherits: bool,
     rows: BTreeMap<EntryId, u32>,
     findings: Option<Vec<Finding>>,
 }
@@ -129,7 +131,7 @@ impl<'a> Evaluation<'a> {
             layers.reach.ends_at = workspace.access_end;
         }
         self.add_file_rules(&mut layers)?;
-        if let Some(owner) = self.binding_owner(workspace)? {
+        if let Some(owner) = self.binding_owner(workspace, root)? {
             let principal = &Principal::User(owner.into());
             let as_owner = Evaluation { principal, rules: Arc::clone(&self.rules), ..*self };
             as_owner.add_file_rules(&mut layers)?;
@@ -205,7 +207,14 @@ impl<'a> Evaluation<'a> {
     /// Starts a layer that applies everywhere and allows nothing.
     pub(super) fn draft(&self, kind: LayerKind) -> LayerDraft {
         let findings = self.explains.then(Vec::new);
-        LayerDraft { kind, within: Bytes::new(), rights: 0, rows: BTreeMap::new(), findings }
+        LayerDraft {
+            kind,
+            within: Bytes::new(),
+            rights: 0,
+            inherits: false,
+            rows: BTreeMap::new(),
+            findings,
+        }
     }
 }
 

@@ -1,8 +1,8 @@
 //! The rights that one principal has in one workspace by grants and denials.
 //!
 //! - In an admin workspace, the last role whose grant covers a folder determines the rights on it.
-//!   A rule for the whole workspace also limits the rows of earlier roles on its roots. If it gives
-//!   no access, it cancels all their rows. The policy of the last such rule limits all of them.
+//!   The last rule for the whole workspace, with its policy, also limits the rows of earlier roles.
+//!   One that release 0.1.0 stored limits only their rows on its roots, unless it gives no access.
 //! - In a cell, the rights of all roles and teams add up, unless the user has a personal grant.
 //!   An external user without one gets at most what its owner's personal grant gives.
 //! - Through a link, only its visitors have rights, and they can never change or remove anything.
@@ -34,7 +34,7 @@ impl Evaluation<'_> {
         root: &WorkspaceRoot,
     ) -> Result<(), StateError> {
         let mut draft = self.draft(kind);
-        draft.within = root.entry.clone();
+        (draft.within, draft.inherits) = (root.entry.clone(), root.inherits);
         match (self.principal, workspace.scope()) {
             (Principal::Visitor(link), WorkspaceScope::Link)
                 if workspace.id == link.0.as_slice() =>
@@ -67,7 +67,7 @@ impl Evaluation<'_> {
             }
         }
         let standing = Standing::of(self.view, self.principal)?;
-        let owner = self.binding_owner(workspace)?;
+        let owner = self.binding_owner(workspace, root)?;
         let of_owner = owner.as_ref().map(|it| Standing::of_user(self.view, it)).transpose()?;
         for denial in standing.denials.iter().chain(of_owner.iter().flat_map(|of| &of.denials)) {
             let (role, by) = (id_of(&denial.user).unwrap_or_default(), id_of(&denial.granted_by));
@@ -92,6 +92,7 @@ impl Evaluation<'_> {
     fn draft_limits(&self, root: &WorkspaceRoot) -> LayerDraft {
         let mut draft = self.draft(LayerKind::Limit);
         (draft.within, draft.rights) = (root.entry.clone(), bits::ALL);
+        draft.inherits = root.inherits;
         draft
     }
 
@@ -163,10 +164,12 @@ impl Evaluation<'_> {
     pub(super) fn binding_owner(
         &self,
         workspace: &WorkspaceRecord,
+        root: &WorkspaceRoot,
     ) -> Result<Option<UserRecord>, StateError> {
         let Principal::User(user) = self.principal else { return Ok(None) };
         let Some(owner) = people::optional_id(&user.owner) else { return Ok(None) };
-        let admits = |grant: &GrantRecord| grant.user == user.id && bits::of_grant(grant) > Some(0);
+        let admits =
+            |grant: &GrantRecord| grant.user == user.id && bits::at_root(grant, root) > Some(0);
         if cache::grants(self.view, user, workspace)?.iter().any(admits) {
             return Ok(None);
         }
@@ -183,29 +186,37 @@ impl Evaluation<'_> {
     ) -> Result<(), StateError> {
         let default = default_rights(user, workspace);
         let grants = cache::grants(self.view, user, workspace)?;
-        let last = grants.iter().rposition(|grant| bits::of_grant(grant).is_some());
+        let last = grants.iter().rposition(|grant| bits::at_root(grant, root).is_some());
+        let last_whole = grants.iter().rposition(|grant| bits::of_grant(grant).is_some());
         for (place, grant) in grants.iter().enumerate() {
+            // Roots can be nested, so the rules for the others count as rows on their folders.
+            let inherits = root.inherits && Some(place) >= last_whole;
+            let inherited = rules_for_other_roots(grant, root).filter(|_| inherits);
+            let mut on_entries = inherited.chain(rows(grant, root.datasource)).peekable();
+            let has_rows = !grant.at.is_empty() || on_entries.peek().is_some();
             // If a later grant overrides this one completely, its conditions have no effect, so
             // collect them in a throwaway `Layers`.
-            let limit = if Some(place) == last || !grant.at.is_empty() {
+            let limit = if Some(place) == last || has_rows {
                 self.limit(layers, grant)?
             } else {
                 self.limit(&mut Layers::default(), grant)?
             };
-            if let Some(rights) = bits::of_grant(grant) {
-                let least = if grant.rights.is_none() { default } else { 0 };
+            if let Some(rights) = bits::at_root(grant, root) {
+                let least =
+                    if grant.rights.is_none() && grant.root_rules.is_empty() { default } else { 0 };
                 let limited = (rights | least) & limit;
                 draft.set(None, limited, || cause_of(grant));
                 if Some(place) == last {
                     draft.limit_rows(|_entry| true, limit, || cause_of(grant));
                 }
                 if Some(place) == last || rights == 0 {
-                    let is_covered =
-                        |entry: EntryId| rights == 0 || root.entry == entry.0.as_slice();
+                    let is_covered = |entry: EntryId| {
+                        grant.caps_rows || rights == 0 || root.entry == entry.0.as_slice()
+                    };
                     draft.limit_rows(is_covered, limited, || cause_of(grant));
                 }
             }
-            for (entry, rights) in rows(grant, root.datasource) {
+            for (entry, rights) in on_entries {
                 draft.set(Some(entry), rights & limit, || cause_of(grant));
             }
         }
@@ -245,6 +256,15 @@ pub(super) fn rows(grant: &GrantRecord, datasource: u64) -> impl Iterator<Item =
         .iter()
         .filter(move |row| row.datasource == datasource || row.entry != EntryId::ROOT.0.as_slice());
     rows.filter_map(|row| Some((EntryId::try_from(row.entry.as_ref()).ok()?, row.rights)))
+}
+
+fn rules_for_other_roots(
+    grant: &GrantRecord,
+    root: &WorkspaceRoot,
+) -> impl Iterator<Item = (EntryId, u32)> {
+    let nearby = grant.root_rules.iter().filter(move |rule| rule.datasource == root.datasource);
+    let others = nearby.filter(move |rule| rule.entry != root.entry);
+    others.filter_map(|rule| Some((EntryId::try_from(rule.entry.as_ref()).ok()?, rule.rights?)))
 }
 
 fn cause_of(grant: &GrantRecord) -> Cause {

@@ -132,8 +132,7 @@ fn candidates(
         roles.insert(ROOT_GROUP);
     }
     for grant in view.grants_on(id)? {
-        let mut granted = grant.at.iter().map(|row| row.rights).chain(bits::of_grant(&grant));
-        if granted.any(|rights| rights & question.needs != 0) {
+        if bits::anywhere(&grant) & question.needs != 0 {
             roles.insert(read::stored_id(&grant.user, "a role id")?);
         }
     }
