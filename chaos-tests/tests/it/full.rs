@@ -18,6 +18,7 @@ use tempfile::TempDir;
 
 const DISK_MIB: u64 = 128;
 const FILE_BYTES: usize = 5 << 20;
+const NO_POLICY: [&str; 5] = ["datasource", "set", "pydiods1", "--policy", "none"];
 
 /// Creates a small disk for a node's only device.
 fn small_device(cluster: &Path, node: usize) -> Disk {
@@ -89,7 +90,7 @@ async fn a_full_cluster_rejects_writes_with_507_and_serves_reads() {
     assert_eq!(client.delete("/common-files/0.bin").await, Outcome::Acknowledged);
 }
 
-async fn delete_permanently(client: &Client, path: &str) {
+pub(crate) async fn delete_permanently(client: &Client, path: &str) {
     let token = client.token().await.unwrap();
     let delete = json!({"Nodes": [{"Path": path}], "RemovePermanently": true});
     let answer = client.rest(&token, Method::POST, "/a/tree/delete", Some(delete)).await.unwrap();
@@ -107,9 +108,9 @@ async fn assert_no_purge(cluster: &Cluster, why: &str) {
     assert!(!has_purged(cluster), "{why}");
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn permanent_deletions_free_a_full_cluster() {
-    let name = "permanent_deletions_free_a_full_cluster";
+/// Deletes a large file permanently and fills the disk. After `release`, which gets the file's path
+/// in the past, the disk must have room again.
+async fn fill_after_a_deletion(name: &str, release: impl AsyncFnOnce(&Cluster, &str)) {
     if is_short_run(name) || is_skipped(name) {
         return;
     }
@@ -121,8 +122,8 @@ async fn permanent_deletions_free_a_full_cluster() {
     let (client, mut oracle) = (cluster.client(0), Oracle::default());
     let doomed = client.put("/common-files/doomed", vec![7; 4 * FILE_BYTES].into()).await;
     assert_eq!(doomed, Outcome::Acknowledged);
+    let past = format!("/common-files@{}/doomed", crate::retention::now());
     delete_permanently(&client, "common-files/doomed").await;
-    cluster.skep(0, &["worker", "pause", "purge"]).into_stdout().unwrap();
     for file in 0.. {
         match oracle.put(&client, &format!("/common-files/{file}"), 2 << 20).await {
             Outcome::Acknowledged => assert!(file < DISK_MIB, "the disk never fills up"),
@@ -130,11 +131,7 @@ async fn permanent_deletions_free_a_full_cluster() {
             other => panic!("{other:?}"),
         }
     }
-    assert_no_purge(&cluster, "the worker is paused").await;
-    cluster.skep(0, &["datasource", "freeze", "pydiods1"]).into_stdout().unwrap();
-    cluster.skep(0, &["worker", "resume", "purge"]).into_stdout().unwrap();
-    assert_no_purge(&cluster, "the datasource is frozen").await;
-    cluster.skep(0, &["datasource", "freeze", "pydiods1", "--undo"]).into_stdout().unwrap();
+    release(&cluster, &past).await;
     wait_for("room for a file", Duration::from_secs(120), async || {
         match oracle.put(&client, "/common-files/new", FILE_BYTES).await {
             Outcome::Acknowledged => Ok(()),
@@ -142,8 +139,36 @@ async fn permanent_deletions_free_a_full_cluster() {
         }
     })
     .await;
-    assert!(has_purged(&cluster));
+    assert!(has_purged(&cluster), "the purge is audited");
     oracle.check(&client).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_full_disk_keeps_the_history_until_it_is_purged() {
+    let name = "a_full_disk_keeps_the_history_until_it_is_purged";
+    fill_after_a_deletion(name, async |cluster, past| {
+        assert_no_purge(cluster, "nobody has asked for it").await;
+        assert!(cluster.client(0).get(past).await.unwrap().is_some());
+        let warnings = cluster.status(0).unwrap()["warnings"].to_string();
+        assert!(warnings.contains("20.00 MiB; `skep purge --yes`"), "{warnings}");
+        cluster.skep(0, &["purge", "--yes"]).into_stdout().unwrap();
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_full_datasource_without_a_policy_purges_itself() {
+    let name = "a_full_datasource_without_a_policy_purges_itself";
+    fill_after_a_deletion(name, async |cluster, _past| {
+        cluster.skep(0, &["worker", "pause", "purge"]).into_stdout().unwrap();
+        cluster.skep(0, &NO_POLICY).into_stdout().unwrap();
+        assert_no_purge(cluster, "the worker is paused").await;
+        cluster.skep(0, &["datasource", "freeze", "pydiods1"]).into_stdout().unwrap();
+        cluster.skep(0, &["worker", "resume", "purge"]).into_stdout().unwrap();
+        assert_no_purge(cluster, "the datasource is frozen").await;
+        cluster.skep(0, &["datasource", "freeze", "pydiods1", "--undo"]).into_stdout().unwrap();
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -152,6 +177,7 @@ async fn a_failed_device_causes_no_purge() {
         return;
     }
     let mut cluster = Cluster::start(ClusterOptions::nodes(1)).await;
+    cluster.skep(0, &NO_POLICY).into_stdout().unwrap();
     let bytes = Bytes::from(vec![7; FILE_BYTES]);
     let stored = cluster.client(0).put("/common-files/a", bytes.clone()).await;
     assert_eq!(stored, Outcome::Acknowledged);

@@ -82,6 +82,8 @@ mod replayed;
 mod restore_model;
 #[path = "state_machine/restored.rs"]
 mod restored;
+#[path = "state_machine/retention.rs"]
+mod retention;
 #[path = "state_machine/rights/commands.rs"]
 mod rights_commands;
 #[path = "state_machine/rights/decisions.rs"]
