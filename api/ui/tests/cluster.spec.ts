@@ -11,7 +11,7 @@ test('the node that serves the page turns red when it is killed, and the page go
   await admin.put(`common-files/${unique('coded')}`, randomBytes(300_000));
   await signIn(page, admin, '/admin/overview');
   const tolerance = page
-    .getByRole('region', { name: 'Can fail without data loss' })
+    .getByRole('region', { name: 'Can fail without an outage' })
     .locator('.big');
   await expect(tolerance).toHaveText('1 node');
 

@@ -153,6 +153,9 @@ export interface components {
             tolerance: components["schemas"]["Tolerance"];
         };
         ClusterStatus: {
+            advice: string[];
+            can_fail: components["schemas"]["FailureMargin"];
+            deleted_bytes: number;
             answered_by: number;
             awaiting_collection_bytes: number;
             below_profile: number;
@@ -566,6 +569,11 @@ export interface components {
             id: number;
             incomplete: number;
             placement_groups: number;
+        };
+        FailureMargin: {
+            domain: string;
+            healthy: number;
+            now?: number | null;
         };
         PoolTolerance: {
             domain: string;

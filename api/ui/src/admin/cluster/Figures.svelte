@@ -10,7 +10,7 @@
   let { overview }: { overview: Overview } = $props();
 
   const { status, tolerance } = $derived(overview);
-  const weakest = $derived(tolerance.pools.toSorted((a, b) => (a.now ?? -1) - (b.now ?? -1))[0]);
+  const margin = $derived(status.can_fail);
   const space = $derived(spaceOf(status.devices));
   const foreign = $derived(space.total - space.free - status.disk.total_bytes);
   const isWaiting = $derived(status.devices.some(isUnreachable));
@@ -31,22 +31,22 @@
       {:else}{t`Skep rebuilds missing or damaged data by itself when it finds any.`}{/if}
     </p>
   </section>
-  <section class="panel" aria-label={t`Can fail without data loss`}>
-    <h2>{t`Can fail without data loss`}</h2>
-    <p class={['big', { 'is-bad': !weakest?.now }]}>
-      {!weakest?.now
+  <section class="panel" aria-label={t`Can fail without an outage`}>
+    <h2>{t`Can fail without an outage`}</h2>
+    <p class={['big', { 'is-bad': !margin?.now }]}>
+      {!margin?.now
         ? t`Nothing`
         : status.repair_queue
-          ? t`At most ${countOf(weakest.now, weakest.domain)}`
-          : countOf(weakest.now, weakest.domain)}
+          ? t`At most ${countOf(margin.now, margin.domain)}`
+          : countOf(margin.now, margin.domain)}
     </p>
     <p class="small soft">
-      {#if weakest?.healthy && weakest.now !== weakest.healthy}{t`${countOf(
-          weakest.healthy,
-          weakest.domain,
+      {#if margin?.healthy && margin.now !== margin.healthy}{t`${countOf(
+          margin.healthy,
+          margin.domain,
         )} once everything is back and repaired.`}{/if}
       <a class="textlink" href="/admin/groups">
-        {#if tolerance.voters == null}{t`A Raft group has no quorum.`}{:else if tolerance.voters}{t`Raft groups can lose ${plural(tolerance.voters, 'node')}.`}{:else}{t`Raft groups need every remaining voter.`}{/if}
+        {#if tolerance.voters == null}{t`A Raft group has no quorum.`}{:else}{t`This holds for both contents and metadata.`}{/if}
       </a>
     </p>
   </section>
@@ -61,6 +61,8 @@
         status.disk.total_bytes,
       )} with parity and old versions.`}
       {#if foreign > space.total / 10}{t`Other data on the same disks takes ${formatBytes(foreign)}.`}{/if}
+      {#if status.deleted_bytes}{t`Permanently deleted files take ${formatBytes(status.deleted_bytes)}. This command frees them:`}
+        <code>skep purge</code>{/if}
     </p>
     <Forecast {overview} />
   </section>

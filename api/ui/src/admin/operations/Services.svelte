@@ -28,7 +28,7 @@
     sweep: t`Deletes shards of failed uploads`,
     compaction: t`Returns free space to the disks`,
     jobs: t`Runs copies, moves and restores`,
-    purge: t`Gives up permanently deleted files when the disks are full`,
+    purge: t`Frees deleted files on full disks, where no policy keeps them`,
     'audit-archive': t`Archives the audit log`,
     mail: t`Sends email`,
     search: t`Keeps the search index up to date`,
