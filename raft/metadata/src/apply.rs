@@ -14,8 +14,8 @@
 #![cfg_attr(not(test), deny(clippy::indexing_slicing))]
 
 mod audit;
-mod audited_object;
 mod audit_pace;
+mod audited_object;
 mod entry_shares;
 mod pace;
 mod rights_change;
