@@ -104,6 +104,12 @@ impl Caller {
         Self { context: self.context.with_conditions(conditions), ..self }
     }
 
+    /// Marks the request of a client that knows files only by name, and may save in several steps.
+    pub(crate) fn saving_in_steps(mut self) -> Self {
+        self.context.save_step_at = Some(tokio::time::Instant::now());
+        self
+    }
+
     pub(crate) fn app(&self) -> &App {
         &self.app
     }

@@ -206,7 +206,9 @@ async fn open(
     let entry = EntryId::try_from(root.entry.as_ref()).unwrap_or_default();
     let datasource = DatasourceId(root.datasource);
     let located = app.service().located(datasource, entry, context).await?;
-    let Some(mut found) = located.filter(|found| !found.is_of_bin()) else { return Ok(None) };
+    let Some(mut found) = located.filter(|found| found.is_open_to_share(root.shared_at)) else {
+        return Ok(None);
+    };
     let now_micros = app.authenticator().now_micros(view)?;
     let facts = Facts { request: Arc::clone(&context.facts), now_micros };
     let who = Identity::of_link(record_id(&share.id), settings.revision);

@@ -52,6 +52,8 @@ pub struct RequestContext {
     pub(crate) connection: Option<ClientConnection>,
     /// True if the request may change a frozen datasource.
     pub even_if_frozen: bool,
+    /// The start of the request, if it may be a step of a save in several steps.
+    pub(crate) save_step_at: Option<Instant>,
     asker: Arc<ClientIdentity>,
     /// The time from a fresh start to the deadline.
     wait: Duration,
@@ -169,6 +171,7 @@ impl RequestContext {
             operator: None,
             connection: None,
             even_if_frozen: false,
+            save_step_at: None,
             asker: Arc::default(),
             wait: limits::METADATA_WAIT,
             deadline: Instant::now() + limits::METADATA_WAIT,

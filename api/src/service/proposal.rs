@@ -128,7 +128,8 @@ impl Service {
         place.refuse_top_level()?;
         let restrictions = self.restrictions_for(proof, &what, context).await?;
         let what = command::What::Tree(TreeCommand { what: Some(what) });
-        let command = Command { restrictions, ..self.command_for(proof, what, context) };
+        let mut command = Command { restrictions, ..self.command_for(proof, what, context) };
+        Box::pin(self.prepare_save(proof, &mut command, context)).await?;
         let proposed = self.submit(proof, place.group(), command, context, further).await;
         if let (Err(failure), Some(home)) = (&proposed, place.home())
             && matches!(failure.code, ErrorCode::NotFound | ErrorCode::ParentNotFound)
@@ -161,6 +162,7 @@ impl Service {
     ) -> Result<Proposed, Failure> {
         let mut command = self.command_for(&proof, what, context);
         self.add_device_room(&mut command, proof.subject());
+        Box::pin(self.prepare_save(&proof, &mut command, context)).await?;
         let deadline = context.deadline();
         self.authorize(&proof, &mut command, deadline).await?;
         let proof = Arc::new(proof);

@@ -18,6 +18,7 @@ pub(crate) mod decoded;
 pub(crate) mod deletion;
 pub(crate) mod entry;
 pub(crate) mod feed;
+pub(crate) mod freed_name;
 pub(crate) mod history;
 pub(crate) mod idempotent;
 pub(crate) mod if_header;

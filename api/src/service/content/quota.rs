@@ -70,7 +70,9 @@ impl Service {
         self.refuse_over_folder_quota(proof, growth, context).await?;
         if let Some(limited) = self.limited(proof.subject(), growth.bytes)? {
             let totals = self.totals_of(proof, context).await?;
-            limited.fits(&totals, growth).map_err(|failure| refusal(proof, failure))?;
+            if let Err(failure) = limited.fits(&totals, growth) {
+                return Err(self.refusal_with_bin(proof, failure, context).await?);
+            }
         }
         Ok(())
     }
@@ -84,9 +86,28 @@ impl Service {
     ) -> Result<(), Failure> {
         for quota in proof.quotas() {
             let sums = self.sums_of(proof, &quota, context).await?;
-            fits(&quota, &sums, growth).map_err(|failure| refusal(proof, failure))?;
+            if let Err(failure) = fits(&quota, &sums, growth) {
+                return Err(self.refusal_with_bin(proof, failure, context).await?);
+            }
         }
         Ok(())
+    }
+
+    /// Like [`refusal`], and says how much the recycle bin takes, which most clients do not show.
+    async fn refusal_with_bin<A: Action>(
+        &self,
+        proof: &Authorized<A, Place>,
+        mut failure: Failure,
+        context: &RequestContext,
+    ) -> Result<Failure, Failure> {
+        let mut bin = proof.subject().root();
+        bin.names.push(crate::service::paths::place::RECYCLE_BIN.to_owned());
+        let found = self.entries_at(proof.subject(), &[bin], context).await?.pop().flatten();
+        if let Some(bin) = found.filter(|it| it.is_bin() && it.size != 0) {
+            failure.detail =
+                format!("{}; the recycle bin takes {} bytes", failure.detail, bin.size);
+        }
+        Ok(refusal(proof, failure))
     }
 
     /// Wraps a body of unknown length so that it fails once its size alone exceeds a quota, so that

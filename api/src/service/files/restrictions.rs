@@ -113,8 +113,11 @@ impl Service {
                 let kept: BTreeSet<_> = batch.steps.iter().filter_map(created_lineage).collect();
                 restrictions.entries.retain(|named| !kept.contains(lineage::of(named)));
             }
-            (_, [_, target]) if !target.as_ref().is_some_and(needs_list) => {
-                restrictions.entries.clear();
+            (_, [source, target]) if !target.as_ref().is_some_and(needs_list) => {
+                let moved = source.as_ref().filter(|_| matches!(what, What::MoveEntry(_)));
+                restrictions
+                    .entries
+                    .retain(|named| moved.is_some_and(|it| lineage::are_related(named, &it.entry)));
             }
             // The target has the same restrictions as the source, so the moved content stays
             // restricted. The source's restrictions can therefore be left off the list.

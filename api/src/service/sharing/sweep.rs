@@ -100,7 +100,9 @@ async fn works(
 ) -> Result<bool, Failure> {
     let (datasource, entry) = (DatasourceId(root.datasource), entry_of(&root.entry));
     let located = service.located(datasource, entry, &cluster_context("check-shares")).await?;
-    let Some(found) = located.filter(|found| !found.is_of_bin()) else { return Ok(false) };
+    let Some(found) = located.filter(|found| found.is_open_to_share(root.shared_at)) else {
+        return Ok(false);
+    };
     let target = found.target(datasource);
     let question = Question { target: &target, needs: bits::READ, draft: None };
     let cell = trial_cell(service, owner.user, root);

@@ -11,7 +11,7 @@ use skep_placement::ids::{ContentId, EntryId};
 use super::move_entry::{check_not_nested, replace};
 use super::recycle::Bin;
 use super::replacement::{self, Replacement};
-use super::{note, put_file};
+use super::{note, overwrite, put_file};
 use crate::keys::{CurrentKey, Descending, VersionKey};
 use crate::state::path::Located;
 use crate::state::rejection::{Stop, invalid, refuse};
@@ -62,15 +62,17 @@ pub(super) fn apply(transaction: &mut Transaction<'_>, command: &CopyEntry) -> R
         }
         lock::check_removal(transaction, existing)?;
         reach::check(transaction, &target.folder, bits::ADD)?;
+        let bin =
+            command.recycle_root.as_ref().map(|root| Bin { root: Some(root), id: &command.bin });
         if Replacement::Copy(source.entry).lifts_restriction(transaction, existing)?
-            || replacement::can_keep_share(transaction, &source, existing)?
+            || overwrite::continues(transaction, &source, existing)?
         {
+            overwrite::keep_in_bin(transaction, existing, bin.as_ref())?;
             let saved = replacement::add_as_version(transaction, &source, &target, existing)?;
             let shown = entry::show(transaction.state(), &saved, false)?;
             return Ok(Done { entry: Some(shown), count: 1, ..Done::default() });
         }
-        let bin =
-            command.recycle_root.as_ref().map(|root| Bin { root: Some(root), id: &command.bin });
+
         final_path = replace(transaction, existing, bin, &command.recycle_note_json)?;
     } else {
         lock::check_new_member(transaction, &target.folder)?;

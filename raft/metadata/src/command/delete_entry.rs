@@ -4,12 +4,14 @@ use skep_placement::ids::EntryId;
 
 use super::recycle::{self, Bin, Recycled};
 use super::replacement::{self, Replacement};
+use super::save;
 use crate::keys::CurrentKey;
+use crate::state::path::Located;
 use crate::state::rejection::{Stop, refuse, text};
 use crate::state::transaction::Transaction;
 use crate::state::{bin_role, entry, limits, lock, precondition, reach, read, root, tree};
 use crate::store::Direction;
-use crate::wire::meta::v1::{Change, DeleteEntry, Done, RejectionCode};
+use crate::wire::meta::v1::{Change, DeleteEntry, Done, FreedBy, RejectionCode};
 
 /// Deletes an entry and its descendants atomically.
 pub(super) fn apply(
@@ -38,21 +40,42 @@ pub(super) fn apply(
     {
         return Err(replacement::refusal());
     }
+    let freed = save::freeing(transaction, &located, FreedBy::Deletion)?;
     let as_it_was =
         Done { entry: Some(entry::show(transaction.state(), &located, false)?), ..Done::default() };
-    if command.permanently
-        && (!command.only_from_bin || bin_role::is_within_bin(transaction.state(), &located)?)
-    {
-        let why = if command.replaced { Change::Replaced } else { Change::Deleted };
-        tree::discard(transaction, &located, why)?;
+    let bin = Bin { root: command.recycle_root.as_ref(), id: &command.bin };
+    if save::complete(transaction, &located, bin.root.and(Some(&bin)))? {
         return Ok(as_it_was);
     }
+    if save::is_lock_file(transaction, &located)? {
+        tree::discard_duplicate(transaction, &located, Change::Deleted)?;
+        return Ok(as_it_was);
+    }
+    let done = remove(transaction, command, &located, as_it_was)?;
+    save::mark(transaction, located.entry, freed)?;
+    Ok(done)
+}
+
+/// Discards or recycles an entry. `as_it_was` is the result if it is discarded.
+fn remove(
+    transaction: &mut Transaction<'_>,
+    command: &DeleteEntry,
+    located: &Located,
+    as_it_was: Done,
+) -> Result<Done, Stop> {
     let bin = Bin { root: command.recycle_root.as_ref(), id: &command.bin };
+    if command.permanently
+        && (!command.only_from_bin || bin_role::is_within_bin(transaction.state(), located)?)
+    {
+        let why = if command.replaced { Change::Replaced } else { Change::Deleted };
+        tree::discard(transaction, located, why)?;
+        return Ok(as_it_was);
+    }
     let note = &command.recycle_note_json;
-    let recycled = if command.stays_in_bin && recycle::holds(transaction, &bin, &located)? {
-        recycle::take_out_of_folder(transaction, &located, &bin, note)?
+    let recycled = if command.stays_in_bin && recycle::holds(transaction, &bin, located)? {
+        recycle::take_out_of_folder(transaction, located, &bin, note)?
     } else {
-        recycle::recycle(transaction, &located, &bin, note, Change::Deleted)?
+        recycle::recycle(transaction, located, &bin, note, Change::Deleted)?
     };
     match recycled {
         Recycled::Discarded => Ok(as_it_was),

@@ -4,10 +4,10 @@
 
 use skep_placement::ids::EntryId;
 
-use super::note;
 use super::recycle::{self, Bin};
 use super::replacement::{self, Replacement};
-use crate::keys::{EntryMetaKey, TrailingName, VersionKey};
+use super::{note, overwrite, save};
+use crate::keys::{EntryMetaKey, TrailingName};
 use crate::level::Level;
 use crate::state::feed::{self, TreeChange};
 use crate::state::path::{self, Located};
@@ -16,9 +16,8 @@ use crate::state::rejection::{Stop, id, refuse, text};
 use crate::state::rights::bits;
 use crate::state::transaction::Transaction;
 use crate::state::tree::{self, Parents, Target};
-use crate::state::{bin_role, entry, limits, lock, precondition, reach, read, root};
-use crate::store::Direction;
-use crate::wire::meta::v1::{Change, ChangeKind, Done, MoveEntry, RejectionCode};
+use crate::state::{bin_role, entry, limits, lock, precondition, reach, root};
+use crate::wire::meta::v1::{Change, ChangeKind, Done, FreedBy, MoveEntry, RejectionCode};
 
 /// Moves an entry to a path.
 pub(super) fn apply(transaction: &mut Transaction<'_>, command: &MoveEntry) -> Result<Done, Stop> {
@@ -51,7 +50,18 @@ pub(super) fn apply(transaction: &mut Transaction<'_>, command: &MoveEntry) -> R
     transaction.as_source(|transaction| lock::check_removal(transaction, &source))?;
     reach::check_move(transaction, &source, &target.folder, &target.name)?;
     root::check_move(transaction, &source, &target.folder)?;
+    carry_out(transaction, command, source, target)
+}
+
+/// Moves a source that may go to the target's folder, and deals with the entry at its new name.
+fn carry_out(
+    transaction: &mut Transaction<'_>,
+    command: &MoveEntry,
+    source: Located,
+    target: Target,
+) -> Result<Done, Stop> {
     let mut final_path = String::new();
+    let freed = save::freeing(transaction, &source, FreedBy::Rename)?;
     if let Some(existing) = &target.existing {
         if !command.overwrite {
             return Err(refuse(
@@ -61,23 +71,27 @@ pub(super) fn apply(transaction: &mut Transaction<'_>, command: &MoveEntry) -> R
         }
         lock::check_removal(transaction, existing)?;
         reach::check(transaction, &target.folder, bits::ADD)?;
-        // Keep the target file and add the source to it as a new version if replacing the target
-        // would remove a restriction or end its shares. If both files are shared, the shares of the
-        // source take priority, so the target is not kept just for its shares.
+        // A shared source stays itself, unless that would lift a restriction of the target.
         if Replacement::Successor(source.entry).lifts_restriction(transaction, existing)?
             || replacement::lacks_restricted_member(transaction, &source, existing)?
             || (!replacement::is_shared(transaction, &source)
-                && replacement::can_keep_share(transaction, &source, existing)?)
+                && overwrite::continues(transaction, &source, existing)?)
         {
             return save_into(transaction, command, &source, &target, existing);
         }
         final_path = replace(transaction, existing, bin_of(command), &command.recycle_note_json)?;
     } else {
         lock::check_new_member(transaction, &target.folder)?;
+        if let Some(saved) = save::fill(transaction, &source, &target)? {
+            save::mark(transaction, saved.entry, freed)?;
+            let shown = entry::show(transaction.state(), &saved, false)?;
+            return Ok(Done { entry: Some(shown), created: true, ..Done::default() });
+        }
     }
     let source = recycle::after_new_bin(transaction, source)?;
     let moved = relink(transaction, command, &source, &target)?;
     reach::check_arrival(transaction, &moved, Some(&source))?;
+    save::mark(transaction, moved.entry, freed.filter(|_| !origin::may_be_bin(&target.folder)))?;
     if command.restore || (!command.bound_for_bin && has_left_bin(transaction, &source, &target)?) {
         note::write(transaction, moved.entry, recycle::NOTE, None)?;
         feed::record_note_change(
@@ -170,6 +184,9 @@ fn save_into(
         let detail = "this file in a recycle bin cannot be replaced; choose another name";
         return Err(refuse(RejectionCode::Forbidden, detail));
     }
+    let freed = save::freeing(transaction, source, FreedBy::Unspecified)?;
+    overwrite::keep_in_bin(transaction, existing, bin_of(command).as_ref())?;
+    let source = &recycle::after_new_bin(transaction, source.clone())?;
     let saved = replacement::add_as_version(transaction, source, target, existing)?;
     if Replacement::Successor(saved.entry).lifts_restriction(transaction, source)? {
         return Err(replacement::refusal());
@@ -179,6 +196,7 @@ fn save_into(
     replacement::add_restricting_notes(transaction, saved.entry, source.entry)?;
     transaction.as_source(|transaction| remove_saved(transaction, source, bin_of(command)))?;
     origin::add(transaction, source, &saved)?;
+    save::mark(transaction, source.entry, freed)?;
     let shown = entry::show(transaction.state(), &saved, false)?;
     Ok(Done { entry: Some(shown), ..Done::default() })
 }
@@ -190,7 +208,7 @@ fn remove_saved(
     source: &Located,
     bin: Option<Bin<'_>>,
 ) -> Result<(), Stop> {
-    if !has_older_content(transaction, source)? {
+    if !overwrite::has_older_content(transaction, source)? {
         return tree::discard_duplicate(transaction, source, Change::Replaced);
     }
     if let Some(bin) = &bin
@@ -198,22 +216,10 @@ fn remove_saved(
     {
         return Ok(());
     }
-    // Record no original location. The note in the command has the target's path, and if the source
-    // were restored to that path, the target's restrictions would not apply to it.
-    replace(transaction, source, bin, "").map(|_path| ())
-}
-
-/// Returns true if a file has an older version that is not empty, or too many versions to tell.
-fn has_older_content(transaction: &Transaction<'_>, file: &Located) -> Result<bool, Stop> {
-    let rows = read::rows::<VersionKey>(transaction.state(), &[&file.entry], Direction::Forward);
-    for (count, row) in rows.enumerate() {
-        let (_, version) = row?;
-        let is_older_content = version.size != 0 && version.version != file.current.version;
-        if is_older_content || count == limits::VERSIONS_PER_WINDOW_MAX {
-            return Ok(true);
-        }
-    }
-    Ok(false)
+    let with_path = bin.as_ref().filter(|_| transaction.level() >= Level::TWO);
+    let note =
+        with_path.map(|bin| overwrite::original_path(transaction, source, bin)).transpose()?;
+    replace(transaction, source, bin, &note.unwrap_or_default()).map(|_path| ())
 }
 
 /// Moves the source to the target's name, which is free, and records where it came from.

@@ -173,6 +173,20 @@ pub(super) fn copy_into_existing(
     copy_notes(transaction, (source, file), notes)
 }
 
+/// Like [`copy_into_existing`], unless the notes of both files would exceed the limits for one.
+pub(super) fn merge(
+    transaction: &mut Transaction<'_>,
+    source: EntryId,
+    file: EntryId,
+) -> Result<(), StateError> {
+    let both = [of_entry(transaction, source)?, of_entry(transaction, file)?].concat();
+    let bytes: usize = both.iter().map(|(_, note)| note.json.len()).sum();
+    if both.len() > limits::NOTES_PER_ENTRY_MAX || bytes > limits::ENTRY_NOTES_BYTES_MAX {
+        return Ok(());
+    }
+    copy_into_existing(transaction, source, file)
+}
+
 fn copy_notes(
     transaction: &mut Transaction<'_>,
     (source, copy): (EntryId, EntryId),

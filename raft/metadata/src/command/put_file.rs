@@ -2,7 +2,7 @@
 
 use skep_placement::ids::{EntryId, VersionId};
 
-use super::prune;
+use super::{prune, save};
 use crate::keys::{ByIdKey, CurrentKey, Descending, VersionByIdKey, VersionKey};
 use crate::state::feed::{self, TreeChange};
 use crate::state::path::Located;
@@ -52,11 +52,14 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutFile) -> Resul
         rights_index: transaction.rights_index(),
         media_type: command.media_type.clone(),
         properties: command.properties.clone(),
+        is_placeholder: false,
     };
     let created = target.existing.is_none();
     let located = match &target.existing {
         Some(existing) => add_version(transaction, &target, existing, &mut version)?,
-        None => new_file(transaction, &target, id(&command.entry, "entry id")?, &mut version)?,
+        None => {
+            save::create_file(transaction, &target, id(&command.entry, "entry id")?, &mut version)?
+        }
     };
     if command.implicit_parents {
         implicit::mark_new(transaction, &located.chain, &command.parents)?;
@@ -126,6 +129,7 @@ pub(super) fn add_version(
     if transaction.get(&by_id)?.is_some() {
         return Err(invalid(format!("the version id {} is already in use", by_id.version)));
     }
+    save::mark_placeholder(transaction, existing, version)?;
     let (_key, record) = tree::by_id(transaction, existing.entry)?;
     write_version(transaction, &by_id, record, version)?;
     let parent = target.folder.entry;
@@ -162,6 +166,7 @@ fn write_version(
 ) -> Result<(), Stop> {
     let (entry, stamp) = (by_id.entry, transaction.stamp());
     record.last_version += 1;
+    (record.freed, version.is_placeholder) = (None, false);
     record.rights_index = transaction.rights_index();
     version.number = record.last_version;
     if record.last_version > 1 {
@@ -178,7 +183,7 @@ fn write_version(
     Ok(())
 }
 
-fn current_of(
+pub(super) fn current_of(
     transaction: &Transaction<'_>,
     entry: EntryId,
     version: &VersionRecord,

@@ -103,6 +103,20 @@ fn open(
     tree::create_folder_as(transaction, root, (BIN, role), entry, 0)
 }
 
+/// Returns a bin for a copy of `file`, or `None` if the file is in that bin or has its name.
+pub(super) fn open_beside(
+    transaction: &mut Transaction<'_>,
+    bin: &Bin<'_>,
+    file: &Located,
+) -> Result<Option<Located>, Stop> {
+    let root = path::existing_folder(transaction.state(), bin.root)?;
+    let existing = at_name_of_bin(transaction, &root)?;
+    if existing.as_ref().is_some_and(|it| file.is_within(it.entry)) {
+        return Ok(None);
+    }
+    open(transaction, &root, existing, bin.id).map(Some)
+}
+
 /// Locates an entry again if a new bin may have taken its name.
 pub(super) fn after_new_bin(
     transaction: &Transaction<'_>,

@@ -2,14 +2,14 @@
 //!
 //! Invariant: an overwrite never removes an access restriction. If a file would replace a
 //! restricted file, its content is added to that file as a new version instead. Any other overwrite
-//! that would remove a restriction is refused. Where possible, a shared file also gets a new
-//! version instead of being replaced, because replacing it would end its links and cells.
+//! that would remove a restriction is refused.
 
 use skep_placement::ids::{ContentId, EntryId};
 
 use super::copy_entry::derive;
 use super::{note, put_file};
-use crate::keys::{CurrentKey, Descending, EntryMetaKey, TrailingName, VersionKey};
+use crate::keys::{CurrentKey, Descending, EntryMetaKey, TrailingName, VersionByIdKey, VersionKey};
+use crate::level::Level;
 use crate::state::path::{self, Located};
 use crate::state::rejection::{Stop, refuse};
 use crate::state::rights::bits;
@@ -138,35 +138,26 @@ pub(super) fn is_shared(transaction: &Transaction<'_>, file: &Located) -> bool {
     transaction.restrictions().shared.contains(&file.current.entry)
 }
 
-/// Returns true if `existing` is a shared file that can take `source` as its next version. That is
-/// not allowed if `source` has a restriction that `existing` lacks, because the share would then
-/// expose restricted content.
-pub(super) fn can_keep_share(
-    transaction: &Transaction<'_>,
-    source: &Located,
-    existing: &Located,
-) -> Result<bool, Stop> {
-    Ok(is_shared(transaction, existing)
-        && !source.is_folder()
-        && source.is_within(EntryId::ROOT)
-        && transaction.source_sight().trail(source)?.allows(bits::DOWNLOAD)
-        && transaction.sight().trail(existing)?.allows(bits::CHANGE)
-        && !Replacement::Successor(existing.entry).lifts_restriction(transaction, source)?)
-}
-
-/// Writes the content of `source` as a new version of the restricted or shared file `existing`.
+/// Writes the content of `source` as a new version of the file `existing`.
 pub(super) fn add_as_version(
     transaction: &mut Transaction<'_>,
     source: &Located,
     target: &Target,
     existing: &Located,
 ) -> Result<Located, Stop> {
-    if source.is_folder() || existing.is_folder() || !source.is_within(EntryId::ROOT) {
+    let is_level_1 = transaction.level() < Level::TWO;
+    if source.is_folder()
+        || existing.is_folder()
+        || (is_level_1 && !source.is_within(EntryId::ROOT))
+    {
         return Err(refusal());
     }
     transaction.as_source(|transaction| reach::check(transaction, source, bits::DOWNLOAD))?;
     lock::check_change(transaction, existing)?;
     carry_notes(transaction, source.entry, existing.entry)?;
+    if !is_level_1 {
+        note::merge(transaction, source.entry, existing.entry)?;
+    }
     let key = VersionKey { entry: source.entry, number: Descending(source.current.version_number) };
     let used = read::expect(transaction.state(), &key)?;
     content::share(transaction, ContentId(used.content))?;
@@ -179,6 +170,16 @@ pub(super) fn add_as_version(
         rights_index: transaction.rights_index(),
         ..used
     };
+    if !is_level_1 {
+        // Clients expect a renamed file to keep its ETag.
+        let key = VersionByIdKey {
+            entry: existing.entry,
+            version: read::stored_id(&source.current.version, "a version id")?,
+        };
+        if transaction.get(&key)?.is_none() {
+            version.version.clone_from(&source.current.version);
+        }
+    }
     put_file::add_version(transaction, target, existing, &mut version)
 }
 

@@ -7,7 +7,7 @@ use crate::keys::ByIdKey;
 use crate::state::path::{self, Located};
 use crate::state::reach::Sight;
 use crate::state::rights::bits;
-use crate::state::{bin_role, entry, limits, read};
+use crate::state::{bin_role, entry, freed_name, limits, read};
 use crate::store::StateError;
 use crate::wire::meta::v1::{LocateAnswer, LocateManyAnswer, LocateManyQuery, LocateQuery};
 
@@ -31,6 +31,9 @@ pub(super) fn many(sight: &Sight<'_>, query: &LocateManyQuery) -> Result<Found, 
                 let id = read::stored_id(&shown.entry, "an entry id")?;
                 shown.meta.extend(entry::tags(sight.state, id)?);
             }
+        }
+        if query.with_save_partners && sight.reach.is_none() {
+            one.save_partner = freed_name::partner(sight.state, path)?;
         }
         if query.without_names {
             (one.names, one.recycled_from) = Default::default();
@@ -57,6 +60,8 @@ fn show(sight: &Sight<'_>, located: Option<Located>) -> Result<Option<LocateAnsw
     names.extend(located.place.as_ref().map(|(_, name)| name.clone()));
     let record = read::get(sight.state, &ByIdKey { entry: located.entry })?.unwrap_or_default();
     Ok(Some(LocateAnswer {
+        save_partner: bytes::Bytes::new(),
+        shares_ended_at: record.shares_ended_at,
         has_only_bin_name: bin_role::has_bin_name(&names) && !is_in_bin && !record.is_bin(),
         recycled_at: record.recycled_at,
         deleted_by: record.deleted_by,

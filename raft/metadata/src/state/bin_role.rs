@@ -39,6 +39,12 @@ impl WalkEntry {
 }
 
 impl LocateAnswer {
+    /// Returns false if a share from the stamp `shared_at` has ended with a deletion of the entry.
+    #[must_use]
+    pub fn is_open_to_share(&self, shared_at: u64) -> bool {
+        !self.is_of_bin() && self.shares_ended_at < shared_at.max(1)
+    }
+
     /// Returns the entry for a question about rights. Such a question has only names to go by, so
     /// an ordinary entry with the name of a bin is marked by a final slash.
     #[must_use]

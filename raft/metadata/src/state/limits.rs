@@ -11,6 +11,14 @@ pub(crate) const NAME_BYTES_MAX: usize = 255;
 pub(crate) const NAME_CHARACTERS_MAX: usize = 255;
 /// The maximum number of entries that one command may touch.
 pub(crate) const ENTRIES_TOUCHED_MAX: u64 = 10_000;
+/// The longest pause between the steps of a save.
+pub(crate) const SAVE_PAUSE_SECONDS: u64 = 15;
+/// The maximum number of versions of a temporary file that can continue a saved one.
+pub(crate) const SAVE_VERSIONS_MAX: u64 = 8;
+/// The time within which an upload must begin to replace its author's empty placeholder.
+pub(crate) const PLACEHOLDER_SECONDS: u64 = 60;
+/// The maximum size of an editor's lock file, which skips the recycle bin.
+pub(crate) const LOCK_FILE_BYTES_MAX: u64 = 4 << 10;
 /// The time for which a recycle bin keeps an entry even if the bin exceeds its size limit.
 pub(crate) const BIN_SPARED_SECONDS: u64 = 7 * 24 * 3_600;
 /// The maximum size of the rows that a batch or a copy may write. Every replica holds them in

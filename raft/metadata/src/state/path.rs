@@ -175,6 +175,11 @@ fn linked_record(state: &dyn ReadState, entry: EntryId) -> Result<Option<ByIdRec
     Ok(read::get(state, &ByIdKey { entry })?.filter(|record| record.unlinked_at == 0))
 }
 
+/// Returns the path that names an entry by its id.
+pub(crate) fn of_id(entry: EntryId) -> EntryPath {
+    EntryPath { base: entry.0.to_vec().into(), names: Vec::new() }
+}
+
 /// Validates a command's path, and returns its base and names.
 pub(crate) fn checked(path: Option<&EntryPath>) -> Result<(EntryId, &[String]), Stop> {
     let path = required(path, "path")?;

@@ -104,6 +104,12 @@ impl Rules {
         })
     }
 
+    /// Returns true if every version is kept for this long after it was superseded.
+    #[must_use]
+    pub fn keeps_all_for(&self, seconds: u64) -> bool {
+        !self.can_drop_versions() || self.keep_all / 1_000_000 >= seconds
+    }
+
     /// Decides which of a file's versions to drop at time `now`. They may be passed in any order.
     #[must_use]
     pub fn plan(&self, versions: &[PolicyVersion], now: u64) -> PrunePlan {

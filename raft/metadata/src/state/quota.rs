@@ -6,11 +6,13 @@
 
 use skep_placement::ids::EntryId;
 
-use crate::keys::LimitsKey;
+use crate::keys::{CurrentKey, LimitsKey};
+use crate::level::Level;
 use crate::state::path::{self, Lookup};
-use crate::state::quota_charge;
+use crate::state::reach::BIN;
 use crate::state::rejection::{Stop, refuse};
 use crate::state::transaction::Transaction;
+use crate::state::{quota_charge, read};
 use crate::store::StateError;
 use crate::wire::meta::v1::command::What;
 use crate::wire::meta::v1::{
@@ -68,7 +70,8 @@ pub(crate) fn check(
         let was = was
             .filter(|(before, _)| *before == folder)
             .map_or_else(FolderSums::default, |(_, sums)| sums);
-        check_limit(is.bytes, was.bytes, quota.bytes_max, &quota.name, "bytes")?;
+        check_limit(is.bytes, was.bytes, quota.bytes_max, &quota.name, "bytes")
+            .map_err(|stop| with_bin(transaction, folder, stop).unwrap_or_else(Stop::Failed))?;
         check_limit(
             entries(&is).saturating_sub(bins),
             entries(&was),
@@ -142,6 +145,25 @@ fn check_limit(is: u64, was: u64, most: u64, whose: &str, what: &str) -> Result<
         RejectionCode::QuotaExceeded,
         format!("{whose} would hold {is} {what}; its quota is {most}, of which {was} are used"),
     ))
+}
+
+/// Adds to a rejection how much of the folder's usage is in its recycle bin.
+fn with_bin(
+    transaction: &Transaction<'_>,
+    folder: EntryId,
+    mut stop: Stop,
+) -> Result<Stop, StateError> {
+    if transaction.level() >= Level::TWO
+        && let Stop::Refused(rejection) = &mut stop
+        && let Some(bin) =
+            transaction.get(&CurrentKey::new(folder, BIN))?.filter(|it| it.can_be_bin())
+        && let Some(sums) = transaction.sums(read::stored_id(&bin.entry, "an entry id")?)?
+        && sums.bytes != 0
+    {
+        rejection.detail =
+            format!("{}; the recycle bin takes {} bytes", rejection.detail, sums.bytes);
+    }
+    Ok(stop)
 }
 
 fn entries(sums: &FolderSums) -> u64 {

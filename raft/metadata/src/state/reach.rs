@@ -107,7 +107,7 @@ pub(crate) fn in_force<'a>(
     let is_sorted = |layer: &Layer| layer.at.is_sorted_by(|one, next| one.entry < next.entry);
     let is_open = reach.layers.iter().all(is_sorted)
         && (reach.ends_at == 0 || stamp < reach.ends_at)
-        && (reach.share_root.is_empty() || is_in_use(state, &reach.share_root)?);
+        && (reach.share_root.is_empty() || is_in_use(state, reach)?);
     if !is_open {
         return Ok(Some(Cow::Borrowed(&CLOSED)));
     }
@@ -117,11 +117,16 @@ pub(crate) fn in_force<'a>(
     }))
 }
 
-/// Returns true if an entry is in the tree, outside of all recycle bins.
-fn is_in_use(state: &dyn ReadState, entry: &[u8]) -> Result<bool, StateError> {
-    let Ok(entry) = EntryId::try_from(entry) else { return Ok(false) };
-    let is_linked = path::locate(state, entry)?.is_some_and(|root| root.is_within(EntryId::ROOT));
-    Ok(is_linked && !bin_role::records_upward(state, entry)?.iter().skip(1).any(ByIdRecord::is_bin))
+/// Returns true if a share's root is in the tree, outside of all recycle bins, and has not been
+/// deleted and written anew since it was shared.
+fn is_in_use(state: &dyn ReadState, reach: &Reach) -> Result<bool, StateError> {
+    let Ok(entry) = EntryId::try_from(reach.share_root.as_ref()) else { return Ok(false) };
+    if !path::locate(state, entry)?.is_some_and(|root| root.is_within(EntryId::ROOT)) {
+        return Ok(false);
+    }
+    let records = bin_role::records_upward(state, entry)?;
+    let has_ended = records.first().is_some_and(|it| it.shares_ended_at >= reach.shared_at.max(1));
+    Ok(!has_ended && !records.iter().skip(1).any(ByIdRecord::is_bin))
 }
 
 /// The reaches in force for a command, or for one step of a batch.

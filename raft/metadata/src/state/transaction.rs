@@ -20,7 +20,7 @@ use crate::state::rejection::{Stop, refuse};
 use crate::state::{ApplyPosition, GroupKind, limits, read};
 use crate::store::{Changes, Family, ReadState, StateError};
 use crate::wire::meta::v1::{
-    Actor, Batch, Command, FolderSums, GroupTotals, RejectionCode, Restrictions,
+    Actor, Batch, Command, FolderSums, GroupTotals, RejectionCode, Restrictions, Saver,
 };
 
 /// The size of the buffers that keys and records are encoded into. Dozens of rows share one
@@ -79,6 +79,7 @@ struct CommandContext {
     inspected: Cell<u64>,
     fence: u64,
     restrictions: Restrictions,
+    saver: Option<Saver>,
     /// The caller's reaches (rights by entry) for the command, or for the batch step that is
     /// running.
     reaches: Reaches,
@@ -154,6 +155,7 @@ impl<'a> Transaction<'a> {
             from: command.from.clone(),
             lock_tokens: command.lock_tokens.clone(),
             fence: command.fence,
+            saver: command.saver.clone().filter(|it| it.credential.len() <= 32),
             restrictions: command.restrictions.clone().unwrap_or_default(),
             inspected: Cell::new(0),
             reaches: Reaches::default(),
@@ -303,6 +305,11 @@ impl<'a> Transaction<'a> {
     /// Returns the restrictions that must survive if the command replaces an entry.
     pub(crate) fn restrictions(&self) -> &Restrictions {
         &self.context.restrictions
+    }
+
+    /// Returns the client, if the command may be a step of a save. No upload in a batch is one.
+    pub(crate) fn saver(&self) -> Option<&Saver> {
+        self.context.saver.as_ref().filter(|_| !self.is_folder_cache_enabled())
     }
 
     /// Records that the command has changed access rights.

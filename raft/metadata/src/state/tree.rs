@@ -401,6 +401,7 @@ pub(crate) fn relink(
     record.recycled_from.clear();
     record.recycled_as.clear();
     record.deleted_at = 0;
+    record.freed = None;
     leave_bin(transaction, located.entry, &mut record);
     record.rights_index = transaction.rights_index();
     transaction.put(&key, &record);

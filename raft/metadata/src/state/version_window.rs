@@ -20,6 +20,8 @@ pub(crate) struct VersionWindow {
     pub(crate) versions: Vec<PolicyVersion>,
     /// True if the file has older versions than these.
     pub(crate) has_older: bool,
+    /// The numbers of the placeholders among `versions`.
+    placeholders: Vec<u64>,
     /// The progress before this window.
     pass: PrunePass,
 }
@@ -41,9 +43,10 @@ impl VersionWindow {
         let after = VersionKey { entry, number: Descending(pass.below) };
         let mut rows = read::rows_after(state, &[&entry], &after);
         let mut newer = (pass.superseded_at != 0).then_some(pass.superseded_at);
-        let mut versions = Vec::new();
+        let (mut versions, mut placeholders) = (Vec::new(), Vec::new());
         for row in rows.by_ref().take(limit) {
             let (key, record) = row?;
+            placeholders.extend(record.is_placeholder.then_some(key.number.0));
             versions.push(PolicyVersion {
                 number: key.number.0,
                 created_at: record.created_at,
@@ -52,7 +55,7 @@ impl VersionWindow {
             });
         }
         let has_older = versions.len() == limit && rows.next().transpose()?.is_some();
-        Ok(Self { versions, has_older, pass })
+        Ok(Self { versions, has_older, placeholders, pass })
     }
 
     /// Decides which of these versions to drop at their present ages.
@@ -63,7 +66,15 @@ impl VersionWindow {
             superseded_at: version.superseded_at.map(|at| ages.shifted(at)),
             ..*version
         });
-        let mut plan = rules.plan_below(newer, &shifted.collect::<Vec<_>>(), ages.now());
+        // A placeholder must not take the place of a real version. It goes with the next newer one.
+        let mut real: Vec<_> = shifted.collect();
+        real.retain(|version| !self.placeholders.contains(&version.number));
+        let mut plan = rules.plan_below(newer, &real, ages.now());
+        for number in &self.placeholders {
+            if plan.dropped.contains(&(number + 1)) || real.is_empty() {
+                plan.dropped.insert(plan.dropped.partition_point(|it| it < number), *number);
+            }
+        }
         plan.look_again = plan.look_again.into_iter().chain(self.pass.look_again).min();
         plan
     }

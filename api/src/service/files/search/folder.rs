@@ -93,6 +93,7 @@ impl SearchedFolder {
         let paths = paths.map(|base| EntryPath { base, names: Vec::new() }).collect();
         let question = query::What::LocateMany(LocateManyQuery {
             without_names: false,
+            with_save_partners: false,
             paths,
             // The visitors of a link must not learn logins.
             with_author: !caller.identity().link,

@@ -2,16 +2,20 @@
 //! access restrictions still apply to it.
 //!
 //! Invariant: these restrictions apply however the entry got into the bin: by being deleted, moved
-//! or renamed, or by being recreated there in a restore.
+//! or renamed, or by a restore.
 //!
 //! An entry that has been in several places has a *chain* of folders for each. They are stored in
 //! one list, separated by empty ids. Every chain restricts the entry by itself, so a grant in one
 //! cannot give back what another withholds.
 
+mod level1;
+
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use skep_placement::ids::{EntryId, Stamp};
+
+pub(crate) use level1::inherit_from;
 
 use super::BIN;
 use crate::keys::{ByIdKey, HistoryKey, RecycledKey, TerminatedName};
@@ -22,9 +26,6 @@ use crate::state::transaction::Transaction;
 use crate::state::{limits, lineage, read, tree};
 use crate::store::{Direction, StateError};
 use crate::wire::meta::v1::{FolderSums, HistoryRecord, RejectionCode};
-
-/// The time of a deletion that no share may see.
-const BEFORE_ALL_SHARES: u64 = 1;
 
 /// The place and time from which an entry came into a bin.
 #[derive(Default)]
@@ -68,20 +69,6 @@ impl BinOrigin {
         }
         origin.folders.reverse();
         origin.folders = joined([], &origin.folders)?;
-        Ok(origin)
-    }
-
-    /// Reads the origin that a successor of `entry` gets in `bin`. The successor never expires.
-    fn of_predecessor(
-        transaction: &Transaction<'_>,
-        entry: EntryId,
-        bin: &Located,
-    ) -> Result<Self, Stop> {
-        let mut origin = Self { recycled_at: 0, ..Self::of(transaction, entry, bin)? };
-        let (_, predecessor) = tree::by_id(transaction, entry)?;
-        if !predecessor.recycled_from.is_empty() {
-            origin.folders = predecessor.recycled_from;
-        }
         Ok(origin)
     }
 
@@ -185,47 +172,6 @@ fn former_origins(
     Ok(found)
 }
 
-/// Stores the origin of an entry that was recreated in a bin. It has its content from the past, so
-/// the rules on paths test the path that it had been deleted from then.
-fn store_recreated(
-    transaction: &mut Transaction<'_>,
-    origin: BinOrigin,
-    member: &Located,
-) -> Result<(), Stop> {
-    let mut origin = origin.with_former(transaction, member)?;
-    let mut paths = former_origins(transaction, member)?.into_iter().map(|then| then.recycled_as);
-    if let Some(path) = paths.find(|path| !path.is_empty()) {
-        origin.path = path;
-    }
-    // The new entry and its new bin are too young to tell which shares came later.
-    if origin.deleted_at == 0 || has_former_bin_moved(transaction, member, origin.deleted_at)? {
-        origin.deleted_at = BEFORE_ALL_SHARES;
-    }
-    Ok(origin.store(transaction, member)?)
-}
-
-/// Returns true if a bin that the member's bin has replaced was moved after the stamp `since`,
-/// perhaps into a share.
-fn has_former_bin_moved(
-    transaction: &Transaction<'_>,
-    member: &Located,
-    since: u64,
-) -> Result<bool, StateError> {
-    let Some((bin, _)) = member.place else { return Ok(false) };
-    for row in lineage::relatives(transaction.state(), bin) {
-        let (key, mut record) = row?;
-        while let Some(parent) =
-            EntryId::try_from(record.parent.as_ref()).ok().filter(|_| key.entry != bin)
-        {
-            record = transaction.get(&ByIdKey { entry: parent })?.unwrap_or_default();
-            if record.former_places.iter().any(|place| place.left_at > since) {
-                return Ok(true);
-            }
-        }
-    }
-    Ok(false)
-}
-
 /// Returns an entry's path in the datasource, or the one that it had before it entered a bin.
 fn original_path(transaction: &Transaction<'_>, entry: EntryId) -> Result<String, StateError> {
     let (mut names, mut here) = (Vec::new(), entry);
@@ -271,54 +217,16 @@ pub(crate) fn is_bin_name(name: &str) -> bool {
     name.strip_prefix(BIN).is_some_and(|rest| rest.is_empty() || rest.starts_with(" ("))
 }
 
-/// Gives an entry that was recreated in a bin the origin of the newest other entry of its
-/// [`lineage`]. Any of the older ones may be its true predecessor, so their folders count too. Does
-/// nothing if it has no relatives.
+/// Lets an entry expire if it was created in a bin.
 pub(crate) fn inherit(
     transaction: &mut Transaction<'_>,
     folder: &Located,
     member: &Located,
 ) -> Result<(), Stop> {
-    if !may_be_bin(folder) {
-        return Ok(());
-    }
-    let mut relatives = Vec::new();
-    for row in lineage::relatives(transaction.state(), member.entry) {
-        let (ByIdKey { entry }, record) = row?;
-        if entry != member.entry {
-            relatives.push((record.created_at, entry));
-        }
-    }
-    relatives.sort_unstable();
-    let Some((_, newest)) = relatives.pop() else {
-        if transaction.level() >= Level::TWO {
-            BinOrigin::default().store(transaction, member)?;
-        }
-        return Ok(());
-    };
-    let origin = BinOrigin::of_predecessor(transaction, newest, folder)?;
-    let mut folders = origin.folders;
-    for (_, older) in relatives.into_iter().rev() {
-        let older = BinOrigin::of_predecessor(transaction, older, folder)?;
-        folders = joined([&older.folders[..]], &folders)?;
-    }
-    store_recreated(transaction, BinOrigin { folders, ..origin }, member)
-}
-
-/// Replaces the result of [`inherit`] if `source`, from which an entry has just been recreated, is
-/// its predecessor.
-pub(crate) fn inherit_from(
-    transaction: &mut Transaction<'_>,
-    folder: &Located,
-    member: &Located,
-    source: EntryId,
-) -> Result<(), Stop> {
-    if may_be_bin(folder)
-        && lineage::are_related(&source.0, &member.entry.0)
-        && transaction.get(&ByIdKey { entry: source })?.is_some()
-    {
-        let origin = BinOrigin::of_predecessor(transaction, source, folder)?;
-        store_recreated(transaction, origin, member)?;
+    if transaction.level() < Level::TWO {
+        level1::inherit(transaction, folder, member)?;
+    } else if may_be_bin(folder) {
+        BinOrigin::default().store(transaction, member)?;
     }
     Ok(())
 }

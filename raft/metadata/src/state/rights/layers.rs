@@ -11,6 +11,7 @@ use skep_placement::ids::{EntryId, RecordId};
 
 use super::gate::{Asking, Person, Rules};
 use super::{Cause, Denial, Facts, Finding, LayerKind, Principal, bits, cache};
+use crate::level::Level;
 use crate::state::reach::PRESENT_ONLY;
 use crate::state::tree::bytes_of;
 use crate::store::StateError;
@@ -129,6 +130,9 @@ impl<'a> Evaluation<'a> {
             layers.reach.since = if is_cell { root.shared_at } else { PRESENT_ONLY };
             layers.reach.share_root = root.entry.clone();
             layers.reach.ends_at = workspace.access_end;
+            if self.view.level()? >= Level::TWO {
+                layers.reach.shared_at = root.shared_at;
+            }
         }
         self.add_file_rules(&mut layers)?;
         if let Some(owner) = self.binding_owner(workspace, root)? {
