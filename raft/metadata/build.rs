@@ -16,6 +16,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "proto/skep/meta/v1/retention.proto",
         "proto/skep/meta/v1/scrub.proto",
         "proto/skep/meta/v1/operator.proto",
+        "proto/skep/meta/v1/restore.proto",
         "proto/skep/meta/v1/moves.proto",
         "proto/skep/meta/v1/multipart.proto",
         "proto/skep/meta/v1/command.proto",

@@ -316,7 +316,9 @@ impl<A: Action> Authorized<A, Place> {
         }
         // A restore has a proof for writing in the present, but its comparison reads the past. So
         // the limits on reading the past must apply to it too.
-        if self.action == rights::Action::WriteTree && matches!(what, query::What::Diff(_)) {
+        if self.action == rights::Action::WriteTree
+            && matches!(what, query::What::Diff(_) | query::What::Restore(_))
+        {
             reach = reach.or_else(|| self.subject.reach_of_past(&self.who));
         }
         Query { what: Some(what), reach }

@@ -103,19 +103,6 @@ impl Service {
         proposed.map_err(|failure| failure.at(&to.subject().shown()))
     }
 
-    /// Proposes a tree command that brings back the past of the proof's place.
-    pub(super) async fn propose_restore<A: Action>(
-        &self,
-        proof: &Authorized<A, Place>,
-        what: tree_command::What,
-        context: &RequestContext,
-    ) -> Result<Proposed, Failure> {
-        let place = proof.subject();
-        let source = |view: &SystemView, command: &mut Command| confine_notes(view, place, command);
-        let proposed = self.propose_jointly(proof, what, context, &source).await;
-        proposed.map_err(|failure| failure.at(&place.shown()))
-    }
-
     /// Proposes a tree command that needs further decisions against the same view.
     pub(super) async fn propose_jointly<A: Action>(
         &self,

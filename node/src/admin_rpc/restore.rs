@@ -35,26 +35,27 @@ impl AdminParts {
             })?;
         }
         let service = self.app.service();
-        let done = match service.restore(proof, point, request.only_say, &call.context).await {
-            Err(failure)
-                if failure.code == ErrorCode::TooLarge
-                    && !request.only_say
-                    && !request.login.is_empty() =>
-            {
-                let proof =
-                    Authorized::operator_at(&call.view, path()?, &request.login).map_err(status)?;
-                let job = service
-                    .queue_restore(proof, point, &call.context.continued())
-                    .await
-                    .map_err(status)?;
-                return Ok(RestoreReply {
-                    at: instant::show(at),
-                    job: job.id,
-                    ..RestoreReply::default()
-                });
-            }
-            other => other.map_err(status)?,
-        };
+        let (done, skipped_notes) =
+            match service.restore_with_notes(proof, point, request.only_say, &call.context).await {
+                Err(failure)
+                    if failure.code == ErrorCode::TooLarge
+                        && !request.only_say
+                        && !request.login.is_empty() =>
+                {
+                    let proof = Authorized::operator_at(&call.view, path()?, &request.login)
+                        .map_err(status)?;
+                    let job = service
+                        .queue_restore(proof, point, &call.context.continued())
+                        .await
+                        .map_err(status)?;
+                    return Ok(RestoreReply {
+                        at: instant::show(at),
+                        job: job.id,
+                        ..RestoreReply::default()
+                    });
+                }
+                other => other.map_err(status)?,
+            };
         Ok(RestoreReply {
             made: done.made,
             reverted: done.reverted,
@@ -63,6 +64,8 @@ impl AdminParts {
             looked_at: done.looked_at,
             at: instant::show(at),
             job: Bytes::new(),
+            skipped: done.skipped,
+            skipped_notes,
         })
     }
 

@@ -13,7 +13,7 @@ use crate::admin_rpc::wire::{JobProgressRequest, JobStage, RestoreReply, Restore
 
 const AFTER_HELP: &str = "\
 Everything below the path is restored at once: changed files get their old content as a new
-version, deleted entries are recreated, moved entries are moved back, and new entries go to
+version, deleted entries are undeleted, moved entries are moved back, and new entries go to
 the recycle bin. No data is copied. To undo a restore, restore to a time just before it.
 
 If more than 10,000 entries differ, the cluster restores them in steps, as a job. This
@@ -51,7 +51,7 @@ pub(super) struct RestoreArguments {
     /// Shows what would change without changing anything.
     #[arg(long)]
     dry_run: bool,
-    /// Allows contents to enter cells and links that were created after that time.
+    /// Allows new readers, such as those of cells and links that were created after that time.
     #[arg(long)]
     into_shares: bool,
     /// Restores although the datasource is frozen. Only the operator can do that.
@@ -161,21 +161,27 @@ fn json(done: &RestoreReply, dry_run: bool) -> serde_json::Value {
         "reverted": done.reverted,
         "moved": done.moved,
         "removed": done.removed,
+        "skipped": done.skipped,
+        "skipped_notes": done.skipped_notes,
         "compared": done.looked_at,
     })
 }
 
 fn message(path: &str, done: &RestoreReply, dry_run: bool) -> String {
-    if done.made + done.reverted + done.moved + done.removed == 0 {
+    if done.made + done.reverted + done.moved + done.removed + done.skipped == 0 {
         return format!(
             "{path} already matches its state at {}: nothing to do ({} names compared)",
             done.at, done.looked_at
         );
     }
+    let skipped = match done.skipped {
+        0 => String::new(),
+        count => format!(", {count} skipped ({})", done.skipped_notes.join("; ")),
+    };
     let verb = if dry_run { "would be" } else { "was" };
     format!(
-        "{path} {verb} restored to {}: {} recreated, {} reverted to an older version, {} moved \
-         back, {} removed ({} names compared)",
+        "{path} {verb} restored to {}: {} undeleted, {} reverted to an older version, {} moved \
+         back, {} removed{skipped} ({} names compared)",
         done.at, done.made, done.reverted, done.moved, done.removed, done.looked_at
     )
 }

@@ -52,6 +52,7 @@ mod recover_group;
 mod recycle;
 mod repair;
 mod replacement;
+mod return_entry;
 mod rights_revision;
 mod role;
 mod save;
@@ -198,8 +199,14 @@ fn content(
         What::SurplusDeleted(command) => surplus::deleted(transaction, command),
         What::TakeContentsApart(command) => collect::take_apart(transaction, command),
         What::DeletesDone(command) => collect::deletes_done(transaction, command),
-        What::PurgeDeleted(command) => purge::apply(transaction, command),
-        What::PurgeFiles(command) => purge::files(transaction, command),
+        What::PurgeFiles(command) => {
+            return_entry::note_purge(transaction)?;
+            purge::files(transaction, command)
+        }
+        What::PurgeDeleted(command) => {
+            return_entry::note_purge(transaction)?;
+            purge::apply(transaction, command)
+        }
         What::PinContent(command) => collect::pin(transaction, command),
         What::CountSilent(command) => repair::count_silent(transaction, command),
     }

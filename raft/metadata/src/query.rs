@@ -21,6 +21,7 @@ mod past;
 mod people;
 mod prune;
 mod queues;
+mod restore;
 mod unreadable;
 mod versions;
 mod visible;
@@ -121,6 +122,7 @@ fn find(sight: &Sight<'_>, query: &Query) -> Result<Found, StateError> {
         Some(What::Audit(query)) => feed::audit(state, query),
         Some(What::Diff(query)) => diff::diff(sight, query),
         Some(What::Deleted(query)) => deleted::page(state, query).map(Found::Deleted),
+        Some(What::Restore(query)) => restore::plan(sight, query),
         Some(What::Prune(query)) => prune::preview(state, query),
         Some(What::Meta(query)) => meta::meta(sight, query),
         Some(What::Locks(query)) => locks::locks(sight, query),

@@ -23,6 +23,7 @@ pub(crate) mod history;
 pub(crate) mod idempotent;
 pub(crate) mod if_header;
 pub mod implicit;
+pub(crate) mod last_place;
 pub mod limits;
 pub mod lineage;
 pub(crate) mod lock;

@@ -33,7 +33,7 @@ impl Service {
     ) -> Result<Option<Restrictions>, Failure> {
         let place = proof.subject();
         let mut restrictions = self.restrictions_on_targets(place, what, context).await?;
-        if moves(what).next().is_some() && !proof.who().is_operator() {
+        if destinations(what).next().is_some() && !proof.who().is_operator() {
             let view = self.metadata().system(context.deadline()).await?;
             restrictions.granted = rights::granted_entries(&view, proof.who().identity().user)?;
         }
@@ -51,8 +51,7 @@ impl Service {
         what: &What,
         context: &RequestContext,
     ) -> Result<Vec<Bytes>, Failure> {
-        let parents: BTreeSet<_> = moves(what)
-            .filter_map(|command| command.to.as_ref())
+        let parents: BTreeSet<_> = destinations(what)
             .filter_map(|to| Some((&to.base, to.names.split_last()?.1)))
             .collect();
         let parents: Vec<_> = parents
@@ -196,6 +195,16 @@ fn withholds_downloads(reach: &Reach) -> bool {
             .layers
             .iter()
             .any(|layer| lacks(layer.rights) || layer.at.iter().any(|row| lacks(row.rights)))
+}
+
+/// Returns the paths to which a command moves or returns entries.
+fn destinations(what: &What) -> impl Iterator<Item = &EntryPath> {
+    let steps = if let What::Batch(batch) = what { batch.steps.as_slice() } else { &[] };
+    let returns = steps.iter().filter_map(|step| match &step.what {
+        Some(batch_step::What::ReturnEntry(command)) => command.to.as_ref(),
+        _ => None,
+    });
+    moves(what).filter_map(|command| command.to.as_ref()).chain(returns)
 }
 
 /// Returns the moves in a command.

@@ -10,7 +10,6 @@ use bytes::Bytes;
 use skep_metadata::state::lineage;
 use skep_metadata::state::rights::{self, bits};
 use skep_metadata::wire::meta::v1::{DiffPage, DiffQuery, Entry, EntryPath, answer, query};
-use skep_placement::ids::EntryId;
 
 use crate::auth::rights::{Authorized, ReadContent, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
@@ -113,27 +112,6 @@ impl Service {
         let why = "a shared file or folder has taken the name of another one, whose contents the \
                    restore would share too; rename the shared one, or stop sharing it";
         Err(Failure::new(ErrorCode::Conflict, why))
-    }
-
-    /// Returns the stamp at which one of the `receivers` of a restore was last shared, or 0.
-    pub(in crate::service) async fn last_shared_at(
-        &self,
-        place: &Place,
-        receivers: &[Bytes],
-        context: &RequestContext,
-    ) -> Result<u64, Failure> {
-        let view = self.metadata().system(context.continued().deadline()).await?;
-        let mut last = 0;
-        for receiver in receivers {
-            let entry = EntryId::try_from(receiver.as_ref()).unwrap_or_default();
-            for share in view.workspaces_at(place.datasource(), entry)? {
-                skep_admission::fair_share::pause().await;
-                let roots = view.workspace(share)?.unwrap_or_default().roots;
-                let roots = roots.iter().filter(|root| root.entry == *receiver);
-                last = roots.map(|root| root.shared_at).fold(last, u64::max);
-            }
-        }
-        Ok(last)
     }
 
     /// Returns the lineages that a copy keeps even under another name. One that would keep the

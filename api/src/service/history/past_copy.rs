@@ -47,13 +47,19 @@ impl Service {
             );
             return Err(Failure::new(ErrorCode::PreconditionFailed, why));
         }
+        self.check_return_of_copy(&mut from, to.subject(), context).await?;
+        if is_own_past(from.subject(), to.subject()) && !request.shallow {
+            let at = from.subject().instant();
+            if let Some(done) = Box::pin(self.copy_back(&mut to, at, &request, context)).await? {
+                return Ok(done);
+            }
+        }
         let mut size = self.collected_size();
         let below = if is_folder(&was) && !request.shallow {
             self.past_descendants(&mut from, &mut size, context).await?
         } else {
             Vec::new()
         };
-        self.check_return_of_copy(&mut from, to.subject(), context).await?;
         for _ in 0..TRIES {
             let context = context.continued();
             let there = self.stat_if_exists(&mut to, StatRequest::default(), &context).await?;
@@ -104,6 +110,26 @@ impl Service {
             to.subject().path()
         );
         Err(Failure::new(ErrorCode::Conflict, why))
+    }
+
+    /// Restores the target if a copy of its own past means that, so that its entries keep their ids.
+    pub(in crate::service) async fn copy_back(
+        &self,
+        to: &mut Authorized<WriteTree, Place>,
+        at: u64,
+        request: &TransferRequest,
+        context: &RequestContext,
+    ) -> Result<Option<Transferred>, Failure> {
+        let there = self.stat_if_exists(to, StatRequest::default(), context).await?;
+        if request.target_condition.is_some()
+            || there.as_ref().is_some_and(|it| !request.overwrite || !is_folder(it))
+            || self.restore_as_copy(to, at, context).await?.is_none()
+        {
+            return Ok(None);
+        }
+        let entry = self.stat_if_exists(to, StatRequest::default(), &context.continued()).await?;
+        let entry = entry.ok_or_else(|| Failure::not_found(&to.subject().path().to_string()))?;
+        Ok(Some(Transferred { entry, created: there.is_none() }))
     }
 
     async fn past_entry(
@@ -193,6 +219,17 @@ impl Service {
                 ..HoldsStill::default()
             };
             steps.push(batch_step::What::HoldsStill(still));
+        }
+        if let Some(file) = there.filter(|it| !is_folder(it) && !is_folder(was))
+            && (lineage::are_related(&file.entry, &was.entry) || !kept.contains(&was.entry))
+            && !target.is_in_recycle_bin()
+            && let batch_step::What::UseVersion(used) =
+                self.recreate_step(path.clone(), Bytes::new(), was)
+        {
+            let (etags_any, at) = (vec![file.etag.clone()], steps.len());
+            let condition = Some(Precondition { etags_any, ..Precondition::default() });
+            steps.push(batch_step::What::UseVersion(UseVersion { condition, ..used }));
+            return Ok((steps, at));
         }
         if let Some(there) = there {
             let recycle_root = bin_root(target).filter(|_| !target.is_in_recycle_bin());

@@ -1,6 +1,7 @@
 //! The job that restores a file or folder to a past instant. If the differences fit into one
 //! command, the restore is atomic. Otherwise the job repeats the same restore in steps, each of
-//! which compares the folder again and undoes as many differences as fit.
+//! which compares the folder again and undoes as many differences as fit. It skips what users
+//! have changed since its first step.
 //!
 //! No list of remaining work is stored, because each comparison finds what is left. So any node can
 //! resume the job, and a job that fails can simply be started again.
@@ -35,6 +36,7 @@ pub(super) async fn run(running: &ClaimedJob) -> Result<(), Failure> {
     let mut settings = RestoreSettings::new(RestorePoint { at, into_shares });
     // An earlier owner may have taken the last step. Only a last step can find that out.
     settings.in_steps = !running.position().linked;
+    settings.began_at = running.position().at;
     let (mut all, mut is_begun) = (Restored::default(), running.position().stepwise);
     running.show(100, "comparing".to_owned());
     for _ in 0..limits::RESTORE_STEPS {
@@ -47,7 +49,7 @@ pub(super) async fn run(running: &ClaimedJob) -> Result<(), Failure> {
             removed: all.removed + done.removed,
             ..done
         };
-        show(running, all);
+        show(running, all, &settings.plan.skipped_notes);
         if all.left == 0 {
             return Ok(());
         }
@@ -64,10 +66,10 @@ async fn step(
 ) -> Result<Restored, Failure> {
     // Saving also confirms that this node still has the lease. If it was paused and another node
     // has finished the job, it must not undo what users have written since.
-    let confirm = |planned: Restored| {
+    let confirm = |planned: Restored, at: u64| {
         let (position, is_last) = (running.position(), planned.left == 0);
         let stepwise = position.stepwise || !is_last;
-        running.set_position(JobPosition { stepwise, linked: is_last, ..position });
+        running.set_position(JobPosition { at, stepwise, linked: is_last, ..position });
         running.save()
     };
     let mut tries = 0;
@@ -90,16 +92,20 @@ async fn step(
     }
 }
 
-fn show(running: &ClaimedJob, all: Restored) {
-    let Restored { made, reverted, moved, removed, looked_at, left } = all;
+fn show(running: &ClaimedJob, all: Restored, skipped_notes: &[String]) {
+    let Restored { made, reverted, moved, removed, looked_at, left, skipped } = all;
     let done = made + reverted + moved + removed;
     let (permille, rest) = match left {
         0 => (1_000, format!("{looked_at} names compared")),
         _ => (100 + 899 * done / (done + left), format!("{left} differences left")),
     };
+    let skipped = match skipped {
+        0 => String::new(),
+        _ => format!(", {skipped} skipped ({})", skipped_notes.join("; ")),
+    };
     let said = format!(
-        "{made} recreated, {reverted} got an older version, {moved} moved back, {removed} removed; \
-         {rest}"
+        "{made} undeleted, {reverted} got an older version, {moved} moved back, \
+         {removed} removed{skipped}; {rest}"
     );
     running.show(permille, said);
 }

@@ -3,7 +3,7 @@
 //! Invariant: all steps share one stamp, so no read sees only some of them. If a step is rejected,
 //! the whole batch is rolled back and the rejection identifies that step.
 
-use super::{delete_entry, folder, move_entry, note, put_file, version};
+use super::{delete_entry, folder, move_entry, note, put_file, return_entry, version};
 use crate::state::rejection::{Stop, invalid, refuse};
 use crate::state::rights::bits;
 use crate::state::transaction::Transaction;
@@ -53,6 +53,7 @@ fn step(transaction: &mut Transaction<'_>, step: &BatchStep) -> Result<Done, Sto
         What::SetMeta(command) => note::set(transaction, command),
         What::SetTimes(command) => note::set_times(transaction, command),
         What::UseVersion(command) => version::use_again(transaction, command),
+        What::ReturnEntry(command) => return_entry::apply(transaction, command),
         What::HoldsStill(command) => holds_still(transaction, command),
     }
 }

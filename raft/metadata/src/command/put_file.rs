@@ -11,8 +11,7 @@ use crate::state::transaction::Transaction;
 use crate::state::tree::{self, Parents, Target, Weight};
 use crate::state::{bin_role, content, entry, implicit, limits, precondition, reach};
 use crate::wire::meta::v1::{
-    ByIdRecord, Change, ChangeKind, CurrentRecord, Done, EntryKind, PutFile, RejectionCode,
-    VersionRecord,
+    ByIdRecord, Change, ChangeKind, Done, EntryKind, PutFile, RejectionCode, VersionRecord,
 };
 
 /// Commits a content as the current version of a path.
@@ -106,7 +105,7 @@ pub(super) fn new_file(
     // A new file has no versions yet, so the version id cannot be a duplicate.
     let by_id = VersionByIdKey { entry, version: id(&version.version, "version id")? };
     write_version(transaction, &by_id, record, version)?;
-    let current = current_of(transaction, entry, version);
+    let current = tree::current_of(entry, version, transaction.stamp());
     tree::link(transaction, target.folder.entry, &target.name, &current)?;
     let chain = target.folder.chain_with_self();
     tree::add(transaction, &chain, Weight::file(version.size))?;
@@ -140,7 +139,7 @@ pub(super) fn add_version(
         &existing.current,
         Change::NewVersion,
     )?;
-    let current = current_of(transaction, existing.entry, version);
+    let current = tree::current_of(existing.entry, version, transaction.stamp());
     transaction.put(&CurrentKey::new(parent, &target.name), &current);
     tree::subtract(
         transaction,
@@ -181,26 +180,4 @@ fn write_version(
         Ok(())
     })?;
     Ok(())
-}
-
-pub(super) fn current_of(
-    transaction: &Transaction<'_>,
-    entry: EntryId,
-    version: &VersionRecord,
-) -> CurrentRecord {
-    let properties = version.properties.as_ref();
-    CurrentRecord {
-        entry: tree::bytes_of(entry),
-        kind: EntryKind::File.into(),
-        size: version.size,
-        version: version.version.clone(),
-        version_number: version.number,
-        mtime: version.mtime,
-        changed_at: transaction.stamp(),
-        md5: version.md5.clone(),
-        blake3: version.blake3.clone(),
-        checksum: properties.map(|it| it.checksum.clone()).unwrap_or_default(),
-        multipart_etag: properties.map(|it| it.multipart_etag.clone()).unwrap_or_default(),
-        ..CurrentRecord::default()
-    }
 }

@@ -25,14 +25,11 @@ use crate::store::StateError;
 use crate::undo::is_same_file;
 use crate::wire::meta::v1::{ByIdRecord, CurrentRecord, DiffPage, DiffQuery, EntryKind};
 
-mod moves;
-mod receivers;
+mod level1;
 mod report;
-mod spare;
-mod steps;
 
-pub(super) use steps::diff;
-use steps::{DiffPass, PendingMoves};
+pub(super) use level1::steps::diff;
+use level1::steps::{DiffPass, PendingMoves};
 
 /// The maximum number of differences listed in one answer.
 const LISTED_MAX: usize = 10_000;

@@ -26,7 +26,7 @@ use crate::state::{bin_role, limits, lock, reach, read, root};
 use crate::store::StateError;
 use crate::wire::meta::v1::{
     BinRole, ByIdRecord, Change, ChangeKind, CurrentRecord, EntryKind, FolderSums, GoneRecord,
-    GroupTotals, HistoryRecord, ReapRecord, RejectionCode,
+    GroupTotals, HistoryRecord, ReapRecord, RejectionCode, VersionRecord,
 };
 
 /// An amount to add to or subtract from a folder's sums.
@@ -485,4 +485,27 @@ pub(crate) fn create_folder_as(
 /// Converts an id to the form stored in records.
 pub(crate) fn bytes_of(entry: EntryId) -> Bytes {
     Bytes::copy_from_slice(&entry.0)
+}
+
+/// Returns the record of a file whose current version is `version`.
+pub(crate) fn current_of(
+    entry: EntryId,
+    version: &VersionRecord,
+    changed_at: u64,
+) -> CurrentRecord {
+    let properties = version.properties.as_ref();
+    CurrentRecord {
+        entry: bytes_of(entry),
+        kind: EntryKind::File.into(),
+        size: version.size,
+        version: version.version.clone(),
+        version_number: version.number,
+        mtime: version.mtime,
+        changed_at,
+        md5: version.md5.clone(),
+        blake3: version.blake3.clone(),
+        checksum: properties.map(|it| it.checksum.clone()).unwrap_or_default(),
+        multipart_etag: properties.map(|it| it.multipart_etag.clone()).unwrap_or_default(),
+        ..CurrentRecord::default()
+    }
 }

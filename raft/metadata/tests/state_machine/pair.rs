@@ -183,7 +183,11 @@ pub(crate) fn command_of(step: &Step, first: u64, model: &Model) -> tree_command
         Some(batch_step::What::DeleteEntry(command)) => tree_command::What::DeleteEntry(command),
         Some(batch_step::What::SetTimes(command)) => tree_command::What::SetTimes(command),
         Some(batch_step::What::UseVersion(command)) => tree_command::What::UseVersion(command),
-        Some(batch_step::What::SetMeta(_) | batch_step::What::HoldsStill(_)) => {
+        Some(
+            batch_step::What::SetMeta(_)
+            | batch_step::What::HoldsStill(_)
+            | batch_step::What::ReturnEntry(_),
+        ) => {
             unreachable!("the model never generates this step")
         }
         None => alone(step, first, model),

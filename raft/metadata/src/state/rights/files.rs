@@ -324,6 +324,14 @@ pub fn granted_entries(view: &SystemView, user: RecordId) -> Result<Vec<Bytes>, 
     Ok(entries.into_iter().collect())
 }
 
+/// Returns true if a security policy tests the paths of files.
+///
+/// # Errors
+/// [`StateError`] if the state cannot be read.
+pub fn has_rules_on_paths(view: &SystemView) -> Result<bool, StateError> {
+    Ok(Rules::of(view)?.test_paths())
+}
+
 /// Returns the entries that a security policy names, or that someone may not read or download.
 ///
 /// # Errors

@@ -15,8 +15,8 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use skep_placement::ids::EntryId;
 
-use super::{DiffWalk, is_folder};
 use crate::keys::{ByIdKey, CurrentKey};
+use crate::query::diff::{DiffWalk, is_folder};
 use crate::query::past;
 use crate::state::path::{self, Located};
 use crate::state::reach::BIN;
@@ -28,7 +28,10 @@ use crate::wire::meta::v1::CurrentRecord;
 impl DiffWalk<'_> {
     /// Returns an entry's current location if it is within the compared subtree, and can be moved
     /// back from there. A file only qualifies if its version is unchanged.
-    pub(super) fn moved_to(&self, was: &CurrentRecord) -> Result<Option<Located>, StateError> {
+    pub(in crate::query::diff) fn moved_to(
+        &self,
+        was: &CurrentRecord,
+    ) -> Result<Option<Located>, StateError> {
         let (state, entry) = (self.sight.state, read::stored_id(&was.entry, "an entry id")?);
         let located = path::locate(state, entry)?.filter(|it| it.chain.contains(&self.root));
         let Some(located) = located else { return Ok(None) };
@@ -106,7 +109,10 @@ impl DiffWalk<'_> {
 
     /// Returns the time at which an entry was deleted, or `None` if it is in no recycle bin. The
     /// time is 0 if it was moved into the bin instead.
-    pub(super) fn deleted_at(&self, located: &Located) -> Result<Option<u64>, StateError> {
+    pub(in crate::query::diff) fn deleted_at(
+        &self,
+        located: &Located,
+    ) -> Result<Option<u64>, StateError> {
         let state = self.sight.state;
         let record_of = |entry| read::get(state, &ByIdKey { entry }).map(Option::unwrap_or_default);
         let chain = self.below_root(&located.chain_with_self());
@@ -152,7 +158,7 @@ impl DiffWalk<'_> {
 
     /// Notes if a restricted entry has since taken the name of `was` in `folder`, which the restore
     /// recreates. The name would lose its restriction in the new folder.
-    pub(super) fn note_restricted_replacement(
+    pub(in crate::query::diff) fn note_restricted_replacement(
         &mut self,
         folder: EntryId,
         name: &str,
@@ -170,7 +176,7 @@ impl DiffWalk<'_> {
     }
 
     /// Returns the part of a chain that is below the compared folder.
-    pub(super) fn below_root(&self, chain: &[EntryId]) -> Vec<EntryId> {
+    pub(in crate::query::diff) fn below_root(&self, chain: &[EntryId]) -> Vec<EntryId> {
         chain.iter().copied().skip_while(|folder| *folder != self.root).skip(1).collect()
     }
 }

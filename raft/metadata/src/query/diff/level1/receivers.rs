@@ -5,8 +5,8 @@
 
 use skep_placement::ids::EntryId;
 
-use super::{DiffWalk, LISTED_MAX, is_folder};
 use crate::keys::ByIdKey;
+use crate::query::diff::{DiffWalk, LISTED_MAX, is_folder};
 use crate::state::path::Located;
 use crate::state::reach::BIN;
 use crate::state::{lineage, read};
@@ -15,7 +15,7 @@ use crate::wire::meta::v1::CurrentRecord;
 
 impl DiffWalk<'_> {
     /// Notes the entries that get contents or members if `was` returns to the current position.
-    pub(super) fn note_receivers(
+    pub(in crate::query::diff) fn note_receivers(
         &mut self,
         was: &CurrentRecord,
         is: Option<&CurrentRecord>,

@@ -15,8 +15,8 @@ use std::collections::BTreeSet;
 
 use skep_placement::ids::EntryId;
 
-use super::{DiffWalk, walk};
 use crate::query::Found;
+use crate::query::diff::{DiffWalk, walk};
 use crate::state::limits;
 use crate::state::path::Located;
 use crate::state::reach::Sight;
@@ -25,7 +25,7 @@ use crate::wire::meta::v1::{CurrentRecord, DiffPage, DiffQuery};
 
 /// The purpose of one walk through the subtree.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum DiffPass {
+pub(in crate::query::diff) enum DiffPass {
     /// Lists differences without postponing any, and finds the entries that are in the way.
     Survey,
     /// Lists the differences that need not wait.
@@ -36,7 +36,7 @@ pub(super) enum DiffPass {
 
 /// The entries that make other differences wait, as the survey has found them.
 #[derive(Debug, Default)]
-pub(super) struct PendingMoves {
+pub(in crate::query::diff) struct PendingMoves {
     /// The entries that are to be moved back, and the folders that hold them now.
     in_the_way: BTreeSet<EntryId>,
     /// The folders that are to be moved out of a recycle bin, and that the step has not listed yet.
@@ -68,7 +68,7 @@ pub(in crate::query) fn diff(sight: &Sight<'_>, query: &DiffQuery) -> Result<Fou
 
 impl DiffWalk<'_> {
     /// Records that an entry is to be moved back from its present location.
-    pub(super) fn note_move(&mut self, moved: &Located) -> Result<(), StateError> {
+    pub(in crate::query::diff) fn note_move(&mut self, moved: &Located) -> Result<(), StateError> {
         if self.pass != DiffPass::Survey {
             self.pending.recycled.remove(&moved.entry);
         } else if self.pending.in_the_way.len() <= limits::RESTORE_MOVES_MAX {
@@ -82,18 +82,22 @@ impl DiffWalk<'_> {
     }
 
     /// Returns true if an entry cannot leave its present location in this step.
-    pub(super) fn must_stay(&self, moved: &Located) -> bool {
+    pub(in crate::query::diff) fn must_stay(&self, moved: &Located) -> bool {
         self.pass == DiffPass::Ready
             && moved.chain.iter().any(|folder| self.pending.recycled.contains(folder))
     }
 
     /// Returns true if the name that `is` has now cannot be restored in this step.
-    pub(super) fn must_wait(&self, is: Option<&CurrentRecord>) -> bool {
+    pub(in crate::query::diff) fn must_wait(&self, is: Option<&CurrentRecord>) -> bool {
         self.pass == DiffPass::Ready && is.is_some_and(|is| self.is_in_the_way(is))
     }
 
     /// Returns true if it is known that neither of two files will be moved back.
-    pub(super) fn both_stay(&self, was: &CurrentRecord, is: &CurrentRecord) -> bool {
+    pub(in crate::query::diff) fn both_stay(
+        &self,
+        was: &CurrentRecord,
+        is: &CurrentRecord,
+    ) -> bool {
         self.pass != DiffPass::Survey && !self.is_in_the_way(was) && !self.is_in_the_way(is)
     }
 

@@ -4,7 +4,7 @@
 
 use skep_placement::ids::EntryId;
 
-use super::{DiffWalk, LISTED_MAX, is_folder};
+use crate::query::diff::{DiffWalk, LISTED_MAX, is_folder};
 use crate::query::past;
 use crate::state::{lineage, path, read};
 use crate::store::StateError;
@@ -14,7 +14,7 @@ impl DiffWalk<'_> {
     /// Handles a name whose former entry `was` is hidden from the caller. Spares `is`, the entry
     /// that has the name now. Also spares `was` and its former descendants wherever they are now,
     /// and any entries that were recreated from them.
-    pub(super) fn spare(
+    pub(in crate::query::diff) fn spare(
         &mut self,
         was: &CurrentRecord,
         is: Option<&CurrentRecord>,

@@ -1,0 +1,62 @@
+//! Asks for consent if a restore would give anything new readers.
+
+use bytes::Bytes;
+use skep_metadata::state::rights;
+use skep_metadata::system_view::SystemView;
+use skep_placement::ids::EntryId;
+
+use super::RestoreSettings;
+use crate::error_code::{ErrorCode, Failure};
+use crate::service::paths::place::Place;
+
+pub(super) const LATER_SHARE: &str = "put contents into a cell or link that was created after \
+                                      that time, and its users may never have seen them";
+
+/// Fails if the latest plan needs a consent that the request lacks.
+pub(super) fn check(
+    view: &SystemView,
+    place: &Place,
+    settings: &RestoreSettings,
+) -> Result<(), Failure> {
+    let plan = &settings.plan;
+    if settings.into_shares {
+        Ok(())
+    } else if last_shared_at(view, place, &plan.receivers)? > settings.shared_at {
+        Err(needs_consent(LATER_SHARE))
+    } else if rights::restricts_any(view, &plan.left)?
+        || (plan.changes_paths && rights::has_rules_on_paths(view)?)
+    {
+        Err(needs_consent("take something out of a place with restricted access"))
+    } else if rights::opens_any(view, place.datasource(), &plan.entered.iter().cloned().collect())?
+    {
+        Err(needs_consent(
+            "move something back into a shared folder, with what it has gained since",
+        ))
+    } else {
+        Ok(())
+    }
+}
+
+/// Returns the stamp at which one of the `receivers` of a restore was last shared, or 0.
+pub(super) fn last_shared_at(
+    view: &SystemView,
+    place: &Place,
+    receivers: &[Bytes],
+) -> Result<u64, Failure> {
+    let mut last = 0;
+    for receiver in receivers {
+        let entry = EntryId::try_from(receiver.as_ref()).unwrap_or_default();
+        for share in view.workspaces_at(place.datasource(), entry)? {
+            let roots = view.workspace(share)?.unwrap_or_default().roots;
+            let roots = roots.iter().filter(|root| root.entry == *receiver);
+            last = roots.map(|root| root.shared_at).fold(last, u64::max);
+        }
+    }
+    Ok(last)
+}
+
+/// Returns the request for consent. It names no share, which may be hidden from the caller.
+pub(super) fn needs_consent(effect: &str) -> Failure {
+    let advice = "to allow this, send intoShares, or use `skep restore --into-shares`";
+    Failure::new(ErrorCode::IntoShares, format!("the restore would {effect}; {advice}"))
+}

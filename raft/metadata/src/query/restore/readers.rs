@@ -1,0 +1,75 @@
+//! Collects the entries through which a restore could give anything new readers. The gateway looks
+//! up their shares and restrictions, and asks for consent.
+
+use std::collections::BTreeSet;
+
+use skep_placement::ids::EntryId;
+
+use super::{PastFolder, PastName, id_of};
+use crate::state::last_place::LastPlace;
+use crate::state::tree::bytes_of;
+use crate::state::{limits, lineage};
+use crate::store::StateError;
+use crate::wire::meta::v1::RestorePlan;
+
+/// The fields of the same names in a [`RestorePlan`].
+#[derive(Default)]
+pub(super) struct ReaderChanges {
+    receivers: BTreeSet<EntryId>,
+    left: BTreeSet<EntryId>,
+    entered: BTreeSet<EntryId>,
+    changes_paths: bool,
+}
+
+impl ReaderChanges {
+    /// Returns true if unlisted steps still count, so that the question comes before the first one.
+    pub(super) fn has_room(&self) -> bool {
+        self.receivers.len() + self.left.len() + self.entered.len() < 3 * limits::BATCH_STEPS_MAX
+    }
+
+    /// Notes that a file gets an old content.
+    pub(super) fn note_content(&mut self, folder: &PastFolder, file: EntryId) {
+        self.receivers.extend(folder.chain.iter().copied().chain([file]));
+    }
+
+    /// Notes that an entry returns from elsewhere. A deleted one counts as being where it was.
+    pub(super) fn note_move(
+        &mut self,
+        past: &PastName<'_>,
+        last: &LastPlace,
+    ) -> Result<(), StateError> {
+        // In a bin, an entry keeps the restrictions of every place that it comes from.
+        if past.folder.is_bin {
+            return Ok(());
+        }
+        let (to, is_deleted) = (&past.folder.chain, last.is_deleted());
+        let origins = last.records.iter().flat_map(|record| &record.recycled_from);
+        let mut from: BTreeSet<_> =
+            origins.filter_map(|id| EntryId::try_from(id.as_ref()).ok()).collect();
+        from.extend(&last.above);
+        for (folder, record) in last.above.iter().rev().zip(last.records.iter().skip(1)) {
+            if record.is_bin() {
+                from.remove(folder);
+            }
+        }
+        self.receivers.extend(to.iter().filter(|it| is_deleted || !from.contains(*it)));
+        self.entered.extend(to.iter().filter(|it| !from.contains(*it)));
+        self.left.extend(
+            from.iter().filter(|it| !to.iter().any(|to| lineage::are_related(&to.0, &it.0))),
+        );
+        let displaced =
+            past.is.as_ref().filter(|is| !lineage::are_related(&is.entry, &past.was.entry));
+        self.left.extend(displaced.map(id_of).transpose()?);
+        let has_name = last.records.first().is_some_and(|own| {
+            own.name == past.name || own.recycled_as.rsplit('/').next() == Some(past.name)
+        });
+        self.changes_paths |= !has_name || from != to.iter().copied().collect::<BTreeSet<_>>();
+        Ok(())
+    }
+
+    pub(super) fn put_into(self, plan: RestorePlan) -> RestorePlan {
+        let [receivers, left, entered] = [self.receivers, self.left, self.entered]
+            .map(|ids| ids.into_iter().map(bytes_of).collect::<Vec<_>>());
+        RestorePlan { receivers, left, entered, changes_paths: self.changes_paths, ..plan }
+    }
+}
