@@ -20,14 +20,17 @@ mod explanations;
 mod lasting;
 mod lineage;
 mod moves;
+mod named_like_bins;
 mod policy_rows;
 mod recreated;
 mod returning;
 mod revocation;
 mod roots;
 mod routes;
+mod saves;
 mod searching;
 mod through_shares;
+mod undeleting;
 mod uploads;
 
 /// The id of the workspace `common-files`.

@@ -30,6 +30,8 @@ mod gate;
 mod group;
 #[path = "state_machine/identities.rs"]
 mod identities;
+#[path = "state_machine/identity.rs"]
+mod identity;
 #[path = "state_machine/instances.rs"]
 mod instances;
 #[path = "state_machine/levels.rs"]

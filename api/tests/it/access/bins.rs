@@ -19,7 +19,7 @@ impl Office {
     }
 
     /// Takes an entry out of its bin in Ana's name.
-    async fn take_out(&self, path: &str) {
+    pub(super) async fn take_out(&self, path: &str) {
         let body = json!({"Nodes": [{"Path": path}]});
         self.node.call_as(&self.ana, "POST", "/a/tree/restore", body).await;
     }

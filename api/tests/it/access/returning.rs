@@ -39,7 +39,7 @@ impl Office {
     }
 
     /// Checks that a restore is refused until it is confirmed.
-    async fn needs_consent(&self, path: &str, at: &str) {
+    pub(super) async fn needs_consent(&self, path: &str, at: &str) {
         let task = self.restore_task(json!({"node": path, "at": at})).await;
         assert_eq!(task["ErrorCode"], "into-shares", "{path}: {task}");
         let message = task["StatusMessage"].as_str().expect("a message");
