@@ -5,9 +5,9 @@
 //! bins.
 //!
 //! Invariant: an archive that cannot be finished is aborted before its central directory, so it
-//! never looks complete.
+//! never looks complete. Its names and versions are those of one instant in each datasource.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io::{self, Write};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -17,9 +17,9 @@ use bytes::Bytes;
 use futures_util::{TryStreamExt, stream};
 use http::header::{CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_TYPE};
 use skep_metadata::query::path_bytes;
-use skep_metadata::wire::meta::v1::{Entry, WalkQuery, answer, query};
+use skep_metadata::wire::meta::v1::Entry;
 use skep_placement::chunk::FileHasher;
-use skep_placement::ids::EntryId;
+use skep_placement::ids::{EntryId, VersionId};
 use time::OffsetDateTime;
 use zip::write::{SimpleFileOptions, StreamWriter};
 use zip::{CompressionMethod, DateTime, ZipWriter};
@@ -34,8 +34,8 @@ use crate::request::context::RequestContext;
 use crate::request::transfer_retry::TransferRetry;
 use crate::service::Service;
 use crate::service::collected_size::CollectedSize;
-use crate::service::content::OpenRequest;
-use crate::service::files::tree::{StatRequest, absent_or_fault, entry_id, is_folder};
+use crate::service::files::tree::{StatRequest, entry_id, is_folder};
+use crate::service::files::tree_walk::TreeWalk;
 use crate::service::paths::place::Place;
 use crate::service::paths::user_path::UserPath;
 
@@ -73,6 +73,7 @@ struct ArchiveEntry {
     selected: usize,
     below: Vec<String>,
     id: EntryId,
+    version: VersionId,
     is_folder: bool,
     mtime: u64,
 }
@@ -94,7 +95,7 @@ impl Archive {
         };
         // Charge the output buffers to the memory budget, which limits the number of open archives.
         archive.memory.add(limits::COLLECTED_BYTES_FREE)?;
-        let mut names = BTreeSet::new();
+        let (mut names, mut tops) = (BTreeSet::new(), Vec::new());
         for path in paths {
             for mut proof in proofs_at(caller, path)? {
                 let (service, context) = (&archive.service, archive.context.continued());
@@ -114,8 +115,19 @@ impl Archive {
                     let why = format!("path: two of the selected items are named {name:?}");
                     return Err(Failure::new(ErrorCode::BadRequest, why));
                 }
-                archive.select(proof, name, &top).await?;
+                tops.push((proof, name, top));
             }
+        }
+        let mut stamps = BTreeMap::new();
+        for (proof, name, top) in tops {
+            let datasource = proof.subject().datasource();
+            let stamp = match stamps.get(&datasource) {
+                Some(stamp) => *stamp,
+                None => caller.service().last_stamp(datasource).await?,
+            };
+            stamps.insert(datasource, stamp);
+            archive.memory.add(2 * path_bytes(proof.subject().path().names()))?;
+            archive.select(caller, TreeWalk::pinned(proof, &top, stamp), name, &top).await?;
         }
         archive.check_names_differ()?;
         Ok(archive)
@@ -141,31 +153,20 @@ impl Archive {
 
     async fn select(
         &mut self,
-        mut proof: DownloadProof,
+        caller: &Caller,
+        mut walk: TreeWalk<ReadContent>,
         name: String,
         top: &Entry,
     ) -> Result<(), Failure> {
-        let (place, context) = (proof.subject().clone(), self.context.continued());
-        self.memory.add(2 * path_bytes(place.path().names()))?;
         self.add(Vec::new(), top)?;
-        let (mut after, mut has_more) = (Vec::new(), is_folder(top));
-        while has_more {
-            let (path, at) = (Some(place.entry()), place.instant());
-            let walk = query::What::Walk(WalkQuery { path, after, at, ..WalkQuery::default() });
-            let page = match self.service.query(&mut proof, walk, &context.continued()).await?.what
-            {
-                Some(answer::What::Walk(page)) => page,
-                other => return Err(absent_or_fault(&place, other)),
-            };
-            after = page.entries.last().map(|last| last.names.clone()).unwrap_or_default();
-            has_more = page.more && !after.is_empty();
-            for found in page.entries {
+        while is_folder(top) && walk.has_more() {
+            for found in walk.next_page(caller).await? {
                 if !found.is_of_bin() {
                     self.add(found.names, &found.entry.unwrap_or_default())?;
                 }
             }
         }
-        self.selected.push((proof, name));
+        self.selected.push((walk.into_proof(), name));
         Ok(())
     }
 
@@ -175,7 +176,8 @@ impl Archive {
         self.versions.update(&entry.version);
         let (selected, is_folder) = (self.selected.len(), is_folder(entry));
         let (id, mtime) = (entry_id(entry), entry.mtime);
-        self.entries.push_back(ArchiveEntry { selected, below, id, is_folder, mtime });
+        let version = VersionId::try_from(entry.version.as_ref()).unwrap_or_default();
+        self.entries.push_back(ArchiveEntry { selected, below, id, version, is_folder, mtime });
         Ok(())
     }
 
@@ -230,11 +232,7 @@ impl Archive {
         }
         let path = proof.subject().path().descendant(&entry.below)?;
         let proof = proof.also_at(&path).ok_or_else(|| Failure::not_found(&path.to_string()))?;
-        let file = service.open_file(proof, OpenRequest::default(), &context).await?;
-        // The listed file may have moved to a name that the archive has already passed.
-        if entry_id(&file.entry) != entry.id {
-            return Err(Failure::not_found(&path.to_string()));
-        }
+        let file = service.open_listed(proof, (entry.id, entry.version), &context).await?;
         let size = file.size();
         Ok((size, file.read_uncounted(0, size, &context).await?))
     }

@@ -25,7 +25,9 @@ impl Service {
     }
 
     /// Returns the stamp of a datasource's last command. It can be ahead of every clock.
-    pub(super) async fn last_stamp(&self, datasource: DatasourceId) -> Result<u64, Failure> {
+    ///
+    /// Public: a stamp reveals nothing about any entry.
+    pub(crate) async fn last_stamp(&self, datasource: DatasourceId) -> Result<u64, Failure> {
         Ok(self.query_as_cluster(datasource, query::What::Totals(Default::default())).await?.stamp)
     }
 

@@ -31,6 +31,7 @@ pub(super) mod arriving_bytes;
 pub(super) mod checked_download;
 pub(crate) mod extras;
 pub(crate) mod multipart;
+mod listed_file;
 pub(crate) mod quota;
 pub(crate) mod resumable;
 mod reuse;

@@ -11,5 +11,5 @@ mod saves;
 pub(crate) mod search;
 pub mod transfer;
 pub mod tree;
-pub(super) mod tree_walk;
+pub(crate) mod tree_walk;
 pub(crate) mod usage;

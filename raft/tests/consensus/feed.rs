@@ -235,6 +235,7 @@ async fn walked(metadata: &Metadata, root: &Bytes) -> Replayed {
                 after: names,
                 limit: 1_000,
                 at: 0,
+                ..Default::default()
             })),
             reach: None,
         };

@@ -1,10 +1,16 @@
 //! Lists a folder page by page. The reader keeps its proof and renews it periodically.
+//!
+//! Invariant: all pages have the members of one folder at one instant, so an entry that is renamed
+//! meanwhile appears exactly once.
 
 use bytes::Bytes;
-use skep_metadata::wire::meta::v1::{Entry, EntryKind, EntryPage, ListQuery, answer, query};
+use skep_metadata::level::Level;
+use skep_metadata::wire::meta::v1::{
+    Entry, EntryKind, EntryPage, EntryPath, ListQuery, answer, query,
+};
 
 use super::tree::absent_or_fault;
-use crate::auth::rights::{Authorized, ReadTree};
+use crate::auth::rights::{Authorized, ReadTree, Subject};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::context::RequestContext;
@@ -46,9 +52,16 @@ pub struct FolderReader {
     after: String,
     left: Option<u32>,
     more: bool,
+    /// The stamp of the first page, or 0 if later pages are not tied to it.
+    members_at: u64,
 }
 
 impl Service {
+    /// Returns true if the later pages of a read can take their members from the first page's stamp.
+    pub(super) fn can_pin_members(&self, place: &Place) -> bool {
+        place.instant() == 0 && self.metadata().level() >= Level::TWO
+    }
+
     /// Opens a folder and reads its first page. Creates the user's home folder on first use.
     ///
     /// # Errors
@@ -71,6 +84,7 @@ impl Service {
             after: String::new(),
             left: request.limit,
             more: true,
+            members_at: 0,
         };
         let first = reader.first().await?;
         reader.folder = required(first.folder, "folder")?;
@@ -267,8 +281,12 @@ impl FolderReader {
 
     async fn query_page(&mut self, skip: u32, count_total: bool) -> Result<EntryPage, Failure> {
         let limit = self.left.unwrap_or(limits::PAGE_ENTRIES).min(limits::PAGE_ENTRIES);
+        let is_first = self.folder.entry.is_empty();
+        let members_at = if is_first { 0 } else { self.members_at };
+        let by_id = EntryPath { base: self.folder.entry.clone(), names: Vec::new() };
         let question = ListQuery {
-            path: Some(self.proof.subject().entry()),
+            path: Some(if members_at == 0 { self.place().entry() } else { by_id }),
+            members_at,
             after: self.after.clone(),
             // Even with a limit of 0, the query must run to return the folder itself.
             limit: limit.max(1),
@@ -284,11 +302,17 @@ impl FolderReader {
             .service
             .query_creating_home(&mut self.proof, query::What::List(question), &self.context)
             .await?;
+        if is_first && self.service.can_pin_members(self.place()) {
+            self.members_at = answer.stamp;
+        }
         let mut page = match answer.what {
             Some(answer::What::List(page)) => page,
             Some(answer::What::Absence(absence)) if absence.not_a_folder => {
                 let why = format!("{}: this is a file, not a folder", self.proof.subject().path());
                 return Err(Failure::new(ErrorCode::NotAFolder, why));
+            }
+            Some(answer::What::Absence(absence)) if members_at != 0 && absence.horizon == 0 => {
+                return Err(Failure::not_found(&self.place().shown()));
             }
             other => return Err(absent_or_fault(self.proof.subject(), other)),
         };

@@ -1,42 +1,63 @@
 //! Reads everything below a folder page by page, with the caller's rights.
 
-use skep_metadata::wire::meta::v1::{WalkEntry, WalkQuery, answer, query};
+use bytes::Bytes;
+use skep_metadata::wire::meta::v1::{Entry, EntryPath, WalkEntry, WalkQuery, answer, query};
 
 use super::tree::absent_or_fault;
 use crate::app::Caller;
-use crate::auth::rights::{Authorized, ReadTree};
+use crate::auth::rights::{Action, Authorized, ReadTree};
 use crate::error_code::Failure;
 use crate::service::paths::place::Place;
 
-/// A walk at the instant of its place. Parents come before their members.
-pub(in crate::service) struct TreeWalk {
-    proof: Authorized<ReadTree, Place>,
+/// A walk at the instant of its place, or else of its first page. Parents come before their members.
+pub(crate) struct TreeWalk<A = ReadTree> {
+    proof: Authorized<A, Place>,
     /// The path of the last entry that was read, or `None` at the end.
     after: Option<Vec<String>>,
+    /// The id of the folder and the stamp of its members, once they are known.
+    pinned: Option<(Bytes, u64)>,
 }
 
-impl TreeWalk {
-    pub(in crate::service) fn new(proof: Authorized<ReadTree, Place>) -> Self {
-        Self { proof, after: Some(Vec::new()) }
+/// Public: a walk holds the proof with which it was begun.
+impl<A: Action> TreeWalk<A> {
+    pub(crate) fn new(proof: Authorized<A, Place>) -> Self {
+        Self { proof, after: Some(Vec::new()), pinned: None }
     }
 
-    pub(in crate::service) fn has_more(&self) -> bool {
+    /// Begins a walk of the members that `folder` had at a stamp that this request has read.
+    pub(crate) fn pinned(proof: Authorized<A, Place>, folder: &Entry, stamp: u64) -> Self {
+        Self { pinned: Some((folder.entry.clone(), stamp)), ..Self::new(proof) }
+    }
+
+    pub(crate) fn has_more(&self) -> bool {
         self.after.is_some()
     }
 
+    pub(crate) fn into_proof(self) -> Authorized<A, Place> {
+        self.proof
+    }
+
     /// Returns the next entries, with their paths below the folder.
-    pub(in crate::service) async fn next_page(
-        &mut self,
-        caller: &Caller,
-    ) -> Result<Vec<WalkEntry>, Failure> {
+    pub(crate) async fn next_page(&mut self, caller: &Caller) -> Result<Vec<WalkEntry>, Failure> {
         let Some(after) = self.after.take() else { return Ok(Vec::new()) };
-        let place = self.proof.subject();
+        let (service, place) = (caller.service(), self.proof.subject());
         place.refuse_top_level()?;
-        let (path, at) = (Some(place.entry()), place.instant());
-        let walk = query::What::Walk(WalkQuery { path, after, at, ..WalkQuery::default() });
+        let (path, members_at) =
+            match self.pinned.clone().filter(|_| service.can_pin_members(place)) {
+                Some((base, stamp)) => (EntryPath { base, names: Vec::new() }, stamp),
+                None => (place.entry(), 0),
+            };
+        let (path, at) = (Some(path), place.instant());
+        let walk =
+            query::What::Walk(WalkQuery { path, after, at, members_at, ..WalkQuery::default() });
         let context = caller.context().continued();
-        match caller.service().query_creating_home(&mut self.proof, walk, &context).await?.what {
+        let answer = service.query_creating_home(&mut self.proof, walk, &context).await?;
+        match answer.what {
             Some(answer::What::Walk(page)) => {
+                if self.pinned.is_none() {
+                    let first = page.entries.first().and_then(|first| first.entry.as_ref());
+                    self.pinned = first.map(|member| (member.parent.clone(), answer.stamp));
+                }
                 let last = page.entries.last().filter(|_| page.more);
                 self.after = last.map(|last| last.names.clone());
                 Ok(page.entries)

@@ -188,7 +188,7 @@ impl Service {
         after: Vec<String>,
         context: &RequestContext,
     ) -> Result<WalkPage, Failure> {
-        let question = WalkQuery { path: Some(path), after, limit: limits::PAGE_ENTRIES, at };
+        let question = WalkQuery { path: Some(path), after, at, ..WalkQuery::default() };
         match self.query(from, query::What::Walk(question), context).await?.what {
             Some(answer::What::Walk(page)) => Ok(page),
             other => Err(absent_or_fault(from.subject(), other)),

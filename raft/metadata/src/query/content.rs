@@ -29,7 +29,8 @@ pub(super) fn content(sight: &Sight<'_>, query: &ContentQuery) -> Result<Found, 
             return Ok(Found::Absence(Absence { forbidden: true, ..absence(depth) }));
         }
         let wanted = if query.at == 0 { &query.version } else { &located.current.version };
-        let Some(version) = version(sight, &located, wanted, query.at != 0)? else {
+        let is_past = query.at != 0 || query.was_listed;
+        let Some(version) = version(sight, &located, wanted, is_past)? else {
             let depth = u64::try_from(depth).unwrap_or(u64::MAX);
             let pruned = query.at != 0 || history::had_version(sight, &located, wanted)?;
             return Ok(Found::Absence(Absence {

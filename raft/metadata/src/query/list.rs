@@ -24,6 +24,9 @@ pub(super) fn list(sight: &Sight<'_>, query: &ListQuery) -> Result<Found, StateE
         let depth = query.path.as_ref().map_or(0, |path| path.names.len());
         return Ok(Found::Absence(not_a_folder(depth)));
     }
+    if query.members_at != 0 && past::as_now(state, folder.entry, query.members_at)?.is_none() {
+        return visible::list(sight, &folder, &trail, query);
+    }
     if sight.reach.is_some() && (query.at != 0 || sight.may_hide_members(&trail)?) {
         return visible::list(sight, &folder, &trail, query);
     }

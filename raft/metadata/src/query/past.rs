@@ -32,6 +32,33 @@ pub(super) fn reaches(sight: &Sight<'_>, at: u64) -> Result<Option<Absence>, Sta
     Ok((at < horizon).then(|| Absence { horizon, ..absence(0) }))
 }
 
+/// Returns an absence if the members that a folder had at `members_at` are no longer known. A share
+/// does not hide that instant, because it is the present of the request that is still running.
+pub(super) fn has_forgotten(
+    state: &dyn ReadState,
+    folder: EntryId,
+    members_at: u64,
+) -> Result<Option<Absence>, StateError> {
+    if members_at == 0 || as_now(state, folder, members_at)?.is_some() {
+        return Ok(None);
+    }
+    reaches(&Sight::new(state, None), members_at)
+}
+
+/// Computes the rights on a member in a query with these values of `at` and `members_at`.
+pub(super) fn member_trail(
+    sight: &Sight<'_>,
+    folder: &Trail,
+    (name, current): (&str, &CurrentRecord),
+    (at, members_at): (u64, u64),
+) -> Result<Trail, StateError> {
+    if members_at == 0 {
+        sight.member_at(folder, name, current, at)
+    } else {
+        sight.former_member(folder, name, current, members_at)
+    }
+}
+
 /// Returns the record that a name had at an instant.
 pub(super) fn member(
     state: &dyn ReadState,

@@ -1,8 +1,7 @@
 //! Lists all descendants of a folder in pages, depth-first, with parents before their members.
 //!
 //! A page resumes after the last path of the previous page, even if that entry no longer exists.
-//! Concurrent changes are visible if they sort after that path. In an unchanged tree, no entry is
-//! listed twice.
+//! Concurrent changes are visible if they sort after that path, unless the query names an instant.
 
 use skep_placement::ids::EntryId;
 
@@ -54,13 +53,21 @@ pub(super) fn walk(sight: &Sight<'_>, query: &WalkQuery) -> Result<Found, StateE
         }
         Err(absence) => return Ok(Found::Absence(absence)),
     };
-    let limit = page(query.limit);
+    if let Some(absence) = past::has_forgotten(state, folder.0, query.members_at)? {
+        return Ok(Found::Absence(absence));
+    }
+    let (limit, at) = (page(query.limit), query.at.max(query.members_at));
     let mut answer = WalkPage::default();
     let mut open = resume(sight, folder, query, &mut answer)?;
     let mut paths_bytes = 0;
     while let Some(mut here) = open.pop() {
         let Some((name, current)) = here.left.next().transpose()? else { continue };
-        let trail = sight.member_at(&here.trail, &name, &current, query.at)?;
+        let trail = past::member_trail(
+            sight,
+            &here.trail,
+            (&name, &current),
+            (query.at, query.members_at),
+        )?;
         here.is_at_bin = current.is_bin(&name);
         let is_of_bin = here.is_at_bin || open.iter().any(|above| above.is_at_bin);
         if !trail.allows(sight.listing_needs()) {
@@ -91,7 +98,7 @@ pub(super) fn walk(sight: &Sight<'_>, query: &WalkQuery) -> Result<Found, StateE
             entry: Some(sight.present(shown, &trail)),
         });
         if let Some(folder) = folder_of(&current)? {
-            open.push(FolderCursor::new(state, (folder, trail), "", query.at));
+            open.push(FolderCursor::new(state, (folder, trail), "", at));
         }
     }
     Ok(Found::Walk(answer))
@@ -105,22 +112,27 @@ fn resume<'a>(
     answer: &mut WalkPage,
 ) -> Result<Vec<FolderCursor<'a>>, StateError> {
     let state = sight.state;
-    let mut open = Vec::new();
+    let (mut open, at) = (Vec::new(), query.at.max(query.members_at));
     let mut here = Some(folder);
     for name in &query.after {
         let Some((folder, trail)) = here else { return Ok(open) };
-        open.push(FolderCursor::new(state, (folder, trail.clone()), name, query.at));
-        let current = if query.at == 0 {
+        open.push(FolderCursor::new(state, (folder, trail.clone()), name, at));
+        let current = if at == 0 {
             read::get(state, &CurrentKey::new(folder, name))?
         } else {
-            past::member(state, folder, name, query.at)?
+            past::member(state, folder, name, at)?
         };
         if let Some(cursor) = open.last_mut() {
             cursor.is_at_bin = current.as_ref().is_some_and(|it| it.is_bin(name));
         }
         here = match current {
             Some(current) => {
-                let member = sight.member_at(&trail, name, &current, query.at)?;
+                let member = past::member_trail(
+                    sight,
+                    &trail,
+                    (name, &current),
+                    (query.at, query.members_at),
+                )?;
                 let (folder, is_listed) =
                     (folder_of(&current)?, member.allows(sight.listing_needs()));
                 if folder.is_some() && !is_listed {
@@ -131,7 +143,7 @@ fn resume<'a>(
             None => None,
         };
     }
-    open.extend(here.map(|folder| FolderCursor::new(state, folder, "", query.at)));
+    open.extend(here.map(|folder| FolderCursor::new(state, folder, "", at)));
     Ok(open)
 }
 

@@ -37,6 +37,7 @@ fn walked(group: &Group, base: &Bytes) -> Replayed {
             after: names,
             limit: 1_000,
             at: 0,
+            ..Default::default()
         })) {
             answer::What::Walk(page) => found.add_walked(page),
             _not_there => None,

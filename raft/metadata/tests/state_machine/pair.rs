@@ -350,6 +350,7 @@ pub(crate) fn walk(group: &Group, at: u64) -> Option<Tree> {
             after,
             limit: 3,
             at,
+            ..Default::default()
         })) {
             answer::What::Walk(page) => page,
             _ => return None,

@@ -229,7 +229,13 @@ fn a_walk_resumes_from_its_cursor() {
         group.put(file, b"x").unwrap();
     }
     let walk = |after: Vec<String>, limit| -> WalkPage {
-        match group.query(query::What::Walk(WalkQuery { path: path("/"), after, limit, at: 0 })) {
+        match group.query(query::What::Walk(WalkQuery {
+            path: path("/"),
+            after,
+            limit,
+            at: 0,
+            ..Default::default()
+        })) {
             answer::What::Walk(page) => page,
             other => panic!("{other:?}"),
         }
