@@ -6,7 +6,9 @@
 #![cfg_attr(not(test), deny(clippy::indexing_slicing))]
 
 mod activity;
+mod adopt;
 mod batch;
+mod carried_version;
 mod chat;
 mod cluster;
 mod collect;
@@ -19,6 +21,7 @@ mod device;
 mod flag_bins;
 mod folder;
 mod freeze;
+mod follow_move;
 mod grant;
 mod hand_over;
 mod history;
@@ -29,6 +32,7 @@ mod level;
 mod level1;
 mod link;
 mod lock;
+mod lost_rights;
 mod member;
 mod membership;
 mod move_entry;
@@ -112,6 +116,7 @@ pub(crate) fn apply(transaction: &mut Transaction<'_>, command: &Command) -> Res
     } else {
         rights_revision::advance(transaction, command.rights_revision)?;
     }
+    let before = lost_rights::before(transaction, what)?;
     let done = match what {
         What::OpenSession(open) => return session::open(transaction, open),
         What::CloseSessions(close) => return session::close(transaction, close),
@@ -135,6 +140,7 @@ pub(crate) fn apply(transaction: &mut Transaction<'_>, command: &Command) -> Res
     }?;
     freeze::check(transaction, command)?;
     rights_revision::check_rate(transaction)?;
+    lost_rights::record(transaction, before)?;
     Ok(Outcome::Done(reach::hide_totals(transaction, done)))
 }
 
@@ -161,6 +167,7 @@ fn tree(transaction: &mut Transaction<'_>, command: &TreeCommand) -> Result<Done
         What::EmptyBins(command) => recycle::empty(transaction, command),
         What::FlagBins(command) => flag_bins::step(transaction, command),
         What::IndexNotes(command) => note_index::step(transaction, command),
+        What::AdoptAttachments(command) => adopt::apply(transaction, command),
         What::ReleaseRoot(command) => root::release(transaction, command),
         What::SetDatasourceQuota(command) => datasource::set_limits(transaction, command),
         What::CopyFreeze(command) => freeze::copy(transaction, command),
@@ -278,6 +285,8 @@ fn workspace(transaction: &mut Transaction<'_>, command: &WorkspaceCommand) -> R
         What::DeleteWorkspace(command) => workspace::delete(transaction, command),
         What::PutNamespace(command) => namespace::put(transaction, command),
         What::DeleteNamespace(command) => namespace::delete(transaction, command),
+        What::ChangeNamespaces(command) => namespace::change(transaction, command),
+        What::FollowMove(command) => follow_move::apply(transaction, command),
         What::PutShare(command) => share::put(transaction, command),
         What::ChangeMembers(command) => share::change_members(transaction, command),
         What::DeleteShare(command) => share::delete(transaction, command),

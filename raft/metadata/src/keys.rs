@@ -56,6 +56,7 @@ mod prune_due;
 mod reap;
 mod recycled;
 mod repair;
+mod revocation;
 mod rights_rate;
 mod root_within;
 mod scrub;
@@ -134,6 +135,7 @@ pub use prune_due::PruneDueKey;
 pub use reap::ReapKey;
 pub use recycled::RecycledKey;
 pub use repair::{DamagedKey, RepairKey};
+pub use revocation::RevocationKey;
 pub use rights_rate::RightsRateKey;
 pub use root_within::RootWithinKey;
 pub use scrub::ScrubKey;
@@ -248,6 +250,7 @@ pub enum KeyKind {
     UserByLogin = 74,
     Grant = 75,
     GrantByWorkspace = 76,
+    Revocation = 180,
     Token = 77,
     TokenById = 78,
     TokenByUser = 79,

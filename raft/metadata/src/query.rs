@@ -5,6 +5,7 @@
 #![deny(clippy::wildcard_enum_match_arm, clippy::float_arithmetic)]
 #![cfg_attr(not(test), deny(clippy::indexing_slicing))]
 
+mod attachments;
 mod audit_search;
 mod content;
 mod deleted;
@@ -36,7 +37,7 @@ use crate::keys::{
 use crate::state::path::{Located, Lookup};
 use crate::state::reach::{self, Sight, Trail};
 use crate::state::rights::bits;
-use crate::state::{GroupKind, entry, limits, read, tree};
+use crate::state::{GroupKind, entry, idempotent, limits, read, tree};
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::answer::What as Found;
 use crate::wire::meta::v1::query::What;
@@ -61,6 +62,7 @@ pub fn answer(state: &dyn ReadState, kind: GroupKind, query: &Query) -> Result<A
         }
         GroupKind::System => match &query.what {
             Some(What::Audit(query)) => feed::audit(state, query)?,
+            Some(What::Receipt(key)) => receipt(state, key)?,
             Some(_) | None => absent(0),
         },
     };
@@ -124,6 +126,8 @@ fn find(sight: &Sight<'_>, query: &Query) -> Result<Found, StateError> {
         Some(What::Deleted(query)) => deleted::page(state, query).map(Found::Deleted),
         Some(What::Restore(query)) => restore::plan(sight, query),
         Some(What::Prune(query)) => prune::preview(state, query),
+        Some(What::Attachments(query)) => attachments::page(state, query).map(Found::Attachments),
+        Some(What::Receipt(key)) => receipt(state, key),
         Some(What::Meta(query)) => meta::meta(sight, query),
         Some(What::Locks(query)) => locks::locks(sight, query),
     }
@@ -188,6 +192,10 @@ fn deepest_folder(
         }
         Lookup::NoBase | Lookup::NotAFolder { .. } => None,
     })
+}
+
+fn receipt(state: &dyn ReadState, key: &[u8]) -> Result<Found, StateError> {
+    Ok(idempotent::find(state, key)?.map_or_else(|| absent(0), Found::Receipt))
 }
 
 fn chunk(state: &dyn ReadState, query: &ChunkQuery) -> Result<Found, StateError> {

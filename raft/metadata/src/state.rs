@@ -51,6 +51,7 @@ pub mod resource_policy;
 pub mod restored;
 pub mod rights;
 pub(crate) mod root;
+pub mod saved_form;
 mod ticket;
 pub(crate) mod topology;
 pub(crate) mod transaction;

@@ -44,7 +44,7 @@ pub(super) fn put_watch(
     Ok(Done::default())
 }
 
-fn start_watch(
+pub(super) fn start_watch(
     transaction: &mut Transaction<'_>,
     watch: &WatchKey,
     wanted: &WatchRecord,

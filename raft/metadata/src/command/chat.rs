@@ -182,7 +182,7 @@ fn read_room(transaction: &mut Transaction<'_>, command: &ReadRoom) -> Result<Do
     Ok(Done::default())
 }
 
-fn announce(transaction: &mut Transaction<'_>, room: Room, posted: u64) {
+pub(super) fn announce(transaction: &mut Transaction<'_>, room: Room, posted: u64) {
     let changed_at = transaction.stamp();
     transaction.put(&RoomKey { room }, &RoomRecord { posted, changed_at });
     transaction.put(&SignalKey::of(room.object()), &changed_at);

@@ -190,6 +190,7 @@ fn tree(what: &tree_command::What) -> Option<AuditDescription<'_>> {
         | What::QueuePruning(_)
         | What::PruneHistory(_)
         | What::IndexNotes(_)
+        | What::AdoptAttachments(_)
         | What::ReleaseRoot(_)
         | What::CopyFreeze(_)
         | What::ForgetDownloads(_)
@@ -325,7 +326,14 @@ fn workspace(what: &workspace_command::What) -> Option<AuditDescription<'static>
             let action = if command.is_link { "delete-link" } else { "delete-cell" };
             AuditDescription::other(action, hex(&command.workspace))
         }
-        What::MarkShare(_) => return None,
+        What::MarkShare(_) | What::FollowMove(_) => return None,
+        What::ChangeNamespaces(change) => {
+            let put = change.put.iter().flat_map(|put| &put.namespace).map(|it| it.name.as_str());
+            let names: Vec<_> =
+                put.chain(change.delete.iter().map(|it| it.name.as_str())).collect();
+            let action = if change.put.is_empty() { "delete-namespace" } else { "put-namespace" };
+            AuditDescription::other(action, names.join(", "))
+        }
         What::HandOver(command) if command.heir.is_empty() => {
             AuditDescription::other("hand-over", format!("{} to nobody", hex(&command.user)))
         }

@@ -6,8 +6,8 @@
 //!   audited.
 //! - A hash that is no longer in use stays reserved for its last owner. Otherwise another user
 //!   could take over the URL and receive the files that people still upload to it.
-//! - A link has a single root, which never changes, so all its downloads are counted in the same
-//!   group.
+//! - A link has a single root, so all its downloads are counted in one group. A move to another
+//!   datasource takes the count along.
 //! - A download is counted only while the count is below the limit.
 
 use skep_placement::ids::RecordId;

@@ -12,7 +12,9 @@ use crate::state::rejection::{Stop, invalid, refuse, required, text};
 use crate::state::transaction::Transaction;
 use crate::state::{cluster, limits, read};
 use crate::store::{Direction, StateError};
-use crate::wire::meta::v1::{DeleteNamespace, Done, NamespaceRecord, PutNamespace, RejectionCode};
+use crate::wire::meta::v1::{
+    ChangeNamespaces, DeleteNamespace, Done, NamespaceRecord, PutNamespace, RejectionCode,
+};
 
 /// Creates or updates a namespace. An update changes the known tags only if the command adds or
 /// removes tags.
@@ -78,6 +80,20 @@ pub(super) fn delete(
     }
     transaction.delete(&key);
     rights_revision::raise(transaction);
+    Ok(Done::default())
+}
+
+/// Applies several changes. If one is rejected, the whole command is.
+pub(super) fn change(
+    transaction: &mut Transaction<'_>,
+    command: &ChangeNamespaces,
+) -> Result<Done, Stop> {
+    for one in &command.delete {
+        delete(transaction, one)?;
+    }
+    for one in &command.put {
+        put(transaction, one)?;
+    }
     Ok(Done::default())
 }
 

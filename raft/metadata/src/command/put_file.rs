@@ -34,6 +34,9 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutFile) -> Resul
         Some(&target.folder),
     )?;
     target.check_locks(transaction)?;
+    if let Some(carried) = &command.carried {
+        return super::carried_version::put(transaction, &target, command, carried);
+    }
     let content = content::take_content(transaction, command)?;
     let stamp = transaction.stamp();
     let mut version = VersionRecord {
@@ -96,12 +99,24 @@ pub(super) fn new_file(
     version: &mut VersionRecord,
 ) -> Result<Located, Stop> {
     bin_role::check_name(transaction, &target.name)?;
+    new_file_after(transaction, target, entry, 0, version)
+}
+
+/// Creates a file whose first version has the number after `last_version`.
+pub(super) fn new_file_after(
+    transaction: &mut Transaction<'_>,
+    target: &Target,
+    entry: EntryId,
+    last_version: u64,
+    version: &mut VersionRecord,
+) -> Result<Located, Stop> {
     let record = tree::first_record(
         transaction,
         entry,
         Some((target.folder.entry, &target.name)),
         EntryKind::File,
     )?;
+    let record = ByIdRecord { last_version, ..record };
     // A new file has no versions yet, so the version id cannot be a duplicate.
     let by_id = VersionByIdKey { entry, version: id(&version.version, "version id")? };
     write_version(transaction, &by_id, record, version)?;
@@ -172,6 +187,16 @@ fn write_version(
         prune::wait(transaction, entry, &mut record, stamp);
     }
     transaction.put(&ByIdKey { entry }, &record);
+    store_version(transaction, by_id, version)
+}
+
+/// Writes and counts the rows of a version that has its number.
+pub(super) fn store_version(
+    transaction: &mut Transaction<'_>,
+    by_id: &VersionByIdKey,
+    version: &VersionRecord,
+) -> Result<(), Stop> {
+    let entry = by_id.entry;
     transaction.put(by_id, &version.number);
     transaction.put(&VersionKey { entry, number: Descending(version.number) }, version);
     transaction.count(|totals| {

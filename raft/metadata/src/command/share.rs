@@ -218,12 +218,35 @@ fn limit_grants(transaction: &mut Transaction<'_>, cell: &WorkspaceRecord) -> Re
     }
     exclusions.sort_unstable();
     for (_, user) in exclusions {
-        if surplus > 0 && !is_still_member(transaction, workspace, user)? {
+        if surplus > 0
+            && !is_still_member(transaction, workspace, user)?
+            && !keeps_guest_out(transaction, workspace, user)?
+        {
             grant::remove(transaction, &GrantKey { user, workspace });
             surplus -= 1;
         }
     }
     grant::check_count(transaction, cell)
+}
+
+/// Returns true if only the exclusion of `owner` may keep one of its external users out of a cell.
+fn keeps_guest_out(
+    transaction: &Transaction<'_>,
+    workspace: RecordId,
+    owner: RecordId,
+) -> Result<bool, StateError> {
+    if transaction.level() >= Level::TWO {
+        for row in read::rows::<OwnedKey>(
+            transaction.state(),
+            &[&owner, &OwnedKind::User],
+            Direction::Forward,
+        ) {
+            if is_still_member(transaction, workspace, row?.0.id)? {
+                return Ok(true);
+            }
+        }
+    }
+    Ok(false)
 }
 
 fn set_member(

@@ -12,7 +12,7 @@ use crate::keys::{IdempotentExpiryKey, IdempotentKey};
 use crate::state::rejection::{Stop, id, invalid, refuse};
 use crate::state::transaction::Transaction;
 use crate::state::{limits, read};
-use crate::store::{Direction, StateError};
+use crate::store::{Direction, ReadState, StateError};
 use crate::wire::meta::v1::outcome::What;
 use crate::wire::meta::v1::{Done, Idempotency, IdempotentRecord, PruneMeta, RejectionCode};
 
@@ -43,12 +43,32 @@ pub(crate) fn replay(
         }
         Some(_) => {
             let Some(kept) = transaction.get(&key)? else { return Ok(None) };
-            let done = Done::decode(kept.done).map_err(|error| {
-                StateError::corrupt(format!("cannot decode a stored result: {error}"))
-            })?;
-            Ok(Some(Done { replayed: true, ..done }))
+            Ok(kept.result(stamp)?)
         }
         None => Ok(None),
+    }
+}
+
+/// Returns the stored result of one step of the request that has used a key.
+pub(crate) fn find(
+    state: &dyn ReadState,
+    key: &[u8],
+) -> Result<Option<IdempotentRecord>, StateError> {
+    let Ok(key) = <[u8; 32]>::try_from(key) else { return Ok(None) };
+    let step = read::rows_after(state, &[&key], &IdempotentKey { key, step: REQUEST }).next();
+    Ok(step.transpose()?.map(|(_, record)| record))
+}
+
+impl IdempotentRecord {
+    /// Returns the stored result, or `None` if it has expired by the stamp `now`.
+    ///
+    /// # Errors
+    /// The record is corrupt.
+    pub fn result(&self, now: u64) -> Result<Option<Done>, StateError> {
+        let done = Done::decode(self.done.clone()).map_err(|error| {
+            StateError::corrupt(format!("cannot decode a stored result: {error}"))
+        })?;
+        Ok((!is_over(self.stamp, now)).then_some(Done { replayed: true, ..done }))
     }
 }
 

@@ -176,6 +176,10 @@ pub(crate) const IDEMPOTENT_SECONDS: u64 = 24 * 3_600;
 pub(crate) const TIME_GAP_SECONDS_MIN: u64 = 5;
 /// The number of downtimes and jumps that a group remembers separately. Older ones are merged.
 pub(crate) const TIME_GAPS_MAX: usize = 128;
+/// The time after a revocation in which a save without a revision cannot undo it as a side effect.
+pub(crate) const REVOCATION_SECONDS: u64 = 24 * 3_600;
+/// The size at which a move to another datasource ends a page of comments, bookmarks and watches.
+pub(crate) const ATTACHMENTS_PAGE_BYTES: usize = 256 << 10;
 /// The default retention period for audit records.
 pub(crate) const AUDIT_DAYS_DEFAULT: u32 = 90;
 /// The rate of one account's changes in a datasource whose audit log is full.

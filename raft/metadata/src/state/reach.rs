@@ -106,6 +106,7 @@ pub(crate) fn in_force<'a>(
     // Rows are found by binary search, which could miss a denial if they are not sorted.
     let is_sorted = |layer: &Layer| layer.at.is_sorted_by(|one, next| one.entry < next.entry);
     let is_open = reach.layers.iter().all(is_sorted)
+        && is_at_home(state, reach)?
         && (reach.ends_at == 0 || stamp < reach.ends_at)
         && (reach.share_root.is_empty() || is_in_use(state, reach)?);
     if !is_open {
@@ -127,6 +128,18 @@ fn is_in_use(state: &dyn ReadState, reach: &Reach) -> Result<bool, StateError> {
     let records = bin_role::records_upward(state, entry)?;
     let has_ended = records.first().is_some_and(|it| it.shares_ended_at >= reach.shared_at.max(1));
     Ok(!has_ended && !records.iter().skip(1).any(ByIdRecord::is_bin))
+}
+
+/// Returns false if a share from personal files has left its owner's home folder, or if that whole
+/// folder has been moved away.
+fn is_at_home(state: &dyn ReadState, reach: &Reach) -> Result<bool, StateError> {
+    let Some(home) = &reach.owner_home else { return Ok(true) };
+    let base = EntryId::try_from(home.base.as_ref()).unwrap_or_default();
+    let path::Lookup::Found(home) = path::look_up(state, base, &home.names)? else {
+        return Ok(false);
+    };
+    let root = EntryId::try_from(reach.share_root.as_ref()).unwrap_or_default();
+    Ok(path::locate(state, root)?.is_some_and(|root| root.is_within(home.entry)))
 }
 
 /// The reaches in force for a command, or for one step of a batch.

@@ -196,7 +196,9 @@ fn is_allowed_workspace_command(what: &workspace_command::What) -> bool {
         What::PutWorkspace(put) => put.changed_at_was != 0,
         What::PutShare(put) => put.changed_at_was != 0,
         What::PutNamespace(put) => put.changed_at_was != 0 && !put.add_tags,
+        What::ChangeNamespaces(change) => change.put.iter().all(|put| put.changed_at_was != 0),
         What::DeleteWorkspace(_)
+        | What::FollowMove(_)
         | What::DeleteNamespace(_)
         | What::ChangeMembers(_)
         | What::DeleteShare(_)

@@ -12,7 +12,7 @@ use super::{PRESENT_ONLY, judge, origin, rights_at};
 use crate::keys::ByIdKey;
 use crate::state::path::{self, Located};
 use crate::state::rights::bits;
-use crate::state::{limits, read};
+use crate::state::{limits, lineage, read};
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::{EntryProperty, EntryRule, FormerPlace, Layer, Reach};
 
@@ -76,7 +76,13 @@ pub(super) fn entered_at(
         return Ok(0);
     }
     let is_outside = |place: &FormerPlace| !place.ancestors.as_chunks().0.contains(&root.0);
-    Ok(collect(state, entry, chain)?.into_iter().rfind(is_outside).map_or(0, |place| place.left_at))
+    // In another datasource, the shared folder had another id.
+    let was_outside =
+        |place: &FormerPlace| !ancestors(place).any(|it| lineage::are_related(&it.0, &root.0));
+    let (earlier, here) = collect_all(state, entry, chain)?;
+    let last =
+        here.into_iter().rfind(is_outside).or_else(|| earlier.into_iter().rfind(was_outside));
+    Ok(last.map_or(0, |place| place.left_at))
 }
 
 /// Returns the places to store for an entry that moves into another folder at `stamp`.
@@ -92,6 +98,29 @@ pub(crate) fn after_move(
         places.retain(|place| place.ancestors != left.ancestors);
     }
     places.push(left);
+    Ok(bounded(places))
+}
+
+/// Returns the places of an entry in all datasources, for its successor in the next one. If it is
+/// still in the tree, it counts as leaving its place at `stamp`.
+pub(crate) fn for_successor(
+    state: &dyn ReadState,
+    located: &Located,
+    stamp: u64,
+) -> Result<Vec<FormerPlace>, StateError> {
+    let (mut places, here) = collect_all(state, located.entry, &located.chain)?;
+    places.extend(here);
+    if located.is_within(EntryId::ROOT) {
+        places.push(FormerPlace {
+            ancestors: concatenated(&located.chain).collect(),
+            left_at: stamp,
+        });
+    }
+    Ok(places)
+}
+
+/// Keeps the newest places that fit into an entry's record.
+pub(crate) fn bounded(places: Vec<FormerPlace>) -> Vec<FormerPlace> {
     let (mut kept, mut bytes) = (Vec::new(), 0);
     for place in places.into_iter().rev() {
         bytes += place.ancestors.len();
@@ -102,7 +131,7 @@ pub(crate) fn after_move(
         kept.push(place);
     }
     kept.reverse();
-    Ok(kept)
+    kept
 }
 
 /// Returns an entry's former places, oldest first. They include those that it left because an
@@ -112,6 +141,15 @@ pub(super) fn collect(
     entry: EntryId,
     chain: &[EntryId],
 ) -> Result<Vec<FormerPlace>, StateError> {
+    Ok(collect_all(state, entry, chain)?.1)
+}
+
+/// Returns the places of an entry's predecessors in other datasources, and then its own.
+fn collect_all(
+    state: &dyn ReadState,
+    entry: EntryId,
+    chain: &[EntryId],
+) -> Result<(Vec<FormerPlace>, Vec<FormerPlace>), StateError> {
     let own = read::get(state, &ByIdKey { entry })?.unwrap_or_default();
     let mut places = own.former_places;
     for (depth, folder) in chain.iter().enumerate().skip(1).rev() {
@@ -127,7 +165,7 @@ pub(super) fn collect(
             places.push(FormerPlace { ancestors: ancestors.into(), left_at: place.left_at });
         }
     }
-    Ok(places)
+    Ok((own.earlier_places, places))
 }
 
 /// Returns the folders that led to a place, from the top. The first ones may be missing.

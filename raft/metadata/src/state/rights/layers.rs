@@ -17,7 +17,7 @@ use crate::state::tree::bytes_of;
 use crate::store::StateError;
 use crate::system_view::SystemView;
 use crate::wire::meta::v1::{
-    EntryRights, Layer, Reach, WorkspaceRecord, WorkspaceRoot, WorkspaceScope,
+    EntryPath, EntryRights, Layer, Reach, WorkspaceRecord, WorkspaceRoot, WorkspaceScope,
 };
 
 /// The inputs of a decision about files.
@@ -178,6 +178,11 @@ impl<'a> Evaluation<'a> {
         as_owner.add_own_layer(layers, LayerKind::Owner, &parent, parent_root)?;
         as_owner.add_file_rules(layers)?;
         if parent_root.folder_per_user {
+            if self.view.level()? >= Level::TWO {
+                let names = id(&share.owner).iter().map(ToString::to_string).collect();
+                layers.reach.owner_home =
+                    Some(EntryPath { base: parent_root.entry.clone(), names });
+            }
             let within = root.from_root.clone();
             layers.push(LayerDraft { within, rights: bits::ALL, ..self.draft(LayerKind::Owner) });
         }
