@@ -165,6 +165,9 @@ pub const JOB_MESSAGE_BYTES: usize = 4 << 10;
 pub const JOBS_LISTED: usize = 500;
 /// The duration of a job's lease.
 pub const JOB_LEASE: Duration = Duration::from_secs(12);
+/// The time for which a move may show its item in two datasources before a deletion in one of them
+/// counts as that of a duplicate.
+pub const MOVE_OVERLAP: Duration = Duration::from_secs(2);
 /// The maximum time for which the move of one item waits for a backup's snapshots.
 pub const BACKUP_WAIT: Duration = Duration::from_secs(30);
 /// The interval at which such a move checks whether it may continue.

@@ -22,7 +22,7 @@ use crate::request::conditions::RequestConditions;
 use crate::request::context::RequestContext;
 use crate::service::files::locks::{ConditionCheck, LockAccess};
 use crate::service::files::tree::StatRequest;
-use crate::service::jobs::{TransferSources, failure_of, job_id, job_name, was_refused_for_room};
+use crate::service::jobs::{TransferSources, failure_of, has_failed_cleanly, job_id, job_name};
 use crate::service::paths::user_path::UserPath;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -80,8 +80,7 @@ async fn run_job(
         let queued = caller.service().queue_one(target, sources, request, &keyed).await?;
         let ended = wait_for_job(caller, &queued.job).await?;
         jobs += 1;
-        if !queued.is_replayed || !was_refused_for_room(&ended) || jobs == limits::DAV_JOBS_PER_KEY
-        {
+        if !queued.is_replayed || !has_failed_cleanly(&ended) || jobs == limits::DAV_JOBS_PER_KEY {
             return Ok(ended);
         }
         keyed = context.continued().for_item(jobs);

@@ -29,11 +29,14 @@ use crate::service::paths::place::Place;
 use crate::service::people::identity::record_id;
 use crate::service::scan_turns::ScanKind;
 
+mod arrival;
 mod carried_notes;
 mod claimed_job;
+mod duplicates;
 mod endpoints;
 mod leases;
 mod leftovers;
+mod move_across;
 mod pins;
 mod plan;
 mod position;
@@ -49,6 +52,7 @@ mod steps;
 mod submitted;
 mod switch_over;
 mod transfer_job;
+mod unrestricted;
 mod work;
 pub mod worker;
 
@@ -402,13 +406,26 @@ pub(crate) fn failure_of(job: &JobRecord) -> Failure {
     Failure::new(code, detail).audit(audit)
 }
 
-/// Returns true if the transfer of one item failed for lack of room and has changed nothing, and no
-/// administrator has run it again. A move records its copy's ETag before it makes the copy visible.
-pub(crate) fn was_refused_for_room(job: &JobRecord) -> bool {
-    let is_untouched = |at: position::JobPosition| at.item == 0 && at.copy_etag.is_none();
-    job.can_be_repeated()
-        && matches!(failure_of(job).code, ErrorCode::QuotaExceeded | ErrorCode::NoSpace)
-        && position::JobPosition::parse(&job.position_json).is_ok_and(is_untouched)
+/// Returns true if the transfer of one item has failed without changing anything, and no
+/// administrator has run it again.
+pub(crate) fn has_failed_cleanly(job: &JobRecord) -> bool {
+    let Ok(at) = position::JobPosition::parse(&job.position_json) else { return false };
+    let was_refused = matches!(
+        failure_of(job).code,
+        ErrorCode::QuotaExceeded | ErrorCode::NoSpace | ErrorCode::Locked
+    );
+    // A position of release 0.1.0 does not record whether a copy was about to be linked.
+    let is_unlinked = (at.begun_at != 0 && !at.is_linking) || !at.is_started() || at.is_withdrawn;
+    job.state() == JobState::Failed
+        && job.can_be_repeated()
+        && at.item == 0
+        && !at.linked
+        && (was_refused || is_unlinked)
+}
+
+/// Returns true if a copy or move has found its target taken.
+pub(crate) fn has_overwritten(job: &JobRecord) -> bool {
+    position::JobPosition::parse(&job.position_json).is_ok_and(|at| at.has_overwritten)
 }
 
 /// Returns the hash of the token whose expiry or revocation stops a new job, if any. A job outlives

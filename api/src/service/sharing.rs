@@ -16,6 +16,7 @@ mod downloads;
 pub(crate) mod hand_over;
 pub(crate) mod icons;
 pub(crate) mod links;
+pub(super) mod moved_root;
 pub(crate) mod recipients;
 pub(crate) mod roots;
 pub(crate) mod sweep;

@@ -1,6 +1,6 @@
 //! Copies notes (tags and other values attached to entries) to the entries that a job stages. It
-//! copies all shared notes and, for a move, the job owner's bookmarks. Other users' bookmarks stay
-//! on the source and are deleted with it.
+//! copies all shared notes. Bookmarks follow a move afterwards (see `arrival`); at level 1, only
+//! those of the job's owner do, and are copied here.
 //!
 //! Invariant: a staged entry gets the notes that security policies test, wherever its source is by
 //! then. If they cannot be read, the job fails.
@@ -10,13 +10,16 @@ use skep_metadata::state::namespace::{BOOKMARK, is_reserved};
 use skep_metadata::state::rights;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
-    EntryPath, FoundMeta, MetaQuery, SetMeta, answer, query, tree_command,
+    BatchStep, EntryPath, FoundMeta, HoldsStill, MetaQuery, Precondition, SetMeta, TreeBatch,
+    answer, batch_step, query, tree_command,
 };
 use skep_placement::ids::EntryId;
 
 use super::claimed_job::ClaimedJob;
+use super::duplicates::by_id;
 use super::endpoints::TransferEndpoints;
 use super::steps::step;
+use super::unrestricted::Unrestricted;
 use crate::error_code::{ErrorCode, Failure};
 use crate::service::id_bytes;
 
@@ -36,7 +39,10 @@ pub(super) async fn carry(
         let shared =
             MetaQuery { entries: ids.clone(), tested: tested.clone(), ..MetaQuery::default() };
         let mut found = ask(running, endpoints, shared).await?;
-        if endpoints.removal.is_some() {
+        if endpoints.removal.is_none() && !tested.is_empty() {
+            check_notes_fit(running, endpoints, &ids).await?;
+        }
+        if endpoints.removal.is_some() && running.position().route.is_none() {
             let own = MetaQuery {
                 entries: ids,
                 namespace: BOOKMARK.to_owned(),
@@ -56,6 +62,42 @@ pub(super) async fn carry(
         }
     }
     Ok(())
+}
+
+/// Fails if both the content and the notes of a file have changed since a copy of the present began.
+/// The old content could otherwise lose the tag that protects it.
+async fn check_notes_fit(
+    running: &ClaimedJob,
+    endpoints: &TransferEndpoints,
+    entries: &[Bytes],
+) -> Result<(), Failure> {
+    let (source, begun_at) = (endpoints.source.subject(), running.position().begun_at);
+    if source.instant() != 0 || begun_at == 0 {
+        return Ok(());
+    }
+    let paths: Vec<EntryPath> = entries.iter().map(|entry| by_id(entry)).collect();
+    let mut steps = Vec::new();
+    for now in running.service().entries_at(source, &paths, &running.context()).await? {
+        if let Some(now) = now.filter(|now| now.changed_at > begun_at) {
+            let condition =
+                Some(Precondition { notes_unchanged_since: begun_at, ..Precondition::default() });
+            let still =
+                HoldsStill { path: Some(by_id(&now.entry)), condition, ..HoldsStill::default() };
+            steps.push(BatchStep { what: Some(batch_step::What::HoldsStill(still)) });
+        }
+    }
+    if steps.is_empty() {
+        return Ok(());
+    }
+    let side = Unrestricted::new(running.service(), source.datasource());
+    match side.change(tree_command::What::Batch(TreeBatch { steps })).await {
+        Err(failure) if failure.code == ErrorCode::PreconditionFailed => {
+            let why =
+                "a file and its tags were changed meanwhile, so nothing was copied; try again";
+            Err(Failure::new(ErrorCode::Conflict, why))
+        }
+        other => other,
+    }
 }
 
 fn command_of(note: FoundMeta, path: EntryPath, view: &SystemView) -> Result<SetMeta, Failure> {

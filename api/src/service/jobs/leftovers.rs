@@ -8,34 +8,38 @@
 use std::time::Duration;
 
 use skep_metadata::system_view::JobFilter;
-use skep_metadata::wire::meta::v1::{
-    Actor, DeleteEntry, EntryPath, JobState, Query, StatQuery, TreeCommand, answer, command, query,
-    tree_command,
-};
-use skep_placement::ids::{GroupId, RecordId};
+use skep_metadata::wire::meta::v1::{DeleteEntry, EntryPath, JobRecord, JobState, tree_command};
+use skep_placement::ids::{DatasourceId, GroupId, RecordId};
 
 use super::claimed_job::ClaimedJob;
-use super::job_id;
+use super::duplicates::{by_id, return_source};
 use super::position::JobPosition;
 use super::remove_source::hidden_source_path;
 use super::staged_copy::staged_path;
+use super::unrestricted::Unrestricted;
 use super::worker::cluster_context;
+use super::{arrival, job_id};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::service::{Service, command_of};
+use crate::service::Service;
 
 /// The states in which a job has ended without completing its work.
 const ABORTED: [JobState; 2] = [JobState::Cancelled, JobState::Failed];
 
-/// Deletes the leftovers of the most recent jobs, in case the nodes that ran them failed to do so.
-pub(super) async fn sweep(service: &Service) -> Result<(), Failure> {
+/// Deletes the leftovers of jobs, in case the nodes that ran them failed to do so. It visits the most
+/// recent jobs, and all that have ended since the stamp `swept_until`, which it advances.
+pub(super) async fn sweep(service: &Service, swept_until: &mut u64) -> Result<(), Failure> {
+    let begun_at = service.metadata().system_stale().stamp()?;
     for state in ABORTED {
-        let filter = JobFilter { user: None, states: vec![state], limit: limits::JOBS_LISTED };
+        let filter = JobFilter { user: None, states: vec![state], limit: 0 };
         let jobs = service.metadata().system_stale().jobs(&filter)?;
-        for job in jobs {
-            delete(service, job_id(&job)).await?;
+        for (age, job) in jobs.into_iter().enumerate() {
+            if age < limits::JOBS_LISTED || job.changed_at > *swept_until {
+                delete(service, job_id(&job)).await?;
+            }
         }
     }
+    *swept_until = begun_at;
     Ok(())
 }
 
@@ -53,26 +57,27 @@ pub(super) async fn delete(service: &Service, id: RecordId) -> Result<(), Failur
     if !position.is_started() && !is_recovered {
         return Ok(());
     }
-    let item = position.item;
     // The job's workspaces may be gone, so its paths do not tell which datasources it used.
+    let datasources: Vec<_> = match &position.route {
+        Some(route) => vec![DatasourceId(route.from), DatasourceId(route.to)],
+        None => view.datasources()?.iter().map(|it| DatasourceId(it.id)).collect(),
+    };
     let mut result = Ok(());
-    for datasource in view.datasources()? {
-        for path in [staged_path(id, item), hidden_source_path(id, item)] {
-            result = result.and(delete_if_exists(service, GroupId(datasource.id), path).await);
-        }
+    for datasource in &datasources {
+        result = result.and(delete_in(service, *datasource, &job, &position).await);
     }
-    result
+    result?;
+    close_folders(service, (id, position.item), &datasources).await;
+    Ok(())
 }
 
-/// Deletes a hidden entry that a running job no longer needs. If that is impossible, the job must
-/// fail, because the sweep skips finished jobs.
-pub(super) async fn delete_after_work(
-    running: &ClaimedJob,
-    group: GroupId,
-    path: EntryPath,
-) -> Result<(), Failure> {
+/// Completes a move whose source is hidden, and deletes that source. If that is impossible, the job
+/// must fail, because the sweep skips finished jobs.
+pub(super) async fn finish_move(running: &ClaimedJob, source: DatasourceId) -> Result<(), Failure> {
     for _ in 0..=limits::JOB_TRIES {
-        let Err(failure) = delete_if_exists(running.service(), group, path.clone()).await else {
+        let Err(failure) =
+            delete_in(running.service(), source, &running.job, &running.position()).await
+        else {
             return Ok(());
         };
         tracing::info!(job = %running.id(), %failure, "could not delete a job's hidden entry");
@@ -82,20 +87,49 @@ pub(super) async fn delete_after_work(
     Err(Failure::new(ErrorCode::Unknown, why))
 }
 
-async fn delete_if_exists(
+/// Deletes the hidden folders of an item if they are empty. A failure only leaves their records.
+pub(super) async fn close_folders(
     service: &Service,
-    group: GroupId,
-    path: EntryPath,
-) -> Result<(), Failure> {
-    let context = cluster_context("job-cleanup");
-    let stat = StatQuery { path: Some(path.clone()), ..StatQuery::default() };
-    let question = Query { what: Some(query::What::Stat(stat)), reach: None };
-    let found = service.metadata().query(group, question, context.deadline()).await?;
-    if matches!(found.what, Some(answer::What::Entry(_))) {
-        let delete = DeleteEntry { path: Some(path), permanently: true, ..DeleteEntry::default() };
-        let tree = TreeCommand { what: Some(tree_command::What::DeleteEntry(delete)) };
-        let command = command_of(Actor::default(), 0, command::What::Tree(tree), &context);
-        service.metadata().propose(group, command, context.deadline()).await?;
+    (job, item): (RecordId, usize),
+    datasources: &[DatasourceId],
+) {
+    for datasource in datasources {
+        for inner in [staged_path(job, item), hidden_source_path(job, item)] {
+            let side = Unrestricted::new(service, *datasource);
+            if let Err(failure) = delete_if_exists(side, by_id(&inner.base)).await {
+                tracing::debug!(%job, %failure, "a job's hidden folder was not deleted");
+            }
+        }
     }
-    Ok(())
+}
+
+async fn delete_in(
+    service: &Service,
+    datasource: DatasourceId,
+    job: &JobRecord,
+    position: &JobPosition,
+) -> Result<(), Failure> {
+    let side = Unrestricted::new(service, datasource);
+    delete_if_exists(side, staged_path(job_id(job), position.item)).await?;
+    let source = hidden_source_path(job_id(job), position.item);
+    if side.stat(source.clone()).await?.is_none() || return_source(service, job, position).await? {
+        return Ok(());
+    }
+    Box::pin(arrival::complete(service, job, position)).await?;
+    delete_if_exists(side, source).await
+}
+
+async fn delete_if_exists(side: Unrestricted<'_>, path: EntryPath) -> Result<(), Failure> {
+    if side.stat(path.clone()).await?.is_none() {
+        return Ok(());
+    }
+    // A stalled node may just have put the source of a move into a hidden folder.
+    let recursive_forbidden = path.names.is_empty();
+    let delete = DeleteEntry {
+        path: Some(path),
+        permanently: true,
+        recursive_forbidden,
+        ..DeleteEntry::default()
+    };
+    side.change(tree_command::What::DeleteEntry(delete)).await
 }

@@ -1,10 +1,9 @@
-//! Records which folders the paths of a copy or move name when it is queued.
+//! Records which entries the paths of a copy or move name when it is queued.
 //!
-//! Invariant: a job transfers only those source folders, and only into that target folder, even if
-//! it is run again much later. Another folder that has taken the name may have other readers. A
-//! file is tied to its id only if the client sends one, because many programs save a file by
-//! renaming a new one over it.
+//! Invariant: a job transfers only those sources, and only into that target folder, even if it is
+//! run again much later. Another entry that has taken the name may have other readers.
 
+use skep_metadata::level::Level;
 use std::sync::Arc;
 
 use super::{TransferParameters, TransferSources};
@@ -16,7 +15,7 @@ use crate::service::files::tree::{StatRequest, entry_id, is_folder};
 use crate::service::paths::place::Place;
 
 impl Service {
-    /// Adds the ids of the source folders and of the target's folder to `parameters`, and keeps
+    /// Adds the ids of the sources and of the target's folder to `parameters`, and keeps
     /// those that the client has sent. A missing path gets none, as an earlier job may create it.
     pub(super) async fn pin_entries(
         &self,
@@ -60,7 +59,7 @@ impl Service {
         Ok(())
     }
 
-    /// Returns the id of the folder at a place, or an empty string if there is none.
+    /// Returns the id of the entry at a place, or an empty string if there is none.
     async fn id_at<A: Action>(
         &self,
         mut proof: Authorized<A, Place>,
@@ -68,6 +67,11 @@ impl Service {
     ) -> Result<String, Failure> {
         let context = context.continued();
         let found = self.stat_if_exists(&mut proof, StatRequest::default(), &context).await?;
-        Ok(found.filter(is_folder).map(|entry| entry_id(&entry).to_string()).unwrap_or_default())
+        // At level 1, a file that a program saves by a rename gets a new id.
+        let keeps_ids = self.metadata().level() >= Level::TWO;
+        Ok(found
+            .filter(|entry| keeps_ids || is_folder(entry))
+            .map(|entry| entry_id(&entry).to_string())
+            .unwrap_or_default())
     }
 }

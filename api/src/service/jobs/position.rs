@@ -56,6 +56,34 @@ pub(crate) struct JobPosition {
     pub switch_overs: u64,
     /// True while a move's copy is hidden again, until it begins to link the copy once more.
     pub is_withdrawn: bool,
+    /// The source datasource's stamp when work on the item started.
+    pub begun_at: u64,
+    /// True once the staged copy has been complete, and may have been linked.
+    pub is_linking: bool,
+    /// The id and the ETag of the entry that was at the target then.
+    pub replaced: Option<(String, String)>,
+    /// Set for a move that carries versions, comments and shares, which needs level 2.
+    pub route: Option<MoveRoute>,
+    /// True if a part of the item's past is out of the user's reach, and was left out.
+    pub is_incomplete: bool,
+    /// The number of earlier items of which a part was left out.
+    pub incomplete_items: u64,
+    /// True if any item has found its target taken.
+    pub has_overwritten: bool,
+}
+
+/// The ends of a move between datasources, with which the cluster can finish it without its user.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct MoveRoute {
+    /// The datasource of the source.
+    pub from: u64,
+    /// The datasource of the target.
+    pub to: u64,
+    /// The id of the folder that holds the source.
+    pub parent: [u8; 16],
+    /// The name of the source in that folder.
+    pub name: String,
 }
 
 impl JobPosition {
@@ -72,7 +100,14 @@ impl JobPosition {
     /// Returns the position at the start of the next item.
     pub(crate) fn next_item(&self) -> Self {
         let (generations, switch_overs) = (self.generations.clone(), self.switch_overs);
-        Self { item: self.item + 1, generations, switch_overs, ..Self::default() }
+        Self {
+            item: self.item + 1,
+            generations,
+            switch_overs,
+            incomplete_items: self.incomplete_items + u64::from(self.is_incomplete),
+            has_overwritten: self.has_overwritten,
+            ..Self::default()
+        }
     }
 
     /// The id of the item's source entry.

@@ -92,15 +92,6 @@ pub(super) async fn remove_source(
     ))
 }
 
-/// Extends the error message of a failed move whose copy was hidden again. If the copy had replaced
-/// an existing target, the user must be told that this target was not put back.
-pub(super) fn withdrawn(mut failure: Failure, endpoints: &TransferEndpoints) -> Failure {
-    if endpoints.overwrite {
-        failure.detail.push_str("; if the target existed, it was deleted and can be restored");
-    }
-    failure
-}
-
 /// Returns the failure of a move whose source no longer matches its copy.
 pub(super) fn source_changed() -> Failure {
     Failure::new(

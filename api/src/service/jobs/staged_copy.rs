@@ -3,8 +3,8 @@
 //! becomes visible.
 //!
 //! The ids of staged entries are derived from the job and the source entry, so a retry produces the
-//! same entries and recognizes existing ones. For each file, only the version that was current at
-//! the source instant is copied, with its modification time.
+//! same entries and recognizes existing ones. A copy gets the version of each file that was current
+//! at the source instant, and a move gets all of them.
 //!
 //! Invariant: a folder is copied as a snapshot of one instant: the one that the user named, or the
 //! one at which work on it started. The folder is addressed by id and its history is immutable, so
@@ -26,6 +26,7 @@ use super::endpoints::TransferEndpoints;
 use super::position::JobPosition;
 use super::record::{JobKind, derived_id};
 use super::steps::{step, transfer_step};
+use super::unrestricted::Unrestricted;
 use super::{carried_notes, switch_over};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
@@ -40,6 +41,7 @@ mod completeness;
 mod content;
 mod deleted_notes;
 mod link;
+mod older_versions;
 mod room;
 
 /// The name of the item in the hidden folder.
@@ -87,6 +89,10 @@ pub(super) struct StagedCopy<'a> {
     source_instant: u64,
     /// True if contents can be shared instead of copied.
     same_datasource: bool,
+    /// True if files keep all their versions, with their records.
+    keeps_versions: bool,
+    /// True if a page of the past has lacked something that the user could see then.
+    is_incomplete: bool,
     item: usize,
     planned: room::PlannedSize,
     /// The lineages that the item's members keep. They may differ after a retry, which recognizes
@@ -108,6 +114,10 @@ impl<'a> StagedCopy<'a> {
                 EntryPath { base: source.entry.clone(), names: Vec::new() },
                 if is_folder(source) { position.at } else { 0 },
             ),
+            // An instant in the future could still change, so it stands for the start of the work.
+            instant if position.begun_at != 0 && instant > running.job.created_at => {
+                (place.entry(), instant.min(position.begun_at))
+            }
             instant => (place.entry(), instant),
         };
         Self {
@@ -117,6 +127,8 @@ impl<'a> StagedCopy<'a> {
             source_root,
             source_instant,
             same_datasource,
+            keeps_versions: position.route.is_some(),
+            is_incomplete: false,
             item: position.item,
             planned: room::PlannedSize::default(),
             kept: KeptLineages::default(),
@@ -163,9 +175,6 @@ impl<'a> StagedCopy<'a> {
             // before linking.
             self.endpoints.check_removable(self.running).await?;
             self.catch_up(position).await?;
-            if is_folder(self.source) {
-                self.check_totals(position).await?;
-            }
         } else if is_folder(self.source) {
             self.check_staged_count(position).await?;
         }
@@ -185,6 +194,7 @@ impl<'a> StagedCopy<'a> {
     async fn members(&mut self, position: &mut JobPosition) -> Result<(), Failure> {
         loop {
             let (entries, more) = self.members_after(&[], &mut position.after).await?;
+            position.is_incomplete |= self.is_incomplete;
             position.built = position.built.saturating_add(entries);
             position.work_done = self.running.work().done();
             self.running.set_position(position.clone());
@@ -223,6 +233,7 @@ impl<'a> StagedCopy<'a> {
                        so nothing was copied; try again";
             return Err(Failure::new(ErrorCode::Conflict, why));
         }
+        self.is_incomplete |= page.is_incomplete && self.is_past();
         // Count entries only when walking from the item's root. A subfolder is walked separately
         // only while catching up with changes to the source, and its entries may already have been
         // counted under its old name.
@@ -395,6 +406,14 @@ impl<'a> StagedCopy<'a> {
         let stat = query::What::Stat(StatQuery { path, at, ..StatQuery::default() });
         service.ask(&mut self.endpoints.source, stat, &self.running.context()).await?;
         self.endpoints.check_removable(self.running).await
+    }
+
+    fn source_side(&self) -> Unrestricted<'a> {
+        Unrestricted::new(self.running.service(), self.endpoints.source.subject().datasource())
+    }
+
+    fn target_side(&self) -> Unrestricted<'a> {
+        Unrestricted::new(self.running.service(), self.endpoints.target.subject().datasource())
     }
 
     /// Returns true if the user asked for a past instant.

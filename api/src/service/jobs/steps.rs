@@ -21,16 +21,7 @@ pub(super) async fn step<A: Action>(
     proof: &Authorized<A, Place>,
     what: tree_command::What,
 ) -> Result<Proposed, Failure> {
-    step_as(running, proof, what, &running.context()).await
-}
-
-/// Like [`step`], with an explicit context.
-pub(super) async fn step_as<A: Action>(
-    running: &ClaimedJob,
-    proof: &Authorized<A, Place>,
-    what: tree_command::What,
-    context: &RequestContext,
-) -> Result<Proposed, Failure> {
+    let context = &running.context();
     let (service, what) = (running.service(), &what);
     retried(
         context,
@@ -39,7 +30,7 @@ pub(super) async fn step_as<A: Action>(
     .await
 }
 
-/// Like [`step_as`], for a command that takes something from the source to the target.
+/// Like [`step`], for a command that takes something from the source to the target.
 pub(super) async fn transfer_step(
     running: &ClaimedJob,
     endpoints: &TransferEndpoints,
@@ -56,7 +47,7 @@ pub(super) async fn transfer_step(
     .await
 }
 
-async fn retried<F: Future<Output = Result<Proposed, Failure>>>(
+pub(super) async fn retried<F: Future<Output = Result<Proposed, Failure>>>(
     context: &RequestContext,
     propose: impl Fn(RequestContext) -> F,
 ) -> Result<Proposed, Failure> {
@@ -69,8 +60,16 @@ async fn retried<F: Future<Output = Result<Proposed, Failure>>>(
             {
                 tries += 1;
             }
-            other => return other,
+            other => return other.map_err(without_batch),
         }
         tokio::time::sleep(Duration::from_secs(1)).await;
     }
+}
+
+/// Removes the words about a batch from a failure, because the job's user never sent one.
+fn without_batch(mut failure: Failure) -> Failure {
+    if let Some(said) = failure.detail.strip_suffix("; the batch was not applied") {
+        failure.detail = said.replacen("step 1: ", "", 1).replacen("step 2: ", "", 1);
+    }
+    failure
 }

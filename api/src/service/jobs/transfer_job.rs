@@ -6,19 +6,18 @@
 
 use std::sync::Arc;
 
+use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{
     CopyEntry, Entry, EntryKind, FolderSums, MoveEntry, Precondition, tree_command,
 };
 use skep_placement::chunk::FileHasher;
-use skep_placement::ids::{EntryId, RecordId};
+use skep_placement::ids::{DatasourceId, EntryId, RecordId};
 
 use super::claimed_job::ClaimedJob;
 use super::endpoints::TransferEndpoints;
-use super::position::JobPosition;
+use super::move_across::move_across;
+use super::position::{JobPosition, MoveRoute};
 use super::record::{JobKind, TransferParameters, derived_id};
-use super::remove_source::{
-    SourceRemoval, hidden_source_path, remove_source, source_changed, withdrawn,
-};
 use super::staged_copy::StagedCopy;
 use super::steps::transfer_step;
 use super::work::ItemProgress;
@@ -33,31 +32,36 @@ use crate::service::id_bytes;
 use crate::service::paths::place::Place;
 use crate::service::paths::user_path::UserPath;
 
-/// The maximum number of attempts at a move to another datasource while its source keeps changing.
-const MOVE_TRIES: usize = 8;
-
 /// Processes all remaining items.
 pub(super) async fn run(running: &ClaimedJob, kind: JobKind) -> Result<(), Failure> {
     let parameters = TransferParameters::from_json(&running.job.parameters_json)?;
     let items = parameters.nodes.len();
-    let mut crossed_datasources = false;
+    let mut dropped_versions = false;
     while let Some(node) = parameters.nodes.get(running.position().item) {
         let position = running.position();
         let begins = permille(position.item, items);
         let share = permille(position.item + 1, items) - begins;
         running.show_item(begins, share, format!("item {} of {items}: {node}", position.item + 1));
-        item(running, kind, &parameters, node).await.map_err(|failure| failure.at(node))?;
-        crossed_datasources |= running.position().linked;
-        running.set_position(running.position().next_item());
+        let used =
+            item(running, kind, &parameters, node).await.map_err(|failure| failure.at(node))?;
+        let done = running.position();
+        dropped_versions |= kind == JobKind::Move && done.linked && done.route.is_none();
+        running.set_position(done.next_item());
+        if done.linked {
+            // A node that resumed this item would still need its hidden folders.
+            running.save().await?;
+            leftovers::close_folders(running.service(), (running.id(), done.item), &used).await;
+        }
     }
     recoveries::check(running).await?;
-    if crossed_datasources && kind == JobKind::Move {
-        running.show(
-            1_000,
-            "done; items moved to another datasource kept their notes, but not their comments or \
-             older versions"
-                .to_owned(),
-        );
+    let incomplete = running.position().incomplete_items;
+    if dropped_versions {
+        let said = "done; the move began during an upgrade, so its items kept their notes, but \
+                    not their comments, shares or older versions";
+        running.show(1_000, said.to_owned());
+    } else if incomplete > 0 {
+        let what = "skipped what has since been moved out of your reach";
+        running.show(1_000, format!("done; {what}, in {incomplete} of {items} items"));
     }
     Ok(())
 }
@@ -66,12 +70,13 @@ fn permille(done: usize, all: usize) -> u64 {
     u64::try_from(done * 1_000 / all.max(1)).unwrap_or(1_000)
 }
 
+/// Transfers one item, and returns the datasources of its source and its target.
 async fn item(
     running: &ClaimedJob,
     kind: JobKind,
     parameters: &TransferParameters,
     node: &str,
-) -> Result<(), Failure> {
+) -> Result<[DatasourceId; 2], Failure> {
     let mut endpoints = TransferEndpoints::decide(
         running,
         kind,
@@ -81,13 +86,14 @@ async fn item(
     )
     .await?;
     let mut position = running.position();
+    let used = [endpoints.source.subject().datasource(), endpoints.target.subject().datasource()];
     let is_moved_across = endpoints.removal.is_some() && endpoints.is_across();
     if position.is_started()
         && is_already_transferred(running, &mut endpoints, &mut position).await?
         && !is_moved_across
     {
         running.set_position(position);
-        return Ok(());
+        return Ok(used);
     }
     let (source, stamp) = source(running, &mut endpoints, &position)
         .await?
@@ -106,15 +112,18 @@ async fn item(
             keeps_lineage(ends, &source, there.as_ref().filter(|_| endpoints.overwrite));
         let kept = running.service().kept_lineages(ends.0, &endpoints.target)?;
         position.keeps_restriction = kept.contains(&source.entry);
+        position.has_overwritten |= there.is_some() && endpoints.overwrite;
         endpoints.check_return(running).await?;
         begin(running, &endpoints, &source, stamp, &mut position).await?;
     }
     running.work().begin(position.work, position.work_done);
     if is_moved_across {
         running.service().ensure_home(&mut endpoints.target, &running.context()).await?;
-        return move_across(running, &mut endpoints, &source, &mut position).await;
+        move_across(running, &mut endpoints, &source, &mut position).await?;
+    } else {
+        transfer(running, &mut endpoints, &source, &mut position).await?;
     }
-    transfer(running, &mut endpoints, &source, &mut position).await
+    Ok(used)
 }
 
 /// Returns the source entry and the stamp it was read at. Once a folder's snapshot instant is
@@ -136,7 +145,8 @@ async fn source(
             .service()
             .stat_if_exists(&mut endpoints.source, StatRequest::default(), &running.context())
             .await?;
-        return Ok(was.map(|was| (was, 0)));
+        let stamp = running.service().last_stamp(endpoints.source.subject().datasource()).await?;
+        return Ok(was.map(|was| (was, stamp)));
     }
     let path = endpoints.source.subject().entry();
     let found = endpoints.stat_source(running, path).await?;
@@ -173,7 +183,17 @@ async fn begin(
     position.source_etag = Some(source.etag.clone());
     // A share does not allow reading the state from before the share was created.
     let since = endpoints.source.reach().map_or(0, |reach| reach.since);
-    position.at = if is_folder(source) { stamp.max(since) } else { 0 };
+    let (from, to) = (endpoints.source.subject(), endpoints.target.subject());
+    position.begun_at = stamp.max(since);
+    position.at = if is_folder(source) && from.instant() == 0 { position.begun_at } else { 0 };
+    if endpoints.removal.is_some()
+        && endpoints.is_across()
+        && running.service().metadata().level() >= Level::TWO
+    {
+        let parent = EntryId::try_from(source.parent.as_ref()).unwrap_or_default().0;
+        let (from, to) = (from.datasource().0, to.datasource().0);
+        position.route = Some(MoveRoute { from, to, parent, name: source.name.clone() });
+    }
     position.work = ItemProgress::of(&source.sums.unwrap_or_else(|| FolderSums {
         bytes: source.size,
         files: 1,
@@ -322,62 +342,6 @@ async fn transfer(
         }
     }
     StagedCopy::new(running, endpoints, source).build(position).await
-}
-
-/// Copies the item to another datasource, then removes the source. If a source folder or a file's
-/// notes change in the meantime, the copy catches up and the move is retried.
-async fn move_across(
-    running: &ClaimedJob,
-    endpoints: &mut TransferEndpoints,
-    source: &Entry,
-    position: &mut JobPosition,
-) -> Result<(), Failure> {
-    // An interrupted move shows the item in both places, so a user may have deleted the duplicate.
-    if position.linked && !position.taken {
-        StagedCopy::new(running, endpoints, source).check_not_deleted(position).await?;
-    }
-    for tries in 0..MOVE_TRIES {
-        if !position.linked
-            && let Err(failure) = StagedCopy::new(running, endpoints, source).build(position).await
-        {
-            return Err(if tries == 0 { failure } else { withdrawn(failure, endpoints) });
-        }
-        let removal = if position.taken {
-            Ok(SourceRemoval::Removed)
-        } else {
-            recoveries::check(running).await?;
-            remove_source(running, endpoints, position).await
-        };
-        let why = match removal {
-            Ok(SourceRemoval::Removed) => {
-                position.taken = true;
-                running.set_position(position.clone());
-                running.save().await?;
-                let hidden = hidden_source_path(running.id(), position.item);
-                let group = endpoints.source.subject().group();
-                return leftovers::delete_after_work(running, group, hidden).await;
-            }
-            Err(failure) => {
-                let why =
-                    format!("the copy is complete, but the source may remain: {}", failure.detail);
-                return Err(Failure::new(ErrorCode::Unknown, why));
-            }
-            Ok(SourceRemoval::Changed) => None,
-            Ok(SourceRemoval::Elsewhere) => {
-                // Keep the copy, because it may be the only one left. If two moves of this source
-                // ran at once, our copy may have replaced the other move's copy, and the other move
-                // may then have removed the source.
-                let why = "somebody else moved or deleted it during the move; the copy was kept";
-                return Err(Failure::new(ErrorCode::Conflict, why));
-            }
-            Ok(SourceRemoval::Refused(failure)) => Some(failure),
-        };
-        StagedCopy::new(running, endpoints, source).unlink(position).await?;
-        if let Some(why) = why {
-            return Err(withdrawn(why, endpoints));
-        }
-    }
-    Err(withdrawn(source_changed(), endpoints))
 }
 
 async fn move_at_once(

@@ -33,6 +33,11 @@ impl ItemProgress {
         self.done.store(done, Ordering::Relaxed);
     }
 
+    /// Adds work that was not known at the start.
+    pub(super) fn add(&self, bytes: u64) {
+        self.all.fetch_add(bytes, Ordering::Relaxed);
+    }
+
     /// Counts a finished entry, plus any of its bytes that no stream has counted.
     pub(super) fn entry_done(&self, bytes: u64) {
         self.done.fetch_add(bytes.saturating_add(ENTRY_BYTES), Ordering::Relaxed);

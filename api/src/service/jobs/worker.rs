@@ -53,6 +53,7 @@ impl Worker {
         let shares = Box::pin(crate::service::sharing::sweep::run(&self.service));
         tokio::join!(
             self.run_jobs(stop.clone()),
+            stop.run_until_cancelled(Box::pin(self.keep_sweeping())),
             stop.run_until_cancelled(activities),
             stop.run_until_cancelled(shares)
         );
@@ -62,17 +63,13 @@ impl Worker {
         let mut changed = self.service.metadata().watch_system();
         let mut running: JoinSet<RecordId> = JoinSet::new();
         let (mut schedule, mut leases) = (JobSchedule::default(), JobLeases::default());
-        let mut next_sweep = Instant::now() + limits::HOUSEKEEPING;
+
         while !stop.is_cancelled() {
             changed.borrow_and_update();
             while let Some(ended) = running.try_join_next() {
                 free_slot(&mut schedule, ended);
             }
             self.start_jobs(&mut running, &mut schedule, &mut leases, &stop).await;
-            if Instant::now() >= next_sweep {
-                next_sweep = Instant::now() + limits::HOUSEKEEPING;
-                stop.run_until_cancelled(self.sweep()).await;
-            }
             tokio::time::sleep(SCAN_INTERVAL_MIN).await;
             tokio::select! {
                 () = stop.cancelled() => {}
@@ -147,12 +144,20 @@ impl Worker {
         }
     }
 
+    async fn keep_sweeping(&self) {
+        let mut swept_until = 0;
+        loop {
+            tokio::time::sleep(limits::HOUSEKEEPING).await;
+            self.sweep(&mut swept_until).await;
+        }
+    }
+
     /// Deletes leftovers, old jobs and expired tokens. Runs only on the system group's leader.
-    async fn sweep(&self) {
+    async fn sweep(&self, swept_until: &mut u64) {
         if !self.service.metadata().is_leader(GroupId::SYSTEM).await {
             return;
         }
-        if let Err(failure) = leftovers::sweep(&self.service).await {
+        if let Err(failure) = leftovers::sweep(&self.service, swept_until).await {
             tracing::info!(%failure, "the leftovers of jobs were not deleted; will retry later");
         }
         let prune = PruneJobs {

@@ -4,7 +4,7 @@
 //! Access never depends on this sweep, because each request is authorized separately. The owner is
 //! told before the share is marked as broken, so a crash can repeat a notice.
 
-use skep_metadata::state::rights::{self, Cause, Facts, Identity, Question, bits};
+use skep_metadata::state::rights::{self, Cause, Facts, Identity, Question, Target, bits};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     Actor, MarkShare, NoticeKind, WorkspaceCommand, WorkspaceRecord, WorkspaceRoot, WorkspaceScope,
@@ -104,7 +104,18 @@ async fn works(
         return Ok(false);
     };
     let target = found.target(datasource);
-    let question = Question { target: &target, needs: bits::READ, draft: None };
+    gives_access(service, view, owner, root, &target)
+}
+
+/// Returns true if a root would give its owner access to an entry, at least in some requests.
+pub(super) fn gives_access(
+    service: &Service,
+    view: &SystemView,
+    owner: &Identity,
+    root: &WorkspaceRoot,
+    target: &Target,
+) -> Result<bool, Failure> {
+    let question = Question { target, needs: bits::READ, draft: None };
     let cell = trial_cell(service, owner.user, root);
     let found = rights::explain(view, owner, &Facts::default(), &cell, &question)?;
     let is_conditional = found.findings.iter().any(|finding| match &finding.cause {

@@ -6,9 +6,8 @@
 
 use skep_metadata::wire::meta::v1::{
     CurrentRecord, DeleteEntry, DiffPage, DiffQuery, Difference, Entry, EntryKind, Precondition,
-    Query, SetTimes, StatQuery, answer, query, tree_command,
+    SetTimes, answer, query, tree_command,
 };
-use skep_placement::ids::EntryId;
 
 use super::StagedCopy;
 use crate::error_code::{ErrorCode, Failure};
@@ -41,6 +40,7 @@ impl StagedCopy<'_> {
                         "somebody else moved or deleted it during the move",
                     ));
                 };
+                self.copy_time(&source).await?;
                 if position.at == 0 {
                     return self.catch_up_file(&source, stamp, position).await;
                 }
@@ -64,8 +64,8 @@ impl StagedCopy<'_> {
         Ok(())
     }
 
-    /// Gives a single staged file the notes and the time of `source`, which was read at `stamp`.
-    /// Its ETag covers neither, so the removal of the source compares that stamp.
+    /// Gives a single staged file the notes of `source`, which was read at `stamp`. Its ETag
+    /// covers neither those nor its time, so the removal of the source compares that stamp.
     async fn catch_up_file(
         &self,
         source: &Entry,
@@ -78,13 +78,22 @@ impl StagedCopy<'_> {
         }
         self.drop_deleted_notes_of_root().await?;
         self.notes([(&[][..], source)]).await?;
-        let (target, path) = (&self.endpoints.target, self.built_path(&[]));
-        let copy = self.stat_unrestricted(target.subject(), path.clone()).await?;
-        if copy.is_some_and(|copy| copy.mtime != source.mtime) {
-            let times = SetTimes { path: Some(path), mtime: source.mtime };
-            step(self.running, target, tree_command::What::SetTimes(times)).await?;
-        }
         position.source_notes_at = stamp;
+        Ok(())
+    }
+
+    /// Gives the staged root the modification time of `source`.
+    async fn copy_time(&self, source: &Entry) -> Result<(), Failure> {
+        let path = self.built_path(&[]);
+        if self
+            .target_side()
+            .stat(path.clone())
+            .await?
+            .is_some_and(|copy| copy.mtime != source.mtime)
+        {
+            let times = SetTimes { path: Some(path), mtime: source.mtime };
+            step(self.running, &self.endpoints.target, tree_command::What::SetTimes(times)).await?;
+        }
         Ok(())
     }
 
@@ -97,7 +106,7 @@ impl StagedCopy<'_> {
         let page = match self
             .running
             .service()
-            .query(&mut self.endpoints.source, query::What::Diff(question.clone()), &context)
+            .query(&mut self.endpoints.source, query::What::Diff(question), &context)
             .await?
             .what
         {
@@ -117,7 +126,7 @@ impl StagedCopy<'_> {
         if !page.replaced.is_empty() {
             return Err(source_changed());
         }
-        self.check_differences(question, page.total).await?;
+
         Ok(page)
     }
 
@@ -166,7 +175,7 @@ impl StagedCopy<'_> {
                 .map(|_done| ());
         }
         let wanted = is.as_ref().map(|is| self.id_for(names, is));
-        match self.built_entry(names).await? {
+        match self.target_side().stat(self.built_path(names)).await?.as_ref().map(entry_id) {
             Some(there) if wanted == Some(there.0) => {}
             Some(older) => {
                 // This node may have been paused while another resumed the job and staged a newer
@@ -202,28 +211,6 @@ impl StagedCopy<'_> {
             None => Ok(()),
         }
     }
-
-    async fn built_entry(&self, names: &[String]) -> Result<Option<EntryId>, Failure> {
-        let question = Query {
-            what: Some(query::What::Stat(StatQuery {
-                path: Some(self.built_path(names)),
-                ..StatQuery::default()
-            })),
-            reach: None,
-        };
-        let group = self.endpoints.target.subject().group();
-        match self
-            .running
-            .service()
-            .metadata()
-            .query(group, question, self.running.context().deadline())
-            .await?
-            .what
-        {
-            Some(answer::What::Entry(entry)) => Ok(Some(entry_id(&entry))),
-            _ => Ok(None),
-        }
-    }
 }
 
 /// Converts a record into an entry with the fields that copying needs.
@@ -233,6 +220,7 @@ fn shown(record: &CurrentRecord) -> Entry {
         kind: record.kind,
         size: record.size,
         version: record.version.clone(),
+        version_number: record.version_number,
         mtime: record.mtime,
         md5: record.md5.clone(),
         ..Entry::default()

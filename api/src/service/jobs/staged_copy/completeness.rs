@@ -5,34 +5,37 @@
 //! These checks also read entries that are hidden from the user. Their error reveals nothing about
 //! those entries.
 
-use skep_metadata::wire::meta::v1::{DiffQuery, Entry, EntryPath, Query, StatQuery, answer, query};
+use skep_metadata::state::lineage;
+use skep_metadata::wire::meta::v1::{Entry, WalkEntry};
 
 use super::StagedCopy;
 use crate::error_code::{ErrorCode, Failure};
 use crate::service::jobs::position::JobPosition;
-use crate::service::paths::place::Place;
 
 impl StagedCopy<'_> {
-    /// Fails unless the staged folder has as many files, folders and bytes as its source.
-    pub(super) async fn check_totals(&self, position: &JobPosition) -> Result<(), Failure> {
-        let (from, to) = (self.endpoints.source.subject(), self.endpoints.target.subject());
-        let source = self.stat_unrestricted(from, self.source_root.clone()).await?;
-        let source = source.ok_or_else(incomplete)?;
-        // If the source has changed again, the totals cannot be compared. Skipping the check is
-        // safe, because a changed source cannot be removed until the copy has caught up.
-        if position.source_etag.as_ref() != Some(&source.etag) {
-            return Ok(());
+    /// Fails unless the staged folder has exactly the entries and contents that its source had at the
+    /// instant to which it has caught up.
+    pub(super) async fn check_equal(&self, position: &JobPosition) -> Result<(), Failure> {
+        let mut after = Vec::new();
+        loop {
+            let source =
+                self.source_side().walk(self.source_root.clone(), position.at, &after).await?;
+            let copy = self.target_side().walk(self.built_path(&[]), 0, &after).await?;
+            let (mut source, copy) = source.zip(copy).ok_or_else(incomplete)?;
+            if (source.entries.len(), source.more) != (copy.entries.len(), copy.more)
+                || !source.entries.iter().zip(&copy.entries).all(is_successor)
+            {
+                return Err(incomplete());
+            }
+            let Some(last) = source.entries.pop().filter(|_| source.more) else { return Ok(()) };
+            after = last.names;
         }
-        let copy = self.stat_unrestricted(to, self.built_path(&[])).await?;
-        let totals = |entry: Entry| entry.sums.map(|sums| (sums.files, sums.folders, sums.bytes));
-        if copy.and_then(totals) == totals(source) { Ok(()) } else { Err(incomplete()) }
     }
 
     /// Fails unless a copy's staged folder has all entries that the job has counted. The job's
     /// position is kept in another group, so it can outlive them, for example in a recovery.
     pub(super) async fn check_staged_count(&self, position: &JobPosition) -> Result<(), Failure> {
-        let target = self.endpoints.target.subject();
-        let copy = self.stat_unrestricted(target, self.built_path(&[])).await?;
+        let copy = self.target_side().stat(self.built_path(&[])).await?;
         let sums = copy.and_then(|copy| copy.sums);
         // A folder that is gone has been linked by an earlier owner of the job, or fails to link.
         if sums.is_none_or(|sums| sums.files + sums.folders >= position.built) {
@@ -42,50 +45,21 @@ impl StagedCopy<'_> {
         Err(Failure::new(ErrorCode::Conflict, why))
     }
 
-    /// Fails if the source has more differences than the `seen` ones that were visible to the user.
-    /// Comparing totals is not enough, because they would not show a new version of the same size.
-    pub(super) async fn check_differences(
-        &self,
-        question: DiffQuery,
-        seen: u64,
-    ) -> Result<(), Failure> {
-        if self.endpoints.source.reach().is_none() {
-            return Ok(());
-        }
-        let question = query::What::Diff(DiffQuery { limit: 1, ..question });
-        match self.ask_unrestricted(self.endpoints.source.subject(), question).await? {
-            Some(answer::What::Diff(page)) if page.total == seen => Ok(()),
-            _ => Err(incomplete()),
-        }
-    }
-
     /// Returns the entry that the copy would replace.
     pub(super) async fn stat_target(&self) -> Result<Option<Entry>, Failure> {
-        let place = self.endpoints.target.subject();
-        self.stat_unrestricted(place, place.entry()).await
+        self.target_side().stat(self.endpoints.target.subject().entry()).await
     }
+}
 
-    pub(super) async fn stat_unrestricted(
-        &self,
-        place: &Place,
-        path: EntryPath,
-    ) -> Result<Option<Entry>, Failure> {
-        let question = query::What::Stat(StatQuery { path: Some(path), ..StatQuery::default() });
-        match self.ask_unrestricted(place, question).await? {
-            Some(answer::What::Entry(entry)) => Ok(Some(entry)),
-            _ => Ok(None),
-        }
-    }
-
-    pub(super) async fn ask_unrestricted(
-        &self,
-        place: &Place,
-        what: query::What,
-    ) -> Result<Option<answer::What>, Failure> {
-        let question = Query { what: Some(what), reach: None };
-        let deadline = self.running.context().deadline();
-        Ok(self.running.service().metadata().query(place.group(), question, deadline).await?.what)
-    }
+fn is_successor((source, copy): (&WalkEntry, &WalkEntry)) -> bool {
+    let (Some(was), Some(is)) = (&source.entry, &copy.entry) else { return false };
+    // A move that began at level 1 gives versions new ids.
+    let has_content =
+        was.version == is.version || (!was.blake3.is_empty() && was.blake3 == is.blake3);
+    source.names == copy.names
+        && was.kind == is.kind
+        && has_content
+        && lineage::are_related(&was.entry, &is.entry)
 }
 
 fn incomplete() -> Failure {

@@ -6,7 +6,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::stream;
 use skep_metadata::wire::meta::v1::{
-    ContentQuery, Entry, Precondition, PutFile, Query, StatQuery, VersionRecord, answer, query,
+    CarriedVersion, ContentAnswer, ContentQuery, Entry, Precondition, PutFile, VersionRecord,
+    answer, query,
 };
 use skep_placement::ids::VersionId;
 use tokio::time::Instant;
@@ -22,29 +23,51 @@ use crate::service::paths::place::Place;
 use crate::service::{id_bytes, required};
 
 impl StagedCopy<'_> {
-    /// Copies one file's bytes. A commit is never proposed twice: after a transient failure, the
-    /// content is written again.
+    /// Copies one file's bytes and, for a move, those of its older versions.
     pub(super) async fn copy_bytes(&self, names: &[String], entry: &Entry) -> Result<(), Failure> {
         let mut tries = 0;
-        while !self.is_built(names).await? {
-            let (written, version) = self.write_copy(names, entry).await?;
-            match self.commit(names, entry, written, version).await {
-                Err(failure) if is_transient(&failure) && tries < limits::JOB_TRIES => {
-                    tries += 1;
-                    tokio::time::sleep(Duration::from_secs(1)).await;
-                }
-                other => return other,
+        while self.target_side().stat(self.built_path(names)).await?.is_none() {
+            let opened = self.open(names, entry).await?;
+            let carried = self.keeps_versions.then(CarriedVersion::default);
+            if is_committed(self.copy_version(names, entry, opened, carried).await, &mut tries)
+                .await?
+            {
+                break;
             }
+        }
+        if self.keeps_versions && entry.version_number > 1 {
+            Box::pin(self.copy_older_versions(names, entry)).await?;
         }
         Ok(())
     }
 
-    async fn write_copy(
+    /// Copies one version of the file `entry`. With `carried`, the version keeps its record.
+    pub(super) async fn copy_version(
         &self,
         names: &[String],
         entry: &Entry,
-    ) -> Result<(Written, VersionRecord), Failure> {
-        let (read, version) = self.open(names, entry).await?;
+        opened: ContentAnswer,
+        carried: Option<CarriedVersion>,
+    ) -> Result<(), Failure> {
+        let version = required(opened.version.clone(), "version")?;
+        let written = self.write_copy(opened, &version).await?;
+        let carried = carried.map(|it| CarriedVersion { record: Some(version.clone()), ..it });
+        self.commit(names, entry, written, version, carried).await
+    }
+
+    async fn write_copy(
+        &self,
+        first: ContentAnswer,
+        version: &VersionRecord,
+    ) -> Result<Written, Failure> {
+        let read = ReadRequest {
+            datasource: self.endpoints.source.subject().datasource(),
+            reader: crate::request::account::bytes(),
+            connection: None,
+            first,
+            offset: 0,
+            length: version.size,
+        };
         let context = self.running.context();
         let service = self.running.service();
         let length = read.length;
@@ -59,13 +82,13 @@ impl StagedCopy<'_> {
             actor: self.endpoints.target.actor(),
             account: crate::request::account::bytes(),
             expected_length: Some(length),
-            want_md5: entry.md5.len() == 16,
+            want_md5: version.md5.len() == 16,
             is_part: false,
             request_id: context.request_id.to_string(),
             from: context.remote.to_string(),
             rights_index: self.endpoints.target.index(),
         };
-        Ok((service.chunks().write(writing, body).await?, version))
+        Ok(service.chunks().write(writing, body).await?)
     }
 
     async fn commit(
@@ -74,19 +97,26 @@ impl StagedCopy<'_> {
         entry: &Entry,
         written: Written,
         version: VersionRecord,
+        carried: Option<CarriedVersion>,
     ) -> Result<(), Failure> {
-        if written.size != version.size || written.blake3.as_slice() != version.blake3.as_ref() {
+        // A file that was uploaded in parts has only the checksums of its chunks, which reading checks.
+        let has_hash = !version.blake3.is_empty();
+        if written.size != version.size
+            || (has_hash && written.blake3.as_slice() != version.blake3.as_ref())
+        {
             let why = format!(
                 "{}: the bytes read do not match the stored checksum, so the copy was \
-                 discarded; the source is unchanged. Try again; if it happens again, this \
-                 version is damaged",
-                self.shown(names)
+                 discarded; the source is unchanged. Try again; if it happens again, its \
+                 version {} is damaged",
+                self.shown(names),
+                version.number
             );
             return Err(Failure::new(ErrorCode::ChecksumMismatch, why));
         }
         // Copying may have taken a long time, so recheck the rights.
         let target = self.fresh_target().await?;
         let about = names.join("/");
+        let is_older = carried.as_ref().is_some_and(|carried| carried.is_older);
         let put = PutFile {
             path: Some(self.built_path(names)),
             entry: id_bytes(self.id_for(names, entry)),
@@ -94,9 +124,11 @@ impl StagedCopy<'_> {
             size: written.size,
             blake3: Bytes::copy_from_slice(&written.blake3),
             md5: written.md5.map(|md5| Bytes::copy_from_slice(&md5)).unwrap_or_default(),
-            mtime: entry.mtime,
+            mtime: if is_older { version.mtime } else { entry.mtime },
+            carried,
             media_type: version.media_type,
-            condition: Some(Precondition { must_not_exist: true, ..Precondition::default() }),
+            properties: version.properties,
+            condition: Some(Precondition { must_not_exist: !is_older, ..Precondition::default() }),
             ..Default::default()
         };
         let context = self.running.context().until(Instant::now() + limits::JOB_STEP_WAIT);
@@ -108,11 +140,7 @@ impl StagedCopy<'_> {
     }
 
     /// Prepares to read a file, pinned to the version in `entry`.
-    async fn open(
-        &self,
-        names: &[String],
-        entry: &Entry,
-    ) -> Result<(ReadRequest, VersionRecord), Failure> {
+    async fn open(&self, names: &[String], entry: &Entry) -> Result<ContentAnswer, Failure> {
         let place = self.endpoints.source.subject();
         let question = ContentQuery {
             path: Some(self.source_path(names)),
@@ -128,44 +156,12 @@ impl StagedCopy<'_> {
         let answer =
             self.running.service().metadata().query(place.group(), question, deadline).await?;
         match answer.what {
-            Some(answer::What::Content(first)) => {
-                let version = required(first.version.clone(), "version")?;
-                let reader = crate::request::account::bytes();
-                Ok((
-                    ReadRequest {
-                        datasource: place.datasource(),
-                        reader,
-                        connection: None,
-                        first,
-                        offset: 0,
-                        length: version.size,
-                    },
-                    version,
-                ))
-            }
+            Some(answer::What::Content(first)) => Ok(first),
             Some(answer::What::Absence(absence)) if absence.pruned => {
                 Err(self.running.service().pruned(place))
             }
             other => Err(absent_or_fault(place, other)),
         }
-    }
-
-    async fn is_built(&self, names: &[String]) -> Result<bool, Failure> {
-        let question = Query {
-            what: Some(query::What::Stat(StatQuery {
-                path: Some(self.built_path(names)),
-                ..Default::default()
-            })),
-            reach: None,
-        };
-        let group = self.endpoints.target.subject().group();
-        let answer = self
-            .running
-            .service()
-            .metadata()
-            .query(group, question, self.running.context().deadline())
-            .await?;
-        Ok(matches!(answer.what, Some(answer::What::Entry(_))))
     }
 
     async fn fresh_target(&self) -> Result<Authorized<WriteTree, Place>, Failure> {
@@ -186,6 +182,21 @@ impl StagedCopy<'_> {
             shown.push_str(name);
         }
         shown
+    }
+}
+
+/// Returns false, after a pause, if a version must be written again. A commit is never proposed twice.
+pub(super) async fn is_committed(
+    copied: Result<(), Failure>,
+    tries: &mut u32,
+) -> Result<bool, Failure> {
+    match copied {
+        Err(failure) if is_transient(&failure) && *tries < limits::JOB_TRIES => {
+            *tries += 1;
+            tokio::time::sleep(Duration::from_secs(1)).await;
+            Ok(false)
+        }
+        other => other.map(|()| true),
     }
 }
 

@@ -31,7 +31,7 @@ impl StagedCopy<'_> {
         loop {
             let (target, path) = (self.endpoints.target.subject(), Some(self.built_path(&[])));
             let walk = query::What::Walk(WalkQuery { path, after, ..WalkQuery::default() });
-            let page = match self.ask_unrestricted(target, walk).await? {
+            let page = match self.target_side().ask(walk).await? {
                 Some(answer::What::Walk(page)) => page,
                 other => return Err(absent_or_fault(target, other)),
             };
@@ -51,7 +51,7 @@ impl StagedCopy<'_> {
         let target = self.endpoints.target.subject();
         let within = Some(EntryPath { base: id_bytes(self.hidden()), names: Vec::new() });
         let question = query::What::Meta(MetaQuery { entries, within, ..MetaQuery::default() });
-        let copied = match self.ask_unrestricted(target, question).await? {
+        let copied = match self.target_side().ask(question).await? {
             Some(answer::What::Meta(page)) => page.found,
             other => return Err(absent_or_fault(target, other)),
         };
@@ -88,8 +88,7 @@ impl StagedCopy<'_> {
     async fn source_at(&self, names: &[String], at: u64) -> Result<Option<Entry>, Failure> {
         let path = Some(self.source_path(names));
         let stat = StatQuery { path, at, with_meta: at == 0, ..StatQuery::default() };
-        let source = self.endpoints.source.subject();
-        Ok(match self.ask_unrestricted(source, query::What::Stat(stat)).await? {
+        Ok(match self.source_side().ask(query::What::Stat(stat)).await? {
             Some(answer::What::Entry(entry)) => Some(entry),
             _ => None,
         })

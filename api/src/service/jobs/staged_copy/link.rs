@@ -4,19 +4,23 @@
 //! An *owner* of a job is a node that holds or once held the job's lease.
 
 use skep_metadata::state::lineage;
+use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
-    BatchStep, EntryPath, HoldsStill, LocateQuery, MoveEntry, OpenHidden, Precondition, Query,
+    BatchStep, Command, EntryPath, HoldsStill, MoveEntry, OpenHidden, Precondition, Query,
     StatQuery, TreeBatch, answer, batch_step, query, tree_command,
 };
 use skep_placement::ids::EntryId;
 
 use super::{StagedCopy, staged_path};
-use crate::auth::rights::{Authorized, WriteTree};
+use crate::auth::rights::{Authorized, Subject, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
-use crate::service::files::tree::entry_id;
+use crate::service::files::tree::{entry_id, is_folder};
 use crate::service::jobs::claimed_job::ClaimedJob;
+use crate::service::jobs::duplicates::{self, by_id};
 use crate::service::jobs::position::JobPosition;
-use crate::service::jobs::steps::{step, step_as};
+use crate::service::jobs::recoveries;
+use crate::service::jobs::steps::{retried, step};
+use crate::service::jobs::unrestricted::Unrestricted;
 use crate::service::paths::place::Place;
 use crate::service::{id_bytes, required};
 
@@ -55,24 +59,35 @@ impl StagedCopy<'_> {
         seen: Option<Precondition>,
     ) -> Result<(), Failure> {
         let (root, etag, stamp) = self.built_root().await?;
+        let mut as_checked = None;
+        if self.endpoints.removal.is_some() && is_folder(self.source) {
+            // A paused earlier owner may still add to the copy, before or after this comparison.
+            self.check_equal(position).await?;
+            as_checked =
+                Some(Precondition { etags_any: vec![etag.clone()], ..Precondition::default() });
+        }
+        if self.endpoints.overwrite
+            && let Some(there) = self.stat_target().await?
+        {
+            position.replaced = Some((entry_id(&there).to_string(), there.etag));
+        }
+        position.is_linking = true;
         if self.endpoints.removal.is_some() {
             // Save the ETag first. The copy may be hidden again only if no one has changed it
             // since.
             (position.copy_etag, position.copy_notes_at) = (Some(etag), stamp);
             (position.switch_overs, position.is_withdrawn) = (position.switch_overs + 1, false);
-            self.running.set_position(position.clone());
         }
+        self.running.set_position(position.clone());
         // Saving also fails if the job was stopped, so a stopped job never changes its target.
         self.running.save().await?;
         let mut moved = self.endpoints.move_to_target(self.running, self.built_path(&[]), root);
         if seen.is_some() {
             moved.target_condition = self.endpoints.in_same_folder(seen.clone());
         }
-        let what = tree_command::What::MoveEntry(moved);
-        let linked =
-            step_as(self.running, &self.endpoints.target, what, &self.running.commit_context())
-                .await;
-        if let Err(mut failure) = linked {
+        if let Err(mut failure) =
+            self.propose_link(MoveEntry { condition: as_checked, ..moved }).await
+        {
             if failure.code == ErrorCode::PreconditionFailed
                 && self.endpoints.target_condition.is_none()
                 && self.target_as_seen().await? != seen
@@ -80,17 +95,38 @@ impl StagedCopy<'_> {
                 let why = "the target was changed during the move and was kept; try again";
                 failure = Failure::new(ErrorCode::Conflict, why);
             }
-            let context = self.running.context();
-            let there = self
-                .running
-                .service()
-                .stat_if_exists(&mut self.endpoints.target, Default::default(), &context)
-                .await?;
-            there.filter(|there| entry_id(there) == root).ok_or(failure)?;
+            if !Self::is_linked(self.running, &self.endpoints.target).await? {
+                return Err(failure);
+            }
+            if self.endpoints.removal.is_some() {
+                duplicates::check(self.running, self.endpoints, position).await?;
+            }
         }
         position.linked = true;
         self.running.set_position(position.clone());
         Ok(())
+    }
+
+    /// Proposes the link. A copy that is about to get its source's shares counts as shared, so that it
+    /// wins an overwrite as it would within a datasource.
+    async fn propose_link(&self, moved: MoveEntry) -> Result<(), Failure> {
+        let (service, target) = (self.running.service(), &self.endpoints.target);
+        let (from, root) = (self.endpoints.source.subject().datasource(), moved.expected.clone());
+        let mark_shared = &|view: &SystemView, command: &mut Command| -> Result<(), Failure> {
+            if self.keeps_versions
+                && !is_folder(self.source)
+                && view.is_root(from, entry_id(self.source))?
+            {
+                command.restrictions.get_or_insert_default().shared.push(root.clone());
+            }
+            Ok(())
+        };
+        let what = &tree_command::What::MoveEntry(moved);
+        let linked = retried(&self.running.commit_context(), |context| async move {
+            service.propose_jointly(target, what.clone(), &context, mark_shared).await
+        })
+        .await;
+        linked.map(drop).map_err(|failure| failure.at(&target.subject().shown()))
     }
 
     /// Returns true if the job's current item has been staged and linked.
@@ -98,45 +134,21 @@ impl StagedCopy<'_> {
         running: &ClaimedJob,
         target: &Authorized<WriteTree, Place>,
     ) -> Result<bool, Failure> {
+        let side = Unrestricted::new(running.service(), target.subject().datasource());
         // An entry in a hidden folder is not found by its own id.
-        let path = EntryPath { base: id_bytes(Self::root_entry(running).0), names: Vec::new() };
-        let question = Query {
-            what: Some(query::What::Stat(StatQuery { path: Some(path), ..StatQuery::default() })),
-            reach: None,
-        };
-        let answer = running
-            .service()
-            .metadata()
-            .query(target.subject().group(), question, running.context().deadline())
-            .await?;
-        Ok(matches!(answer.what, Some(answer::What::Entry(_))))
-    }
-
-    /// Fails if the linked copy has been deleted while the source is still in place. A copy that
-    /// was only changed, renamed or moved within its datasource passes.
-    pub(in crate::service::jobs) async fn check_not_deleted(
-        &mut self,
-        position: &JobPosition,
-    ) -> Result<(), Failure> {
-        let root = Self::root_entry(self.running);
-        // The target itself may be in a recycle bin.
-        if self.stat_target().await?.is_some_and(|there| entry_id(&there) == root) {
-            return Ok(());
+        if side.stat(by_id(&Self::root_entry(running).0)).await?.is_some() {
+            return Ok(true);
         }
-        let locate = query::What::Locate(LocateQuery { entry: id_bytes(root.0) });
-        if let Some(answer::What::Locate(copy)) =
-            self.ask_unrestricted(self.endpoints.target.subject(), locate).await?
-            && !copy.is_of_bin()
+        let position = running.position();
+        if !position.is_linking
+            || side.stat(staged_path(running.id(), position.item)).await?.is_some()
         {
-            return Ok(());
+            return Ok(false);
         }
-        let path = self.endpoints.source.subject().entry();
-        let found = self.endpoints.stat_source(self.running, path).await?;
-        if found.is_none_or(|(source, _)| source.entry != position.source_bytes()) {
-            return Ok(());
-        }
-        let why = "its copy was deleted during the move, so it was left where it is";
-        Err(Failure::new(ErrorCode::Conflict, why))
+        // The copy has been deleted since, or has become a version of its target. Only a recovery or
+        // the end of the job could also have taken it out of the hidden folder.
+        recoveries::check(running).await?;
+        running.save().await.map(|()| true)
     }
 
     /// Fences off earlier owners of the job, so that they cannot hide the linked copy again. They
@@ -154,7 +166,7 @@ impl StagedCopy<'_> {
     /// has resumed the job in the meantime.
     async fn lease_guard(&self) -> Result<HoldsStill, Failure> {
         let path = EntryPath { base: id_bytes(self.hidden()), names: Vec::new() };
-        let hidden = self.stat_unrestricted(self.endpoints.target.subject(), path.clone()).await?;
+        let hidden = self.target_side().stat(path.clone()).await?;
         let etags_any = vec![required(hidden, "hidden folder")?.etag];
         // If this node still holds the lease now, it read the ETag before any later owner could
         // change it.

@@ -4,6 +4,7 @@
 //! finished copy is linked at its target. By then the copy would take up disk space until its
 //! history expires.
 
+use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{Entry, WalkEntry};
 
 use super::StagedCopy;
@@ -44,7 +45,12 @@ impl StagedCopy<'_> {
         }
         let PlannedSize { bytes, entries } = self.planned;
         let mut growth = Growth { bytes: Some(bytes), replaced: 0, entries };
-        if let Some(replaced) = self.stat_target().await? {
+        // A replaced entry still counts in the recycle bin, unless it only gets a new version.
+        let merges =
+            !is_folder(self.source) && self.running.service().metadata().level() >= Level::TWO;
+        let is_freed =
+            |there: &Entry| !target.subject().has_recycle_bin() || (merges && !is_folder(there));
+        if let Some(replaced) = self.stat_target().await?.filter(is_freed) {
             let sums = replaced.sums.unwrap_or_default();
             growth.replaced = replaced.size.max(sums.bytes);
             growth.entries = entries.saturating_sub(1 + sums.files + sums.folders);

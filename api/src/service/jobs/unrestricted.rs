@@ -1,0 +1,79 @@
+//! Reads and changes a datasource in the cluster's own name, for the bookkeeping of jobs. The
+//! results ignore all rights, so they must not reach a user.
+
+use bytes::Bytes;
+use skep_metadata::wire::meta::v1::{
+    Actor, AttachmentsPage, AttachmentsQuery, Entry, EntryPath, FormerPlace, Query, StatQuery,
+    TreeCommand, WalkPage, WalkQuery, answer, command, query, tree_command,
+};
+use skep_placement::ids::DatasourceId;
+use tokio::time::Instant;
+
+use super::worker::cluster_context;
+use crate::error_code::Failure;
+use crate::limits;
+use crate::service::{Service, command_of, required};
+
+/// One datasource.
+#[derive(Clone, Copy)]
+pub(super) struct Unrestricted<'a> {
+    service: &'a Service,
+    pub(super) datasource: DatasourceId,
+}
+
+impl<'a> Unrestricted<'a> {
+    pub(super) fn new(service: &'a Service, datasource: DatasourceId) -> Self {
+        Self { service, datasource }
+    }
+
+    pub(super) async fn ask(self, what: query::What) -> Result<Option<answer::What>, Failure> {
+        let question = Query { what: Some(what), reach: None };
+        let deadline = Instant::now() + limits::JOB_READ_WAIT;
+        Ok(self.service.metadata().query(self.datasource.into(), question, deadline).await?.what)
+    }
+
+    pub(super) async fn stat(self, path: EntryPath) -> Result<Option<Entry>, Failure> {
+        let stat = query::What::Stat(StatQuery { path: Some(path), ..StatQuery::default() });
+        let Some(answer::What::Entry(entry)) = self.ask(stat).await? else { return Ok(None) };
+        Ok(Some(entry))
+    }
+
+    /// Reads a page of everything below a folder. Returns `None` if the folder is missing at `at`.
+    pub(super) async fn walk(
+        self,
+        folder: EntryPath,
+        at: u64,
+        after: &[String],
+    ) -> Result<Option<WalkPage>, Failure> {
+        let (path, after) = (Some(folder), after.to_vec());
+        let walk = query::What::Walk(WalkQuery { path, at, after, ..WalkQuery::default() });
+        let Some(answer::What::Walk(page)) = self.ask(walk).await? else { return Ok(None) };
+        Ok(Some(page))
+    }
+
+    pub(super) async fn attachments(
+        self,
+        wanted: AttachmentsQuery,
+    ) -> Result<AttachmentsPage, Failure> {
+        match self.ask(query::What::Attachments(wanted)).await? {
+            Some(answer::What::Attachments(page)) => Ok(page),
+            _ => required(None, "attachments"),
+        }
+    }
+
+    /// Returns the folders that an entry has been in, oldest first, or none if it is gone.
+    pub(super) async fn places(self, entry: &Bytes) -> Result<Vec<FormerPlace>, Failure> {
+        let wanted = AttachmentsQuery { entries: vec![entry.clone()], skip: 0, places_only: true };
+        Ok(self.attachments(wanted).await?.found.pop().unwrap_or_default().places)
+    }
+
+    pub(super) async fn change(self, what: tree_command::What) -> Result<(), Failure> {
+        let (tree, context) = (TreeCommand { what: Some(what) }, cluster_context("job-cleanup"));
+        let command = command_of(Actor::default(), 0, command::What::Tree(tree), &context);
+        self.service
+            .metadata()
+            .propose(self.datasource.into(), command, context.deadline())
+            .await?;
+        Ok(())
+    }
+}
