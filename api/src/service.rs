@@ -43,6 +43,7 @@ pub mod paths;
 pub(crate) mod people;
 mod proposal;
 mod queries;
+mod receipt;
 pub(crate) mod revision;
 pub(crate) mod scan_turns;
 mod sealing;

@@ -88,6 +88,12 @@ impl Caller {
         Ok(Self { who: Arc::new(who), view, context: context.clone(), ..self.clone() })
     }
 
+    /// Ties the request's idempotency key to its body.
+    pub(crate) fn with_body(&self, body: &[u8]) -> Self {
+        let repeatable = self.context.repeatable.as_ref().map(|request| request.with(body));
+        Self { context: self.context.clone().repeatable(repeatable), ..self.clone() }
+    }
+
     /// Waits for the account's turn at an expensive read, and then revalidates the caller.
     pub(crate) async fn in_turn(&self, kind: ScanKind) -> Result<(Self, Turn), Failure> {
         let turn = self.service().scan_turns().wait(kind).await?;

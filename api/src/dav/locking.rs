@@ -31,6 +31,7 @@ pub(super) async fn lock(
     parts: &Parts,
     body: Bytes,
 ) -> Result<Response, Failure> {
+    let caller = &caller.with_body(&body);
     refuse_workspace(path)?;
     let (headers, mount) = (&parts.headers, Mount::of(parts.uri.path()));
     let deep = is_deep(headers)?;

@@ -8,7 +8,7 @@ use http::request::Parts;
 use http::{HeaderMap, HeaderValue, StatusCode};
 use skep_metadata::wire::meta::v1::Precondition;
 
-use super::transfer_job::{TransferMethod, transfer_as_job};
+use super::transfer_job::{TransferMethod, earlier_answer, transfer_as_job};
 use super::{context, path, refuse_workspace};
 use crate::app::Caller;
 use crate::auth::rights::{ReadContent, ReadTree, WriteTree};
@@ -57,6 +57,9 @@ pub(crate) async fn copy(
     parts: &Parts,
 ) -> Result<Response, Failure> {
     let mut transfer = parse_headers(from, parts)?;
+    if let Some(response) = earlier_answer(caller, &transfer).await? {
+        return Ok(response);
+    }
     transfer.request.shallow = match depth(&parts.headers)? {
         Depth::Zero => true,
         Depth::Infinity => false,
@@ -85,6 +88,9 @@ pub(super) async fn rename(
     parts: &Parts,
 ) -> Result<Response, Failure> {
     let mut transfer = parse_headers(from, parts)?;
+    if let Some(response) = earlier_answer(caller, &transfer).await? {
+        return Ok(response);
+    }
     if depth(&parts.headers)? != Depth::Infinity {
         require_file(caller, from, &mut transfer.request.condition).await?;
     }

@@ -9,6 +9,7 @@
 use axum::response::Response;
 use http::request::Parts;
 use skep_metadata::wire::meta::v1::{JobRecord, JobState, StateList};
+use skep_placement::ids::GroupId;
 use tokio::time::Instant;
 
 use super::context;
@@ -22,7 +23,9 @@ use crate::request::conditions::RequestConditions;
 use crate::request::context::RequestContext;
 use crate::service::files::locks::{ConditionCheck, LockAccess};
 use crate::service::files::tree::StatRequest;
-use crate::service::jobs::{TransferSources, failure_of, has_failed_cleanly, job_id, job_name};
+use crate::service::jobs::{
+    TransferSources, failure_of, has_failed_cleanly, has_overwritten, job_id, job_name,
+};
 use crate::service::paths::user_path::UserPath;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,29 +43,67 @@ pub(super) async fn transfer_as_job(
     parts: &Parts,
 ) -> Result<Response, Failure> {
     let context = context(caller).continued();
-    let created = target_is_free(caller, transfer, &context).await?;
+    let was_free = target_is_free(caller, transfer, &context).await?;
     let context = check_conditions(caller, kind, from, transfer, parts).await?;
     let ended = run_job(caller, kind, from, transfer, &context).await?;
+    answer_of(&ended, was_free, transfer)
+}
+
+/// Answers a retry as its first attempt was answered, whether that took one command or a job.
+/// Returns `None` if no attempt with the request's idempotency key has had any effect.
+pub(super) async fn earlier_answer(
+    caller: &Caller,
+    transfer: &TransferHeaders,
+) -> Result<Option<Response>, Failure> {
+    let (service, mut keyed) = (caller.service(), context(caller));
+    if keyed.repeatable.is_none() {
+        return Ok(None);
+    }
+    let proof = caller.at::<WriteTree>(&transfer.to)?;
+    if let Some(done) = service.earlier_result(&proof, proof.subject().group(), &keyed).await? {
+        // A copy from the past is a batch, whose first change deletes the target if there is one.
+        let first = done.steps.iter().find(|step| step.entry.is_some()).unwrap_or(&done);
+        if first.entry.is_some() {
+            return Ok(Some(success_response(first.created, transfer)));
+        }
+    }
+    for jobs in 1..=limits::DAV_JOBS_PER_KEY {
+        let done = service.earlier_result(&proof, GroupId::SYSTEM, &keyed).await?;
+        let Some(job) = done.and_then(|done| done.job) else { break };
+        let ended = wait_for_job(caller, &job).await?;
+        if !has_failed_cleanly(&ended) {
+            return answer_of(&ended, !has_overwritten(&ended), transfer).map(Some);
+        }
+        keyed = context(caller).continued().for_item(jobs);
+    }
+    Ok(None)
+}
+
+fn answer_of(
+    ended: &JobRecord,
+    created: bool,
+    transfer: &TransferHeaders,
+) -> Result<Response, Failure> {
     match ended.state() {
         JobState::Finished => Ok(success_response(created, transfer)),
-        JobState::Failed => Err(failure_of(&ended)),
+        JobState::Failed => Err(failure_of(ended)),
         JobState::Cancelled => Err(Failure::new(
             ErrorCode::Conflict,
-            format!("the job {} was stopped", job_name(&ended)),
+            format!("the job {} was stopped", job_name(ended)),
         )),
         // A client would take 202 for success, and might delete the source.
         JobState::Unspecified | JobState::Queued | JobState::Running => Err(Failure::new(
             ErrorCode::Unknown,
-            format!("the transfer continues in the job {}", job_name(&ended)),
+            format!("the transfer continues in the job {}", job_name(ended)),
         )),
     }
 }
 
 /// Queues the job, and returns its record when it has ended or the wait has timed out.
 ///
-/// A retry with an idempotency key finds the first attempt's job. If that was refused for lack of
-/// room, the retry goes on to the next key in a fixed sequence. All retries therefore agree on the
-/// one job that may take effect.
+/// A retry with an idempotency key finds the first attempt's job. If that has failed without any
+/// effect, the retry goes on to the next key in a fixed sequence. All retries therefore agree on
+/// the one job that may take effect.
 async fn run_job(
     caller: &Caller,
     kind: TransferMethod,

@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use bytes::Bytes;
 use skep_admission::client_connection::ClientConnection;
 use tokio::time::Instant;
 
@@ -104,7 +105,9 @@ impl IdempotentRequest {
             );
             Failure::new(ErrorCode::BadRequest, why)
         })?;
-        Ok(Some(Self { key: key.to_owned(), request: hash(parts), is_one_step: false }))
+        let sent = Self { key: key.to_owned(), request: hash(parts), is_one_step: false };
+        let mtime = headers.get("x-oc-mtime").map(|mtime| sent.with(mtime.as_bytes()));
+        Ok(Some(mtime.unwrap_or(sent)))
     }
 
     /// Returns a copy whose request hash also covers `parts`, for example the body.
@@ -117,6 +120,16 @@ impl IdempotentRequest {
     pub(crate) fn new_id(&self, user: RecordId) -> RecordId {
         let hash = hash(&[&user.0, self.key.as_bytes(), &self.request]);
         RecordId(*hash.first_chunk().expect("a hash has 32 bytes"))
+    }
+
+    /// Returns the key under which a group stores the results of this user's request.
+    pub(crate) fn stored_key(&self, user: RecordId) -> Bytes {
+        hash(&[&user.0, self.key.as_bytes()]).to_vec().into()
+    }
+
+    /// Returns the stored hash of the request. `content` is the hash of its upload, or empty.
+    pub(crate) fn stored_request(&self, content: &[u8]) -> Bytes {
+        hash(&[&self.request, content]).to_vec().into()
     }
 
     /// Returns the idempotency record for one command of the request. A request can send several
@@ -135,8 +148,8 @@ impl IdempotentRequest {
             hash(&[action.as_bytes(), subject.as_bytes()])
         };
         Some(Idempotency {
-            key: hash(&[&user.0, self.key.as_bytes()]).to_vec().into(),
-            request: hash(&[&self.request, content]).to_vec().into(),
+            key: self.stored_key(user),
+            request: self.stored_request(content),
             step: step.to_vec().into(),
         })
     }

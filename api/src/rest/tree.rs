@@ -357,6 +357,11 @@ pub(crate) async fn restore(State(_app): State<App>, request: RestRequest) -> Re
             let path: UserPath = sent.path.parse()?;
             let context = caller.context().continued().for_item(item);
             let proof = caller.at::<WriteTree>(&path)?;
+            let earlier =
+                caller.service().earlier_result(&proof, proof.subject().group(), &context).await?;
+            if let Some(entry) = earlier.and_then(|mut done| done.steps.pop()?.entry) {
+                return Ok((proof.subject().clone(), entry));
+            }
             let find = |path| caller.place(path).ok();
             let from = caller.service().find_recycled(proof, &sent.uuid, find, &context).await?;
             let to = caller.at::<WriteTree>(&from.original_path)?;

@@ -150,6 +150,9 @@ impl Service {
             ));
         }
         super::sharing::uploads::check_file(proof.subject(), proof.who())?;
+        if let Some(put) = self.earlier_upload(&proof, &mut body, context).await? {
+            return Ok(put);
+        }
         self.ensure_home(&mut proof, context).await?;
         // Inline bodies are so small that an early check would save nothing. The commit checks
         // them.

@@ -21,7 +21,7 @@ use skep_metadata::wire::meta::v1::{
     OpenUpload, PutFile, RejectionCode, RenewUpload, TreeCommand, UploadClaim, VersionsQuery,
     answer, command, content_command, new_content, query, tree_command,
 };
-use skep_placement::ids::VersionId;
+use skep_placement::ids::{RecordId, VersionId};
 use skep_raft::errors::ProposeError;
 use uuid::Uuid;
 
@@ -35,7 +35,7 @@ use crate::service::content::{PutRequest, refuse_early};
 use crate::service::files::tree::{StatRequest, entry_of};
 use crate::service::paths::place::Place;
 use crate::service::scan_turns::ScanKind;
-use crate::service::{Service, command_of, id_bytes};
+use crate::service::{Service, command_of, id_bytes, required};
 use crate::{limits, metrics};
 
 mod progress;
@@ -197,8 +197,8 @@ impl Service {
     }
 
     /// Makes a complete upload a version of the file at the proof's place, which may differ from
-    /// the one that it was opened for. Returns that version's ETag. A repeated commit succeeds as
-    /// long as the version is among the file's latest ones.
+    /// the one that it was opened for. Returns that version's ETag. A repeated commit succeeds for
+    /// a day, and then as long as the version is among the file's latest ones.
     pub(crate) async fn commit_resumable(
         &self,
         mut proof: Authorized<WriteContent, Place>,
@@ -206,9 +206,25 @@ impl Service {
         request: PutRequest,
         context: &RequestContext,
     ) -> Result<String, Failure> {
-        let failure = match self.commit_open_upload(&proof, id, request, &context.once()).await {
+        let keyed = context.once().at_most_once(RecordId(id.version));
+        let failure = match self.commit_open_upload(&proof, id, request, &keyed).await {
             Ok(entry) => return Ok(entry.etag),
             Err(failure) => failure,
+        };
+        if let Ok(Some(receipt)) =
+            self.receipt(&proof, proof.subject().group(), &keyed.continued()).await
+        {
+            return Ok(required(receipt.into_result().entry, "entry")?.etag);
+        }
+        // Another commit or an abort may have ended the upload while this one checked it.
+        let failure = match failure.code {
+            ErrorCode::Unavailable => self
+                .resume(&proof, id, &context.continued())
+                .await
+                .err()
+                .filter(|it| it.code == ErrorCode::NotFound)
+                .unwrap_or(failure),
+            _ => failure,
         };
         let path = Some(proof.subject().entry());
         let question =
