@@ -35,7 +35,7 @@ pub(crate) async fn list(
     Ok(answer(NamespaceCollection { namespaces: namespaces.iter().map(message_of).collect() }))
 }
 
-/// Creates, updates or deletes namespaces, one at a time. For administrators only.
+/// Creates, updates or deletes namespaces, all or nothing. For administrators only.
 ///
 /// When a namespace becomes `Indexable`, its existing values are indexed in the background.
 #[utoipa::path(
@@ -56,30 +56,29 @@ pub(crate) async fn update(State(_app): State<App>, request: RestRequest) -> Res
         let why = format!("Namespaces: send 1 to {} namespaces", limits::PATHS_PER_REQUEST);
         return Err(Failure::new(ErrorCode::BadRequest, why).into());
     }
-    let mut done = Vec::with_capacity(message.namespaces.len());
-    for sent in message.namespaces {
-        let (proof, context) = (caller.administer()?, caller.context().continued());
-        match message.operation.as_str() {
-            "" | "PUT" => {
-                let record = caller
-                    .service()
-                    .put_namespace(proof, record_of(&caller, &sent)?, &sent.revision, &context)
-                    .await?;
-                done.push(message_of(&SeenNamespace { record, editable: true }));
+    let (service, proof) = (caller.service(), caller.administer()?);
+    let done = match message.operation.as_str() {
+        "" | "PUT" => {
+            let mut records = Vec::new();
+            for sent in &message.namespaces {
+                records.push((record_of(&caller, sent)?, sent.revision.clone()));
             }
-            "DELETE" => {
-                caller.service().delete_namespace(proof, &sent.namespace, &context).await?;
-                done.push(sent);
-            }
-            other => {
-                return Err(Failure::new(
-                    ErrorCode::BadRequest,
-                    format!("Operation: {other:?} is neither PUT nor DELETE"),
-                )
-                .into());
-            }
+            let stored = service.put_namespaces(proof, records, caller.context()).await?;
+            stored
+                .into_iter()
+                .map(|record| message_of(&SeenNamespace { record, editable: true }))
+                .collect()
         }
-    }
+        "DELETE" => {
+            let names = message.namespaces.iter().map(|sent| sent.namespace.clone()).collect();
+            service.delete_namespaces(proof, names, caller.context()).await?;
+            message.namespaces
+        }
+        other => {
+            let why = format!("Operation: {other:?} is neither PUT nor DELETE");
+            return Err(Failure::new(ErrorCode::BadRequest, why).into());
+        }
+    };
     Ok(answer(NamespaceCollection { namespaces: done }))
 }
 

@@ -4,6 +4,7 @@ pub(crate) mod audit;
 pub(crate) mod chart;
 mod log_message;
 pub(crate) mod policies;
+mod references;
 
 use axum::Router;
 use axum::routing::{delete, get, post};

@@ -14,18 +14,19 @@ use axum::response::Response;
 use axum::routing::{get, patch, post, put};
 use http::HeaderMap;
 use http::header::{ETAG, IF_MATCH};
-use skep_metadata::wire::meta::v1::WorkspaceScope;
+use skep_metadata::wire::meta::v1::{ResourcePolicy, WorkspaceScope};
 use skep_placement::ids::RecordId;
 use utoipa::OpenApi;
 
-use super::messages::{DoneResponse, SentNode};
+use super::messages::{DoneResponse, PolicyMessage, SentNode};
 use crate::app::{App, Caller};
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::wire::{RestResult, answer};
 use crate::limits;
-use crate::service::revision::check_revision;
+use crate::rest::people::policies_of;
+use crate::service::revision::{check_fixed, check_revision};
 use crate::service::sharing::roots::Selected;
-use crate::service::sharing::{Share, no_share};
+use crate::service::sharing::{Share, no_share, viewer};
 
 #[derive(OpenApi)]
 #[openapi(paths(
@@ -88,8 +89,33 @@ fn check_if_match(headers: &HeaderMap, share: &Share) -> Result<(), Failure> {
     Ok(())
 }
 
-fn check_sent_revision(sent: &str, was: Option<&Share>) -> Result<(), Failure> {
-    was.map_or(Ok(()), |share| check_revision(sent, share.record.changed_at))
+/// Checks the revision that a save names in its body or by `If-Match`, and returns it. It is empty if
+/// there is none.
+fn sent_revision(sent: &str, headers: &HeaderMap, was: Option<&Share>) -> Result<String, Failure> {
+    let Some(share) = was else { return Ok(String::new()) };
+    check_revision(sent, share.record.changed_at)?;
+    let is_matched = headers.get(IF_MATCH).is_some_and(|sent| *sent == etag(share));
+    Ok(if is_matched { share.record.changed_at.to_string() } else { sent.to_owned() })
+}
+
+/// Refuses a save that changes the slug or the visibility of a share, which it would not store.
+fn check_fixed_fields(
+    caller: &Caller,
+    was: &Share,
+    slug: &str,
+    policies: Option<&[PolicyMessage]>,
+) -> Result<(), Failure> {
+    check_fixed("Slug", (&was.record.slug, slug), "a share keeps its slug")?;
+    let (stored, mut sent) = (was.visibility(), policies_of(policies.unwrap_or_default())?);
+    // The rows that let members read the card follow from the members.
+    let is_of_member = |row: &ResourcePolicy| {
+        row.allow && row.action == "READ" && row.subject.starts_with("role:")
+    };
+    sent.retain(|row| stored.rows.contains(row) || !is_of_member(row));
+    if !sent.is_empty() && viewer(caller)?.changed_policies(&stored, sent)?.is_some() {
+        return Err(bad("Policies: this call cannot change them; use PUT /a/share/policies"));
+    }
+    Ok(())
 }
 
 fn etag(share: &Share) -> String {

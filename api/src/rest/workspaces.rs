@@ -28,6 +28,7 @@ use crate::service::access::acl_rows::DATASOURCE_ROOT;
 use crate::service::lookup::workspace_named;
 use crate::service::paths::place::has_named_roots;
 use crate::service::paths::user_path::UserPath;
+use crate::service::revision::check_fixed;
 use crate::service::workspaces::{RootFolder, RootsChange, WorkspaceChange, WorkspaceRequest};
 
 const SKIP_RECYCLE: &str = "SKIP_RECYCLE";
@@ -97,6 +98,12 @@ pub(crate) struct WorkspacesResponse {
 #[serde(default)]
 #[schema(as = skepPutWorkspaceRequest)]
 pub(crate) struct PutWorkspaceRequest {
+    /// The id, if the workspace exists. It cannot be changed.
+    #[serde(rename = "UUID")]
+    pub uuid: String,
+    /// The slug, as in the URL. It cannot be changed.
+    #[serde(rename = "Slug")]
+    pub slug: String,
     /// The revision that was read. If it is outdated, the change is refused.
     #[serde(rename = "Revision")]
     pub revision: String,
@@ -217,6 +224,7 @@ pub(crate) async fn put(
     };
     let (mut folders, may_overlap) = (root_folders(&sent)?, sent.allow_overlap);
     let was = caller.view().workspace_by_slug(&slug).map_err(Failure::from)?;
+    check_fixed_fields(caller.view(), &slug, &sent)?;
     if was.is_some() {
         if sent.replace_roots
             || !sent.new_folders_in.is_empty()
@@ -276,6 +284,23 @@ pub(crate) async fn delete(
         success: true,
         message: format!("the workspace {slug} was deleted; its files remain in the datasource"),
     }))
+}
+
+/// Refuses a new slug, and a new list of roots that the request would not apply.
+fn check_fixed_fields(
+    view: &SystemView,
+    slug: &str,
+    sent: &PutWorkspaceRequest,
+) -> Result<(), Failure> {
+    let advice = "create another workspace on the same folder";
+    check_fixed("Slug", (slug, &sent.slug), advice)?;
+    let Some(named) = view.workspace(sent.uuid.parse().unwrap_or_default())? else { return Ok(()) };
+    check_fixed("Slug", (&named.slug, slug), advice)?;
+    if sent.replace_roots || !sent.root_nodes.is_empty() || !sent.new_folders_in.is_empty() {
+        return Ok(());
+    }
+    let stored = message(view, &named, true)?.root_uuids.join(" ");
+    check_fixed("RootUUIDs", (&stored, &sent.root_uuids.join(" ")), "set ReplaceRoots")
 }
 
 /// Returns the roots that a request names by path or by datasource.

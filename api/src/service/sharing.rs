@@ -28,6 +28,7 @@ use std::collections::BTreeMap;
 use skep_metadata::state::people::is_internal;
 use skep_metadata::state::resource_policy::{ObjectAction, Subjects, Visibility};
 use skep_metadata::state::rights::{self, bits};
+use skep_metadata::state::saved_form::SavedForm;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     ClusterCommand, DeleteShare, GrantRecord, PutShare, PutSharingRules, ResourcePolicy,
@@ -37,6 +38,7 @@ use skep_metadata::wire::meta::v1::{
 use skep_placement::ids::{GroupId, RecordId};
 
 use super::people::Viewer;
+use super::revision::check_save;
 use super::{Service, id_bytes};
 use crate::app::Caller;
 use crate::auth::authenticator::SignedIn;
@@ -217,6 +219,18 @@ impl Share {
             || cells::widened(Some(was), &self.members).values().any(|rights| *rights != 0)
     }
 
+    /// Refuses to save this share over `was` if it comes from a stale form.
+    fn check_save(
+        &self,
+        caller: &Caller,
+        was: Option<&Self>,
+        revision: &str,
+    ) -> Result<(), Failure> {
+        let Some(was) = was else { return Ok(()) };
+        let form = |share: &Self| SavedForm::of_workspace(&share.record, &share.members);
+        check_save(caller.view(), caller.facts().now_micros, revision, (form(was), form(self)))
+    }
+
     /// Stores the share, unless it has changed since it was read. Returns its id, which differs
     /// from [`Share::id`] if an earlier attempt of the same request has created the share.
     async fn store(&self, caller: &Caller, proof: ShareProof) -> Result<RecordId, Failure> {
@@ -234,10 +248,13 @@ impl Share {
         mut self,
         caller: &Caller,
         sent: Vec<ResourcePolicy>,
+        revision: &str,
     ) -> Result<(), Failure> {
         let proof = authorize(caller, ShareOperation::Card(self.id(), ObjectAction::EditRules))?;
         if let Some(policies) = viewer(caller)?.changed_policies(&self.visibility(), sent)? {
+            let was = self.clone();
             self.record.policies = policies;
+            self.check_save(caller, Some(&was), revision)?;
             self.store(caller, proof).await?;
         }
         Ok(())

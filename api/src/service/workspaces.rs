@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use skep_metadata::state::rights::{self, bits};
+use skep_metadata::state::saved_form::SavedForm;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     DeleteWorkspace, HeldRoot, Permission, PutWorkspace, RootOf, WorkspaceCommand, WorkspaceRecord,
@@ -10,7 +11,7 @@ use skep_metadata::wire::meta::v1::{
 };
 use skep_placement::ids::{DatasourceId, GroupId, RecordId};
 
-use super::revision::check_revision;
+use super::revision::{check_revision, check_save};
 use super::{Service, id_bytes, is_outdated};
 use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::{Account, Administer, Authorized, Cluster, ReadAccount};
@@ -238,6 +239,7 @@ impl Service {
                 workspace: Some(change.of(was)?),
                 may_overlap: false,
             };
+            self.check_workspace_save(&proof, &view, &change, &put)?;
             let done = self
                 .propose_workspace(&proof, workspace_command::What::PutWorkspace(put), context)
                 .await;
@@ -282,6 +284,22 @@ impl Service {
             )
             .await;
         }
+    }
+
+    /// Refuses a stale form. An operator's command names only what is to change, so it is never one.
+    fn check_workspace_save(
+        &self,
+        proof: &Authorized<Administer, Cluster>,
+        view: &SystemView,
+        change: &WorkspaceChange,
+        put: &PutWorkspace,
+    ) -> Result<(), Failure> {
+        let Some(sent) = put.workspace.as_ref().filter(|_| !proof.who().is_operator()) else {
+            return Ok(());
+        };
+        let form = |record: &WorkspaceRecord| SavedForm::of_workspace(record, &BTreeMap::new());
+        let forms = (form(&workspace_named(view, &sent.slug)?), form(sent));
+        check_save(view, self.now_micros(), &change.revision, forms)
     }
 
     async fn propose_workspace(

@@ -157,6 +157,7 @@ pub(crate) async fn put_policy_group(request: RestRequest) -> RestResult {
         sent.uuid = repeated.unwrap_or_else(|| RecordId(service.draw_id())).to_string();
     }
     let group = sent.into_record(caller.view())?;
+    super::references::check_new(caller.view(), &group)?;
     check_new_folders(&caller, &group).await?;
     let stored =
         service.put_policy_group(caller.administer()?, group, &context.continued()).await?;

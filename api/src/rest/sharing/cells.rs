@@ -2,6 +2,7 @@
 
 use axum::extract::Path;
 use skep_metadata::state::people::{parse_role, role_text};
+use skep_metadata::state::resource_policy::ObjectAction;
 use skep_metadata::state::rights::bits;
 use skep_metadata::wire::meta::v1::WorkspaceScope::Room;
 use skep_placement::ids::RecordId;
@@ -11,7 +12,8 @@ use super::messages::{
     SentMember,
 };
 use super::{
-    bad, card_response, check_sent_revision, done, reread, selection_of, share_to_change, stamp_of,
+    bad, card_response, check_fixed_fields, done, reread, selection_of, sent_revision,
+    share_to_change, stamp_of,
 };
 use crate::error_code::Failure;
 use crate::exchange::rest_error::RestError;
@@ -20,7 +22,7 @@ use crate::limits;
 use crate::rest::messages::DoneResponse;
 use crate::rest::people::policies_of;
 use crate::service::sharing::cells::{self, CellRequest};
-use crate::service::sharing::{Members, Share};
+use crate::service::sharing::{Members, Share, viewer};
 
 /// The rights of members, by the names that clients use.
 pub(super) const ACTIONS: [(&str, u32); 2] = [("read", bits::READING), ("write", bits::WRITING)];
@@ -37,8 +39,18 @@ pub(crate) async fn put_cell(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let sent: PutCellRequest = request.json()?;
     let was = share_to_change(&caller, &sent.room.uuid, Room, &request.headers).await?;
-    check_sent_revision(&sent.room.revision, was.as_ref())?;
-    let id = cells::put(&caller, was.as_ref(), &request_of(&sent)?).await?;
+    let revision = sent_revision(&sent.room.revision, &request.headers, was.as_ref())?;
+    if let Some(was) = &was {
+        check_fixed_fields(&caller, was, &sent.room.slug, sent.room.policies.as_deref())?;
+        if sent.room.root_nodes.as_ref().is_some_and(Vec::is_empty)
+            && was.allows(&viewer(&caller)?.subjects, ObjectAction::Write)
+        {
+            return Err(
+                bad("RootNodes: a cell needs an item; omit the field to keep its items").into()
+            );
+        }
+    }
+    let id = cells::put(&caller, was.as_ref(), &request_of(&sent)?, &revision).await?;
     let (caller, cell) = reread(&caller, id).await?;
     card_response(&caller, &cell).await
 }
@@ -150,7 +162,7 @@ fn request_of(sent: &PutCellRequest) -> Result<CellRequest, Failure> {
     Ok(CellRequest {
         label: room.label.clone(),
         description: room.description.clone(),
-        roots: selection_of(&room.root_nodes)?,
+        roots: selection_of(room.root_nodes.as_deref().unwrap_or_default())?,
         members: members.transpose()?,
         managers: managers.transpose()?,
         access_end: stamp_of("AccessEnd", room.access_end)?,

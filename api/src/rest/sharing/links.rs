@@ -10,8 +10,8 @@ use skep_metadata::wire::meta::v1::WorkspaceScope::Link;
 
 use super::messages::{LinkMessage, PutLinkRequest};
 use super::{
-    bad, card_response, cards, check_sent_revision, done, reread, selection_of, share_to_change,
-    stamp_of,
+    bad, card_response, cards, check_fixed_fields, done, reread, selection_of, sent_revision,
+    share_to_change, stamp_of,
 };
 use crate::app::visit::{Arrival, Visit};
 use crate::error_code::{ErrorCode, Failure};
@@ -23,6 +23,7 @@ use crate::qr;
 use crate::request::context::Transport;
 use crate::rest::messages::{DoneResponse, SessionRequest};
 use crate::secret::Secret;
+use crate::service::revision::check_fixed;
 use crate::service::sharing::Share;
 use crate::service::sharing::links::{self, LinkPassword, LinkRequest};
 
@@ -45,8 +46,24 @@ pub(crate) async fn put_link(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let sent: PutLinkRequest = request.small_json(limits::JSON_TREE_BYTES)?;
     let was = share_to_change(&caller, &sent.share_link.uuid, Link, &request.headers).await?;
-    check_sent_revision(&sent.share_link.revision, was.as_ref())?;
-    let id = links::put(&caller, was.as_ref(), request_of(sent)?).await?;
+    let card = &sent.share_link;
+    let revision = sent_revision(&card.revision, &request.headers, was.as_ref())?;
+    if let Some(was) = &was {
+        check_fixed_fields(&caller, was, &card.slug, card.policies.as_deref())?;
+    }
+    // Obeying a new `LinkHash` would let a stale card bring a withdrawn address back.
+    if sent.update_custom_hash.is_empty() {
+        let stored = was
+            .as_ref()
+            .and_then(|was| was.record.link.as_ref())
+            .map_or("", |link| link.hash.as_str());
+        check_fixed(
+            "LinkHash",
+            (stored, &card.link_hash),
+            "send a new address as UpdateCustomHash",
+        )?;
+    }
+    let id = links::put(&caller, was.as_ref(), request_of(sent)?, &revision).await?;
     let (caller, link) = reread(&caller, id).await?;
     card_response(&caller, &link).await
 }

@@ -54,16 +54,17 @@ pub(crate) struct SentCell {
     pub label: String,
     /// A text for the members.
     pub description: String,
-    /// The shared items, by `Uuid` or `Path`. If empty, they are kept.
-    #[serde(deserialize_with = "or_empty")]
-    pub root_nodes: Vec<SentNode>,
+    /// The shared items, by `Uuid` or `Path`. If absent, they are kept.
+    pub root_nodes: Option<Vec<SentNode>>,
+    /// The slug that was read. It cannot be changed.
+    pub slug: String,
     /// All members, by role id. If absent, they are kept.
     #[serde(rename = "ACLs")]
     pub acls: Option<BTreeMap<String, SentMember>>,
     /// The time at which access ends, or 0 for never. If absent, it is kept.
     #[serde(deserialize_with = "optional_number")]
     pub access_end: Option<i64>,
-    /// The visibility to preview. Only `/a/skep/share/try` reads it.
+    /// The visibility to preview in `/a/skep/share/try`. A save cannot change it.
     pub policies: Option<Vec<PolicyMessage>>,
 }
 
@@ -257,6 +258,12 @@ pub(crate) struct SentLink {
     pub revision: String,
     /// The link to change. Empty for a new one.
     pub uuid: String,
+    /// The slug that was read. It cannot be changed.
+    pub slug: String,
+    /// The address that was read. Only `UpdateCustomHash` changes it.
+    pub link_hash: String,
+    /// The visibility that was read. A save cannot change it.
+    pub policies: Option<Vec<PolicyMessage>>,
     /// The display name. By default it follows the name of the target.
     pub label: String,
     /// A text for the visitors.

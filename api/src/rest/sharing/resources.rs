@@ -13,7 +13,7 @@ use skep_placement::ids::{EntryId, RecordId};
 use super::messages::{
     ListSharesRequest, SharePoliciesRequest, SharePoliciesResponse, SharedResource, SharesResponse,
 };
-use super::{bad, cards, check_if_match, check_sent_revision, reread};
+use super::{bad, cards, check_if_match, reread, sent_revision};
 use crate::app::Caller;
 use crate::error_code::Failure;
 use crate::exchange::rest_error::RestError;
@@ -146,9 +146,9 @@ pub(crate) async fn put_share_policies(request: RestRequest) -> RestResult {
     let sent: SharePoliciesRequest = request.json()?;
     let share = Share::named(&caller, &sent.uuid, None).await?;
     check_if_match(&request.headers, &share)?;
-    check_sent_revision(&sent.revision, Some(&share))?;
+    let revision = sent_revision(&sent.revision, &request.headers, Some(&share))?;
     let id = share.id();
-    share.set_policies(&caller, policies_of(&sent.policies)?).await?;
+    share.set_policies(&caller, policies_of(&sent.policies)?, &revision).await?;
     let (caller, share) = reread(&caller, id).await?;
     let card = cards::card(&caller, &share).await?;
     Ok(answer(SharePoliciesResponse {

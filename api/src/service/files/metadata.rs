@@ -12,7 +12,7 @@ use skep_metadata::state::rights::{self, Action as ActionValue};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     DeleteNamespace, Entry, EntryMeta, FoundMeta, MetaQuery, NamespaceRecord, PutNamespace,
-    ResourcePolicy, WorkspaceCommand, answer, command, query, workspace_command,
+    WorkspaceCommand, answer, command, query, workspace_command,
 };
 use skep_placement::ids::GroupId;
 
@@ -27,8 +27,9 @@ use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::collected_size::CollectedSize;
 use crate::service::paths::place::Place;
-use crate::service::{Service, is_outdated, required};
+use crate::service::{Service, required};
 
+mod definitions;
 mod value;
 
 use value::Definition;
@@ -254,43 +255,12 @@ impl Service {
     pub async fn put_namespace(
         &self,
         proof: Authorized<Administer, Cluster>,
-        mut record: NamespaceRecord,
+        record: NamespaceRecord,
         revision: &str,
         context: &RequestContext,
     ) -> Result<NamespaceRecord, Failure> {
-        Definition::parse(&record.json_definition).map_err(|why| {
-            Failure::new(ErrorCode::BadRequest, format!("{}: JsonDefinition: {why}", record.name))
-        })?;
-        if record.policies.is_empty() {
-            let policy = |subject: &str, action: &str| ResourcePolicy {
-                subject: subject.to_owned(),
-                action: action.to_owned(),
-                allow: true,
-                conditions_json: String::new(),
-            };
-            record.policies =
-                vec![policy("profile:standard", "READ"), policy("profile:admin", "WRITE")];
-        }
-        loop {
-            let view = self.metadata().system(context.deadline()).await?;
-            let changed_at_was =
-                view.namespace(&record.name)?.map_or(0, |existing| existing.changed_at);
-            crate::service::revision::check_revision(revision, changed_at_was)?;
-            let put = PutNamespace {
-                namespace: Some(record.clone()),
-                changed_at_was,
-                ..PutNamespace::default()
-            };
-            let done = self
-                .change_namespaces(&proof, workspace_command::What::PutNamespace(put), context)
-                .await;
-            if !is_outdated(&done, context) {
-                done?;
-                // Only the stored record has the new revision.
-                let view = self.metadata().system(context.continued().deadline()).await?;
-                return Ok(view.namespace(&record.name)?.unwrap_or(record));
-            }
-        }
+        let sent = vec![(record, revision.to_owned())];
+        required(self.put_namespaces(proof, sent, context).await?.pop(), "namespace")
     }
 
     /// Deletes a namespace's definition. Its notes are hidden, and reappear if it is defined again.

@@ -7,6 +7,7 @@ use skep_metadata::state::limits::USERS_NAMED_MAX;
 use skep_metadata::state::people::{RoleHolder, group_of, is_internal};
 use skep_metadata::state::resource_policy::{ObjectAction, Visibility, namespace_denies};
 use skep_metadata::state::rights::gate::Rules;
+use skep_metadata::state::saved_form::SavedForm;
 use skep_metadata::wire::meta::v1::identity_command::What;
 use skep_metadata::wire::meta::v1::{
     DeleteRole, PutRole, ResourcePolicy, RoleRecord, SetMembers, SetRoles, UserProfile, UserRecord,
@@ -18,7 +19,7 @@ use crate::app::Caller;
 use crate::error_code::{ErrorCode, Failure};
 use crate::service::id_bytes;
 use crate::service::people::identity::record_id;
-use crate::service::revision::check_revision;
+use crate::service::revision::{check_revision, check_save};
 
 /// The fields that a client sent for a role or team. Those that are absent stay unchanged.
 #[derive(Debug)]
@@ -42,10 +43,10 @@ pub(crate) struct TeamChange {
 
 /// Creates or changes a role or a team.
 pub(crate) async fn save(caller: &Caller, form: &RoleForm) -> Result<Viewer, Failure> {
-    change(caller, |viewer| plan(viewer, form)).await
+    change(caller, |viewer| plan(viewer, form, caller.facts().now_micros)).await
 }
 
-fn plan(viewer: &Viewer, form: &RoleForm) -> Result<Option<What>, Failure> {
+fn plan(viewer: &Viewer, form: &RoleForm, now_micros: u64) -> Result<Option<What>, Failure> {
     let was = match viewer.holder(form.id)? {
         Some(RoleHolder::Role(role)) => role,
         // The system group refuses the id if anything else has it.
@@ -71,6 +72,8 @@ fn plan(viewer: &Viewer, form: &RoleForm) -> Result<Option<What>, Failure> {
     }
     let policies = form.policies.as_ref().filter(|rows| was.changed_at != 0 || !rows.is_empty());
     viewer.set_policies(&rules, policies, &mut role.policies)?;
+    let forms = (SavedForm::of_role(&was), SavedForm::of_role(&role));
+    check_save(&viewer.view, now_micros, &form.revision, forms)?;
     let is_changed = role != was;
     let put = PutRole { role: Some(role), changed_at_was: was.changed_at };
     Ok(is_changed.then_some(What::PutRole(put)))

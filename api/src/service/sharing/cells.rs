@@ -69,9 +69,11 @@ pub(crate) async fn put(
     caller: &Caller,
     was: Option<&Share>,
     request: &CellRequest,
+    revision: &str,
 ) -> Result<RecordId, Failure> {
     let mut cell = draft(caller, was, request).await?;
     let proof = authorize(caller, delegation::cell_operation(caller, was, &cell)?)?;
+    cell.check_save(caller, was, revision)?;
     let added = widened(was, &cell.members);
     check_members(caller, &cell, &added)?;
     if was.is_none() && request.with_empty_root {
@@ -150,6 +152,7 @@ async fn selected_roots(
     let mut resolved = Vec::new();
     for selected in selection {
         if all.iter().any(|root| selected.is(root)) {
+            selected.check_path(caller).await?;
             continue;
         }
         if cell.owner() != caller.user() {

@@ -56,6 +56,7 @@ async fn check_same_target(
 ) -> Result<(), Failure> {
     for sent in sent {
         let is_same = if !sent.uuid.is_empty() {
+            sent.check_path(caller).await?;
             link.record.roots.iter().any(|root| sent.is(root))
         } else if sent.path.slug().is_some() {
             let found = roots::stat(caller, &caller.place(sent.path.clone())?).await?;
@@ -75,6 +76,7 @@ pub(crate) async fn put(
     caller: &Caller,
     was: Option<&Share>,
     request: LinkRequest,
+    revision: &str,
 ) -> Result<RecordId, Failure> {
     let mut share = match was {
         Some(was) => was.clone(),
@@ -121,6 +123,7 @@ pub(crate) async fn put(
         (end, _) => end,
     };
     let proof = authorize(caller, delegation::link_operation(caller, was, &share).await?)?;
+    share.check_save(caller, was, revision)?;
     roots::check_writable(caller, &share, more_rights)?;
     if let Some(rule) = broken_rules(&share.record, &rules, now).into_iter().next() {
         return Err(forbidden(rule));

@@ -18,7 +18,7 @@ use crate::service::paths::user_path::UserPath;
 use crate::service::people::identity::record_id;
 use crate::service::{Service, id_bytes};
 
-/// An entry that a client names by id, by path or by both. The id takes precedence.
+/// An entry that a client names by id, by path or by both.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Selected {
     pub(crate) uuid: String,
@@ -26,6 +26,22 @@ pub(crate) struct Selected {
 }
 
 impl Selected {
+    /// Refuses a path that names another entry than the id. A path that names nothing is only outdated.
+    pub(super) async fn check_path(&self, caller: &Caller) -> Result<(), Failure> {
+        let (Ok(id), Ok(place)) = (self.uuid.parse::<EntryId>(), caller.place(self.path.clone()))
+        else {
+            return Ok(());
+        };
+        // A revocation must work while a datasource is down, so a failed look-up refuses nothing.
+        match stat(caller, &place).await {
+            Ok(there) if entry_id(&there) != id && place.id().0 != id.0 => Err(bad(format!(
+                "RootNodes: {} is not the item {id}; send only one of Path and Uuid",
+                self.path
+            ))),
+            Ok(_) | Err(_) => Ok(()),
+        }
+    }
+
     /// Returns true if the selection names this root by its id.
     pub(super) fn is(&self, root: &WorkspaceRoot) -> bool {
         self.uuid.parse().is_ok_and(|id: RecordId| id == record_id(&root.entry))
@@ -39,6 +55,7 @@ pub(super) async fn resolve(
     selected: &Selected,
 ) -> Result<WorkspaceRoot, Failure> {
     let caller = &caller.continued();
+    selected.check_path(caller).await?;
     let place = match selected.uuid.as_str() {
         "" => caller.place(selected.path.clone())?,
         uuid => place_of_text(caller, uuid).await?,

@@ -84,6 +84,7 @@ impl Service {
             workspace: Some(WorkspaceRecord { roots: named_uniquely(roots), ..was }),
             may_overlap: change.may_overlap,
         };
+        self.check_workspace_save(&proof, view, &change.set, &put)?;
         self.propose_workspace(&proof, workspace_command::What::PutWorkspace(put), context).await
     }
 
