@@ -16,8 +16,8 @@ use skep_metadata::state::rights;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     Command, CreateFolder, EntryPath, HandOver, HeirHome, LocateQuery, MoveEntry, Query, StatQuery,
-    TreeCommand, WorkspaceCommand, WorkspaceRoot, answer, command, query, tree_command,
-    workspace_command,
+    TreeCommand, UserRecord, WorkspaceCommand, WorkspaceRecord, WorkspaceRoot, answer, command,
+    query, tree_command, workspace_command,
 };
 use skep_placement::ids::{DatasourceId, GroupId};
 
@@ -57,8 +57,9 @@ pub(crate) async fn run(
     if heir.iter().any(|heir| heir.id == user.id || heir.disabled || !is_internal(heir)) {
         return Err(bad(NO_HEIR));
     }
-    if heir.is_some() {
+    if let Some(heir) = &heir {
         refuse_frozen_homes(caller)?;
+        check_heir_has_homes(caller, &user, heir).await?;
     }
     // Drop the idempotency key. With it, later commands would be mistaken for retries of the first
     // one and never applied.
@@ -69,8 +70,12 @@ pub(crate) async fn run(
     // The user could still change shares until now, so an older view must not judge them.
     let caller = &caller.refreshed(caller.context()).await?;
     let disabled = caller.view().user(record_id(&user.id))?.filter(|user| user.disabled);
+    let disabled = disabled.ok_or_else(overtaken)?;
+    if heir.is_none() {
+        check_none_is_unfinished(caller, &disabled).await?;
+    }
     let mut step = HandOver {
-        revision_was: disabled.ok_or_else(overtaken)?.revision,
+        revision_was: disabled.revision,
         user: user.id.clone(),
         limit: limits::PAGE_ENTRIES,
         keeps_links,
@@ -104,6 +109,52 @@ fn refuse_frozen_homes(caller: &Caller) -> Result<(), Failure> {
     let roots = caller.view().admin_workspaces()?.into_iter().flat_map(|workspace| workspace.roots);
     let mut homes = roots.filter(|root| root.folder_per_user);
     homes.try_for_each(|root| refuse_frozen(caller.view(), DatasourceId(root.datasource)))
+}
+
+/// Returns the workspaces in which a user has a home folder that is not empty.
+async fn homes_in_use(caller: &Caller, user: &UserRecord) -> Result<Vec<WorkspaceRecord>, Failure> {
+    let context = caller.context().continued();
+    let homes =
+        caller.service().home_sizes(caller.administer()?, caller.view(), user, &context).await?;
+    Ok(homes.into_iter().filter(|(_, sums)| sums.files + sums.folders > 0).map(|it| it.0).collect())
+}
+
+/// Refuses an heir who could not open the inherited files.
+async fn check_heir_has_homes(
+    caller: &Caller,
+    user: &UserRecord,
+    heir: &UserRecord,
+) -> Result<(), Failure> {
+    let who = rights::Identity::of_user(heir)?;
+    for workspace in homes_in_use(caller, user).await? {
+        if rights::rights_in(caller.view(), &who, caller.facts(), &workspace)? & rights::bits::READ
+            == 0
+        {
+            let (login, slug) = (&heir.login, &workspace.slug);
+            let why =
+                format!("{login} could not open the files in {slug}; grant that workspace first");
+            return Err(Failure::new(ErrorCode::Conflict, why));
+        }
+    }
+    Ok(())
+}
+
+/// Refuses to give up the files and shares that an heir has yet to get.
+async fn check_none_is_unfinished(caller: &Caller, user: &UserRecord) -> Result<(), Failure> {
+    let heir = caller.view().user(record_id(&user.heir))?;
+    let Some(heir) = heir.filter(|heir| !heir.disabled) else { return Ok(()) };
+    let owned = |kind| caller.view().owned(record_id(&user.id), kind);
+    if owned(OwnedKind::Cell)?.is_empty()
+        && owned(OwnedKind::Link)?.is_empty()
+        && homes_in_use(caller, user).await?.is_empty()
+    {
+        return Ok(());
+    }
+    let why = format!(
+        "the hand-over to {} is unfinished; repeat it, or enable the user to call it off",
+        heir.login
+    );
+    Err(Failure::new(ErrorCode::Conflict, why))
 }
 
 fn overtaken() -> Failure {
