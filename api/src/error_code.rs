@@ -319,6 +319,8 @@ pub struct Failure {
     pub(crate) audit: AuditRule,
     /// The reason, if a security policy refused the request.
     pub(crate) closed: Option<Box<Closed>>,
+    /// The number of the request's items that had been carried out before this one failed.
+    pub(crate) items_done: u32,
 }
 
 /// The rule for writing a failure to the audit log.
@@ -342,6 +344,7 @@ impl Failure {
             retry_after: code.retry_after_default(),
             audit: AuditRule::ByCode,
             closed: None,
+            items_done: 0,
         }
     }
 

@@ -276,8 +276,8 @@ pub const SOCKET_SHARES_BYTES: usize = 128 << 20;
 pub const SOCKET_FOLLOWER_BYTES: usize = 6 << 10;
 /// An account gets each of those totals divided by this number, even if others have taken all.
 pub const SOCKET_MESSAGES_ALLOWANCE_DIVISOR: usize = 128;
-/// The maximum number of workspaces that one event socket follows.
-pub const SOCKET_WORKSPACES: usize = 64;
+/// The maximum number of roots that one event socket follows. It names the workspaces of the rest.
+pub const SOCKET_WORKSPACES: usize = 128;
 /// The maximum number of refusals queued for the audit log per node. Further ones are dropped and
 /// counted.
 pub const REFUSALS_WAITING: usize = 4_096;
@@ -462,7 +462,7 @@ pub const CONTACTS_PAGE: usize = 100;
 pub const ACCOUNT_EVENTS_PAUSE: Duration = Duration::from_millis(250);
 /// The maximum number of rooms that one chat socket joins.
 pub const SOCKET_ROOMS: usize = 16;
-/// The memory for the records of the workspaces that one socket follows, or in which it chats.
+/// The memory for the records of the workspaces in which one socket chats.
 pub const SOCKET_WORKSPACES_BYTES: usize = 256 << 10;
 /// The timeout for asking other nodes who is in a chat.
 pub const PRESENCE_WAIT: Duration = Duration::from_secs(1);

@@ -20,18 +20,23 @@ pub(crate) struct RestError {
     pub detail: String,
     /// The service that reports the error. Always `skep`.
     pub source: String,
-    /// Additional fields. `code` is the machine-readable name of the error.
+    /// Additional fields. `code` is the machine-readable name of the error. `done` counts the
+    /// request's items that were carried out before it, if there are any.
     pub meta: BTreeMap<String, String>,
 }
 
 impl RestError {
     pub(crate) fn of(failure: &Failure) -> Self {
+        let mut meta = BTreeMap::from([("code".to_owned(), failure.code.name().to_owned())]);
+        if failure.items_done > 0 {
+            meta.insert("done".to_owned(), failure.items_done.to_string());
+        }
         Self {
             code: failure.code.rest_status().as_u16().to_string(),
             title: failure.code.title().to_owned(),
             detail: failure.detail.clone(),
             source: "skep".to_owned(),
-            meta: BTreeMap::from([("code".to_owned(), failure.code.name().to_owned())]),
+            meta,
         }
     }
 }

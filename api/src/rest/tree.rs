@@ -331,7 +331,7 @@ fn after_items(failure: Failure, note: &str, done: usize) -> Failure {
         return failure;
     }
     let detail = format!("{} ({note} {done})", failure.detail);
-    Failure { detail, ..failure }
+    Failure { detail, items_done: u32::try_from(done).unwrap_or(u32::MAX), ..failure }
 }
 
 /// Moves nodes from the recycle bin back to their original paths. The change is visible before the

@@ -453,9 +453,6 @@ impl SystemView {
             JobState::Failed,
             JobState::Cancelled,
         ];
-        // A listing with a limit reads only this many jobs per state, however few of them match.
-        const EXAMINED_MAX: usize = 10_000;
-        let examined = if filter.limit == 0 { usize::MAX } else { EXAMINED_MAX };
         let states = if filter.states.is_empty() { &ALL[..] } else { &filter.states };
         let limit = if filter.limit == 0 { usize::MAX } else { filter.limit };
         let mut jobs = Vec::new();
@@ -464,9 +461,7 @@ impl SystemView {
                 &*self.state,
                 &[&JobByStateKey::number(*state)],
                 direction,
-            )
-            .take(examined)
-            {
+            ) {
                 if jobs.len() >= limit {
                     return Ok(jobs);
                 }

@@ -300,17 +300,9 @@ fn members_of(viewer: &Viewer, team: &RoleHolder) -> Result<Vec<TeamMember>, Fai
     Ok(members)
 }
 
-/// Returns the caller's own cells and the first few of the others. Every contact is compared with
-/// each of them.
 fn cells_of(caller: &Caller) -> Result<Vec<WorkspaceRecord>, Failure> {
     let mut cells = caller.workspaces()?;
     cells.retain(|workspace| workspace.scope() == WorkspaceScope::Room);
-    let mut foreign = 0;
-    cells.retain(|cell| {
-        let is_own = cell.owner == caller.user().0.as_slice();
-        foreign += usize::from(!is_own);
-        is_own || foreign <= limits::FOREIGN_CELLS_LISTED
-    });
     Ok(cells)
 }
 

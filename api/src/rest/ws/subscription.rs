@@ -123,7 +123,10 @@ impl Subscription {
         self.follow_all(roots).await
     }
 
-    async fn follow_all(&mut self, roots: Vec<Authorized<ReadTree, Place>>) -> Result<(), Failure> {
+    async fn follow_all(
+        &mut self,
+        mut roots: Vec<Authorized<ReadTree, Place>>,
+    ) -> Result<(), Failure> {
         let _may_read_inbox = self.caller.own::<ReadAccount>()?;
         for datasource in self.caller.view().datasources()? {
             let id = DatasourceId(datasource.id);
@@ -132,14 +135,12 @@ impl Subscription {
                 self.tasks.spawn(inherit(inbox));
             }
         }
-        // A socket follows a limited number of workspaces. Anybody can add the user to cells, and
-        // those must not crowd out the other workspaces. So the limit is shared equally between the
-        // owners, and then between the cells of each owner.
-        let roots = interleave(roots, |root| root.subject().id());
-        let mut roots = interleave(roots, |root| root.subject().workspace().owner.clone());
+        // Anybody can add the user to cells, and those must not crowd out the other workspaces.
         roots.sort_by_key(|root| root.subject().is_share());
+        let slug_of = |root: &Authorized<ReadTree, Place>| root.subject().workspace().slug.clone();
+        let mut unfollowed: BTreeSet<_> =
+            roots.iter().skip(limits::SOCKET_WORKSPACES).map(slug_of).collect();
         roots.truncate(limits::SOCKET_WORKSPACES);
-        keep_within_memory(&mut roots);
         roots.shrink_to_fit();
         let wanted: BTreeSet<_> = roots.iter().map(|root| key_of(root.subject())).collect();
         self.followed.retain(|key, root| wanted.contains(key) && !root.task.is_finished());
@@ -148,6 +149,7 @@ impl Subscription {
             if self.followed.contains_key(&key) {
                 continue;
             }
+            let slug = slug_of(&root);
             match self.follow(root).await {
                 Ok(followed) => {
                     self.followed.insert(key, followed);
@@ -155,8 +157,14 @@ impl Subscription {
                 // Retry this root at the next refresh, and follow the others in the meantime.
                 Err(failure) => {
                     tracing::debug!(workspace = %key.0, %failure, "cannot follow a root");
+                    unfollowed.insert(slug);
                 }
             }
+        }
+        if !unfollowed.is_empty() {
+            let message = serde_json::json!({"@type": "resync", "Unfollowed": unfollowed});
+            // If the queue is full, the next refresh says it again.
+            let _queued = self.to_events.try_send(event(self.caller.app(), &message)?);
         }
         Ok(())
     }
@@ -187,19 +195,6 @@ fn key_of(root: &Place) -> (RecordId, Bytes) {
     (root.id(), root.root().base)
 }
 
-/// Returns the first item of each group, then the second of each, and so on.
-fn interleave<T, G: Ord>(items: Vec<T>, group_of: impl Fn(&T) -> G) -> Vec<T> {
-    let mut counts = BTreeMap::<G, usize>::new();
-    let mut ranked = Vec::new();
-    for item in items {
-        let count = counts.entry(group_of(&item)).or_default();
-        ranked.push((*count, item));
-        *count += 1;
-    }
-    ranked.sort_by_key(|(rank, _)| *rank);
-    ranked.into_iter().map(|(_, item)| item).collect()
-}
-
 /// Forwards a workspace's changes until the user loses access or the follower is stopped.
 async fn forward_changes(app: App, mut follower: Follower, to: mpsc::Sender<SubscriptionEvent>) {
     loop {
@@ -218,9 +213,13 @@ async fn forward_changes(app: App, mut follower: Follower, to: mpsc::Sender<Subs
                     return;
                 }
             }
-            // Some changes have expired. This protocol has no way to report the gap, so just
-            // continue. The client sees the missed changes in its next listing.
-            Ok(FeedPoll::ResyncRequired) => {}
+            // Some changes have expired, so the client must list its folders again.
+            Ok(FeedPoll::ResyncRequired) => {
+                let resync = event(&app, &serde_json::json!({"@type": "resync"}));
+                if !forward(resync.map(|it| vec![it]), &to).await {
+                    return;
+                }
+            }
             Err(failure) if super::is_transient(&failure) => {
                 tokio::time::sleep(limits::FEED_POLL_INTERVAL).await;
             }
@@ -233,37 +232,5 @@ async fn forward_changes(app: App, mut follower: Follower, to: mpsc::Sender<Subs
                 return;
             }
         }
-    }
-}
-
-/// Leaves out the roots of shares whose records would take too much memory. One owner gets only a
-/// part of it.
-fn keep_within_memory(roots: &mut Vec<Authorized<ReadTree, Place>>) {
-    let (mut kept, mut of_owner, mut total) = (BTreeSet::new(), BTreeMap::<_, usize>::new(), 0);
-    roots.retain(|root| {
-        let place = root.subject();
-        if !place.is_share() || kept.contains(&place.id()) {
-            return true;
-        }
-        let bytes = place.workspace().memory_bytes();
-        let own = of_owner.entry(place.workspace().owner.clone()).or_default();
-        let most = limits::SOCKET_WORKSPACES_BYTES;
-        let fits = total + bytes <= most && (*own == 0 || *own + bytes <= most / 2);
-        if fits {
-            (total, *own) = (total + bytes, *own + bytes);
-            kept.insert(place.id());
-        }
-        fits
-    });
-}
-
-#[cfg(test)]
-mod tests {
-    use super::interleave;
-
-    #[test]
-    fn a_large_group_does_not_crowd_out_the_others() {
-        let roots = interleave(vec!["a1", "a2", "a3", "b1", "b2", "c1"], |it| it.chars().next());
-        assert_eq!(roots, ["a1", "b1", "c1", "a2", "b2", "a3"]);
     }
 }

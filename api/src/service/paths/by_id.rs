@@ -23,22 +23,6 @@ struct VisibleRoot {
     base: EntryId,
 }
 
-/// Counts the cells of each owner through which one entry has been looked up. Each attempt is a
-/// query, and anybody can share the same folder with a user hundreds of times.
-#[derive(Default)]
-struct ShareAttempts(BTreeMap<bytes::Bytes, usize>);
-
-impl ShareAttempts {
-    const PER_OWNER_MAX: usize = 8;
-
-    /// Returns false if this place is not worth another attempt.
-    fn admit(&mut self, place: &Place) -> bool {
-        let count = self.0.entry(place.workspace().owner.clone()).or_default();
-        *count += usize::from(place.is_share());
-        !place.is_share() || *count <= Self::PER_OWNER_MAX
-    }
-}
-
 /// Finds an entry in a workspace that the caller may read, preferring a writable one. A workspace's
 /// own id resolves to its root, because listings show the root under that id.
 ///
@@ -116,7 +100,7 @@ async fn best(
     names: &[String],
     ancestors: &[EntryId],
 ) -> Result<Option<Place>, Failure> {
-    let (mut found, mut attempts) = (None, ShareAttempts::default());
+    let mut found = None;
     for root in roots {
         let Some(below) = below_root(&root.place, root.base, entry, names, ancestors) else {
             continue;
@@ -124,7 +108,7 @@ async fn best(
         let path = root.place.path().descendant(below)?;
         let place = root.place.with_path(path);
         let is_no_better = found.is_some() && !caller.may::<WriteTree>(&place);
-        if is_no_better || !attempts.admit(&place) {
+        if is_no_better {
             continue;
         }
         let mut proof = caller.authorize::<ReadTree, _>(place.clone())?;

@@ -13,8 +13,6 @@ use crate::service::files::tree::entry_id;
 use crate::service::paths::place::Place;
 use crate::service::people::Viewer;
 
-/// The maximum number of an entry's shares that are read for its note.
-const SHARES_EXAMINED: usize = 64;
 /// The maximum number of shares that the note names. `/a/share/resources` lists them all.
 const SHARES_SHOWN: usize = 8;
 
@@ -31,14 +29,15 @@ pub(crate) fn mark(
         return Ok(());
     }
     let mut shown = Vec::new();
-    for id in
-        view.workspaces_at(place.datasource(), entry_id(entry))?.into_iter().take(SHARES_EXAMINED)
-    {
+    for id in view.workspaces_at(place.datasource(), entry_id(entry))? {
         // Others decide how many shares there are, and that must not fail a listing.
-        if shown.len() < SHARES_SHOWN
-            && !skep_admission::fair_share::is_short_of_reads()
-            && let subjects = Viewer::asking(view, who)?.subjects
-            && let Some(share) = Share::read_for(view, id, &subjects)?
+        if shown.len() == SHARES_SHOWN || skep_admission::fair_share::is_short_of_reads() {
+            let namespace = "skep:shares_truncated".to_owned();
+            entry.meta.push(EntryMeta { namespace, json: "true".to_owned() });
+            break;
+        }
+        let subjects = Viewer::asking(view, who)?.subjects;
+        if let Some(share) = Share::read_for(view, id, &subjects)?
             && share.allows(&subjects, ObjectAction::Read)
         {
             let scope = if share.is_link() { "LINK" } else { "ROOM" };

@@ -14,16 +14,23 @@ export const addressOf = ({ LinkUrl }: { LinkUrl: string }) =>
   new URL(LinkUrl, location.origin).href;
 export const lastName = (path: string) => path.split('/').findLast(Boolean) ?? '';
 
-export async function listShares(filter: object, signal: AbortSignal) {
-  const { Resources, Total } = await query<Schema<'restListSharedResourcesResponse'>>(
-    '/a/share/resources',
-    filter,
-    { signal },
-  );
-  return {
-    shares: Resources.flatMap<Cell | Link>((row) => row.Link ?? row.Cells ?? []),
-    total: Total,
-  };
+/** Reads one page. The server ends an answer early if its cells are very large. */
+export async function listShares(
+  filter: { Offset?: number; Limit: number; ShareType?: string },
+  signal: AbortSignal,
+) {
+  const { Offset = 0, Limit } = filter;
+  const shares: (Cell | Link)[] = [];
+  for (;;) {
+    const { Resources, Total } = await query<Schema<'restListSharedResourcesResponse'>>(
+      '/a/share/resources',
+      { ...filter, Offset: Offset + shares.length, Limit: Limit - shares.length },
+      { signal },
+    );
+    shares.push(...Resources.flatMap<Cell | Link>((row) => row.Link ?? row.Cells ?? []));
+    if (Resources.length === 0 || shares.length >= Math.min(Limit, Total - Offset))
+      return { shares, total: Total };
+  }
 }
 
 export const membersOf = (cell: Cell): Member[] =>

@@ -75,7 +75,9 @@ impl RestTarget {
             query["Offset"] = json!(found.len());
             let answer = self.call(&format!("POST {path}"), &query)?;
             found.extend_from_slice(items(&answer[list]));
-            if items(&answer[list]).len() < PAGE {
+            // A page of very large items can end early.
+            let has_more = answer["Total"].as_u64().is_some_and(|total| total > found.len() as u64);
+            if items(&answer[list]).is_empty() || (items(&answer[list]).len() < PAGE && !has_more) {
                 return Ok(found);
             }
         }

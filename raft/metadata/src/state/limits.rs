@@ -268,10 +268,6 @@ pub(crate) const MAIL_RETRY_DOUBLINGS: u32 = 6;
 pub(crate) const CELLS_PER_USER_MAX: u64 = 1_000;
 /// The maximum encoded size of a share. Each root takes more the deeper it lies.
 pub(crate) const SHARE_BYTES_MAX: usize = 32 << 10;
-/// The maximum number of roots of other users' cells in a user's list of workspaces.
-pub(crate) const FOREIGN_ROOTS_MAX: usize = 2_048;
-/// The maximum number of those roots that have the same owner.
-pub(crate) const FOREIGN_ROOTS_PER_OWNER_MAX: usize = 512;
 /// The maximum encoded size of all cells of one user. Many requests read all of a member's cells.
 pub(crate) const CELLS_BYTES_PER_USER_MAX: usize = 1 << 20;
 /// The maximum number of public links that a user can create.

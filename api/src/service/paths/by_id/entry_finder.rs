@@ -81,12 +81,11 @@ impl EntryFinder {
             let Some((names, ancestors)) = located.as_ref().filter(|_| located != tried) else {
                 return Ok(None);
             };
-            let mut attempts = super::ShareAttempts::default();
+
             for root in &self.roots {
                 if root.place.datasource() == datasource
                     && let Some(below) = below_root(&root.place, root.base, id, names, ancestors)
                     && below.iter().map(String::len).sum::<usize>() <= limits::PATH_BYTES
-                    && attempts.admit(&root.place)
                 {
                     let place = root.place.with_path(root.place.path().descendant(below)?);
                     let found = ReadableEntry::at(&self.caller, place).await?;

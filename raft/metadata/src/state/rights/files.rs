@@ -1,6 +1,6 @@
 //! Decisions about workspaces and the entries in them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -16,7 +16,7 @@ use super::{
 use crate::keys::{OwnedKind, RightsRevisionKey, WorkspaceKey};
 use crate::state::reach::BIN;
 use crate::state::tree::bytes_of;
-use crate::state::{limits, lineage, people, read};
+use crate::state::{lineage, people, read};
 use crate::store::StateError;
 use crate::system_view::SystemView;
 use crate::wire::meta::v1::{
@@ -400,7 +400,7 @@ pub fn workspaces_of(
     }
     let evaluation = Evaluation::new(view, &principal, &who.scopes, facts)?;
     let mut open = Vec::new();
-    for id in within_limit(view, who.user, facts.now_micros, candidates)? {
+    for id in candidates {
         if let Some(workspace) = view.workspace(id)?
             && evaluation.rights_in(&workspace)? != 0
         {
@@ -408,42 +408,6 @@ pub fn workspaces_of(
         }
     }
     Ok(open)
-}
-
-/// Leaves out cells of other owners once they have too many roots together. Anybody can add a user
-/// to cells, and many requests look at all of them. The owners take turns, so one cannot crowd out
-/// another.
-fn within_limit(
-    view: &SystemView,
-    user: RecordId,
-    now_micros: u64,
-    mut candidates: BTreeSet<RecordId>,
-) -> Result<BTreeSet<RecordId>, StateError> {
-    if candidates.len() * limits::WORKSPACE_ROOTS_MAX <= limits::FOREIGN_ROOTS_PER_OWNER_MAX {
-        return Ok(candidates);
-    }
-    let (mut of_owner, mut foreign) = (BTreeMap::<Vec<u8>, usize>::new(), Vec::new());
-    for id in &candidates {
-        if let Some(cell) = view.workspace(*id)?
-            && cell.scope() == WorkspaceScope::Room
-            && cell.owner != user.0.as_slice()
-            && !(1..=now_micros).contains(&cell.access_end)
-            && view.grant(user, *id)?.is_none_or(|own| own.rights != Some(0))
-        {
-            let so_far = of_owner.entry(cell.owner.to_vec()).or_default();
-            *so_far += cell.roots.len();
-            foreign.push((*so_far, *id, cell.roots.len()));
-        }
-    }
-    foreign.sort_unstable();
-    let mut total = 0;
-    for (of_owner, id, roots) in foreign {
-        total += roots;
-        if of_owner > limits::FOREIGN_ROOTS_PER_OWNER_MAX || total > limits::FOREIGN_ROOTS_MAX {
-            candidates.remove(&id);
-        }
-    }
-    Ok(candidates)
 }
 
 /// The getters fail only if the store fails or is corrupt.
