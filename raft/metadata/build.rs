@@ -26,6 +26,10 @@ fn main() -> Result<(), Box<dyn Error>> {
     ];
     println!("cargo::rerun-if-changed=proto");
     let descriptors = protox::compile(files, ["proto"])?;
-    prost_build::Config::new().bytes(["."]).btree_map(["."]).compile_fds(descriptors)?;
+    prost_build::Config::new()
+        .bytes(["."])
+        .btree_map(["."])
+        .boxed(".skep.meta.v1.PutFile.carried")
+        .compile_fds(descriptors)?;
     Ok(())
 }

@@ -47,7 +47,7 @@ pub(super) async fn complete(
     let Some(source) = from.stat(hidden.clone()).await? else { return Ok(()) };
     let view = service.metadata().system(cluster_context("job-cleanup").deadline()).await?;
     let (grants, root) = (grants_by_entry(&view)?, id_bytes(staged_root(job, position).0));
-    let arrival = Arrival { service, position, from, to, view, grants };
+    let arrival = ArrivedItem { service, position, from, to, view, grants };
     arrival.follow(&Successors::from([(source.entry, root.clone())])).await?;
     let mut after = Vec::new();
     while let Some(mut page) = from.walk(hidden.clone(), 0, &after).await? {
@@ -58,7 +58,7 @@ pub(super) async fn complete(
     Ok(())
 }
 
-struct Arrival<'a> {
+struct ArrivedItem<'a> {
     service: &'a Service,
     position: &'a JobPosition,
     from: Unrestricted<'a>,
@@ -67,7 +67,7 @@ struct Arrival<'a> {
     grants: BTreeMap<Bytes, Vec<GrantId>>,
 }
 
-impl Arrival<'_> {
+impl ArrivedItem<'_> {
     /// Pairs a page of the source with the copy as it was when it was linked. If the history no
     /// longer reaches back so far, the present paths must do.
     async fn successors(

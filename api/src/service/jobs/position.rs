@@ -117,9 +117,10 @@ impl JobPosition {
         )
     }
 
-    /// Returns true if a move may have made its copy visible without having removed its source.
+    /// Returns true if a move may have made its copy visible without having removed its source,
+    /// or without its shares and comments having followed.
     pub(crate) fn is_switching_over(&self) -> bool {
-        self.copy_etag.is_some() && !self.is_withdrawn && !self.taken
+        self.copy_etag.is_some() && !self.is_withdrawn && (!self.taken || self.route.is_some())
     }
 
     /// Returns true if work on this item has already started, possibly on another node.

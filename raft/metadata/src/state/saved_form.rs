@@ -46,6 +46,7 @@ impl SavedForm {
         form.ranks
             .extend(record.roots.iter().map(|root| (format!("root {}", hex(&root.entry)), 1)));
         form.ranks.insert("start".to_owned(), -i128::from(record.access_start / SECOND));
+        form.ranks.extend(record.managers.iter().map(|it| (format!("manager {}", hex(it)), 1)));
         form.add_limit("end", record.access_end / SECOND);
         if let Some(link) = link {
             form.add_rights("visitors", link.rights);

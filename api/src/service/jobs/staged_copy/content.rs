@@ -125,7 +125,7 @@ impl StagedCopy<'_> {
             blake3: Bytes::copy_from_slice(&written.blake3),
             md5: written.md5.map(|md5| Bytes::copy_from_slice(&md5)).unwrap_or_default(),
             mtime: if is_older { version.mtime } else { entry.mtime },
-            carried,
+            carried: carried.map(Box::new),
             media_type: version.media_type,
             properties: version.properties,
             condition: Some(Precondition { must_not_exist: !is_older, ..Precondition::default() }),
