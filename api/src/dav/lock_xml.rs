@@ -94,6 +94,8 @@ pub(super) struct ListingLocks {
     at: BTreeMap<UserPath, Vec<SeenLock>>,
     /// The deep locks that cover the folder and all its members.
     over_all: Vec<SeenLock>,
+    /// True if the group had more locks than it could list.
+    pub(super) is_truncated: bool,
 }
 
 impl ListingLocks {
@@ -114,6 +116,12 @@ impl ListingLocks {
     pub(super) fn bytes(&self) -> usize {
         let all = self.over_all.iter().chain(self.at.values().flatten());
         all.map(bytes_of).sum()
+    }
+
+    /// Returns true if `path` may have more locks than the `shown` ones.
+    pub(super) fn has_more(&self, path: &UserPath, shown: &[SeenLock]) -> bool {
+        self.is_truncated
+            || shown.len() < self.at.get(path).map_or(0, Vec::len) + self.over_all.len()
     }
 
     /// Returns the locks that cover `path`, which is the listed folder or one of its members. A
@@ -225,5 +233,6 @@ mod tests {
         large.lock.owner_xml = "x".repeat(4_000);
         let many = ListingLocks::of(&path("ws"), vec![large; 192]);
         assert!((10..20).contains(&many.covering(&path("ws/a")).len()));
+        assert!(many.has_more(&path("ws/a"), &many.covering(&path("ws/a"))));
     }
 }

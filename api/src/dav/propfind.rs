@@ -248,7 +248,9 @@ async fn locks(
     }
     let below = if with_members { LocksBelow::OfMembers } else { LocksBelow::None };
     let seen = caller.service().locks_of(proof, below, &context(caller)).await?;
-    Ok(ListingLocks::of(path, seen.locks))
+    let mut locks = ListingLocks::of(path, seen.locks);
+    locks.is_truncated = seen.is_truncated;
+    Ok(locks)
 }
 
 /// Returns the usage of a folder's quota, or else the free space of its disks.
@@ -404,6 +406,9 @@ impl PropertyWriter {
         }
         if !missing.is_empty() {
             text.push_str(&propstat(&missing.concat(), StatusCode::NOT_FOUND, ""));
+        }
+        if self.locks.has_more(&item.path, locks) {
+            text.push_str("<D:error><D:number-of-matches-within-limits/></D:error>");
         }
         text.push_str("</D:response>");
     }
