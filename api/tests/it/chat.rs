@@ -306,3 +306,22 @@ async fn a_denial_above_all_items_of_a_cell_closes_its_chat() {
     assert_eq!(join(&scene.guest).await.joined["code"], "not-found");
     scene.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn comments_follow_a_move_to_another_datasource() {
+    let scene = ChatScene::start().await;
+    let (_worker, node, token) = (scene.node.start_worker(), &scene.node, &scene.ana.token);
+    node.write("common-files/plans/a", "text").await;
+    let uuid = text_of(&node.stat(token, "common-files/plans/a").await["Uuid"]);
+    let mut room = scene.enter(&scene.guest, "NODE", &uuid, &Value::Null).await;
+    room.post("first").await;
+    room.post("second").await;
+    let before = room.history().await;
+    let parameters = json!({"nodes": ["common-files/plans"], "target": "personal-files/plans"});
+    assert_eq!(crate::jobs::run(node, token, "move", &parameters).await["Status"], "Finished");
+    let uuid = text_of(&node.stat(token, "personal-files/plans/a").await["Uuid"]);
+    for who in [&scene.ana, &scene.guest] {
+        assert_eq!(scene.enter(who, "NODE", &uuid, &Value::Null).await.history().await, before);
+    }
+    scene.stop().await;
+}

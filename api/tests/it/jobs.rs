@@ -18,6 +18,7 @@ use crate::shortcuts::COMMON;
 
 mod fairness;
 mod repeating;
+mod retries;
 mod staging;
 
 /// Starts a job and polls it until it finishes, as clients do.

@@ -266,3 +266,16 @@ async fn the_commits_of_one_account_ask_the_devices_one_at_a_time() {
     assert_eq!((checking, first.status.as_u16(), second.status.as_u16()), (1, 412, 412));
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_commit_can_be_repeated_after_a_rename() {
+    let node = Node::start().await;
+    let upload = TestUpload::open(&node, 1).await;
+    upload.send(0).await;
+    let first = upload.call("POST").await;
+    let onto = [("destination", "/dav/common-files/new/other")];
+    assert_eq!(node.dav("MOVE", "/dav/common-files/new/file", &onto, "").await.status, 201);
+    let again = upload.call("POST").await;
+    assert_eq!((again.status.as_u16(), again.header("etag")), (204, first.header("etag")));
+    node.stop().await;
+}

@@ -111,3 +111,21 @@ fn from_outside() -> Value {
 fn since_long_ago() -> Value {
     when("ServerTime", "DateAfter", json!({"matches": "2001-01-01T00:00+0000"}))
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_rule_that_names_nothing_is_refused() {
+    let office = Office::start().await;
+    let misspelt = when("NodeMeta:usermeta-tgas", "StringMatch", json!({"matches": "secret"}));
+    for (group, why) in [
+        (
+            deny("role:01234567-89ab-4def-8123-456789abcdef", "acl", "read", always()),
+            "no such role",
+        ),
+        (deny("profile:standard", "acl", "read", misspelt), "no such namespace"),
+        (deny("profile:anon", "oidc", "login", always()), "do not sign in"),
+    ] {
+        let answer = office.attempt("PUT /a/policy", &group).await;
+        assert!(answer.status == 400 && answer.text().contains(why), "{why}: {}", answer.text());
+    }
+    office.node.stop().await;
+}

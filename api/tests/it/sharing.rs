@@ -7,6 +7,8 @@ mod folder_uploads;
 mod hand_over;
 mod links;
 mod members;
+mod moved;
+mod one_instant;
 mod protections;
 mod recipients;
 mod stale_forms;

@@ -28,14 +28,14 @@ async fn wait_for_reads(node: &Node, count: u64) {
 }
 
 /// Returns the ETag of the job's hidden folder, which is the stamp of its last change.
-async fn hidden_folder_stamp(node: &Node) -> u64 {
+async fn hidden_folder_stamp(node: &Node) -> Option<u64> {
     let path = Some(EntryPath { base: staged_path(node).await.base, names: Vec::new() });
     let what = Some(query::What::Stat(StatQuery { path, ..StatQuery::default() }));
     let deadline = tokio::time::Instant::now() + limits::JOB_STEP_WAIT;
     let found = node.metadata.query(COMMON, Query { what, reach: None }, deadline).await;
     match found.expect("the group answers").what {
-        Some(answer::What::Entry(folder)) => folder.etag.parse().expect("a stamp"),
-        other => panic!("there is no hidden folder: {other:?}"),
+        Some(answer::What::Entry(folder)) => folder.etag.parse().ok(),
+        _ => None,
     }
 }
 
@@ -155,10 +155,10 @@ async fn a_resumed_move_fences_off_its_earlier_owner() {
     let node = Node::start().await;
     let token = node.token().await;
     let job = interrupted_move(&node, &token).await;
-    let seen_by_earlier_owner = hidden_folder_stamp(&node).await;
+    assert!(hidden_folder_stamp(&node).await.is_some());
     let worker = node.start_worker();
     assert_eq!(end_of(&node, &token, &job).await["Status"], "Finished");
-    assert_ne!(hidden_folder_stamp(&node).await, seen_by_earlier_owner);
+    assert_eq!(hidden_folder_stamp(&node).await, None, "the copy could still be hidden again");
     worker.stop().await;
     node.stop().await;
 }
@@ -303,7 +303,7 @@ async fn a_note_that_is_deleted_during_a_move_stays_deleted() {
     }
     node.chunks.held.send_replace(false);
     let task = end_of(&node, &token, &job).await;
-    assert!(task["StatusMessage"].to_string().contains("not their comments"), "{task}");
+    assert_eq!(task["StatusMessage"], "done");
     assert_eq!(tag_of(&node, &token, "common-files/dir").await, Value::Null);
     assert_eq!(tag_of(&node, &token, "common-files/dir/a").await, Value::Null);
     assert_eq!(tag_of(&node, &token, "common-files/dir/kept").await, "\"old\"");
@@ -414,5 +414,70 @@ async fn a_staged_file_keeps_its_note_if_only_a_later_content_lacks_it() {
     assert_eq!(end_of(&node, &token, &job).await["Status"], "Finished");
     assert_eq!(tag_of(&node, &token, "common-files/dir/z").await, Value::Null);
     worker.stop().await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_resumed_move_does_not_repeat_the_deletion_of_a_duplicate() {
+    let node = Node::start().await;
+    let token = node.token().await;
+    let job = interrupted_move(&node, &token).await;
+    node.write("common-files/dir/a", "the copy").await;
+    assert_eq!(node.dav("DELETE", "/dav/personal-files/dir/a", &[], "").await.status, 204);
+    let _worker = node.start_worker();
+    let task = end_of(&node, &token, &job).await;
+    assert!(task.to_string().contains("both were kept"), "{task}");
+    assert!(exists(&node, "common-files/dir/a").await);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_move_notices_an_outdated_entry_that_leaves_the_totals_alone() {
+    let node = Node::start().await;
+    let (_worker, token) = (node.start_worker(), node.token().await);
+    let parameters = source_folder(&node).await;
+    node.mkdir("personal-files/dir/new").await;
+    node.chunks.held.send_replace(true);
+    let job = begin(&node, &token, "move", &parameters).await;
+    wait_for_reads(&node, 1).await;
+    let staged = staged_path(&node).await;
+    let [from, to] = ["new", "old"].map(|name| {
+        let mut path = staged.clone();
+        path.names.push(name.to_owned());
+        Some(path)
+    });
+    node.propose_tree_command(tree_command::What::MoveEntry(MoveEntry {
+        from,
+        to,
+        ..MoveEntry::default()
+    }))
+    .await;
+    node.chunks.held.send_replace(false);
+    assert_eq!(end_of(&node, &token, &job).await["Status"], "Error");
+    assert_eq!(node.names(&token, "personal-files/dir").await, ["a", "new"]);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_copy_does_not_pair_an_old_content_with_later_notes() {
+    let node = Node::start().await;
+    let (_worker, token) = (node.start_worker(), node.token().await);
+    let test = json!({"type": "StringMatchCondition", "jsonOptions": "{\"matches\":\"secret\"}"});
+    let group = json!({"Uuid": "tags", "ResourceGroup": "acl", "Policies": [{
+        "effect": "deny", "subjects": ["profile:shared"], "resources": ["acl"],
+        "actions": ["read"], "conditions": {"NodeMeta:usermeta-tags": test},
+    }]});
+    assert_eq!(node.rest(&token, "PUT", "/a/policy", &group).await.status, 200);
+    let parameters = source_folder(&node).await;
+    tag(&node, &token, "personal-files/dir/a", "\"secret\"").await;
+    node.chunks.held.send_replace(true);
+    let job = begin(&node, &token, "copy", &parameters).await;
+    wait_for_reads(&node, 1).await;
+    node.write("personal-files/dir/a", "clean").await;
+    tag(&node, &token, "personal-files/dir/a", "").await;
+    node.chunks.held.send_replace(false);
+    let task = end_of(&node, &token, &job).await;
+    assert!(task.to_string().contains("its tags were changed"), "{task}");
+    assert!(!exists(&node, "common-files/dir/a").await);
     node.stop().await;
 }
