@@ -89,8 +89,8 @@ fn check_if_match(headers: &HeaderMap, share: &Share) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Checks the revision that a save names in its body or by `If-Match`, and returns it. It is empty if
-/// there is none.
+/// Checks the revision that a save names in its body or by `If-Match`, and returns it. It is empty
+/// if there is none.
 fn sent_revision(sent: &str, headers: &HeaderMap, was: Option<&Share>) -> Result<String, Failure> {
     let Some(share) = was else { return Ok(String::new()) };
     check_revision(sent, share.record.changed_at)?;

@@ -43,8 +43,8 @@ impl Service {
         Ok(done.map(|done| Receipt { done, request: record.request, sent }))
     }
 
-    /// Returns the result of an earlier attempt of an upload. If there was one, `body` is compared with
-    /// it, and is not stored again.
+    /// Returns the result of an earlier attempt of an upload. If there was one, `body` is compared
+    /// with it, and is not stored again.
     pub(super) async fn earlier_upload(
         &self,
         proof: &Authorized<WriteContent, Place>,

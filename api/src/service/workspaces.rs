@@ -286,7 +286,8 @@ impl Service {
         }
     }
 
-    /// Refuses a stale form. An operator's command names only what is to change, so it is never one.
+    /// Refuses a stale form. An operator's command names only what is to change, so it is never
+    /// one.
     fn check_workspace_save(
         &self,
         proof: &Authorized<Administer, Cluster>,

@@ -57,7 +57,8 @@ pub struct FolderReader {
 }
 
 impl Service {
-    /// Returns true if the later pages of a read can take their members from the first page's stamp.
+    /// Returns true if the later pages of a read can take their members from the first page's
+    /// stamp.
     pub(super) fn can_pin_members(&self, place: &Place) -> bool {
         place.instant() == 0 && self.metadata().level() >= Level::TWO
     }

@@ -9,7 +9,8 @@ use crate::auth::rights::{Action, Authorized, ReadTree};
 use crate::error_code::Failure;
 use crate::service::paths::place::Place;
 
-/// A walk at the instant of its place, or else of its first page. Parents come before their members.
+/// A walk at the instant of its place, or else of its first page. Parents come before their
+/// members.
 pub(crate) struct TreeWalk<A = ReadTree> {
     proof: Authorized<A, Place>,
     /// The path of the last entry that was read, or `None` at the end.

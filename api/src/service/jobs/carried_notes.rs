@@ -64,8 +64,8 @@ pub(super) async fn carry(
     Ok(())
 }
 
-/// Fails if both the content and the notes of a file have changed since a copy of the present began.
-/// The old content could otherwise lose the tag that protects it.
+/// Fails if both the content and the notes of a file have changed since a copy of the present
+/// began. The old content could otherwise lose the tag that protects it.
 async fn check_notes_fit(
     running: &ClaimedJob,
     endpoints: &TransferEndpoints,

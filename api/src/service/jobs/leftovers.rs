@@ -26,8 +26,8 @@ use crate::service::Service;
 /// The states in which a job has ended without completing its work.
 const ABORTED: [JobState; 2] = [JobState::Cancelled, JobState::Failed];
 
-/// Deletes the leftovers of jobs, in case the nodes that ran them failed to do so. It visits the most
-/// recent jobs, and all that have ended since the stamp `swept_until`, which it advances.
+/// Deletes the leftovers of jobs, in case the nodes that ran them failed to do so. It visits the
+/// most recent jobs, and all that have ended since the stamp `swept_until`, which it advances.
 pub(super) async fn sweep(service: &Service, swept_until: &mut u64) -> Result<(), Failure> {
     let begun_at = service.metadata().system_stale().stamp()?;
     for state in ABORTED {

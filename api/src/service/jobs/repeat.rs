@@ -49,7 +49,8 @@ impl Service {
         let mut job =
             JobRecord { id: id_bytes(self.draw_id()), repeats: old.id.clone(), ..old.clone() };
         if let Some(kind @ (JobKind::Copy | JobKind::Move)) = JobKind::of(&old) {
-            // The old job's node may not have noticed a stop yet. Without its copy, it can link nothing.
+            // The old job's node may not have noticed a stop yet. Without its copy, it can link
+            // nothing.
             Box::pin(super::leftovers::delete(self, job_id(&old))).await?;
             let rest =
                 self.remaining_items(view, &Arc::new(owner), &old, &context.continued()).await?;

@@ -1,8 +1,8 @@
 //! Decides what the root of a share becomes when its entry moves to another datasource.
 //!
 //! Invariant: the share works afterwards only if it did before, and only through a workspace in
-//! which its owner finds the new place. Otherwise it keeps its old parent workspace, and works again
-//! once the entry returns there.
+//! which its owner finds the new place. Otherwise it keeps its old parent workspace, and works
+//! again once the entry returns there.
 
 use bytes::Bytes;
 use skep_metadata::state::lineage;

@@ -26,7 +26,8 @@ pub(crate) struct Selected {
 }
 
 impl Selected {
-    /// Refuses a path that names another entry than the id. A path that names nothing is only outdated.
+    /// Refuses a path that names another entry than the id. A path that names nothing is only
+    /// outdated.
     pub(super) async fn check_path(&self, caller: &Caller) -> Result<(), Failure> {
         let (Ok(id), Ok(place)) = (self.uuid.parse::<EntryId>(), caller.place(self.path.clone()))
         else {
@@ -35,7 +36,7 @@ impl Selected {
         // A revocation must work while a datasource is down, so a failed look-up refuses nothing.
         match stat(caller, &place).await {
             Ok(there) if entry_id(&there) != id && place.id().0 != id.0 => Err(bad(format!(
-                "RootNodes: {} is not the item {id}; send only one of Path and Uuid",
+                "RootNodes: {} is not the item {id}; send either Path or Uuid",
                 self.path
             ))),
             Ok(_) | Err(_) => Ok(()),

@@ -173,7 +173,8 @@ async fn versions_and_links_that_change_during_the_move_arrive_changed() {
 async fn a_share_closes_if_its_owners_whole_folder_is_moved_away() {
     let office = Office::open().await;
     let link = office.link(PLAN, json!({})).await;
-    let roots = json!({"RootNodes": {"all": {"Path": "personal/"}}, "AllowOverlap": true, "Attributes": "{\"DEFAULT_RIGHTS\":\"rw\"}"});
+    let roots = json!({"RootNodes": {"all": {"Path": "personal/"}}, "AllowOverlap": true,
+        "Attributes": "{\"DEFAULT_RIGHTS\":\"rw\"}"});
     let slug = text_of(&office.administer("PUT", "/a/workspace/homes", roots).await["Slug"]);
     let (home, away) = (format!("{slug}/{}", office.ana.id), format!("{slug}/archive"));
     for (from, to, status) in [(&home, &away, 404), (&away, &home, 200)] {

@@ -13,8 +13,8 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::service::jobs::position::JobPosition;
 
 impl StagedCopy<'_> {
-    /// Fails unless the staged folder has exactly the entries and contents that its source had at the
-    /// instant to which it has caught up.
+    /// Fails unless the staged folder has exactly the entries and contents that its source had at
+    /// the instant to which it has caught up.
     pub(super) async fn check_equal(&self, position: &JobPosition) -> Result<(), Failure> {
         let mut after = Vec::new();
         loop {

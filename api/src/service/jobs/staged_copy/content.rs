@@ -99,7 +99,8 @@ impl StagedCopy<'_> {
         version: VersionRecord,
         carried: Option<CarriedVersion>,
     ) -> Result<(), Failure> {
-        // A file that was uploaded in parts has only the checksums of its chunks, which reading checks.
+        // A file that was uploaded in parts has only the checksums of its chunks, which reading
+        // checks.
         let has_hash = !version.blake3.is_empty();
         if written.size != version.size
             || (has_hash && written.blake3.as_slice() != version.blake3.as_ref())
@@ -185,7 +186,8 @@ impl StagedCopy<'_> {
     }
 }
 
-/// Returns false, after a pause, if a version must be written again. A commit is never proposed twice.
+/// Returns false, after a pause, if a version must be written again. A commit is never proposed
+/// twice.
 pub(super) async fn is_committed(
     copied: Result<(), Failure>,
     tries: &mut u32,

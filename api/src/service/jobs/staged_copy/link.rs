@@ -107,8 +107,8 @@ impl StagedCopy<'_> {
         Ok(())
     }
 
-    /// Proposes the link. A copy that is about to get its source's shares counts as shared, so that it
-    /// wins an overwrite as it would within a datasource.
+    /// Proposes the link. A copy that is about to get its source's shares counts as shared, so that
+    /// it wins an overwrite as it would within a datasource.
     async fn propose_link(&self, moved: MoveEntry) -> Result<(), Failure> {
         let (service, target) = (self.running.service(), &self.endpoints.target);
         let (from, root) = (self.endpoints.source.subject().datasource(), moved.expected.clone());
@@ -145,8 +145,8 @@ impl StagedCopy<'_> {
         {
             return Ok(false);
         }
-        // The copy has been deleted since, or has become a version of its target. Only a recovery or
-        // the end of the job could also have taken it out of the hidden folder.
+        // The copy has been deleted since, or has become a version of its target. Only a recovery
+        // or the end of the job could also have taken it out of the hidden folder.
         recoveries::check(running).await?;
         running.save().await.map(|()| true)
     }
