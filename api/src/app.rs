@@ -40,6 +40,7 @@ use crate::thumbnails::Thumbnails;
 
 mod caller;
 mod errands;
+mod key_pair;
 pub(crate) mod peer_assets;
 pub(crate) mod presence;
 pub mod refusals;
@@ -349,6 +350,16 @@ impl App {
         }
         let asking = SignInContext { view: &view, remote: context.remote };
         let who = self.authenticator().sign_in(credentials, asking).await?;
+        self.caller_extending(who, view, context).await
+    }
+
+    /// Like [`App::caller_for`], but also extends the caller's token if it is a sliding one.
+    async fn caller_extending(
+        &self,
+        who: SignedIn,
+        view: SystemView,
+        context: &RequestContext,
+    ) -> Result<Caller, Failure> {
         let caller = self.caller_for(who, view, context).await?;
         let extended = self.service().extend_if_sliding(caller.who(), caller.view(), context).await;
         if let Err(failure) = extended {

@@ -29,6 +29,7 @@ pub mod ports;
 mod qr;
 pub mod request;
 pub mod rest;
+mod s3;
 pub mod search;
 pub mod secret;
 pub mod server;

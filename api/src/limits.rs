@@ -4,11 +4,13 @@ use std::time::Duration;
 
 mod accounts;
 mod connections;
+mod s3;
 mod scans;
 mod sign_in;
 
 pub use accounts::*;
 pub use connections::*;
+pub use s3::*;
 pub use scans::*;
 pub use sign_in::*;
 

@@ -54,6 +54,8 @@ pub enum Interface {
     Socket,
     /// Everything else, such as health checks, metrics and the OpenAPI document.
     Other,
+    /// S3, which is recognised by its signature.
+    S3,
 }
 
 impl Interface {
@@ -64,6 +66,7 @@ impl Interface {
             Some("a") => Self::Rest,
             Some("dav" | "remote.php") => Self::Dav,
             Some("" | "web") => Self::Web,
+            Some("io") => Self::S3,
             Some("ws") => Self::Socket,
             _ => Self::Other,
         }
@@ -73,6 +76,7 @@ impl Interface {
         match self {
             Self::Rest => "rest",
             Self::Dav => "dav",
+            Self::S3 => "s3",
             Self::Web => "web",
             Self::Socket => "ws",
             Self::Other => "other",

@@ -90,6 +90,7 @@ pub(crate) fn routes() -> Router<App> {
         .route("/skep/jobs/{id}", get(jobs::details::show))
         .route("/skep/jobs/{id}/again", post(jobs::details::run_again))
         .route("/auth/token/personal", post(tokens::create))
+        .route("/auth/token/s3", post(tokens::create_key_pair))
         .route("/auth/token/impersonate", post(tokens::impersonate))
         .route("/auth/tokens", post(tokens::list).delete(tokens::delete_all))
         .route("/auth/tokens/{id}", axum::routing::delete(tokens::delete))

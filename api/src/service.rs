@@ -38,6 +38,7 @@ pub mod history;
 pub mod jobs;
 pub(crate) mod lookup;
 pub(crate) mod mail;
+pub(crate) mod objects;
 mod organisation;
 pub mod paths;
 pub(crate) mod people;

@@ -299,6 +299,7 @@ calls! {
         set_password: SetPasswordRequest -> SetPasswordReply;
         list_tokens: ListTokensRequest -> ListTokensReply;
         create_token: CreateTokenRequest -> CreateTokenReply;
+        create_key_pair: CreateTokenRequest -> CreateTokenReply;
         delete_token: DeleteTokenRequest -> DeleteTokenReply;
         restore: RestoreRequest -> RestoreReply;
         job_progress: JobProgressRequest -> JobProgressReply;

@@ -28,6 +28,7 @@ mod raft;
 mod recover;
 mod restore;
 mod restore_cluster;
+mod s3_key;
 mod scrub;
 mod status;
 mod token;
@@ -102,6 +103,7 @@ enum Command {
     Audit(people::audit::AuditArguments),
     Token(token::TokenArguments),
     Purge(purge::PurgeArguments),
+    S3Key(s3_key::S3KeyArguments),
     Restore(restore::RestoreArguments),
     Recover(recover::RecoverArguments),
     Upgrade(upgrade::UpgradeArguments),
@@ -189,6 +191,7 @@ fn dispatch(command: Command) -> Result<(), CliError> {
         Command::Audit(arguments) => people::audit::run(&arguments),
         Command::Token(arguments) => token::run(&arguments),
         Command::Purge(arguments) => purge::run(&arguments),
+        Command::S3Key(arguments) => s3_key::run(&arguments),
         Command::Restore(arguments) => restore::run(&arguments),
         Command::Recover(arguments) => recover::run(&arguments),
         Command::Upgrade(arguments) => upgrade::run(&arguments),

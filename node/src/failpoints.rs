@@ -14,6 +14,7 @@ pub fn all() -> Vec<&'static str> {
         skep_raft::consensus::FAILPOINTS,
         skep_raft::consensus::RECOVERY_FAILPOINTS,
         skep_raft::consensus::REBUILD_FAILPOINTS,
+        skep_api::service::content::FAILPOINTS,
         crate::device_store::FAILPOINTS,
         crate::chunk_io::FAILPOINTS,
         crate::workers::FAILPOINTS,

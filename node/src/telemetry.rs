@@ -115,10 +115,10 @@ pub fn init_logging(options: &LoggingOptions) -> Result<(), InvalidFilter> {
 
 /// Limits the consensus library to warnings under a plain `info` filter, where it is too verbose.
 /// Any stranger can cause warnings of the HTTP/2 and TLS libraries, so those are left out unless
-/// the filter names the library.
+/// the filter names the library. So is the log of the S3 library, which would show tokens.
 fn with_quiet_libraries(filter: &str) -> String {
     let filter = if filter == "info" { "info,openraft=warn" } else { filter };
-    format!("h2=error,rustls=error,{filter}")
+    format!("h2=error,rustls=error,s3s=off,{filter}")
 }
 
 /// The process's metrics.

@@ -22,6 +22,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::limits::ROOTS_NAMED_MAX;
 use crate::request::conditions::RequestConditions;
 use crate::request::context::RequestContext;
+use crate::request::facts::path_fact;
 use crate::service::Service;
 use crate::service::collected_size::CollectedSize;
 use crate::service::files::metadata::{Namespace, VisibleNotes};
@@ -103,6 +104,17 @@ impl Caller {
     /// Returns the caller with a new metadata deadline. Bulk requests get one per item.
     pub(crate) fn continued(&self) -> Self {
         Self { context: self.context.continued(), ..self.clone() }
+    }
+
+    /// Returns the caller for an item of a request, if the security policies would admit a request
+    /// of its own for that item.
+    pub(crate) fn as_if(&self, method: &str, path: &str) -> Result<Self, Failure> {
+        let mut facts = self.facts().clone();
+        let request = Arc::make_mut(&mut facts.request);
+        (request.method, request.path) = (method.to_owned(), path_fact(path));
+        let who = SignedIn::clone(&self.who).with_facts(facts);
+        crate::auth::gate::admit(&self.view, &who)?;
+        Ok(Self { who: Arc::new(who), ..self.continued() })
     }
 
     /// Attaches the request's lock tokens and state conditions.

@@ -8,7 +8,9 @@ mod tickets;
 mod tokens;
 
 pub(crate) use link::LinkSession;
-pub(crate) use tokens::{check_issuers, keeps_session_open, looks_like_token, wants_extension};
+pub(crate) use tokens::{
+    by_token_hash, check_issuers, keeps_session_open, looks_like_token, wants_extension,
+};
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -20,7 +22,7 @@ use skep_metadata::wire::meta::v1::{JobRecord, TokenKind, UserRecord};
 use skep_placement::ids::RecordId;
 use tokio::time::Instant;
 
-use self::tokens::{bad_token, by_token_hash};
+use self::tokens::bad_token;
 use crate::auth::credentials::Credentials;
 use crate::auth::password::Passwords;
 use crate::auth::password_checks::{PasswordAttempt, PasswordChecks, PasswordVerdict};

@@ -27,6 +27,13 @@ pub fn hash(token: &Secret) -> [u8; 32] {
     hash
 }
 
+/// Returns the hash under which an S3 key is stored. Its access key is public, so the function
+/// differs from that of [`hash`]: no text leads to this record if it is sent as a token.
+#[must_use]
+pub fn access_key_hash(access_key: &str) -> [u8; 32] {
+    skep_placement::chunk::hash(access_key.as_bytes())
+}
+
 /// Derives the CSRF token that a browser session's forms carry. Only the session's holder can
 /// compute it.
 #[must_use]

@@ -177,7 +177,7 @@ fn set_length(known: &mut Option<u64>, text: &str) -> Result<(), &'static str> {
 
 /// Returns false for the generic media types that many clients send for every file. Guessing from
 /// the file name gives a better result.
-fn is_specific(media_type: &str) -> bool {
+pub(crate) fn is_specific(media_type: &str) -> bool {
     let essence = media_type.split(';').next().unwrap_or_default().trim();
     !matches!(
         essence,

@@ -13,8 +13,12 @@ use crate::metrics::Interface;
 use crate::ports::ProtocolStatus;
 
 /// The protocols that the status shows, with their names.
-const PROTOCOLS: [(Interface, &str); 3] =
-    [(Interface::Rest, "rest"), (Interface::Dav, "webdav"), (Interface::Socket, "events")];
+const PROTOCOLS: [(Interface, &str); 4] = [
+    (Interface::Rest, "rest"),
+    (Interface::Dav, "webdav"),
+    (Interface::Socket, "events"),
+    (Interface::S3, "s3"),
+];
 
 /// The meters of all protocols of a node. Clones share them.
 #[derive(Clone, Debug, Default)]

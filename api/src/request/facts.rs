@@ -25,16 +25,10 @@ pub(crate) fn facts_of(request: &Request, remote: IpAddr) -> RequestFacts {
         value.map(|value| bounded(&String::from_utf8_lossy(value.as_bytes()))).unwrap_or_default()
     };
     let (method, path) = equivalent(request);
-    let mut path = percent_decode_str(&path).decode_utf8_lossy();
-    // Collapse repeated slashes. Otherwise a client could pad the path until the part that a rule
-    // tests is cut off by the length limit.
-    while path.contains("//") {
-        path = Cow::Owned(path.replace("//", "/"));
-    }
     RequestFacts {
         address: remote.to_canonical().to_string(),
         method: bounded(method),
-        path: bounded(&path_without_secrets(&path)),
+        path: path_fact(&percent_decode_str(&path).decode_utf8_lossy()),
         user_agent: header(USER_AGENT),
         host: header(HOST),
         content_type: header(CONTENT_TYPE),
@@ -59,6 +53,17 @@ fn equivalent(request: &Request) -> (&str, Cow<'_, str>) {
         (_, "/index.php/login/v2/poll") => (method, "/a/auth/token/personal".into()),
         _ => (method, path.into()),
     }
+}
+
+/// Returns a decoded path in the form that the facts have.
+pub(crate) fn path_fact(path: &str) -> String {
+    let mut path = Cow::Borrowed(path);
+    // Collapse repeated slashes. Otherwise a client could pad the path until the part that a rule
+    // tests is cut off by the length limit.
+    while path.contains("//") {
+        path = Cow::Owned(path.replace("//", "/"));
+    }
+    bounded(&path_without_secrets(&path))
 }
 
 /// Returns the facts without cookies, which may be the secrets of other applications.

@@ -57,6 +57,7 @@ pub(crate) async fn discovery(
         ("rest", format!("{url}/a")),
         ("openapi", format!("{url}/openapi.json")),
         ("oidc", format!("{url}/oidc")),
+        ("s3", format!("{url}/io")),
         ("webdav", format!("{url}/dav")),
         ("websocket", format!("{socket_url}/ws/event")),
         ("chats", format!("{socket_url}/ws/chat")),
@@ -81,6 +82,7 @@ pub(crate) async fn boot_configuration(State(app): State<App>) -> RestResult {
     let version = &app.options().version;
     Ok(answer(serde_json::json!({
         "ENDPOINT_REST_API": "/a",
+        "ENDPOINT_S3_GATEWAY": "/io",
         "ENDPOINT_WEBSOCKET": "/ws/event",
         "PUBLIC_BASEURI": "/public",
         "ajxpVersion": version,

@@ -61,6 +61,7 @@ use crate::rest;
         rest::jobs::details::show,
         rest::jobs::details::run_again,
         rest::tokens::create,
+        rest::tokens::create_key_pair,
         rest::tokens::impersonate,
         rest::tokens::list,
         rest::tokens::delete,

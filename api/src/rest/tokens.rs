@@ -11,7 +11,7 @@ use super::messages::{
     DoneResponse, PersonalTokenRequest, PersonalTokenResponse, TokenMessage, TokensRequest,
     TokensResponse,
 };
-use crate::app::App;
+use crate::app::{App, Caller};
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{Context, RestRequest, RestResult, answer, seconds};
@@ -26,13 +26,7 @@ use crate::service::sign_in::sessions::TokenRequest;
 pub(crate) async fn create(State(_app): State<App>, request: RestRequest) -> RestResult {
     let message: PersonalTokenRequest = request.json()?;
     let caller = request.caller().await?;
-    let now = caller.app().authenticator().now_micros(caller.view())? / 1_000_000;
-    let wanted = TokenRequest {
-        label: message.label,
-        lifetime: lifetime(message.expires_at, now)?,
-        sliding: positive(message.auto_refresh, "AutoRefresh")?,
-        scopes: message.scopes,
-    };
+    let wanted = token_request(&message, &caller)?;
     let own = message.user_login.is_empty() || message.user_login == caller.login();
     let token = if own {
         caller
@@ -51,6 +45,39 @@ pub(crate) async fn create(State(_app): State<App>, request: RestRequest) -> Res
         access_token: token.secret.expose().to_owned(),
         token_uuid: token.id.to_string(),
     }))
+}
+
+/// A new key pair for S3 clients.
+#[derive(serde::Serialize, utoipa::ToSchema)]
+#[serde(rename_all = "PascalCase")]
+pub(crate) struct KeyPairResponse {
+    /// The token id, which is needed to revoke it.
+    uuid: String,
+    /// The public half.
+    access_key: String,
+    /// The secret, which cannot be retrieved again.
+    secret_key: String,
+}
+
+/// Creates a key pair for S3 clients. It is listed and revoked like a personal access token.
+#[utoipa::path(
+    post, path = "/a/auth/token/s3", tag = "tokens", request_body = PersonalTokenRequest,
+    responses((status = 200, body = KeyPairResponse), (status = 401, body = RestError))
+)]
+pub(crate) async fn create_key_pair(State(_app): State<App>, request: RestRequest) -> RestResult {
+    let message: PersonalTokenRequest = request.json()?;
+    let caller = request.caller().await?;
+    let (service, view, context) = (caller.service(), caller.view(), caller.context());
+    let wanted = token_request(&message, &caller)?;
+    let (access_key, token) = if ["", caller.login()].contains(&message.user_login.as_str()) {
+        service.create_key_pair(caller.own()?, view, wanted, context).await?
+    } else {
+        let proof = caller.administer()?;
+        let user = record_id(&by_login(view, &message.user_login)?.id);
+        service.create_key_pair_for(proof, view, user, wanted, context).await?
+    };
+    let secret_key = token.secret.expose().to_owned();
+    Ok(answer(KeyPairResponse { uuid: token.id.to_string(), access_key, secret_key }))
 }
 
 /// Creates a personal access token for `UserLogin`, for administrators.
@@ -128,10 +155,21 @@ pub(crate) async fn delete_all(
     Ok(answer(DoneResponse { success: true, message: "all your tokens were revoked".to_owned() }))
 }
 
+fn token_request(message: &PersonalTokenRequest, caller: &Caller) -> Result<TokenRequest, Failure> {
+    let now = caller.app().authenticator().now_micros(caller.view())? / 1_000_000;
+    Ok(TokenRequest {
+        label: message.label.clone(),
+        lifetime: lifetime(message.expires_at, now)?,
+        sliding: positive(message.auto_refresh, "AutoRefresh")?,
+        scopes: message.scopes.clone(),
+    })
+}
+
 fn token_message(record: &TokenRecord, login: &str) -> TokenMessage {
     TokenMessage {
         uuid: record_id(&record.id).to_string(),
         kind: "PERSONAL",
+        access_key: record.s3_access_key.clone(),
         label: record.label.clone(),
         user_uuid: record_id(&record.user).to_string(),
         user_login: login.to_owned(),

@@ -31,8 +31,8 @@ use crate::request::conditions::RequestConditions;
 use crate::request::context::{
     IdempotentRequest, REQUEST_ID_HEADER, RequestContext, Transport, request_id,
 };
-use crate::request::facts::{facts_of, path_without_secrets};
-use crate::{limits, metrics};
+use crate::request::facts::{facts_of, path_fact, path_without_secrets};
+use crate::{limits, metrics, s3};
 
 /// The middleware of all routes. There is only one, because each clones those inside it for every
 /// request.
@@ -66,7 +66,13 @@ async fn with_context(
     let stated =
         check_single_host(&request).and_then(|()| RequestConditions::of_headers(request.headers()));
     fill_host_header(&mut request);
-    let facts = facts_of(&request, remote);
+    let mut facts = facts_of(&request, remote);
+    let mut interface = Interface::of_path(uri.path());
+    if let Some(address) = s3::Address::of(app, &request) {
+        (facts.path, interface) = (path_fact(&address.gate_path()), Interface::S3);
+        facts.method = method.as_str().chars().take(limits::FACT_BYTES).collect();
+        request.extensions_mut().insert(address);
+    }
     let mut context = match repeatable.and_then(|repeatable| Ok((repeatable, stated?))) {
         Ok((repeatable, stated)) => RequestContext::with_facts(Arc::clone(&id), remote, facts)
             .repeatable(repeatable)
@@ -76,7 +82,6 @@ async fn with_context(
     context.operator = request.extensions_mut().remove();
     context.connection = request.extensions_mut().remove();
     request.extensions_mut().insert(context.clone());
-    let interface = Interface::of_path(uri.path());
     let shown = path_without_secrets(uri.path());
     let shown = &shown[..shown.floor_char_boundary(limits::PATH_LOGGED_BYTES)];
     let span = tracing::info_span!("request", request_id = %id, %method, path = %shown, %remote);
@@ -151,7 +156,7 @@ async fn run_metered(app: &App, remote: IpAddr, request: Request, next: Next) ->
     let is_probe = health::is_probe(&request, remote);
     let context = request.extensions().get::<RequestContext>();
     let connection = context.and_then(|context| context.connection.clone());
-    let answered = meter.run_while_it_fits(std::pin::pin!(next.run(request))).await;
+    let answered = meter.run_while_it_fits(std::pin::pin!(route(app, request, next))).await;
     let response = answered.unwrap_or_else(|ended| response_budget::refuse(&method, ended));
     let Some(account) = meter.account() else {
         if !is_probe {
@@ -164,6 +169,16 @@ async fn run_metered(app: &App, remote: IpAddr, request: Request, next: Next) ->
         return response_budget::keep_counted(for_response(), response);
     }
     response_budget::charge(app.responses(), (for_response, account), &method, response)
+}
+
+/// Passes a request to its handler. S3 has no routes, because its paths overlap all others.
+async fn route(app: &App, mut request: Request, next: Next) -> Response {
+    if let Some(address) = request.extensions_mut().remove::<s3::Address>()
+        && let Some(context) = request.extensions_mut().remove::<RequestContext>()
+    {
+        return Box::pin(s3::serve(app, address, request, &context)).await;
+    }
+    next.run(request).await
 }
 
 /// Formats a request's method and path for the audit log. The query string is omitted, because it

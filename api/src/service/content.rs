@@ -38,6 +38,10 @@ mod reuse;
 mod text;
 pub(super) mod upload_pin;
 
+/// The points at which a crash test can end the process during a multipart upload.
+pub const FAILPOINTS: &[&str] =
+    &["multipart-part-stored", "multipart-before-join", "multipart-joined"];
+
 /// Bodies up to this length are stored inline in the metadata.
 const INLINE_LENGTH_BYTES_MAX: u64 = skep_placement::limits::INLINE_LENGTH_BYTES_MAX as u64;
 
@@ -191,6 +195,9 @@ impl Service {
             if request.expected_length.is_none() {
                 body = self.within_quota(&proof, growth, body)?;
             }
+        }
+        if extras.implicit_parents && pin.folder.is_some() {
+            pin = Box::pin(self.loosened(pin, proof.subject(), context)).await?;
         }
         let (begun, body) = (Instant::now(), self.arriving.limit(proof.quotas(), body));
         let writing = write_request(&proof, &request, &extras, context);

@@ -107,7 +107,7 @@ async fn each_protocol_counts_its_requests_and_only_failures_of_the_server() {
         let rows = port.protocols.report(1).into_iter();
         rows.map(|row| (row.requests, row.open, row.errors)).collect()
     };
-    assert_eq!(counts(), [(3, 0, 0), (1, 0, 0), (0, 0, 0)]);
+    assert_eq!(counts(), [(3, 0, 0), (1, 0, 0), (0, 0, 0), (0, 0, 0)]);
 
     node.metadata.close().await;
     assert_eq!(node.dav("GET", "/dav/common-files/none", &[], "").await.status, 503);

@@ -46,6 +46,7 @@ async fn death_at_every_failpoint_loses_nothing() {
     }
     names.retain(|name| !is_recovery_failpoint(name) && !crate::moving::is_step(name));
     names.retain(|name| !crate::self_repair::STEPS.contains(&name.as_str()));
+    names.retain(|name| !name.starts_with("multipart-"));
     // Test segment creation first: it happens on the first shard, then only once per gigabyte.
     names.sort_by_key(|name| name != "device-segment-creation");
     let mut environment = SMALL.map(|(name, value)| (name.to_owned(), value.to_owned())).to_vec();

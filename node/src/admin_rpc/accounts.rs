@@ -4,8 +4,9 @@
 use std::time::Duration;
 
 use skep_api::auth::secret::Secret;
+use skep_api::auth::token::access_key_hash;
 use skep_api::service::identity::{PasswordReset, UserChange, UserRequest};
-use skep_api::service::sessions::TokenRequest;
+use skep_api::service::sessions::{NewToken, TokenRequest};
 use skep_placement::ids::RecordId;
 use tonic::Status;
 
@@ -124,6 +125,7 @@ impl AdminParts {
             created_at: token.created_at,
             expires_at: token.expires_at,
             scopes: token.scopes,
+            access_key: token.s3_access_key,
         });
         Ok(ListTokensReply { tokens: tokens.collect() })
     }
@@ -134,25 +136,22 @@ impl AdminParts {
         request: CreateTokenRequest,
     ) -> Result<CreateTokenReply, Status> {
         let user = user_id(&call, &request.login)?;
-        let wanted = TokenRequest {
-            label: request.label,
-            lifetime: (request.lifetime_seconds > 0)
-                .then(|| Duration::from_secs(request.lifetime_seconds)),
-            scopes: request.scopes,
-            ..TokenRequest::default()
-        };
-        let made = self
-            .app
-            .service()
-            .create_token_for(call.proof()?, &call.view, user, wanted, &call.context)
-            .await;
-        let made = made.map_err(status)?;
-        let expires_at = made.expires_at.map_or(0, |stamp| stamp.0);
-        Ok(CreateTokenReply {
-            id: made.id.to_string(),
-            secret: made.secret.expose().to_owned(),
-            expires_at,
-        })
+        let (service, wanted) = (self.app.service(), token_request(request));
+        let made = service.create_token_for(call.proof()?, &call.view, user, wanted, &call.context);
+        Ok(token_reply(&made.await.map_err(status)?))
+    }
+
+    pub(super) async fn create_key_pair(
+        &self,
+        call: AdminCall,
+        request: CreateTokenRequest,
+    ) -> Result<CreateTokenReply, Status> {
+        let user = user_id(&call, &request.login)?;
+        let (service, wanted) = (self.app.service(), token_request(request));
+        let made =
+            service.create_key_pair_for(call.proof()?, &call.view, user, wanted, &call.context);
+        let (access_key, token) = made.await.map_err(status)?;
+        Ok(CreateTokenReply { access_key, ..token_reply(&token) })
     }
 
     pub(super) async fn delete_token(
@@ -160,12 +159,33 @@ impl AdminParts {
         call: AdminCall,
         request: DeleteTokenRequest,
     ) -> Result<DeleteTokenReply, Status> {
-        let token: RecordId = request.id.parse().map_err(|_no_id| {
-            Status::invalid_argument(format!("`{}` is not a valid token id", request.id))
+        let pair = call.view.token_by_hash(&access_key_hash(&request.id));
+        let id = pair.map_err(|error| status(error.into()))?.map(|pair| shown(&pair.id));
+        let token: RecordId = id.as_ref().unwrap_or(&request.id).parse().map_err(|_no_id| {
+            Status::invalid_argument(format!("`{}` is not a valid token id or S3 key", request.id))
         })?;
         let deleted =
             self.app.service().delete_any_token(call.proof()?, token, &call.context).await;
         deleted.map(|()| DeleteTokenReply {}).map_err(status)
+    }
+}
+
+fn token_request(request: CreateTokenRequest) -> TokenRequest {
+    TokenRequest {
+        label: request.label,
+        lifetime: (request.lifetime_seconds > 0)
+            .then(|| Duration::from_secs(request.lifetime_seconds)),
+        scopes: request.scopes,
+        ..TokenRequest::default()
+    }
+}
+
+fn token_reply(made: &NewToken) -> CreateTokenReply {
+    CreateTokenReply {
+        id: made.id.to_string(),
+        secret: made.secret.expose().to_owned(),
+        expires_at: made.expires_at.map_or(0, |stamp| stamp.0),
+        access_key: String::new(),
     }
 }
 

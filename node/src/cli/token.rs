@@ -42,21 +42,8 @@ enum TokenCommand {
         /// The user's login.
         #[arg(long, value_name = "LOGIN")]
         user: String,
-        /// Description of the token's purpose.
-        #[arg(long, default_value = "", value_name = "TEXT")]
-        label: String,
-        /// Days until the token expires; with 0 it is valid until revoked.
-        #[arg(
-            long,
-            default_value_t = 0,
-            value_name = "DAYS",
-            value_parser = clap::value_parser!(u64).range(0..=36_500)
-        )]
-        days: u64,
-        /// Restricts the token to a file or folder: node:UUID:r or node:UUID:rw; can be repeated.
-        /// If omitted, the token has all of the user's permissions.
-        #[arg(long, value_name = "SCOPE")]
-        scope: Vec<String>,
+        #[command(flatten)]
+        options: TokenOptions,
     },
     /// Revokes a token.
     Delete {
@@ -65,6 +52,36 @@ enum TokenCommand {
         /// Id of the token, as shown by `skep token list`.
         id: String,
     },
+}
+
+#[derive(Debug, Args)]
+pub(super) struct TokenOptions {
+    /// Description of the token's purpose.
+    #[arg(long, default_value = "", value_name = "TEXT")]
+    label: String,
+    /// Days until the token expires; with 0 it is valid until revoked.
+    #[arg(
+        long,
+        default_value_t = 0,
+        value_name = "DAYS",
+        value_parser = clap::value_parser!(u64).range(0..=36_500)
+    )]
+    days: u64,
+    /// Restricts the token to a file or folder: node:UUID:r or node:UUID:rw; can be repeated.
+    /// If omitted, the token has all of the user's permissions.
+    #[arg(long, value_name = "SCOPE")]
+    scope: Vec<String>,
+}
+
+impl TokenOptions {
+    pub(super) fn request(&self, login: &str) -> CreateTokenRequest {
+        CreateTokenRequest {
+            login: login.to_owned(),
+            label: self.label.clone(),
+            lifetime_seconds: self.days * 24 * 3600,
+            scopes: self.scope.clone(),
+        }
+    }
 }
 
 pub(super) fn run(arguments: &TokenArguments) -> Result<(), CliError> {
@@ -80,13 +97,8 @@ pub(super) fn run(arguments: &TokenArguments) -> Result<(), CliError> {
                 "no token",
             );
         }
-        TokenCommand::Create { target, user, label, days, scope } => {
-            let request = CreateTokenRequest {
-                login: user.clone(),
-                label: label.clone(),
-                lifetime_seconds: days * 24 * 3600,
-                scopes: scope.clone(),
-            };
+        TokenCommand::Create { target, user, options } => {
+            let request = options.request(user);
             let made = target.with_admin(async |admin| {
                 admin.ask(async |calls| calls.create_token(request).await).await
             })?;
@@ -108,7 +120,7 @@ pub(super) fn run(arguments: &TokenArguments) -> Result<(), CliError> {
     Ok(())
 }
 
-fn row(token: AccessToken) -> Vec<String> {
+pub(super) fn row(token: AccessToken) -> Vec<String> {
     vec![
         token.id,
         token.label,
@@ -118,6 +130,6 @@ fn row(token: AccessToken) -> Vec<String> {
     ]
 }
 
-fn end(expires_at: u64) -> String {
+pub(super) fn end(expires_at: u64) -> String {
     if expires_at == 0 { "never".to_owned() } else { output::moment(expires_at) }
 }

@@ -11,7 +11,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::secret::Secret;
 
 /// Authenticates a token by its hash.
-pub(super) fn by_token_hash(
+pub(crate) fn by_token_hash(
     view: &SystemView,
     hash: [u8; 32],
     now_micros: u64,

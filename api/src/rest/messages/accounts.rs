@@ -125,6 +125,9 @@ pub(crate) struct TokenMessage {
     pub kind: &'static str,
     /// A human-readable label.
     pub label: String,
+    /// The access key, if the token is a key pair for S3.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub access_key: String,
     /// The owner's user id.
     pub user_uuid: String,
     /// The owner's login.

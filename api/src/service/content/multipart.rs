@@ -169,6 +169,7 @@ pub(crate) async fn put_part(
     });
     let context = caller.context().aside().after_transfer(begun.elapsed());
     let stored = service.commit_written(proof, on_content(put), written, &context).await?;
+    fail::fail_point!("multipart-part-stored");
     Ok(PartRecord { content: stored.done.number, stored_at: service.now_micros(), ..part })
 }
 

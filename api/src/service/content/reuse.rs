@@ -14,22 +14,19 @@ use crate::service::files::tree::entry_of;
 use crate::service::paths::place::Place;
 
 impl Service {
-    /// Has the effect of downloading `source` and uploading it again. Within a datasource, both
-    /// versions share one content.
-    pub(crate) async fn put_copy(
+    /// Writes a version as if `source` were downloaded and uploaded, but shares its content. The
+    /// target must be in the same datasource.
+    pub(crate) async fn put_shared(
         &self,
         proof: Authorized<WriteContent, Place>,
         source: OpenFile,
-        mut request: PutRequest,
+        request: PutRequest,
         extras: PutExtras,
         context: &RequestContext,
     ) -> Result<PutResult, Failure> {
         let size = source.size();
-        if source.place().datasource() != proof.subject().datasource() {
-            request.expected_length = Some(size);
-            let body = source.read(0, size, context).await?;
-            return self.put_file_with(proof, request, extras, body, context).await;
-        }
+        let datasource = source.place().datasource();
+        assert_eq!(datasource, proof.subject().datasource(), "the id would name another content");
         source.audit_read(context);
         let (blake3, md5) = (source.version.blake3, source.version.md5);
         let put =

@@ -9,10 +9,12 @@ use futures_util::{StreamExt, stream};
 use serde::{Deserialize, Serialize};
 use skep_metadata::state::{lineage, rights};
 use skep_metadata::wire::meta::v1::{Absence, Entry, Precondition};
+use skep_placement::ids::EntryId;
 
 use crate::error_code::Failure;
 use crate::limits;
 use crate::ports::ByteStream;
+use crate::request::context::RequestContext;
 use crate::service::paths::place::Place;
 use crate::service::{Service, id_bytes};
 
@@ -43,6 +45,25 @@ impl UploadPin {
 }
 
 impl Service {
+    /// Moves a pin up to the deepest restricted folder, if there is one. An implicit folder may
+    /// vanish with another key at any time, and that must not fail the upload.
+    pub(super) async fn loosened(
+        &self,
+        pin: UploadPin,
+        place: &Place,
+        context: &RequestContext,
+    ) -> Result<UploadPin, Failure> {
+        let restricted = rights::restrictions(&self.metadata().system_stale())?.entries;
+        let Some(deepest) = pin.folder.filter(|_| !restricted.is_empty()).map(EntryId) else {
+            return Ok(UploadPin { folder: None, ..pin });
+        };
+        let (_, above) =
+            self.locate(place.datasource(), deepest, context).await?.unwrap_or_default();
+        let mut folders = above.into_iter().chain([deepest]).map(|folder| folder.0);
+        let folder = folders.rfind(|id| restricted.iter().any(|it| lineage::are_related(it, id)));
+        Ok(UploadPin { folder, ..pin })
+    }
+
     /// Adds a pin to the condition of a commit. An unrestricted file is not pinned, so the upload
     /// still succeeds if somebody deletes or replaces that file.
     pub(in crate::service) fn pinned(

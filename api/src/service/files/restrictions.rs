@@ -150,7 +150,7 @@ impl Service {
     }
 
     /// Returns the entries at some paths with their ancestors, of which there can be hundreds each.
-    async fn located_at(
+    pub(in crate::service) async fn located_at(
         &self,
         place: &Place,
         paths: &[EntryPath],

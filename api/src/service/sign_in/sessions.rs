@@ -84,7 +84,8 @@ impl Service {
         context: &RequestContext,
     ) -> Result<NewToken, Failure> {
         let user = proof.subject().0;
-        self.put_personal(&proof, view, user, request, context).await
+        let drawn = self.draw_token(user, TokenKind::Personal);
+        self.put_personal(&proof, view, drawn, request, context).await
     }
 
     /// Creates a personal access token for any user, for administrators.
@@ -99,7 +100,8 @@ impl Service {
         request: TokenRequest,
         context: &RequestContext,
     ) -> Result<NewToken, Failure> {
-        self.put_personal(&proof, view, user, request, context).await
+        let drawn = self.draw_token(user, TokenKind::Personal);
+        self.put_personal(&proof, view, drawn, request, context).await
     }
 
     /// Lists an account's personal access tokens. Their secrets are not stored.
@@ -199,14 +201,15 @@ impl Service {
         Ok(())
     }
 
-    async fn put_personal<A: Action, S: Subject>(
+    pub(super) async fn put_personal<A: Action, S: Subject>(
         &self,
         proof: &Authorized<A, S>,
         view: &SystemView,
-        user: RecordId,
+        (secret, record): (Secret, TokenRecord),
         request: TokenRequest,
         context: &RequestContext,
     ) -> Result<NewToken, Failure> {
+        let user = record_id(&record.user);
         let account = view.user(user)?.ok_or_else(|| Failure::not_found(&user.to_string()))?;
         self.check_scopes(view, &account, &request.scopes, context).await?;
         if request.sliding.or(request.lifetime).is_some_and(|lifetime| lifetime.as_secs() == 0) {
@@ -226,7 +229,6 @@ impl Service {
         });
         let maker = who.identity().user;
         let is_impersonation = maker != user && !who.is_operator();
-        let (secret, record) = self.draw_token(user, TokenKind::Personal);
         let record = TokenRecord {
             issuer_hash: issuer.hash,
             impersonator: if is_impersonation { id_bytes(maker.0) } else { bytes::Bytes::new() },
@@ -310,7 +312,7 @@ impl Service {
         Ok(false)
     }
 
-    fn draw_token(&self, user: RecordId, kind: TokenKind) -> (Secret, TokenRecord) {
+    pub(super) fn draw_token(&self, user: RecordId, kind: TokenKind) -> (Secret, TokenRecord) {
         let secret = token::draw(self.random());
         let record = TokenRecord {
             id: id_bytes(self.draw_id()),

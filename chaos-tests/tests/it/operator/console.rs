@@ -70,7 +70,7 @@ async fn the_status_follows_a_node_from_its_drain_until_it_is_forgotten() {
     until(&cluster, 1, "the end", |now| now["settled"] == true && !is_moving(now)).await;
     refused(&cluster, 0, "node forget n4", "only a removed node").await;
     cluster.kill(3);
-    until(&cluster, 0, "silent protocols", |now| now["protocols"][11]["state"] == "silent").await;
+    until(&cluster, 0, "silent protocols", |now| now["protocols"][15]["state"] == "silent").await;
     run(&cluster, 0, "node remove n4 --yes").await;
     until(&cluster, 1, "the removal", |now| now["removed_nodes"] == json!(["n4"])).await;
     run(&cluster, 0, "node forget n4").await;

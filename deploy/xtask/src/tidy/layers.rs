@@ -13,7 +13,7 @@ const LAYERS: [&[&str]; 6] = [
     &["pages", "sync"],
     &["server"],
 ];
-const PROTOCOLS: &[&str] = &["dav", "rest"];
+const PROTOCOLS: &[&str] = &["dav", "rest", "s3"];
 
 /// Checks one file.
 pub(crate) fn check(file: &SourceFile) -> Vec<Finding> {

@@ -61,7 +61,10 @@ pub(crate) async fn complete(
         size,
         ..service.put_command(proof.subject(), &request, extras)
     };
-    service.commit_stored(proof, put, from, &caller.context().continued()).await
+    fail::fail_point!("multipart-before-join");
+    let stored = service.commit_stored(proof, put, from, &caller.context().continued()).await?;
+    fail::fail_point!("multipart-joined");
+    Ok(stored)
 }
 
 fn reference_to(part: &PartRecord) -> PartRecord {

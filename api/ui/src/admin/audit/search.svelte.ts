@@ -24,6 +24,7 @@ export const FIELDS = {
 export const PROTOCOLS: Record<string, string> = {
   rest: t`REST and this page`,
   webdav: 'WebDAV',
+  s3: 'S3',
   link: t`Public link`,
   web: t`Sign-in and basic pages`,
   socket: t`Events and chat`,

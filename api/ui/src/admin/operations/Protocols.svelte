@@ -9,6 +9,7 @@
   const PROTOCOLS: Record<string, string[]> = {
     rest: ['REST', t`Serves this page, apps and scripts`],
     webdav: ['WebDAV', t`Serves network drives and file transfers`],
+    s3: ['S3', t`Serves backup and data tools`],
     events: ['WebSocket', t`Sends live changes and chat messages`],
   };
 

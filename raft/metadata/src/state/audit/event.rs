@@ -53,8 +53,9 @@ pub fn level(record: &AuditRecord) -> &'static str {
     if record.outcome == "done" && record.action != "wrong-code" { "info" } else { "error" }
 }
 
-/// Returns the interface through which the request of a line arrived: `rest`, `webdav`, `socket`,
-/// `link`, `web` for the pages and the sign-in, or `none` for the command line and the cluster.
+/// Returns the interface through which the request of a line arrived: `rest`, `webdav`, `s3`,
+/// `socket`, `link`, `web` for the pages and the sign-in, or `none` for the command line and the
+/// cluster.
 #[must_use]
 pub fn protocol(record: &AuditRecord) -> &'static str {
     let facts = record.origin.as_ref().and_then(|origin| origin.facts.as_ref());
@@ -65,6 +66,7 @@ pub fn protocol(record: &AuditRecord) -> &'static str {
         (Some("dav"), _) | (Some("public"), Some("dav")) => "webdav",
         // WebDAV clients also probe the server's root.
         (Some(""), _) if !matches!(facts.method.as_str(), "GET" | "HEAD") => "webdav",
+        (Some("io"), _) => "s3",
         (Some("ws"), _) => "socket",
         (Some("public"), _) => "link",
         _ => "web",

@@ -1,0 +1,87 @@
+//! Lists, creates, describes and deletes buckets.
+
+use axum::response::IntoResponse;
+use http::StatusCode;
+use http::header::LOCATION;
+use s3s::S3ErrorCode as Code;
+use s3s::dto::{Bucket, CreateBucketConfiguration, ListBucketsOutput};
+use s3s::path::check_bucket_name;
+
+use super::address::JOINT_BUCKETS;
+use super::body::RequestBody;
+use super::call::Call;
+use super::failure::{S3Failure, S3Result, refuse};
+use super::xml;
+use crate::error_code::ErrorCode;
+use crate::service::objects::buckets;
+
+/// The region of a bucket that was created without one. Regions have no effect.
+pub(super) const REGION: &str = "us-east-1";
+
+pub(super) fn list(call: &Call) -> S3Result {
+    let sent = &call.parameters;
+    let most = sent.number("max-buckets")?.unwrap_or(usize::MAX).max(1);
+    let mut workspaces = call.caller.workspaces()?;
+    workspaces.retain(|workspace| {
+        let name = workspace.slug.as_str();
+        check_bucket_name(name)
+            && !JOINT_BUCKETS.contains(&name)
+            && name.starts_with(sent.text("prefix"))
+            && name > sent.text("continuation-token")
+    });
+    let last = workspaces.get(most - 1).filter(|_| workspaces.len() > most);
+    let buckets = workspaces.iter().take(most).map(|workspace| Bucket {
+        bucket_region: None,
+        creation_date: Some(xml::date(workspace.created_at)),
+        name: Some(workspace.slug.clone()),
+    });
+    Ok(xml::response(&ListBucketsOutput {
+        buckets: Some(buckets.collect()),
+        continuation_token: last.map(|last| last.slug.clone()),
+        owner: Some(xml::owner(&call.caller)),
+        prefix: sent.get("prefix").map(str::to_owned),
+    }))
+}
+
+pub(super) async fn create(call: &Call, body: &mut RequestBody) -> S3Result {
+    let (name, text) = (&call.address.bucket, body.read(call).await?);
+    let sent = (!text.is_empty()).then(|| xml::parse::<CreateBucketConfiguration>(&text));
+    let region = sent.transpose()?.and_then(|sent| sent.location_constraint);
+    if call.address.is_joint() || buckets::is_writable(&call.caller, name)? {
+        return Ok(StatusCode::OK.into_response());
+    }
+    if !check_bucket_name(name) || name.contains(".-") || name.contains("-.") {
+        let why = "a bucket's name has 3 to 63 lower-case letters, digits, dashes and dots, like \
+                   the name of a host";
+        return refuse(Code::InvalidBucketName, why);
+    }
+    let region = region.map(|region| region.as_str().to_ascii_lowercase()).unwrap_or_default();
+    let created = buckets::create(&call.caller, name, &region).await;
+    created.map_err(S3Failure::mapping(ErrorCode::AlreadyExists, Code::BucketAlreadyExists))?;
+    Ok([(LOCATION, format!("/{name}"))].into_response())
+}
+
+pub(super) async fn delete(call: &Call) -> S3Result {
+    if call.address.is_joint() {
+        return refuse(Code::AccessDenied, "this bucket holds all workspaces");
+    }
+    let deleted = buckets::delete(&call.caller, &call.address.bucket).await;
+    deleted.map_err(S3Failure::mapping(ErrorCode::NotFound, Code::NoSuchBucket))?;
+    Ok(StatusCode::NO_CONTENT.into_response())
+}
+
+pub(super) fn head(call: &Call) -> S3Result {
+    let region = region_of(call).unwrap_or_else(|| REGION.to_owned());
+    Ok([("x-amz-bucket-region", region)].into_response())
+}
+
+pub(super) fn location(call: &Call) -> S3Result {
+    let region = region_of(call).unwrap_or_default();
+    Ok(xml::written(|out| out.content_with_ns("LocationConstraint", xml::NAMESPACE, &region)))
+}
+
+fn region_of(call: &Call) -> Option<String> {
+    let workspace = buckets::find(&call.caller, &call.address.bucket).ok()?;
+    let region: String = serde_json::from_str(workspace.attributes.get(buckets::MARK)?).ok()?;
+    Some(region).filter(|region| !region.is_empty() && region != REGION)
+}

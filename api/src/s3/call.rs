@@ -1,0 +1,119 @@
+//! An authenticated request, with its headers and the parameters of its query.
+
+use http::{HeaderMap, HeaderName, HeaderValue, Method, Uri};
+use percent_encoding::percent_decode_str;
+use s3s::S3ErrorCode as Code;
+use skep_placement::ids::VersionId;
+
+use super::Address;
+use super::failure::{S3Failure, S3Result, refuse};
+use crate::app::Caller;
+
+/// The parameters that select an operation even if they have a value.
+const SUBRESOURCES: [&str; 8] =
+    ["acl", "attributes", "delete", "location", "tagging", "uploadId", "uploads", "versions"];
+/// The parts of the names of those parameters that never select an operation.
+const OPTIONS: [&str; 11] = [
+    "prefix",
+    "delimiter",
+    "marker",
+    "continuation-token",
+    "start-after",
+    "encoding-type",
+    "max-",
+    "versionId",
+    "partNumber",
+    "response-",
+    "fetch-owner",
+];
+
+pub(super) struct Call {
+    pub(super) caller: Caller,
+    pub(super) method: Method,
+    pub(super) uri: Uri,
+    pub(super) is_https: bool,
+    pub(super) headers: HeaderMap,
+    pub(super) parameters: Parameters,
+    pub(super) address: Address,
+}
+
+impl Call {
+    pub(super) fn header(&self, name: &str) -> Option<&str> {
+        header(&self.headers, name)
+    }
+
+    /// Returns the version that the query selects, or `None` for the current one.
+    pub(super) fn version(&self) -> S3Result<Option<VersionId>> {
+        version(self.parameters.get("versionId"))
+    }
+}
+
+/// The decoded parameters of a query, in their order. They may hold secrets.
+pub(super) struct Parameters(pub(super) Vec<(String, String)>);
+
+impl Parameters {
+    /// Parses a query, and checks that the whole URI is UTF-8.
+    pub(super) fn of(uri: &Uri) -> S3Result<Self> {
+        let query = uri.query().unwrap_or_default();
+        if [uri.path(), query].iter().any(|text| percent_decode_str(text).decode_utf8().is_err()) {
+            return refuse(Code::InvalidURI, "the URI is not UTF-8");
+        }
+        Ok(Self::parse(query))
+    }
+
+    pub(super) fn parse(query: &str) -> Self {
+        Self(form_urlencoded::parse(query.as_bytes()).into_owned().collect())
+    }
+
+    pub(super) fn get(&self, name: &str) -> Option<&str> {
+        self.0.iter().find(|(sent, _)| sent == name).map(|(_, value)| value.as_str())
+    }
+
+    /// Returns a value, which is empty if the parameter is absent.
+    pub(super) fn text(&self, name: &str) -> &str {
+        self.get(name).unwrap_or_default()
+    }
+
+    pub(super) fn number(&self, name: &str) -> S3Result<Option<usize>> {
+        number(name, self.get(name))
+    }
+
+    /// Returns the parameter that selects the operation, or an empty string. An unknown one without
+    /// a value counts, so that `PUT key?something` never overwrites the key.
+    pub(super) fn subresource(&self) -> &str {
+        let is_option = |name: &str| {
+            name.to_ascii_lowercase().starts_with("x-")
+                || OPTIONS.iter().any(|it| name.contains(it))
+        };
+        let found = self.0.iter().find(|(name, value)| {
+            SUBRESOURCES.contains(&name.as_str()) || (value.is_empty() && !is_option(name))
+        });
+        found.map_or("", |(name, _)| name.as_str())
+    }
+}
+
+pub(super) fn number<T: std::str::FromStr>(name: &str, text: Option<&str>) -> S3Result<Option<T>> {
+    text.filter(|text| !text.is_empty()).map(str::parse).transpose().map_err(|_not_one| {
+        S3Failure::new(Code::InvalidArgument, format!("{name} must be a whole number from 0"))
+    })
+}
+
+/// Parses a version's id. The current version is called `null`.
+pub(super) fn version(text: Option<&str>) -> S3Result<Option<VersionId>> {
+    let Some(text) = text.filter(|text| *text != "null") else { return Ok(None) };
+    match uuid::Uuid::try_parse(text) {
+        Ok(id) => Ok(Some(VersionId(id.into_bytes()))),
+        Err(_) => refuse(Code::InvalidArgument, format!("{text:?} is not a version id")),
+    }
+}
+
+pub(super) fn header<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
+    std::str::from_utf8(headers.get(name)?.as_bytes()).ok()
+}
+
+/// Sets a header, unless HTTP cannot carry it.
+pub(super) fn set_header(headers: &mut HeaderMap, name: impl TryInto<HeaderName>, value: &str) {
+    if let (Ok(name), Ok(value)) = (name.try_into(), HeaderValue::from_bytes(value.as_bytes())) {
+        headers.insert::<HeaderName>(name, value);
+    }
+}

@@ -1,0 +1,99 @@
+//! `CopyObject`, which has the effect of a download and an upload.
+
+use axum::response::{IntoResponse, Response};
+use http::HeaderMap;
+use percent_encoding::percent_decode_str;
+use s3s::S3ErrorCode as Code;
+use s3s::dto::{CopyObjectResult, ETag};
+use skep_metadata::wire::meta::v1::{CurrentRecord, Entry, VersionProperties};
+
+use super::body::Payload;
+use super::call::{self, Call, set_header};
+use super::checksum::{Algorithm, ObjectChecksum, with_checksum};
+use super::failure::{S3Failure, S3Result, refuse};
+use super::object::{StoredObject, etag_of};
+use super::put::ObjectWrite;
+use super::{Address, conditions, properties, xml};
+use crate::exchange::conditions::ReadDecision;
+use crate::service::content::OpenRequest;
+
+pub(super) const SOURCE: &str = "x-amz-copy-source";
+
+pub(super) async fn object(call: &Call) -> S3Result {
+    let mut source = open_source(call).await?;
+    let had = ObjectChecksum::of_record(&source.properties.checksum).map(|it| it.algorithm);
+    let wanted = call.header("x-amz-checksum-algorithm").map(Algorithm::named).transpose()?.or(had);
+    let mut write = ObjectWrite::prepare(call, properties_of_copy(call, &source)?).await?;
+    let (caller, datasource) = (call.caller.continued(), write.proof.subject().datasource());
+    let may_share = wanted == had && !write.object.is_folder;
+    let shared = source.file.take_if(|file| may_share && file.place().datasource() == datasource);
+    if let Some(file) = shared {
+        let ObjectWrite { proof, request, extras, .. } = write;
+        let put = caller.service().put_shared(proof, file, request, extras, caller.context()).await;
+        let entry = put.map_err(S3Failure::of_write)?.entry;
+        return Ok(copied(call, entry, source.properties.multipart_etag));
+    }
+    write.extras.properties.multipart_etag.clear();
+    let size = source.size();
+    let payload = Payload::new(source.read(&caller, 0, size).await?, Some(size));
+    let payload = wanted.into_iter().fold(payload, Payload::computing);
+    Ok(copied(call, write.store(call, payload).await?, String::new()))
+}
+
+/// Opens the source of a copy, if the security policies and the request's conditions allow it.
+pub(super) async fn open_source(call: &Call) -> S3Result<StoredObject> {
+    let (address, version) = source_of(call);
+    if address.key.is_empty() {
+        return refuse(Code::InvalidArgument, format!("{SOURCE} must name a bucket and a key"));
+    }
+    let caller = call.caller.as_if("GET", &address.gate_path())?;
+    address.check_bucket(&caller)?;
+    let request = OpenRequest { version: call::version(version)?, ..OpenRequest::default() };
+    let source = StoredObject::open(&caller, &address, request).await?;
+    match conditions::of_read(&call.headers, "x-amz-copy-source-", source.validators())? {
+        ReadDecision::Proceed => Ok(source),
+        ReadDecision::NotModified | ReadDecision::Failed => conditions::failed(&source.etag),
+    }
+}
+
+fn source_of(call: &Call) -> (Address, Option<&str>) {
+    let sent = call.header(SOURCE).unwrap_or_default();
+    let (path, version) = sent.split_once("?versionId=").unzip();
+    (Address::parse(&percent_decode_str(path.unwrap_or(sent)).decode_utf8_lossy()), version)
+}
+
+fn properties_of_copy(call: &Call, source: &StoredObject) -> S3Result<VersionProperties> {
+    let replaces = |name: &str| match call.header(name) {
+        None | Some("COPY") => Ok(false),
+        Some("REPLACE") => Ok(true),
+        Some(_) => refuse(Code::InvalidArgument, format!("{name} must be COPY or REPLACE")),
+    };
+    let (sent, mut copy) = (properties::sent_in(&call.headers)?, source.properties.clone());
+    let (address, version) = source_of(call);
+    let changes = version.or_else(|| call.header("x-amz-checksum-algorithm")).is_some()
+        || call.headers.contains_key("x-amz-storage-class");
+    if replaces("x-amz-metadata-directive")? {
+        (copy.metadata, copy.headers) = (sent.metadata, sent.headers);
+    } else if !changes && address.gate_path() == call.address.gate_path() {
+        return refuse(Code::InvalidRequest, "a copy onto itself must replace the metadata");
+    }
+    if replaces("x-amz-tagging-directive")? {
+        copy.tags = sent.tags;
+    }
+    Ok(copy)
+}
+
+fn copied(call: &Call, entry: Entry, multipart_etag: String) -> Response {
+    let Entry { md5, version, mtime, checksum, .. } = entry;
+    let etag = etag_of(&CurrentRecord { md5, version, multipart_etag, ..CurrentRecord::default() });
+    let result = CopyObjectResult {
+        e_tag: Some(ETag::Strong(etag)),
+        last_modified: Some(xml::date(mtime)),
+        ..CopyObjectResult::default()
+    };
+    let mut headers = HeaderMap::new();
+    if let Some(version) = source_of(call).1 {
+        set_header(&mut headers, "x-amz-copy-source-version-id", version);
+    }
+    (headers, xml::response(&with_checksum!(result, &checksum))).into_response()
+}

@@ -1,0 +1,173 @@
+//! Both versions of `ListObjects`, and the options that all listings of a bucket share.
+//!
+//! A page continues after a key, so it can be asked of any node, and after that key was deleted.
+
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use percent_encoding::{AsciiSet, CONTROLS, NON_ALPHANUMERIC, utf8_percent_encode};
+use s3s::S3ErrorCode as Code;
+use s3s::dto::{
+    ChecksumAlgorithm, ChecksumType, CommonPrefix, ETag, EncodingType, ListObjectsOutput,
+    ListObjectsV2Output, Object, ObjectStorageClass, Owner,
+};
+use skep_metadata::wire::meta::v1::{KeyPage, KeysQuery, ListedKey};
+
+use super::call::Call;
+use super::checksum::ObjectChecksum;
+use super::failure::{S3Failure, S3Result, refuse};
+use super::object::etag_of;
+use super::xml;
+use crate::auth::rights::ReadTree;
+use crate::limits;
+use crate::service::objects::{self, KeyRoot};
+
+const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'/').remove(b'-').remove(b'_').remove(b'.');
+/// The least that must be encoded. boto3 does not decode the prefix of the first version.
+const ENCODED_AT_LEAST: &AsciiSet = &CONTROLS.remove(b'\n').add(b'%').add(b'+');
+
+pub(super) async fn first(call: &Call) -> S3Result {
+    let (options, marker) = (ListOptions::of(call, "max-keys")?, call.parameters.text("marker"));
+    let page = options.page(call, marker).await?;
+    Ok(xml::response(&ListObjectsOutput {
+        name: Some(call.address.bucket.clone()),
+        prefix: Some(options.encoded(options.prefix, ENCODED_AT_LEAST)),
+        marker: Some(options.shown(marker)),
+        max_keys: options.asked.try_into().ok(),
+        is_truncated: Some(page.more),
+        contents: Some(options.objects(&page.keys, Some(&xml::owner(&call.caller)))),
+        common_prefixes: Some(options.common_prefixes(&page.keys)),
+        delimiter: options.shown_if_any(options.delimiter),
+        next_marker: page.keys.last().filter(|_| page.more).map(|last| options.shown(&last.key)),
+        encoding_type: options.encoding,
+        ..ListObjectsOutput::default()
+    }))
+}
+
+pub(super) async fn second(call: &Call) -> S3Result {
+    let (options, start) =
+        (ListOptions::of(call, "max-keys")?, call.parameters.text("start-after"));
+    let token = call.parameters.get("continuation-token");
+    let after = match token.map(|token| URL_SAFE_NO_PAD.decode(token).map(String::from_utf8)) {
+        Some(Ok(Ok(key))) if !key.is_empty() => key,
+        None | Some(Ok(Ok(_))) => start.to_owned(),
+        Some(_) => return refuse(Code::InvalidArgument, "the continuation token is wrong"),
+    };
+    let page = options.page(call, &after).await?;
+    let last = page.keys.last().filter(|_| page.more);
+    let owner = (call.parameters.text("fetch-owner") == "true").then(|| xml::owner(&call.caller));
+    Ok(xml::response(&ListObjectsV2Output {
+        name: Some(call.address.bucket.clone()),
+        prefix: Some(options.shown(options.prefix)),
+        max_keys: options.asked.try_into().ok(),
+        key_count: page.keys.len().try_into().ok(),
+        continuation_token: token.map(str::to_owned),
+        is_truncated: Some(page.more),
+        next_continuation_token: last.map(|last| URL_SAFE_NO_PAD.encode(&last.key)),
+        contents: Some(options.objects(&page.keys, owner.as_ref())),
+        common_prefixes: Some(options.common_prefixes(&page.keys)),
+        delimiter: options.shown_if_any(options.delimiter),
+        start_after: options.shown_if_any(start),
+        encoding_type: options.encoding,
+        ..ListObjectsV2Output::default()
+    }))
+}
+
+pub(super) struct ListOptions<'a> {
+    pub(super) prefix: &'a str,
+    pub(super) delimiter: &'a str,
+    /// The page size that the client has asked for, which may exceed the limit.
+    pub(super) asked: usize,
+    pub(super) encoding: Option<EncodingType>,
+}
+
+impl<'a> ListOptions<'a> {
+    pub(super) fn of(call: &'a Call, size_parameter: &str) -> S3Result<Self> {
+        let sent = &call.parameters;
+        let encoding = match sent.text("encoding-type") {
+            "" => None,
+            EncodingType::URL => Some(EncodingType::from_static(EncodingType::URL)),
+            _ => return refuse(Code::InvalidArgument, "the only encoding-type is url"),
+        };
+        let asked = sent.number(size_parameter)?.unwrap_or(limits::S3_PAGE_KEYS);
+        Ok(Self { prefix: sent.text("prefix"), delimiter: sent.text("delimiter"), asked, encoding })
+    }
+
+    pub(super) fn limit(&self) -> usize {
+        self.asked.min(limits::S3_PAGE_KEYS)
+    }
+
+    /// Reads the keys and common prefixes that sort after `after`.
+    pub(super) async fn page(&self, call: &Call, after: &str) -> S3Result<KeyPage> {
+        let query = KeysQuery {
+            prefix: self.prefix.to_owned(),
+            delimiter: self.delimiter.to_owned(),
+            after: after.to_owned(),
+            limit: self.limit().try_into().unwrap_or(u32::MAX),
+            ..KeysQuery::default()
+        };
+        let page = Box::pin(objects::list(&call.caller, roots(call)?, query)).await?;
+        Ok(KeyPage { more: page.more && self.asked > 0, ..page })
+    }
+
+    pub(super) fn shown(&self, key: &str) -> String {
+        self.encoded(key, ENCODED)
+    }
+
+    pub(super) fn shown_if_any(&self, key: &str) -> Option<String> {
+        (!key.is_empty()).then(|| self.shown(key))
+    }
+
+    fn encoded(&self, key: &str, set: &'static AsciiSet) -> String {
+        if self.encoding.is_some() {
+            utf8_percent_encode(key, set).collect()
+        } else {
+            key.to_owned()
+        }
+    }
+
+    pub(super) fn common_prefixes(&self, keys: &[ListedKey]) -> Vec<CommonPrefix> {
+        let prefixes = keys.iter().filter(|listed| listed.current.is_none());
+        prefixes.map(|listed| CommonPrefix { prefix: Some(self.shown(&listed.key)) }).collect()
+    }
+
+    fn objects(&self, keys: &[ListedKey], owner: Option<&Owner>) -> Vec<Object> {
+        let object = |listed: &ListedKey| {
+            let current = listed.current.as_ref()?;
+            let checksum = ObjectChecksum::of_record(&current.checksum);
+            Some(Object {
+                checksum_type: checksum.as_ref().map(|it| ChecksumType::from_static(it.kind())),
+                checksum_algorithm: checksum
+                    .map(|it| vec![ChecksumAlgorithm::from_static(it.algorithm.name())]),
+                e_tag: Some(ETag::Strong(etag_of(current))),
+                key: Some(self.shown(&listed.key)),
+                last_modified: Some(xml::date(current.mtime)),
+                owner: owner.cloned(),
+                restore_status: None,
+                size: current.size.try_into().ok(),
+                storage_class: Some(ObjectStorageClass::from_static(xml::STANDARD)),
+            })
+        };
+        keys.iter().filter_map(object).collect()
+    }
+}
+
+/// Returns the readable roots of the request's bucket.
+pub(super) fn roots(call: &Call) -> S3Result<Vec<KeyRoot>> {
+    let (caller, mut roots) = (&call.caller, Vec::new());
+    if call.address.is_joint() {
+        for proof in caller.roots::<ReadTree>()? {
+            let bucket = call.address.with_key(&proof.subject().workspace().slug);
+            if caller.as_if("GET", &bucket.gate_path()).is_ok() {
+                roots.push(KeyRoot::new(proof, 0));
+            }
+        }
+        return Ok(roots);
+    }
+    let top = caller.at::<ReadTree>(&call.address.bucket.parse()?).map_err(S3Failure::of_write)?;
+    for root in top.subject().roots(caller.view(), caller.who())? {
+        if caller.may::<ReadTree>(&root) {
+            roots.push(KeyRoot::new(caller.authorize(root)?, 1));
+        }
+    }
+    Ok(roots)
+}

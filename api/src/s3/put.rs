@@ -1,0 +1,91 @@
+//! `PutObject`, and the steps that it shares with the other writes.
+
+use std::sync::Arc;
+
+use axum::response::{IntoResponse, Response};
+use futures_util::TryStreamExt;
+use http::HeaderMap;
+use http::header::ETAG;
+use s3s::S3ErrorCode as Code;
+use skep_metadata::wire::meta::v1::{Entry, VersionProperties};
+
+use super::body::{Payload, RequestBody};
+use super::call::{Call, set_header};
+use super::checksum::{ObjectChecksum, hex, md5};
+use super::conditions::ExpectedObject;
+use super::failure::{S3Failure, S3Result, refuse};
+use super::properties;
+use crate::auth::rights::{Authorized, WriteContent};
+use crate::error_code::Failure;
+use crate::service::content::PutRequest;
+use crate::service::content::extras::PutExtras;
+use crate::service::objects::{self, ObjectPath};
+use crate::service::paths::place::Place;
+
+pub(super) const FOLDER_IS_EMPTY: &str = "a key that ends in a slash is a folder, and has no bytes";
+
+pub(super) async fn object(call: &Call, body: &mut RequestBody) -> S3Result {
+    let write = ObjectWrite::prepare(call, properties::sent_in(&call.headers)?).await?;
+    let payload = body.open(call).await?;
+    let checksum = Arc::clone(&payload.extras.checksum);
+    let entry = write.store(call, payload).await?;
+    Ok(stored(&entry.md5, checksum.get().map_or("", String::as_str)))
+}
+
+/// Builds the response for a stored object or part.
+pub(super) fn stored(md5: &[u8], checksum: &str) -> Response {
+    let mut headers = HeaderMap::new();
+    set_header(&mut headers, ETAG, &format!("\"{}\"", hex(md5)));
+    if let Some(checksum) = ObjectChecksum::of_record(checksum) {
+        checksum.add_to(&mut headers);
+    }
+    headers.into_response()
+}
+
+/// A write to the key of a request, whose name, rights and conditions have been checked.
+pub(super) struct ObjectWrite {
+    pub(super) object: ObjectPath,
+    pub(super) proof: Authorized<WriteContent, Place>,
+    pub(super) request: PutRequest,
+    pub(super) extras: PutExtras,
+}
+
+impl ObjectWrite {
+    pub(super) async fn prepare(call: &Call, properties: VersionProperties) -> S3Result<Self> {
+        let (caller, object) = (call.caller.continued(), call.address.target(&call.caller)?);
+        let proof = caller.at::<WriteContent>(&object.path).map_err(S3Failure::of_write)?;
+        let condition = ExpectedObject::of(&call.headers)?.check(&caller, &object).await?;
+        let media_type = properties::media_type(&properties);
+        let request =
+            PutRequest { media_type, condition, recursive: true, ..PutRequest::default() };
+        let extras = PutExtras {
+            properties,
+            want_md5: true,
+            implicit_parents: true,
+            ..PutExtras::default()
+        };
+        Ok(Self { object, proof, request, extras })
+    }
+
+    /// Stores the bytes. The returned entry has their MD5.
+    pub(super) async fn store(self, call: &Call, mut payload: Payload) -> S3Result<Entry> {
+        let Self { object, proof, mut request, mut extras } = self;
+        let caller = call.caller.continued();
+        if object.is_folder {
+            while let Some(piece) = payload.bytes.try_next().await.map_err(Failure::from)? {
+                if !piece.is_empty() {
+                    return refuse(Code::InvalidArgument, FOLDER_IS_EMPTY);
+                }
+            }
+            let made = objects::put_folder(&caller, &object, extras.properties, request.condition);
+            let folder = Box::pin(made).await.map_err(S3Failure::of_write)?;
+            return Ok(Entry { md5: md5(b"").to_vec().into(), ..folder });
+        }
+        request.expected_length = payload.request.expected_length;
+        request.expected_md5 = payload.request.expected_md5;
+        extras.checksum = payload.extras.checksum;
+        let put =
+            caller.service().put_file_with(proof, request, extras, payload.bytes, caller.context());
+        Ok(put.await.map_err(S3Failure::of_write)?.entry)
+    }
+}

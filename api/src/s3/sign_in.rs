@@ -1,0 +1,87 @@
+//! Finds the caller of a request, who has either a key pair or a token.
+//!
+//! Cells' clients send a token, and sign with a secret that everybody knows. The token alone then
+//! proves who they are, so it also works without a signature.
+//!
+//! Invariant: the access key of a pair is public, and never passes as a token.
+
+use http::request::Parts;
+use s3s::S3ErrorCode as Code;
+
+use super::call::{Parameters, header, set_header};
+use super::chunked::ChunkSigner;
+use super::failure::{S3Failure, S3Result, refuse};
+use super::signature_v4::SignatureV4;
+use super::{Address, signature_v2};
+use crate::app::{App, Caller};
+use crate::auth::authenticator::looks_like_token;
+use crate::auth::credentials::Credentials;
+use crate::request::context::RequestContext;
+use crate::secret::Secret;
+
+/// The access key of those of Cells' clients that send their token elsewhere.
+const CELLS_KEY: &str = "gateway";
+const CELLS_SECRET: &str = "gatewaysecret";
+pub(super) const CELLS_TOKEN_PARAMETER: &str = "pydio_jwt";
+
+/// Authenticates a request. Also returns the signer of its chunks, if they are signed.
+pub(super) async fn sign_in(
+    app: &App,
+    parts: &mut Parts,
+    parameters: &Parameters,
+    address: &Address,
+    context: &RequestContext,
+) -> S3Result<(Caller, Option<ChunkSigner>)> {
+    let signature = SignatureV4::of(parts, parameters)?;
+    let access_key = signature.as_ref().map(|it| it.access_key.as_str());
+    let Some(access_key) = access_key.or_else(|| parameters.get("AWSAccessKeyId")) else {
+        return Ok((by_token(app, sent_token(parts, parameters), context).await?, None));
+    };
+    let is_pair = access_key != CELLS_KEY && !looks_like_token(&Secret::new(access_key.to_owned()));
+    let pair = if is_pair { Some(app.key_pair(access_key, context).await?) } else { None };
+    let secret = pair.as_ref().map_or(CELLS_SECRET, |pair| pair.secret.expose());
+    let signer = if let Some(signature) = &signature {
+        signature.verify(parts, secret).await?;
+        add_headers_of_query(parts, parameters);
+        signature.chunk_signer(parts, secret)
+    } else {
+        add_headers_of_query(parts, parameters);
+        signature_v2::verify(parts, parameters, address, secret)?;
+        None
+    };
+    let caller = match pair {
+        Some(pair) => app.caller_by_key_pair(pair, context).await?,
+        None if access_key == CELLS_KEY => {
+            by_token(app, sent_token(parts, parameters), context).await?
+        }
+        None => by_token(app, Some(access_key), context).await?,
+    };
+    Ok((caller, signer))
+}
+
+fn sent_token<'a>(parts: &'a Parts, parameters: &'a Parameters) -> Option<&'a str> {
+    header(&parts.headers, "x-pydio-bearer")
+        .or_else(|| parameters.get(CELLS_TOKEN_PARAMETER))
+        .or_else(|| header(&parts.headers, "authorization")?.strip_prefix("Bearer "))
+}
+
+async fn by_token(app: &App, token: Option<&str>, context: &RequestContext) -> S3Result<Caller> {
+    let anonymous = || S3Failure::new(Code::AccessDenied, "sign the request with an S3 key");
+    let credentials = token.and_then(Credentials::bearer).ok_or_else(anonymous)?;
+    let caller = app.caller_by(&credentials, context).await?;
+    if caller.identity().link {
+        return refuse(Code::AccessDenied, "a public link cannot be used through S3");
+    }
+    Ok(caller)
+}
+
+/// Turns those parameters of a presigned URL into headers that an SDK has moved there. A checksum
+/// of an empty body is left out, because SDKs add one without knowing the body.
+fn add_headers_of_query(parts: &mut Parts, parameters: &Parameters) {
+    for (name, value) in &parameters.0 {
+        let is_digest = name.starts_with("x-amz-checksum-crc") && value.starts_with("AAAAAA");
+        if name.starts_with("x-amz-") && !is_digest {
+            set_header(&mut parts.headers, name.as_str(), value);
+        }
+    }
+}

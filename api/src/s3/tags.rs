@@ -1,0 +1,59 @@
+//! The tags of an object's version.
+
+use std::collections::BTreeMap;
+
+use axum::response::IntoResponse;
+use http::StatusCode;
+use s3s::S3ErrorCode as Code;
+use s3s::dto::{GetObjectTaggingOutput, Tag, Tagging};
+
+use super::body::RequestBody;
+use super::call::Call;
+use super::failure::{S3Failure, S3Result, refuse};
+use super::object::StoredObject;
+use super::xml;
+use crate::limits::{S3_TAG_KEY_CHARACTERS, S3_TAG_VALUE_CHARACTERS, S3_TAGS};
+use crate::service::objects;
+
+pub(super) async fn get(call: &Call) -> S3Result {
+    let tags = StoredObject::of(call).await?.properties.tags.into_iter();
+    let tag_set = tags.map(|(key, value)| Tag { key: Some(key), value: Some(value) }).collect();
+    Ok(xml::response(&GetObjectTaggingOutput { tag_set, version_id: None }))
+}
+
+pub(super) async fn put(call: &Call, body: &mut RequestBody) -> S3Result {
+    let sent: Tagging = xml::parse(&body.read(call).await?)?;
+    let pair = |tag: Tag| (tag.key.unwrap_or_default(), tag.value.unwrap_or_default());
+    let tags = checked(sent.tag_set.into_iter().map(pair).collect())?;
+    replace(call, tags).await.map(IntoResponse::into_response)
+}
+
+pub(super) async fn delete(call: &Call) -> S3Result {
+    replace(call, BTreeMap::new()).await?;
+    Ok(StatusCode::NO_CONTENT.into_response())
+}
+
+async fn replace(call: &Call, tags: BTreeMap<String, String>) -> S3Result<()> {
+    let (caller, object) = (call.caller.continued(), call.address.source(&call.caller)?);
+    objects::set_tags(&caller, &object, call.version()?, tags).await.map_err(S3Failure::of_lookup)
+}
+
+/// Applies Amazon's limits to a list of keys and values.
+pub(super) fn checked(sent: Vec<(String, String)>) -> S3Result<BTreeMap<String, String>> {
+    let count = sent.len();
+    let tags = BTreeMap::from_iter(sent);
+    let fits =
+        |text: &str, most: usize| text.chars().count() <= most && !text.contains(char::is_control);
+    let why = if count > S3_TAGS {
+        format!("an object has at most {S3_TAGS} tags")
+    } else if tags.len() < count {
+        "two tags have the same key".to_owned()
+    } else if tags.keys().any(|key| key.is_empty() || !fits(key, S3_TAG_KEY_CHARACTERS)) {
+        format!("a tag's key has 1 to {S3_TAG_KEY_CHARACTERS} printable characters")
+    } else if tags.values().any(|value| !fits(value, S3_TAG_VALUE_CHARACTERS)) {
+        format!("a tag's value has at most {S3_TAG_VALUE_CHARACTERS} printable characters")
+    } else {
+        return Ok(tags);
+    };
+    refuse(Code::InvalidTag, why)
+}

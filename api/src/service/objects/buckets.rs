@@ -1,0 +1,147 @@
+//! Creates and deletes the workspaces that S3 clients ask for.
+//!
+//! Both take several commands. If a node dies between them, repeating the request completes it.
+
+use std::sync::Arc;
+
+use skep_metadata::state::rights::{self, bits};
+use skep_metadata::wire::meta::v1::{
+    ChangeDatasource, Permission, PutGrant, Query, ReleaseRoot, TotalsQuery, TreeCommand,
+    WorkspaceRecord, answer, cluster_command, command, identity_command, key_command, query,
+};
+use skep_placement::ids::DatasourceId;
+
+use super::on_keys;
+use crate::app::Caller;
+use crate::auth::rights::WriteTree;
+use crate::error_code::{AuditRule, ErrorCode, Failure};
+use crate::ports::{ActionMode, ClusterAction, NewDatasource};
+use crate::service::content::multipart;
+use crate::service::id_bytes;
+use crate::service::lookup::{datasource_named, workspace_named};
+use crate::service::people::identity::record_id;
+use crate::service::workspaces::{WorkspaceChange, WorkspaceRequest};
+
+/// The attribute of a workspace that was created as a bucket. Its value is the requested region.
+pub(crate) const MARK: &str = "S3_BUCKET";
+/// The datasource of new buckets. It keeps no versions, so that backup tools can free space.
+const DATASOURCE: &str = "buckets";
+
+/// Returns a workspace in which the caller has any right.
+pub(crate) fn find(caller: &Caller, name: &str) -> Result<Arc<WorkspaceRecord>, Failure> {
+    match caller.view().shared_workspace_by_slug(name)? {
+        Some(workspace) if rights_in(caller, &workspace)? != 0 => Ok(workspace),
+        Some(_hidden) => Err(Failure::not_found(name).audit(AuditRule::Always)),
+        None => Err(Failure::not_found(name)),
+    }
+}
+
+/// Returns true if the workspace exists, and the caller may write somewhere in it.
+pub(crate) fn is_writable(caller: &Caller, name: &str) -> Result<bool, Failure> {
+    let Some(workspace) = caller.view().shared_workspace_by_slug(name)? else { return Ok(false) };
+    Ok(rights_in(caller, &workspace)? & bits::WRITING != 0)
+}
+
+fn rights_in(caller: &Caller, workspace: &WorkspaceRecord) -> Result<u32, Failure> {
+    Ok(rights::rights_in(caller.view(), caller.identity(), caller.facts(), workspace)?)
+}
+
+/// Creates a workspace without a recycle bin, and lets the caller, an administrator, write there.
+pub(crate) async fn create(caller: &Caller, name: &str, region: &str) -> Result<(), Failure> {
+    let proof = caller.administer().map_err(|failure| failure.at("creating a bucket"))?;
+    if caller.view().workspace_by_slug(name)?.is_none() {
+        Box::pin(ensure_datasource(caller)).await?;
+        or_existing(Box::pin(create_workspace(&refreshed(caller).await?, name, region)).await)?;
+    }
+    let caller = refreshed(caller).await?;
+    if is_writable(&caller, name)? {
+        return Ok(());
+    }
+    let WorkspaceRecord { id, attributes, .. } = workspace_named(caller.view(), name)?;
+    if !attributes.contains_key(MARK) || !caller.view().grants_on(record_id(&id))?.is_empty() {
+        return Err(Failure::new(ErrorCode::AlreadyExists, format!("the name {name} is taken")));
+    }
+    let (user, permission) = (id_bytes(caller.user().0), Permission::ReadWrite.into());
+    let grant = identity_command::What::PutGrant(PutGrant { user, workspace: id, permission });
+    caller.service().propose_identity(&proof, grant, caller.context()).await
+}
+
+async fn create_workspace(caller: &Caller, name: &str, region: &str) -> Result<(), Failure> {
+    let service = caller.service();
+    let attributes = [(MARK.to_owned(), serde_json::json!(region).to_string())].into();
+    let request = WorkspaceRequest {
+        slug: name.to_owned(),
+        datasource: DATASOURCE.to_owned(),
+        // A deleted workspace of this name may have left its files behind.
+        folder: format!("{name}.{}", service.draw_entry()),
+        set: WorkspaceChange { skip_recycle: Some(true), attributes, ..WorkspaceChange::default() },
+        ..WorkspaceRequest::default()
+    };
+    service
+        .create_workspace(caller.administer()?, caller.view(), request, caller.context())
+        .await?;
+    Ok(())
+}
+
+async fn ensure_datasource(caller: &Caller) -> Result<(), Failure> {
+    let (service, view) = (caller.service(), caller.view());
+    let is_new = view.datasource_by_name(DATASOURCE)?.is_none();
+    if is_new {
+        let new = NewDatasource { name: DATASOURCE.to_owned(), ..NewDatasource::default() };
+        let (proof, action) = (caller.administer()?, ClusterAction::CreateDatasource(new));
+        let made = service.change_cluster(proof, view, action, ActionMode::Apply, caller.context());
+        or_existing(made.await.map(drop))?;
+    }
+    let caller = refreshed(caller).await?;
+    let record = datasource_named(caller.view(), DATASOURCE)?;
+    let has_default = record.policy.is_empty() && !record.current_only;
+    if is_new || (has_default && is_unused(&caller, DatasourceId(record.id)).await?) {
+        let change = cluster_command::What::ChangeDatasource(ChangeDatasource {
+            datasource: record.id,
+            clear_policy: true,
+            ..ChangeDatasource::default()
+        });
+        service.propose_cluster(&caller.administer()?, change, caller.context()).await?;
+    }
+    Ok(())
+}
+
+/// Returns true if a datasource holds nothing that a change of its policy could prune.
+async fn is_unused(caller: &Caller, datasource: DatasourceId) -> Result<bool, Failure> {
+    let totals = Query { what: Some(query::What::Totals(TotalsQuery {})), reach: None };
+    let (metadata, deadline) = (caller.service().metadata(), caller.context().deadline());
+    let found = metadata.query(datasource.into(), totals, deadline).await?.what;
+    Ok(matches!(found, Some(answer::What::Totals(totals)) if totals.entries_ever == 0))
+}
+
+/// Deletes an empty workspace that [`create`] has made, with its folder and the caller's uploads.
+pub(crate) async fn delete(caller: &Caller, name: &str) -> Result<(), Failure> {
+    let (service, workspace) = (caller.service(), find(caller, name)?);
+    let proof = caller.administer().map_err(|failure| failure.at("deleting a bucket"))?;
+    if !workspace.attributes.contains_key(MARK) {
+        let why = format!("{name} was not created through S3; delete it as a workspace");
+        return Err(Failure::new(ErrorCode::Forbidden, why));
+    }
+    let root = caller.at::<WriteTree>(&name.parse()?)?;
+    let remove = on_keys(key_command::What::RemoveRoot(ReleaseRoot {
+        entry: root.subject().root().base,
+        workspace: workspace.id.clone(),
+        was_made: true,
+    }));
+    // No grant gives the right to remove a root, so the administrator's proof sends the command.
+    let remove = command::What::Tree(TreeCommand { what: Some(remove) });
+    service.propose(&proof, root.subject().group(), remove, caller.context()).await?;
+    for upload in multipart::all_at(&caller.continued(), root.subject()).await? {
+        multipart::abort(caller, &upload).await?;
+    }
+    service.delete_workspace(proof, record_id(&workspace.id), &caller.context().continued()).await
+}
+
+async fn refreshed(caller: &Caller) -> Result<Caller, Failure> {
+    caller.refreshed(&caller.context().continued()).await
+}
+
+/// Accepts that a concurrent request was faster.
+fn or_existing(created: Result<(), Failure>) -> Result<(), Failure> {
+    created.or_else(|it| if it.code == ErrorCode::AlreadyExists { Ok(()) } else { Err(it) })
+}

@@ -1,0 +1,112 @@
+//! Reads keys in byte order, across the roots of a bucket, and the versions of a key.
+
+use skep_metadata::wire::meta::v1::{
+    CurrentRecord, Entry, KeyPage, KeysQuery, VersionRecord, answer, query,
+};
+use skep_placement::ids::VersionId;
+
+use super::ObjectPath;
+use crate::app::Caller;
+use crate::auth::rights::{Authorized, ReadTree};
+use crate::error_code::Failure;
+use crate::limits;
+use crate::service::audit::reads::AuditedRead;
+use crate::service::paths::place::Place;
+
+/// A root of a workspace, with the key that it has in a bucket.
+pub(crate) struct KeyRoot {
+    pub(crate) proof: Authorized<ReadTree, Place>,
+    key: String,
+}
+
+impl KeyRoot {
+    /// Names a root by its path, without the first `skipped` names.
+    pub(crate) fn new(proof: Authorized<ReadTree, Place>, skipped: usize) -> Self {
+        let mut key = proof.subject().path().names().get(skipped..).unwrap_or_default().join("/");
+        if !key.is_empty() && proof.subject().is_root_folder() {
+            key.push('/');
+        }
+        Self { proof: proof.browsing(), key }
+    }
+}
+
+/// Answers a query for all roots together. It asks only those that can have keys of the page.
+pub(crate) async fn list(
+    caller: &Caller,
+    mut roots: Vec<KeyRoot>,
+    mut wanted: KeysQuery,
+) -> Result<KeyPage, Failure> {
+    roots.retain(|KeyRoot { key, .. }| {
+        (key.starts_with(&wanted.prefix) || wanted.prefix.starts_with(key.as_str()))
+            && (*key > wanted.after || wanted.after.starts_with(key.as_str()))
+    });
+    roots.sort_by(|one, other| one.key.cmp(&other.key));
+    let mut keys = Vec::new();
+    for KeyRoot { mut proof, key } in roots {
+        let page = ask(caller, &mut proof, KeysQuery { root_key: key, ..wanted.clone() }).await?;
+        let root = Entry { entry: proof.subject().root().base, ..Entry::default() };
+        caller.service().audit_read(&proof, &root, AuditedRead::List, caller.context());
+        if let Some(last) = page.keys.last() {
+            wanted.after.clone_from(&last.key);
+            wanted.limit -= u32::try_from(page.keys.len()).unwrap_or(wanted.limit);
+        }
+        keys.extend(page.keys);
+        if page.more {
+            return Ok(KeyPage { keys, more: true });
+        }
+    }
+    Ok(KeyPage { keys, more: false })
+}
+
+/// Returns the record of a key, or `None` if a listing would not show it.
+pub(crate) async fn current(
+    caller: &Caller,
+    object: &ObjectPath,
+) -> Result<Option<CurrentRecord>, Failure> {
+    const OWN: &str = "/";
+    let mut proof = caller.at::<ReadTree>(&object.path)?;
+    if proof.subject().is_top_level() {
+        return Ok(None);
+    }
+    let wanted = KeysQuery { root_key: OWN.to_owned(), limit: 1, ..KeysQuery::default() };
+    let first = ask(caller, &mut proof, wanted).await?.keys.pop().filter(|first| first.key == OWN);
+    Ok(first.and_then(|own| own.current).filter(|record| record.kind() == object.kind()))
+}
+
+async fn ask(
+    caller: &Caller,
+    proof: &mut Authorized<ReadTree, Place>,
+    wanted: KeysQuery,
+) -> Result<KeyPage, Failure> {
+    let asked = query::What::Keys(KeysQuery { root: Some(proof.subject().entry()), ..wanted });
+    let context = caller.context().continued();
+    Ok(match caller.service().query_creating_home(proof, asked, &context).await?.what {
+        Some(answer::What::Keys(page)) => page,
+        _ => KeyPage::default(),
+    })
+}
+
+/// Returns the versions before `after`, newest first: all of them, or more than fill a page. If
+/// there is no such version, they begin before the current one.
+pub(crate) async fn older_versions(
+    caller: &Caller,
+    object: &ObjectPath,
+    mut after: Option<VersionId>,
+) -> Result<Vec<VersionRecord>, Failure> {
+    let (mut older, mut before) = (Vec::new(), 0);
+    loop {
+        let (proof, context) = (caller.at::<ReadTree>(&object.path)?, caller.context().continued());
+        let page = caller.service().versions(proof, before, &context).await?;
+        for version in page.versions {
+            let is_current = std::mem::replace(&mut before, version.number) == 0;
+            if after.take_if(|after| version.version == after.0.as_slice()).is_some() {
+                older.clear();
+            } else if !is_current && older.len() <= limits::S3_PAGE_KEYS {
+                older.push(version);
+            }
+        }
+        if !page.more || (after.is_none() && older.len() > limits::S3_PAGE_KEYS) {
+            return Ok(older);
+        }
+    }
+}

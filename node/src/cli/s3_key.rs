@@ -1,0 +1,121 @@
+//! `skep s3-key`: the key pairs with which S3 clients sign their requests.
+
+use clap::{Args, Subcommand};
+use serde_json::{Value, json};
+
+use super::client::TargetNode;
+use super::errors::CliError;
+use super::output;
+use super::token::{TokenOptions, end, row};
+use crate::admin_rpc::wire::{AccessToken, DeleteTokenRequest, ListTokensRequest};
+
+const AFTER_HELP: &str = "\
+An S3 key acts as its user. The endpoint is the address of any node, and each workspace is a bucket.
+
+Examples:
+  skep s3-key create alice --label backup --json --config /etc/skep/skep.toml
+  skep s3-key list alice --config /etc/skep/skep.toml
+  skep s3-key delete SKEP… --config /etc/skep/skep.toml";
+
+/// Lists, creates or revokes keys for S3 clients.
+#[derive(Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+pub(super) struct S3KeyArguments {
+    #[command(subcommand)]
+    command: S3KeyCommand,
+}
+
+#[derive(Debug, Subcommand)]
+enum S3KeyCommand {
+    /// Lists a user's keys, without their secrets.
+    List(KeyOwner),
+    /// Creates a key; its secret is printed once.
+    Create {
+        #[command(flatten)]
+        owner: KeyOwner,
+        #[command(flatten)]
+        options: TokenOptions,
+    },
+    /// Revokes a key, and with it the URLs that it has signed.
+    Delete {
+        #[command(flatten)]
+        target: TargetNode,
+        /// The access key or its id, as shown by `skep s3-key list`.
+        key: String,
+    },
+}
+
+#[derive(Debug, Args)]
+struct KeyOwner {
+    #[command(flatten)]
+    target: TargetNode,
+    /// The user's login.
+    login: String,
+    /// Prints JSON.
+    #[arg(long)]
+    json: bool,
+}
+
+pub(super) fn run(arguments: &S3KeyArguments) -> Result<(), CliError> {
+    match &arguments.command {
+        S3KeyCommand::List(owner) => list(owner),
+        S3KeyCommand::Create { owner, options } => create(owner, options),
+        S3KeyCommand::Delete { target, key } => {
+            let request = DeleteTokenRequest { id: key.clone() };
+            target.with_admin(async |admin| {
+                admin.ask(async |calls| calls.delete_token(request).await).await
+            })?;
+            output::line(format!("revoked key {key}"));
+            Ok(())
+        }
+    }
+}
+
+fn list(owner: &KeyOwner) -> Result<(), CliError> {
+    let request = ListTokensRequest { login: owner.login.clone() };
+    let reply = owner.target.with_admin(async |admin| {
+        admin.ask(async |calls| calls.list_tokens(request).await).await
+    })?;
+    let keys = reply.tokens.into_iter().filter(|token| !token.access_key.is_empty());
+    if owner.json {
+        output::line(keys.map(|key| described(&key)).collect::<Value>().to_string());
+    } else {
+        let rows = keys.map(|key| [vec![key.access_key.clone()], row(key)].concat()).collect();
+        output::table(
+            &["access key", "id", "label", "created", "expires", "scopes"],
+            rows,
+            "no key",
+        );
+    }
+    Ok(())
+}
+
+fn described(key: &AccessToken) -> Value {
+    json!({
+        "access_key": key.access_key,
+        "id": key.id,
+        "label": key.label,
+        "created": output::moment(key.created_at),
+        "expires": end(key.expires_at),
+        "scopes": key.scopes,
+    })
+}
+
+fn create(owner: &KeyOwner, options: &TokenOptions) -> Result<(), CliError> {
+    let request = options.request(&owner.login);
+    let made = owner.target.with_admin(async |admin| {
+        admin.ask(async |calls| calls.create_key_pair(request).await).await
+    })?;
+    let (access, secret, expires) = (made.access_key, made.secret, end(made.expires_at));
+    if owner.json {
+        let key =
+            json!({"access_key": access, "secret_key": secret, "id": made.id, "expires": expires});
+        output::line(key.to_string());
+    } else {
+        output::note(&format!(
+            "created a key (expires: {expires}); its secret is shown only once:"
+        ));
+        output::line(format!("AWS_ACCESS_KEY_ID={access}\nAWS_SECRET_ACCESS_KEY={secret}"));
+    }
+    Ok(())
+}
