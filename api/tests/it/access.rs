@@ -28,6 +28,7 @@ mod revocation;
 mod roots;
 mod routes;
 mod saves;
+mod s3;
 mod searching;
 mod through_shares;
 mod undeleting;

@@ -41,6 +41,7 @@ mod recovery;
 mod refusals;
 mod resumable;
 mod retention;
+mod s3;
 mod search_speed;
 mod self_repair;
 mod surroundings;

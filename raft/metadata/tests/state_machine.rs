@@ -48,8 +48,12 @@ mod metadata;
 mod model;
 #[path = "state_machine/moves.rs"]
 mod moves;
+#[path = "state_machine/multipart.rs"]
+mod multipart;
 #[path = "state_machine/never_visible.rs"]
 mod never_visible;
+#[path = "state_machine/object_keys.rs"]
+mod object_keys;
 #[path = "state_machine/operator.rs"]
 mod operator;
 #[path = "state_machine/origins.rs"]

@@ -64,8 +64,8 @@ async fn probe(office: &Office, who: &Person, path: &str, id: &str) -> Vec<(&'st
             "{filled}: {}",
             answer.text()
         );
-        // The time is the only thing in which two answers may differ.
-        let text = answer.text().replace(&now, "");
+        // The time and the request's id are the only things in which two answers may differ.
+        let text = answer.text().replace(&now, "").replace(answer.header("x-request-id"), "");
         let timeless = text.split("\"Now\":").next().unwrap_or_default();
         answers.push((line, format!("{} {timeless}", answer.status)));
     }

@@ -16,6 +16,8 @@ const JOPLIN: &str = "joplin@3.5.1";
 
 const QUICK: &[DebianPackage] = &[
     DebianPackage::client("rclone", || on_path("rclone").is_some()),
+    DebianPackage::client("restic", || on_path("restic").is_some()),
+    DebianPackage::client("curl", || on_path("curl").is_some()),
     DebianPackage::client("lftp", || on_path("lftp").is_some()),
     DebianPackage::client("nextcloud-desktop-cmd", || on_path("nextcloudcmd").is_some()),
     DebianPackage::client("python3-venv", || {
@@ -26,6 +28,7 @@ const QUICK: &[DebianPackage] = &[
 const LONG: &[DebianPackage] = &[
     DebianPackage::client("owncloud-client-cmd", || on_path("owncloudcmd").is_some()),
     DebianPackage::client("davfs2", || on_path("mount.davfs").is_some()),
+    DebianPackage::client("s3cmd", || on_path("s3cmd").is_some()),
     DebianPackage::client("vim", || on_path("vim").is_some()),
     DebianPackage::client("libreoffice-writer-nogui", || on_path("soffice").is_some()),
     DebianPackage::client("npm", || on_path("npm").is_some()),
@@ -38,7 +41,8 @@ pub(super) fn install_missing(options: &TestOptions) -> Result<(), Fault> {
     install(&python, "pip", Command::new("python3").args(["-m", "venv"]));
     let mut pip = Command::new(python.join("bin/pip"));
     pip.args(["install", "--quiet", "--disable-pip-version-check"]);
-    if !succeeds(pip.args(REQUIREMENTS.lines().filter(|line| line.contains("==")))) {
+    let wanted = REQUIREMENTS.lines().filter(|line| options.long || !line.ends_with("# long"));
+    if !succeeds(pip.args(wanted.flat_map(str::split_whitespace).filter(|it| it.contains("==")))) {
         output::warning("the Python clients are missing: their tests are counted as skipped");
     }
     if options.long {

@@ -1,0 +1,128 @@
+"""Signatures and bodies, with requests that boto3 signs but would not send."""
+
+import os
+import re
+from contextlib import closing
+from hashlib import sha256
+from http.client import HTTPConnection
+
+from botocore.auth import SigV4Auth
+from botocore.awsrequest import AWSRequest
+from botocore.credentials import Credentials
+from bucket_case import ACCESS, CLIENT, ENDPOINT, SECRET, BucketCase, connect
+
+SIGNER = SigV4Auth(Credentials(ACCESS, SECRET), "s3", "anywhere")
+
+
+def send(method, url, body=None, headers=()):
+    """Returns the response, with `result` as its error code or else its body."""
+    with closing(HTTPConnection(ENDPOINT.removeprefix("http://"), timeout=60)) as connection:
+        connection.request(method, url.removeprefix(ENDPOINT), body, dict(headers))
+        answer = connection.getresponse()
+        answer.result = re.sub(r"(?s).*<Code>(.*)</Code>.*", r"\1", answer.read().decode())
+        return answer
+
+
+def signed(method, path, payload="UNSIGNED-PAYLOAD", headers=()):
+    request = AWSRequest(method, ENDPOINT + path, {"x-amz-content-sha256": payload, **dict(headers)})
+    SIGNER.add_auth(request)
+    return request
+
+
+def result(request, body=None):
+    return send(request.method, request.url, body, request.headers).result
+
+
+def signed_chunks(request, pieces, trailer):
+    previous = request.headers["Authorization"][-64:]
+
+    def sign(kind, *texts):
+        lines = [f"AWS4-HMAC-SHA256-{kind}", request.context["timestamp"],
+                 SIGNER.credential_scope(request), previous]
+        hashes = [sha256(text.encode()).hexdigest() for text in texts]
+        return SIGNER.signature("\n".join(lines + hashes), request)
+
+    for piece in [*pieces, ""]:
+        previous = sign("PAYLOAD", "", piece)
+        yield f"{len(piece):x};chunk-signature={previous}\r\n{piece or trailer}\r\n"
+    yield "x-amz-trailer-signature:" + sign("TRAILER", trailer + "\n") + "\r\n\r\n"
+
+
+class Requests(BucketCase):
+    def test_wrong_keys(self):
+        for options, status, code in [
+            ({"secret": "gatewaysecret"}, 403, "SignatureDoesNotMatch"),
+            ({"access": "SKEPUNKNOWN"}, 403, "InvalidAccessKeyId"),
+            ({"signature_version": "s3"}, 400, "InvalidRequest"),
+        ]:
+            with self.refused(status, code):
+                connect(**options).put_object(Bucket=self.bucket, Key="a", Body="x")
+
+    def test_presigned_urls_of_both_versions(self):
+        key = {"Bucket": self.bucket, "Key": "a b+é"}
+        for client in [CLIENT, connect(signature_version="s3v4")]:
+            put = client.generate_presigned_url("put_object", key)
+            get = client.generate_presigned_url("get_object", {"ResponseContentType": "x/y", **key})
+            self.assertEqual(send("PUT", put, "text").result, "")
+            copy = {"x-amz-copy-source": f"{self.bucket}/other"}
+            self.assertEqual(send("PUT", put, headers=copy).status, 403)
+            self.assertEqual(send("DELETE", get).result, "SignatureDoesNotMatch")
+            self.assertEqual(send("GET", get).result, "text")
+            preflight = send("OPTIONS", put, headers={"Access-Control-Request-Method": "PUT"})
+            self.assertEqual(preflight.headers["Access-Control-Allow-Origin"], "*")
+            listing = client.generate_presigned_url("list_objects", {"Bucket": self.bucket})
+            self.assertEqual(send("GET", listing).status, 200)
+            for seconds in [-1, 8 * 86400]:
+                url = client.generate_presigned_url("get_object", key, seconds)
+                self.assertEqual(send("GET", url).result, "AccessDenied")
+
+    def test_the_forms_of_cells_clients_and_of_hosts(self):
+        token, key = os.environ["SKEP_TOKEN"], {"Bucket": "io", "Key": f"{self.bucket}/e\u0301"}
+        connect(access=token, secret="gatewaysecret").put_object(Body="text", **key)
+        gateway = connect(access="gateway", secret="gatewaysecret", signature_version="s3v4")
+        url = gateway.generate_presigned_url("get_object", key)
+        self.assertEqual(send("GET", url).result, "AccessDenied")
+        self.assertEqual(send("GET", f"{url}&pydio_jwt={token}").result, "text")
+        self.assertEqual(send("GET", url, headers={"X-Pydio-Bearer": token}).result, "text")
+        by_host = signed("GET", "/", headers={"Host": f"{self.bucket}.localhost"})
+        self.assertIn("<Key>é</Key>", result(by_host))
+
+    def test_signed_chunks(self):
+        request = signed("PUT", f"/{self.bucket}/a", "STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER", {
+            "x-amz-decoded-content-length": "9", "x-amz-trailer": "x-amz-checksum-crc32"})
+        chunks = list(signed_chunks(request, ["1234", "56789"], "x-amz-checksum-crc32:y/Q5Jg=="))
+        whole = "".join(chunks)
+        self.assertEqual(result(request, "".join(chunks[:2])), "IncompleteBody")
+        for changed in [whole.replace("\n1234", "\n4321"), whole.replace("y/Q5", "AAAA")]:
+            self.assertEqual(result(request, changed), "SignatureDoesNotMatch")
+        self.assertEqual(self.keys(), [])
+        self.assertEqual((result(request, whole), self.read("a")), ("", b"123456789"))
+
+    def test_a_file_in_one_chunk_or_of_unknown_length(self):
+        path, size = f"/{self.bucket}/a", 17 << 20
+        request = signed("PUT", path, "STREAMING-AWS4-HMAC-SHA256-PAYLOAD",
+                         {"x-amz-decoded-content-length": str(size)})
+        chunks = list(signed_chunks(request, ["x" * size], ""))
+        self.assertEqual(result(request, "".join(chunks[:2])), "")
+        self.assertEqual(result(signed("PUT", path), iter([b"a", b"b"])), "")
+        self.assertEqual(self.read("a"), b"ab")
+
+    def test_bad_bodies_change_nothing(self):
+        self.put("a")
+        path, one = f"/{self.bucket}", "<Object><Key>a</Key></Object>"
+        delete = signed("POST", f"{path}?delete")
+        form = {"Content-Type": "multipart/form-data; boundary=x"}
+        for request, body, code in [
+            (signed("PUT", f"{path}/a", "0" * 64), "x", "XAmzContentSHA256Mismatch"),
+            (signed("PUT", f"{path}/a?unknown"), "x", "NotImplemented"),
+            (signed("POST", path, headers=form), "--x", "NotImplemented"),
+            (delete, f"<Delete>{one}", "MalformedXML"),
+            (delete, f"<Delete>{one * 1001}</Delete>", "MalformedXML"),
+            (delete, f"<Delete>{one}</Delete>" + " " * (4 << 20), "MaxMessageLengthExceeded"),
+        ]:
+            self.assertEqual(result(request, body), code)
+        self.assertEqual(self.read("a"), b"a")
+
+    def test_a_connection_that_got_no_continue_is_closed(self):
+        request = signed("PUT", f"/{self.bucket}/empty", headers={"Expect": "100-continue"})
+        self.assertEqual(send("PUT", request.url, "", request.headers).headers["Connection"], "close")
