@@ -3,6 +3,7 @@
 //! Invariant: a body that is short, or has a wrong signature or checksum, ends with an error, so it
 //! is never committed.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use axum::body::{Body, HttpBody};
@@ -62,14 +63,15 @@ pub(super) struct RequestBody {
     unread: Option<Body>,
     leftover: Option<Leftover>,
     /// True while the client waits for `100 Continue`, which is sent when the body is first read.
-    is_held_back: bool,
+    is_held_back: Arc<AtomicBool>,
     pub(super) signer: Option<ChunkSigner>,
     fault: Arc<OnceLock<S3Failure>>,
 }
 
 impl RequestBody {
     pub(super) fn new(headers: &HeaderMap, body: Body) -> Self {
-        let is_held_back = header(headers, "expect").is_some_and(|it| it.starts_with("100"));
+        let expects = header(headers, "expect").is_some_and(|it| it.starts_with("100"));
+        let is_held_back = Arc::new(AtomicBool::new(expects));
         let unread = (!body.is_end_stream()).then_some(body);
         Self { unread, leftover: None, is_held_back, signer: None, fault: Arc::default() }
     }
@@ -86,11 +88,14 @@ impl RequestBody {
         let length = if is_chunked { "x-amz-decoded-content-length" } else { "content-length" };
         let length = number(length, call.header(length))?;
         let (expected_md5, algorithm) = (sent_md5(call)?, Algorithm::sent_in(&call.headers)?);
-        self.is_held_back &= self.unread.is_none();
         let (body, remote) = (self.unread.take().unwrap_or_default(), call.caller.context().remote);
         let buffers = call.caller.app().upload_buffers();
         let (raw, leftover) = buffers.open(body, remote, limits::UPLOAD_BUFFER_BYTES).await?;
         self.leftover = Some(leftover);
+        let is_held_back = Arc::clone(&self.is_held_back);
+        let raw = raw.inspect_ok(move |piece| {
+            is_held_back.fetch_and(piece.is_empty(), Ordering::Relaxed);
+        });
         let mut bytes: CheckedBytes = raw.map_err(|it| S3Failure::from(Failure::from(it))).boxed();
         let (trailer, checksum) = (Trailer::default(), Arc::<OnceLock<String>>::default());
         if is_chunked {
@@ -131,7 +136,7 @@ impl RequestBody {
     /// the connection must be closed: boto3 would misread its next response after a request that
     /// has expected `100 Continue` in vain.
     pub(super) async fn finish(self) -> bool {
-        if self.is_held_back {
+        if self.is_held_back.load(Ordering::Relaxed) {
             return false;
         }
         let unread = self.unread.map(|body| Leftover::split(streamed(body)).1);

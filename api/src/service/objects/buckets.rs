@@ -94,7 +94,8 @@ async fn ensure_datasource(caller: &Caller) -> Result<(), Failure> {
     }
     let caller = refreshed(caller).await?;
     let record = datasource_named(caller.view(), DATASOURCE)?;
-    let has_default = record.policy.is_empty() && !record.current_only;
+    let default = view.cluster().map(Option::unwrap_or_default)?.default_policy;
+    let has_default = record.policy == default && !record.current_only;
     if is_new || (has_default && is_unused(&caller, DatasourceId(record.id)).await?) {
         let change = cluster_command::What::ChangeDatasource(ChangeDatasource {
             datasource: record.id,

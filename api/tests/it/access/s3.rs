@@ -83,6 +83,11 @@ async fn a_folder_with_a_share_a_denial_or_a_note_outlives_its_last_key() {
     let cell = office.share(&["common-files/shared", "common-files/noted/deep/key"], "rw").await;
     assert_eq!(office.keys(bob, &format!("{cell}/")).await, ["key", "shared/deep/key"]);
     office.expect_s3(bob, &format!("DELETE {cell}/shared/deep/key 204")).await;
+    let script = "PUT common-files/shared/recycle_bin/new x 400
+                  DELETE common-files/shared/recycle_bin/key 204";
+    office.expect_s3(ana, script).await;
+    assert_eq!(office.names(ana, "common-files/shared/recycle_bin").await, ["key"]);
+    office.expect(ana, "DELETE common-files/shared/recycle_bin 204").await;
     for folder in folders {
         office.expect_s3(ana, &format!("DELETE common-files/{folder}/deep/key 204")).await;
     }

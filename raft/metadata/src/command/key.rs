@@ -35,6 +35,7 @@ fn put_folder(transaction: &mut Transaction<'_>, command: &PutFolderKey) -> Resu
     text(&command.note_json, "note", limits::NOTE_BYTES_MAX)?;
     let done = folder::create(transaction, create)?;
     let folder = path::existing(transaction.state(), create.path.as_ref())?;
+    implicit::check_listed(transaction.state(), create.path.as_ref(), &folder)?;
     if done.created {
         implicit::mark_new(transaction, &folder.chain, &create.parents)?;
     } else if command.must_not_exist && implicit::is_key(transaction.state(), &folder.current)? {
@@ -51,7 +52,10 @@ fn put_folder(transaction: &mut Transaction<'_>, command: &PutFolderKey) -> Resu
 fn remove(transaction: &mut Transaction<'_>, command: &RemoveKey) -> Result<Done, Stop> {
     let delete = required(command.delete.as_ref(), "deletion")?;
     let located = reach::existing(transaction, delete.path.as_ref())?;
-    if located.kind != command.kind() || located.place.is_none() {
+    if located.kind != command.kind()
+        || located.place.is_none()
+        || implicit::is_unlisted(transaction.state(), delete.path.as_ref(), &located)?
+    {
         return Err(refuse(RejectionCode::NotFound, "there is no such key"));
     }
     if tree::weight(transaction, &located)?.entries() > 1 {

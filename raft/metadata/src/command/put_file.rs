@@ -64,6 +64,7 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutFile) -> Resul
         }
     };
     if command.implicit_parents {
+        implicit::check_listed(transaction.state(), command.path.as_ref(), &located)?;
         implicit::mark_new(transaction, &located.chain, &command.parents)?;
     }
     let shown = entry::show(transaction.state(), &located, false)?;

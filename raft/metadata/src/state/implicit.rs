@@ -9,11 +9,11 @@ use skep_placement::ids::EntryId;
 
 use crate::keys::{CurrentKey, EntryMetaKey, LockKey, NoteUserKey, StateKey, SumsKey};
 use crate::state::path::{self, Located};
-use crate::state::rejection::Stop;
+use crate::state::rejection::{Stop, invalid};
 use crate::state::transaction::Transaction;
-use crate::state::{lock, read, root, tree};
+use crate::state::{bin_role, lock, read, root, tree};
 use crate::store::{Direction, ReadState, StateError};
-use crate::wire::meta::v1::{Change, CurrentRecord};
+use crate::wire::meta::v1::{Change, CurrentRecord, EntryPath};
 
 /// The namespace of the note that holds the properties of a folder's key.
 pub const KEY_NOTE: &str = "skep:s3";
@@ -26,6 +26,28 @@ pub(crate) fn is_key(state: &dyn ReadState, current: &CurrentRecord) -> Result<b
 fn is_empty(state: &dyn ReadState, folder: EntryId) -> Result<bool, StateError> {
     let sums = read::get(state, &SumsKey { folder })?.unwrap_or_default();
     Ok(sums.files == 0 && sums.folders == 0)
+}
+
+/// Returns true if a path leads into a recycle bin, such as that of a cell. No listing goes there.
+pub(crate) fn is_unlisted(
+    state: &dyn ReadState,
+    path: Option<&EntryPath>,
+    located: &Located,
+) -> Result<bool, StateError> {
+    let has_name = path.is_some_and(|path| bin_role::has_bin_name(&path.names));
+    Ok(has_name && bin_role::is_within_bin(state, located)?)
+}
+
+/// Rejects a key that has just been written where it would never be listed.
+pub(crate) fn check_listed(
+    state: &dyn ReadState,
+    path: Option<&EntryPath>,
+    written: &Located,
+) -> Result<(), Stop> {
+    if is_unlisted(state, path, written)? {
+        return Err(invalid("the key leads into a recycle bin"));
+    }
+    Ok(())
 }
 
 /// Marks those folders of a chain as implicit that the command has created with one of `new_ids`.
