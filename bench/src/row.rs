@@ -8,7 +8,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 pub use catalog::{all, select};
-pub use work::{TransferSize, Workload};
+pub use work::{S3Work, TransferSize, Workload};
 
 /// Rows that are plotted together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -8,6 +8,7 @@ mod job;
 mod meter;
 mod own_files;
 mod restore;
+pub(crate) mod s3;
 mod steps;
 
 use std::sync::Arc;

@@ -8,7 +8,7 @@ use ring::{digest, hmac};
 use time::OffsetDateTime;
 use time::macros::format_description;
 
-use super::{CheckedRequest, Operation};
+use super::{CheckedRequest, ListingPage, Operation, file_of};
 use crate::fault::Fault;
 use crate::http_client::SendBody;
 
@@ -34,8 +34,8 @@ impl std::fmt::Debug for S3 {
 }
 
 impl S3 {
-    /// Builds a request. Returns `None` if S3 has no equivalent, as for folders, renames, batches
-    /// and pages by offset.
+    /// Builds a request. Returns `None` if S3 has no equivalent, as for folders, renames and
+    /// batches.
     pub(super) fn call(&self, operation: &Operation) -> Result<Option<CheckedRequest>, Fault> {
         let url = |name: &str| format!("/{}/{name}", self.bucket);
         let call = match operation {
@@ -54,8 +54,8 @@ impl S3 {
             Operation::Copy(from, to) => {
                 CheckedRequest::new(Method::PUT, &url(to))?.header("x-amz-copy-source", &url(from))
             }
+            Operation::List(folder, page) => self.listing(folder, *page)?,
             Operation::CreateFolders(_)
-            | Operation::List(..)
             | Operation::ListAt(..)
             | Operation::StatAt(..)
             | Operation::GetAt(..)
@@ -77,7 +77,19 @@ impl S3 {
         Ok(Some(call))
     }
 
-    pub(super) fn sign(
+    fn listing(&self, folder: &str, page: ListingPage) -> Result<CheckedRequest, Fault> {
+        let (folder, (first, last)) = (folder.replace('/', "%2F"), page.ends());
+        let before = (page.offset * page.step).checked_sub(1).map(file_of).unwrap_or_default();
+        // The signature needs the parameters in this order.
+        let url = format!(
+            "/{}?list-type=2&max-keys={}&prefix={folder}%2F&start-after={folder}%2F{before}",
+            self.bucket, page.limit
+        );
+        let call = CheckedRequest::new(Method::GET, &url)?;
+        Ok(call.expecting("<Key>", page.limit).between(first, last))
+    }
+
+    pub(crate) fn sign(
         &self,
         request: &mut Request<SendBody>,
         host: &HeaderValue,
@@ -119,9 +131,10 @@ impl S3 {
             signed.iter().map(|(name, value)| format!("{name}:{value}\n")).collect();
         let names = signed.iter().map(|(name, _)| name.as_str()).collect::<Vec<_>>().join(";");
         let canonical = format!(
-            "{}\n{}\n\n{headers}\n{names}\n{PAYLOAD}",
+            "{}\n{}\n{}\n{headers}\n{names}\n{PAYLOAD}",
             request.method(),
-            request.uri().path()
+            request.uri().path(),
+            request.uri().query().unwrap_or_default()
         );
         let scope = format!("{day}/{}/s3/aws4_request", self.region);
         let to_sign = format!(

@@ -1,6 +1,6 @@
 //! All rows, and which of them a run measures.
 
-use super::{Aim, Family, Row, Setting, TransferSize, Workload};
+use super::{Aim, Family, Row, S3Work, Setting, TransferSize, Workload};
 use crate::fault::Fault;
 
 const KIB: u64 = 1 << 10;
@@ -51,7 +51,9 @@ const DEFAULT_ELSEWHERE: [(&str, &[&str]); 4] = [
     ("6n-1", &[]),
 ];
 /// The rows that the default run skips on `3n`.
-const LEFT_OUT: [&str; 26] = [
+const LEFT_OUT: [&str; 28] = [
+    "s3/memory-whole/c1",
+    "s3/memory-parts/c1",
     "put/4k/c16",
     "get/4k/c16",
     "put/16k/c1",
@@ -180,6 +182,16 @@ fn add_final_rows(setting: Setting, mut row: impl FnMut(Family, Workload, usize,
     }
     for (work, clients, aim) in folder_of(MANY, setting) {
         row(Family::Tree, work, clients, aim);
+    }
+    if setting == SETTINGS[0] {
+        // The base's time is 0.85 of this.
+        let near_webdav = Some(Aim::TimesOfBase(1.176));
+        row(Family::Put, Workload::S3(S3Work::Put(4 * KIB)), 64, near_webdav);
+        row(Family::Get, Workload::S3(S3Work::Get(4 * KIB)), 64, near_webdav);
+        row(Family::Tree, Workload::S3(S3Work::List(MANY)), 16, Some(Aim::TimesOfBase(2.0)));
+        for in_parts in [false, true] {
+            row(Family::Node, Workload::S3(S3Work::UploadMemory { in_parts }), 1, None);
+        }
     }
     // The restart must come last. A later row would kill another node, leaving the limit program
     // with two dead nodes.
@@ -396,7 +408,7 @@ mod tests {
             names.contains(&"3n-1/recovery/restart".to_owned())
                 && names.contains(&"6n/put/4k/c64".to_owned())
         );
-        assert!(names.len() < 74, "{} rows take more than a quarter of an hour", names.len());
+        assert!(names.len() < 77, "{} rows take more than a quarter of an hour", names.len());
     }
 
     #[test]

@@ -7,6 +7,8 @@ use super::Unit;
 /// The operation that a row's clients repeat, or the quantity that it measures. Sizes are in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Workload {
+    /// Requests to Skep through S3.
+    S3(S3Work),
     /// Writes new files of the given size.
     Put(u64),
     /// Reads whole files.
@@ -139,6 +141,34 @@ const LARGE_BYTES: u64 = 1 << 20;
 /// The number of clients in the base workload of a multi-file transfer.
 const WRITERS: usize = 16;
 
+/// The work of a row that uses S3.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum S3Work {
+    /// Writes files of this size. The base uses WebDAV.
+    Put(u64),
+    /// Reads files of this size. The base uses WebDAV.
+    Get(u64),
+    /// Lists 1,000 of this many keys. The base has 10,000.
+    List(u64),
+    /// Measures how much more memory an upload of 5 GiB takes than one of 500 MiB.
+    UploadMemory {
+        /// True for multipart uploads.
+        in_parts: bool,
+    },
+}
+
+impl fmt::Display for S3Work {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Put(size) => write!(f, "put-{}", size_word(*size)),
+            Self::Get(size) => write!(f, "get-{}", size_word(*size)),
+            Self::List(entries) => write!(f, "page-of-{entries}"),
+            Self::UploadMemory { in_parts: false } => f.write_str("memory-whole"),
+            Self::UploadMemory { in_parts: true } => f.write_str("memory-parts"),
+        }
+    }
+}
+
 impl Workload {
     /// Returns the unit of the workload's result.
     pub fn unit(self) -> Unit {
@@ -151,6 +181,8 @@ impl Workload {
                 Unit::Bytes
             }
             Self::Range { .. } => Unit::Bytes,
+            Self::S3(S3Work::List(_)) => Unit::Entries,
+            Self::S3(S3Work::UploadMemory { .. }) => Unit::Memory,
             Self::CreateFiles(_)
             | Self::Batch(_)
             | Self::Changes(_)
@@ -203,6 +235,7 @@ impl fmt::Display for TransferSize {
 impl fmt::Display for Workload {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Self::S3(work) => write!(f, "s3/{work}"),
             Self::Put(size) => write!(f, "put/{}", size_word(*size)),
             Self::Get { size, cold: false } => write!(f, "get/{}", size_word(*size)),
             Self::Get { size, cold: true } => write!(f, "cold-get/{}", size_word(*size)),

@@ -18,7 +18,7 @@ use crate::row::{Family, Row, Workload};
 use crate::side::{Side, TAKE_OVER_MAX};
 use crate::table::amount;
 use crate::workload::{
-    PreparedData, as_f64, can_drop_page_cache, list_whole, prepare, restore, round,
+    PreparedData, as_f64, can_drop_page_cache, list_whole, prepare, restore, round, s3,
 };
 
 /// How long nodes are left idle before their idle memory is read.
@@ -193,6 +193,11 @@ impl<'a> Stage<'a> {
                 list_whole(&side, entries).await?;
                 result.value = Some(as_f64(processes::peak_resident_bytes(&side.pids)));
                 Ok(())
+            }
+            Workload::S3(work) => {
+                let data =
+                    self.data.first_mut().ok_or_else(|| Fault::new("the stage has no sides"))?;
+                s3::measure(&self.skep.side(), (row, work), data, self.options, result).await
             }
             Workload::Restart { .. } => self.restart(row, result).await,
             Workload::Restore { entries } => {
