@@ -106,7 +106,12 @@ impl Uploader<'_> {
         self.send(Method::PUT, target, SendBody::Content(content.body())).await
     }
 
-    async fn send(&self, method: Method, target: &str, body: SendBody) -> Result<BufferedResponse, Fault> {
+    async fn send(
+        &self,
+        method: Method,
+        target: &str,
+        body: SendBody,
+    ) -> Result<BufferedResponse, Fault> {
         let uri = format!("/{}/{target}", self.bucket.bucket);
         let request = Request::builder().method(method).uri(uri).body(body);
         let mut request = request.map_err(|error| Fault::new(error.to_string()))?;

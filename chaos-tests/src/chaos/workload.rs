@@ -4,6 +4,7 @@
 
 mod files;
 mod list;
+mod s3;
 mod visit;
 
 use std::collections::BTreeSet;
@@ -182,7 +183,8 @@ impl Workload {
             for key in &self.keys {
                 let visit = Visit { workload: self, key, node, client };
                 let what = format!("{}/{} to be readable", self.folder, key.name);
-                eventually(&what, async || visit.read(visit::Protocol::WebDav).await).await?;
+                let protocol = [visit::Protocol::WebDav, visit::Protocol::S3][node % 2];
+                eventually(&what, async || visit.read(protocol).await).await?;
             }
             Ok::<(), String>(())
         });

@@ -31,6 +31,7 @@ impl Visit<'_> {
         let request = match protocol {
             Protocol::WebDav => self.request("GET", &format!("/dav/{}", self.path())),
             Protocol::Rest => self.client.anonymous(Method::GET, &public),
+            Protocol::S3 => self.s3(Method::GET, &self.path(), ""),
         };
         let mut answer = self.send(request).await.map_err(text)?;
         match answer.status() {

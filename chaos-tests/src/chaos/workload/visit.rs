@@ -27,12 +27,14 @@ const MEMBERS_MAX: usize = 8;
 const MEMBER_PREFIX: &str = "member-";
 /// The probability that a change follows a read.
 const CHANGE_PROBABILITY: f64 = 0.4;
+const S3_PROBABILITY: f64 = 0.25;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Protocol {
     WebDav,
     /// The REST API, and a public link for downloads.
     Rest,
+    S3,
 }
 
 /// The result of a read.
@@ -53,6 +55,12 @@ impl Visit<'_> {
     pub(super) async fn read_and_change(&self, random: &mut StdRng) -> Result<(), String> {
         let [reading, changing] = [0.1, 0.5]
             .map(|share| if random.random_bool(share) { Protocol::Rest } else { Protocol::WebDav });
+        // S3 has ETags of its own, so it either does both or neither.
+        let [reading, changing] = if random.random_bool(S3_PROBABILITY) {
+            [Protocol::S3; 2]
+        } else {
+            [reading, changing]
+        };
         let seen = self.read(reading).await?;
         let is_wanted = seen.numbers.is_empty() || random.random_bool(CHANGE_PROBABILITY);
         if !is_wanted || self.key.unknown() >= UNKNOWN_MAX {
@@ -85,6 +93,7 @@ impl Visit<'_> {
             Protocol::WebDav => {
                 self.request("PROPFIND", &format!("/dav/{}", self.path())).header("Depth", "1")
             }
+            Protocol::S3 => self.s3_listing(),
             Protocol::Rest => self
                 .request("POST", "/a/tree/stats")
                 .json(&json!({"NodePaths": [format!("{}/*", self.path())]})),
@@ -151,8 +160,11 @@ impl Visit<'_> {
     }
 
     pub(super) fn put(&self, protocol: Protocol, path: &str) -> RequestBuilder {
-        let route = if protocol == Protocol::WebDav { "/dav" } else { "/a/skep/files" };
-        self.request("PUT", &format!("{route}/{path}"))
+        match protocol {
+            Protocol::WebDav => self.request("PUT", &format!("/dav/{path}")),
+            Protocol::Rest => self.request("PUT", &format!("/a/skep/files/{path}")),
+            Protocol::S3 => self.s3(Method::PUT, path, ""),
+        }
     }
 
     pub(super) async fn send(&self, request: RequestBuilder) -> reqwest::Result<Response> {

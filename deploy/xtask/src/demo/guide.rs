@@ -86,6 +86,18 @@ fn suggestions(
                 third.api
             ),
         ),
+        (
+            "make a key for S3".to_owned(),
+            format!("{binary} s3-key create {} --config {}", cluster.admin.login, config(0)),
+        ),
+        (
+            "list the same files through S3, with that key".to_owned(),
+            format!(
+                "AWS_ACCESS_KEY_ID=KEY AWS_SECRET_ACCESS_KEY=SECRET aws --endpoint-url {} s3 ls \
+                 s3://common-files/",
+                second.api
+            ),
+        ),
         ("show the cluster's status".to_owned(), format!("{binary} status --config {}", config(0))),
     ];
     lines.extend([
