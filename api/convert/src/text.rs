@@ -111,10 +111,10 @@ fn unmarked_utf16(sample: &[u8]) -> Option<&'static Encoding> {
     })
 }
 
-/// Texts have no NUL, and few control characters apart from white space and terminal codes.
+/// Texts have few control characters apart from white space and terminal codes.
 fn is_binary(sample: &[u8]) -> bool {
-    let controls = sample.iter().filter(|byte| matches!(**byte, 1..=6 | 14..=25 | 28..=31));
-    sample.contains(&0) || controls.count() > 1 + sample.len() / 32
+    let controls = sample.iter().filter(|byte| matches!(**byte, 0..=6 | 14..=25 | 28..=31));
+    controls.count() > 1 + sample.len() / 32
 }
 
 /// One damaged byte must not turn all other accents of a UTF-8 text into nonsense.

@@ -57,8 +57,8 @@ pub(crate) fn check(caller: &Caller, text: &str) -> Result<PeopleImport, Failure
 fn form_of(table: &PeopleTable, row: &CsvRow) -> UserForm {
     let given = |text: String| Some(text).filter(|text| !text.is_empty());
     let cell = |column| {
-        let visible = table.cell(row, column).replace(['\u{200b}', '\u{feff}'], "");
-        visible.replace('\u{a0}', " ").trim().nfc().collect::<String>()
+        let visible = table.cell(row, column).replace(['\0', '\u{200b}', '\u{feff}'], "");
+        visible.split_whitespace().collect::<Vec<_>>().join(" ").nfc().collect::<String>()
     };
     let (first, name) = (cell(PersonColumn::FirstName), cell(PersonColumn::Name));
     let name = match cell(PersonColumn::LastName) {
@@ -97,14 +97,15 @@ fn ambiguity(table: &PeopleTable, row: &CsvRow, form: &UserForm) -> Option<Strin
         "this row has more cells than there are columns; put quotation marks around a cell that \
          contains the separator"
     } else if row.cells.as_slice().contains(char::REPLACEMENT_CHARACTER) {
-        "this row has unreadable characters; choose another encoding"
+        "this row has unreadable characters; correct them, or the encoding"
     } else if form.login.is_empty() {
         "this row has no username"
-    } else if form.login.starts_with('#') || (is_alone && form.login.contains([' ', ',', ';', '|']))
+    } else if !form.login.starts_with(|first: char| first.is_alphanumeric() || first == '_')
+        || (is_alone && form.login.contains([' ', ',', ';', '|']))
     {
         "this row looks like a note, or has another separator; remove or correct it"
-    } else if table.cell(row, PersonColumn::Password).contains('\n') {
-        "the password contains a line break"
+    } else if table.cell(row, PersonColumn::Password).contains(['\n', '\0']) {
+        "the password contains a line break or NUL"
     } else {
         let email = form.attributes.get(EMAIL)?;
         let is_wrong = email.parse::<lettre::Address>().is_err();

@@ -25,6 +25,7 @@ async fn every_layout_gives_the_same_person() {
         (2, "username, name\njm, \"Jürgen Müller\" "),
         (3, "sep=;\r\nUsername;Name;\r\nJM;Jürgen Müller;\r\n;;\r\n"),
         (6, "Staff, \"all\n\nRoom\tUser name\tNAME\n\n\t\t\n1\tjm\tJürgen Müller\n"),
+        (2, "login,name\njm,\"Jürgen\n Müller\0\""),
         (2, "Benutzername|Name|Vorname\rjm|Müller|Jürgen\r"),
     ] {
         for encoding in ["utf-8", "utf-16le", "latin1"] {
@@ -60,6 +61,7 @@ async fn each_fault_is_named() {
         ("login,password\nrb,short", "at least 8"),
         ("login,email\nrb,Ben", "not an email address"),
         ("login,group\nrb,Sales", "the user group /Sales"),
+        ("login\n---", "like a note"),
         ("login\nr:b", "colon"),
         ("PK\u{3}\u{4}\0\0", "save the sheet as CSV"),
     ] {
