@@ -15,7 +15,9 @@ const compress: Plugin = {
   name: 'compress',
   apply: (_, { mode }) => mode === 'production',
   writeBundle({ dir }, bundle) {
-    for (const name of Object.keys(bundle).filter((name) => /\.(m?js|css)$/.test(name))) {
+    for (const name of Object.keys(bundle).filter((name) =>
+      /\.(m?js|css|wasm|bcmap)$/.test(name),
+    )) {
       const bytes = readFileSync(`${dir}/${name}`);
       writeFileSync(`${dir}/${name}.br`, brotliCompressSync(bytes));
       writeFileSync(`${dir}/${name}.gz`, gzipSync(bytes, { level: 9 }));

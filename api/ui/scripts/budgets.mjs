@@ -27,8 +27,16 @@ check('the file page', sum(firstPaint, gzipped), 130);
 
 for (const module of Object.keys(manifest).filter((key) => manifest[key].isDynamicEntry)) {
   const added = [...filesOf(module)].filter((file) => !firstPaint.has(file));
-  check(module, sum(added, gzipped), /pdf/i.test(module) ? 120 : /admin/.test(module) ? 90 : 40);
+  check(
+    module,
+    sum(added, gzipped),
+    /pdf|editor/i.test(module) ? 120 : /admin/.test(module) ? 90 : 40,
+  );
 }
+
+const frames = readdirSync('dist/_/a').filter((name) => /^frame-.*\.js$/.test(name));
+for (const name of frames)
+  check('the reader of office documents', gzipped(`dist/_/a/${name}`), 120);
 
 const all = readdirSync('dist', { recursive: true }).filter((name) =>
   /\w\.(?!br$|gz$)\w+$/.test(name),

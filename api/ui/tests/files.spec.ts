@@ -124,7 +124,7 @@ trailer <</Root 1 0 R>>`,
   await page.keyboard.press('ArrowRight');
   await expect(preview.locator('img')).toHaveJSProperty('naturalWidth', 7);
   await page.keyboard.press('ArrowRight');
-  await expect(preview.locator('canvas')).toHaveText('Bridge');
+  await expect(preview.locator('.textLayer')).toHaveText('Bridge');
   await page.keyboard.press('Escape');
   await expect(page.getByRole('grid')).toBeFocused();
 });

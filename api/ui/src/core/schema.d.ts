@@ -667,10 +667,12 @@ export interface components {
             Versions: components["schemas"]["restNodeVersion"][];
         };
         restSearchResults: {
+            Approximate: boolean;
             Counts?: components["schemas"]["skepSearchCounts"] | null;
             CutShort: boolean;
             Datasources: number;
             Incomplete: boolean;
+            Passages?: string[][] | null;
             Results: components["schemas"]["treeNode"][];
             Silent: components["schemas"]["skepSilentDatasource"][];
             Total: number;
@@ -765,6 +767,23 @@ export interface components {
             Refused: components["schemas"]["skepRefusedMember"][];
             SeeCard: number;
         };
+        skepCheckedImport: {
+            Encoding: string;
+            HeaderLine: number;
+            Rows: components["schemas"]["skepCheckedImportRow"][];
+            SkippedColumns: string[];
+        };
+        skepCheckedImportRow: {
+            Attributes: {
+                [key: string]: string;
+            };
+            CreateOnly: boolean;
+            GroupPath: string;
+            Line: number;
+            Login: string;
+            Password: string;
+            Problem: string;
+        };
         skepCountedValue: {
             Count: number;
             Label: string;
@@ -773,6 +792,15 @@ export interface components {
         skepFileSums: {
             Bytes: number;
             Files: number;
+        };
+        skepFileText: {
+            Bom: boolean;
+            Complete: boolean;
+            Encoding: string;
+            Etag: string;
+            Exact: boolean;
+            IsText: boolean;
+            Text: string;
         };
         skepFolderUsage: {
             Extensions: {

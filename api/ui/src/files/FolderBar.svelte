@@ -8,6 +8,7 @@
   import IconButton from '../ui/IconButton.svelte';
   import { chooseUploads } from '../upload/choose';
   import { askForFolder, confirmDeletion } from './commands';
+  import { askForTextFile } from './editor/commands';
   import type { Listing } from './listing';
   import { panel } from './panel/state.svelte';
 
@@ -27,6 +28,12 @@
     askForFolder(path);
   }
 
+  const newText = (label: string, extension: string) => ({
+    label,
+    icon: 'text',
+    run: () => askForTextFile(path, label, extension),
+  });
+
   const openNewMenu = (event: Event) =>
     openMenu(event, t`New`, [
       [
@@ -35,6 +42,8 @@
           icon: 'folder',
           run: newFolder,
         },
+        newText(t`New text file`, 'txt'),
+        newText(t`New Markdown file`, 'md'),
       ],
       [
         { label: t`Upload files`, icon: 'upload', run: () => chooseUploads(path, 'files') },

@@ -25,4 +25,7 @@
   });
 </script>
 
+{#if answer?.Approximate}<p class="note note-top" role="status">
+    {t`Nothing matches exactly. These items have similar words.`}
+  </p>{/if}
 {#if text}<p class="note note-top is-warn" role="status">{text}</p>{/if}

@@ -13,6 +13,7 @@
   import Skeleton from '../ui/Skeleton.svelte';
   import AuthorFilter from './AuthorFilter.svelte';
   import Browser from './Browser.svelte';
+  import { labelOf } from './item';
   import { liveSearch, RESULTS_MAX } from './live-search.svelte';
   import MissingResults from './MissingResults.svelte';
   import { sorted, type Order } from './order';
@@ -23,6 +24,8 @@
 
   const text = $derived(route.query.get('q') ?? '');
   const place = $derived(route.query.get('in') ?? '');
+  /** The folder in which the search was begun. */
+  const origin = $derived(route.query.get('from') ?? '');
   let order = $state<Order>();
 
   const at = $derived(route.query.get('at') ?? '');
@@ -46,15 +49,22 @@
         : undefined,
     () => at,
   );
-  const items = $derived(found.value?.items ?? []);
-  // Counting reads many more results, so it follows the search instead of delaying it.
+  // Counts and passages read much more, so they follow the search instead of delaying it.
   const counted = resource(async (signal) => {
     const request = found.value?.request;
     if (!request) return;
-    const wanted = { ...request, Size: 1, WithCounts: true };
-    return (await debounced<Schema<'restSearchResults'>>('/a/search/nodes', wanted, signal)).Counts;
+    const wanted = { ...request, Size: RESULTS_MAX, WithCounts: true, WithPassages: true };
+    return debounced<Schema<'restSearchResults'>>('/a/search/nodes', wanted, signal);
   });
-  const counts = $derived(counted.error ? undefined : counted.value);
+  const counts = $derived(counted.error ? undefined : counted.value?.Counts);
+  const items = $derived.by(() => {
+    const { Results = [], Passages } = (!counted.error && counted.value) || {};
+    const passages = new Map(Results.map(({ Path }, index) => [Path, Passages?.[index]]));
+    return (found.value?.items ?? []).map((item) => ({
+      ...item,
+      passage: passages.get(item.path),
+    }));
+  });
   const offeredTags = $derived(counts && !tag ? counts.Tags.slice(0, TAGS_SHOWN) : []);
   const atLeast = (count = 0) => `${formatNumber(count)}${counts?.HasMore ? '+' : ''}`;
   const summary = $derived.by(() => {
@@ -114,10 +124,14 @@
         bind:value={() => place, (slug) => search({ in: slug })}
       >
         <option value="">{t`Everywhere`}</option>
+        {#if place.includes('/')}<option value={place}>{labelOf(place)}</option>{/if}
         {#each session.workspaces as { slug, label } (slug)}<option value={slug}>
             {withCount('in', label, counts?.Workspaces[slug])}
           </option>{/each}
       </select>
+      {#if origin && origin !== place}<button class="chip" onclick={() => search({ in: origin })}>
+          <Icon small name="folder" /><span class="clip">{t`Only in ${labelOf(origin)}`}</span>
+        </button>{/if}
       {#each Object.entries(FILTERS) as [name, { label, options, count }] (name)}
         <select
           class={['chip', route.query.get(name) && 'chip-on']}
@@ -163,7 +177,7 @@
           title={isAsked ? t`Nothing found` : t`What are you looking for?`}
           text={at
             ? t`In the past, search looks only at names.`
-            : t`Search looks at names, tags and the text of documents.`}
+            : t`Search looks at names, tags and the text of documents. Put a phrase in quotation marks.`}
         />
       {:else if found.loading}<Skeleton />{/if}
     {/snippet}
@@ -171,6 +185,13 @@
 </Shell>
 
 <style>
+  /* The rows have room for a passage from the start, so none moves when the passages arrive. */
+  :global(.main):has(.filters-line) {
+    --row: 56px;
+    @media (width < 640px) {
+      --row: 76px;
+    }
+  }
   .filters-line {
     padding: 0 18px var(--s2);
   }

@@ -10,6 +10,7 @@ import ShareDialog from '../sharing/ShareDialog.svelte';
 import { download } from './content';
 import MoveDialog from './dialogs/MoveDialog.svelte';
 import NameDialog from './dialogs/NameDialog.svelte';
+import { edit, isEditable } from './editor/commands';
 import {
   deletedFrom,
   describe,
@@ -68,6 +69,13 @@ function lookCommands(items: Item[], { listing, open }: CommandContext): Command
       keys: 'Space',
       when: isOne && !item.isFolder,
       run: () => open(item),
+    },
+    { label: t`Edit`, icon: 'edit', when: isOne && isEditable(item), run: () => edit(item) },
+    {
+      label: t`Search in this folder`,
+      icon: 'search',
+      when: isOne && item.isFolder,
+      run: () => navigate(`/search?${new URLSearchParams({ in: item.path, at: item.at ?? '' })}`),
     },
     {
       label: t`Show in folder`,

@@ -1,5 +1,6 @@
 import { query, request, saveUrl } from '../core/api';
 import { currentNode } from '../core/nodes.svelte';
+import type { Schema } from '../core/schema';
 import { parentOf, pathInTime, type Item } from './item';
 
 export const TEXT_BYTES_MAX = 1 << 20;
@@ -36,8 +37,18 @@ export async function readBytes(item: Item, bytesMax: number, signal: AbortSigna
 export const readStream = async (item: Item, signal: AbortSignal) =>
   (await request('GET', await sign(item), { signal })).body!;
 
+export type FileText = Schema<'skepFileText'>;
+
+/** Has the server decode the beginning of a file. It detects the encoding unless one is given. */
+export const decodeFile = (item: Item, signal?: AbortSignal, Encoding = '') =>
+  query<FileText>(
+    '/a/skep/text',
+    { Path: pathInTime(item), VersionId: item.version, Encoding },
+    { signal },
+  );
+
 /** Returns the beginning of a file, or `null` if it is not text. */
 export async function readText(item: Item, signal: AbortSignal) {
-  const text = new TextDecoder().decode(await readBytes(item, TEXT_BYTES_MAX, signal));
-  return text.includes('\0') ? null : text;
+  const { IsText, Text } = await decodeFile(item, signal);
+  return IsText ? Text : null;
 }

@@ -23,6 +23,8 @@ export interface Item {
   at?: string;
   /** The id of an older version that is seen instead of the current one. */
   version?: string;
+  /** The passage of a search result. */
+  passage?: string[];
 }
 
 export type TreeNode = Partial<

@@ -26,7 +26,9 @@
   const trail = $derived(crumbs ?? [{ label: title }]);
   const searchUrl = $derived.by(() => {
     const at = route.query.get('at');
-    return `/search?${new URLSearchParams({ q: searchBox.text, ...(at && { at }) })}`;
+    const from = route.parts[0] === 'f' && route.parts.slice(1).join('/');
+    const asked = { q: searchBox.text, ...(at && { at }), ...(from && { from }) };
+    return `/search?${new URLSearchParams(asked)}`;
   });
   let search = $state<HTMLInputElement>();
   let isSideOpen = $state(false);

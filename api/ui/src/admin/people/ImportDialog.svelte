@@ -1,76 +1,72 @@
 <!-- Creates and changes many accounts. After a failure, the same file can be imported again. -->
 <script lang="ts">
-  import { get, put } from '../../core/api';
+  import { put, query } from '../../core/api';
   import { changed } from '../../core/changes.svelte';
   import { messageOf } from '../../core/errors';
-  import { plural } from '../../core/format';
+  import { formatList, formatNumber, plural } from '../../core/format';
   import { resource } from '../../core/resource.svelte';
-  import { ifMissing } from '../../files/listing';
+  import type { Schema } from '../../core/schema';
   import { t } from '../../language/language';
   import { userPath } from '../../people/contacts';
   import CopyBox from '../../ui/CopyBox.svelte';
+  import EncodingField from '../../ui/EncodingField.svelte';
   import Field from '../../ui/Field.svelte';
   import Outcome from '../../ui/Outcome.svelte';
   import Problem from '../../ui/Problem.svelte';
   import type { Call } from '../calls';
   import ChangeDialog from '../ChangeDialog.svelte';
-  import { listGroups } from './accounts';
-  import { parseCsv } from './csv';
+  import ImportRows from './ImportRows.svelte';
 
   const COLUMNS = ['username', 'name', 'email', 'group', 'password'];
-  const ROWS_MAX = 500;
+  const BYTES_MAX = 2 << 20;
 
   let { onclose }: { onclose: () => void } = $props();
-  let files = $state<FileList>();
+  let file = $state.raw<File>();
+  let encoding = $state('');
+  /** The number of people that a running import has saved. */
+  let saved = $state<number>();
+  let isClosed = false;
 
   const plan = resource(async (signal) => {
-    if (!files?.length) return [];
-    const [header = [], ...rows] = parseCsv(await files[0].text());
-    if (!header.includes('username') || header.some((column) => !COLUMNS.includes(column)))
-      throw new Error(t`The first line must name the columns`);
-    if (rows.length > ROWS_MAX) throw new Error(t`A file can have at most ${ROWS_MAX} people`);
-    const groups = ['/', ...(await listGroups(signal))];
-    const changes = new Map<string, { login: string; isNew: boolean; call: Call }>();
-    for (const [index, row] of rows.entries()) {
-      const [login, displayName, email, group, password] = COLUMNS.map(
-        (column) => row[header.indexOf(column)] || undefined,
-      );
-      const GroupPath = group?.replace(/^\/?/, '/');
-      if (!login || changes.has(login))
-        throw new Error(t`Line ${index + 2} needs a username of its own`);
-      if (GroupPath && !groups.includes(GroupPath)) throw new Error(t`There is no group ${group}`);
-      const stored = await get<{ Attributes?: { profile?: string } }>(userPath(login), {
-        signal,
-      }).catch(ifMissing);
-      // Anybody can create an external user under the login of a future colleague.
-      if (stored?.Attributes?.profile === 'shared')
-        throw new Error(t`The username ${login} belongs to an external contact`);
-      const isNew = !stored;
-      const body = {
-        CreateOnly: isNew,
-        GroupPath,
-        Password: isNew ? password : undefined,
-        Attributes: { displayName, email, profile: isNew ? 'standard' : undefined },
-      };
-      changes.set(login, { login, isNew, call: ['PUT', userPath(login), body] });
-    }
-    return [...changes.values()];
+    if (!file) return;
+    if (file.size > BYTES_MAX) throw new Error(t`This file is too large for a list of people`);
+    const body = { Encoding: encoding, File: await base64Of(file) };
+    return query<Schema<'skepCheckedImport'>>('/a/skep/people/check-import', body, { signal });
   });
-  const changes = $derived(plan.error || plan.loading ? [] : (plan.value ?? []));
-  const created = $derived(changes.filter(({ isNew }) => isNew).length);
+  const checked = $derived(plan.error || plan.loading ? undefined : plan.value);
+  const rows = $derived(checked?.Rows ?? []);
+  const wrong = $derived(rows.filter(({ Problem }) => Problem).length);
+  const created = $derived(rows.filter(({ CreateOnly }) => CreateOnly).length);
+  const calls = $derived(
+    (wrong ? [] : rows).map(({ Login, CreateOnly, GroupPath, Password, Attributes }): Call => [
+      'PUT',
+      userPath(Login),
+      { CreateOnly, GroupPath, Password, Attributes },
+    ]),
+  );
+
+  $effect(() => () => (isClosed = true));
+
+  const base64Of = async (blob: Blob) =>
+    btoa(
+      Array.from(new Uint8Array(await blob.arrayBuffer()), (byte) =>
+        String.fromCharCode(byte),
+      ).join(''),
+    );
 
   async function onsubmit() {
+    const logins = rows.map(({ Login }) => Login);
     try {
-      for (const {
-        login,
-        call: [, path, body],
-      } of changes) {
+      for (const [index, [, path, body]] of calls.entries()) {
+        if (isClosed) return;
+        saved = index;
         await put(path, body).catch((error) => {
           void plan.refresh();
-          throw new Error(t`The import stopped at ${login}. ${messageOf(error)}`);
+          throw new Error(t`The import stopped at ${logins[index]}. ${messageOf(error)}`);
         });
       }
     } finally {
+      saved = undefined;
       changed();
     }
   }
@@ -80,15 +76,44 @@
   title={t`Import people`}
   action={t`Import people`}
   text={t`Choose a CSV file with some of these columns. Empty cells change nothing, and existing people keep their passwords.`}
-  disabled={!changes.length}
-  calls={changes.map(({ call }) => call)}
+  wide={!!plan.value}
+  disabled={!calls.length}
+  {calls}
   {onsubmit}
   {onclose}
 >
   <CopyBox label={t`Columns`} text={COLUMNS.join()} />
-  <Field label={t`CSV file`}><input class="input" type="file" accept=".csv" bind:files /></Field>
+  <Field label={t`CSV file`}>
+    <!-- Without its value, the field also reports a corrected file of the same name. -->
+    <input
+      class="input"
+      type="file"
+      accept=".csv,.tsv,.txt"
+      disabled={saved !== undefined}
+      onclick={({ currentTarget }) => (currentTarget.value = '')}
+      onchange={({ currentTarget }) => ([file, encoding] = [currentTarget.files?.[0], ''])}
+    />
+  </Field>
+  {#if plan.value}<EncodingField used={plan.value.Encoding} bind:chosen={encoding} />{/if}
   <Problem error={plan.error} />
-  {#if changes.length}<Outcome icon="people">
-      {t`This creates ${plural(created, 'account')} and changes ${plural(changes.length - created, 'account')}.`}
-    </Outcome>{/if}
+  {#if checked}
+    {#if checked.HeaderLine > 1 || checked.SkippedColumns.length}
+      <p class="note is-warn">
+        {#if checked.HeaderLine > 1}{t`Everything above line ${checked.HeaderLine} is skipped.`}{/if}
+        {#if checked.SkippedColumns.length}{t`These columns are skipped: ${formatList(checked.SkippedColumns)}.`}{/if}
+      </p>
+    {/if}
+    {#if wrong}<Problem
+        error={t`Nobody is imported yet. Correct ${plural(wrong, 'row')} and choose the file again`}
+      />
+    {:else}<Outcome icon="people">
+        {t`This creates ${plural(created, 'account')} and changes ${plural(rows.length - created, 'account')}.`}
+      </Outcome>{/if}
+    <ImportRows {rows} />
+  {/if}
+  {#snippet footer()}
+    <span class="small soft" role="status">
+      {#if saved !== undefined}{t`${formatNumber(saved)} of ${formatNumber(rows.length)}`}{/if}
+    </span>
+  {/snippet}
 </ChangeDialog>

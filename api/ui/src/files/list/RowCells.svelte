@@ -9,6 +9,7 @@
   import { pendingText } from '../pending';
   import FileName from './FileName.svelte';
   import Marks from './Marks.svelte';
+  import Passage from './Passage.svelte';
 
   let { item, isSelected, cell }: { item: Item; isSelected: boolean; cell: Snippet<[Item]> } =
     $props();
@@ -37,6 +38,7 @@
   {#each tagsOf(item).slice(0, 2) as tag (tag)}<span class="chip chip-flat clip only-wide">
       {tag}
     </span>{/each}
+  {#if item.passage?.length}<Passage pieces={item.passage} />{/if}
 </span>
 <!-- The history has no folder sizes. -->
 <span role="gridcell" class="cell c-size">

@@ -1,17 +1,20 @@
 <script lang="ts">
+  import { onMount } from 'svelte';
   import { formatBytes, formatMoment } from '../../core/format';
   import { report } from '../../core/overlays.svelte';
   import { isRightToLeft, t } from '../../language/language';
   import Icon from '../../ui/Icon.svelte';
   import IconButton from '../../ui/IconButton.svelte';
   import { modal } from '../../ui/modal';
+  import Problem from '../../ui/Problem.svelte';
   import { download } from '../content';
+  import { edit, isEditable } from '../editor/commands';
   import { extensionOf, kindOf, type Item } from '../item';
   import FileName from '../list/FileName.svelte';
   import Archive from './Archive.svelte';
+  import { closeOnBack } from './back';
   import CameraFacts from './CameraFacts.svelte';
   import Media from './Media.svelte';
-  import Pdf from './Pdf.svelte';
   import Text from './Text.svelte';
 
   interface Props {
@@ -22,17 +25,32 @@
   }
   let { item, neighbours, onstep, onclose }: Props = $props();
 
+  const OFFICE = /^((do[ct]|xl[st]|pp[st]|pot)[xm]|o[dt][tsp]|[ct]sv)$/;
   const kind = $derived(kindOf(item));
   let stage: HTMLElement;
   let turns = $state(0);
+  let encoding = $state('');
+
+  onMount(() => closeOnBack(onclose));
+
+  $effect.pre(() => {
+    if (item) encoding = '';
+  });
 
   $effect(() => {
     turns = 0;
     if (item) stage.focus();
   });
 
+  function startEditing() {
+    void edit(item, encoding);
+    onclose();
+  }
+
   function onkeydown(event: KeyboardEvent) {
-    if (event.target instanceof HTMLMediaElement) return;
+    const target = event.target as Element;
+    const scrollsSideways = target.scrollWidth > target.clientWidth && kind === 'pdf';
+    if (scrollsSideways || target.matches('audio, video, input, select, [role=tab]')) return;
     const step = { ArrowLeft: -1, ArrowRight: 1 }[event.key];
     if (step) onstep?.(isRightToLeft ? -step : step);
     else if (event.key === ' ' && event.target === stage) onclose();
@@ -55,6 +73,7 @@
       <p class="small soft clip">{formatBytes(item.size)} · {formatMoment(item.modified)}</p>
     </div>
     {#if kind === 'image'}<IconButton icon="retry" label={t`Rotate`} onclick={() => turns++} />{/if}
+    {#if isEditable(item)}<IconButton icon="edit" label={t`Edit`} onclick={startEditing} />{/if}
     {#if onstep}
       <IconButton icon="left" label={t`Previous file`} onclick={() => onstep(-1)} />
       <IconButton icon="right" label={t`Next file`} onclick={() => onstep(1)} />
@@ -70,9 +89,18 @@
   <div class="stage" tabindex="0" bind:this={stage}>
     {#key item}
       {#if ['image', 'video', 'audio'].includes(kind)}<Media {item} {neighbours} {turns} />
-      {:else if kind === 'pdf'}<Pdf {item} />
+      {:else if kind === 'pdf'}
+        {#await import('../pdf/Pdf.svelte') then { default: Pdf }}<Pdf
+            {item}
+          />{:catch error}<Problem {error} />{/await}
+      {:else if OFFICE.test(extensionOf(item))}
+        {#await import('../office/Office.svelte') then { default: Office }}<Office
+            {item}
+            {onclose}
+            bind:encoding
+          />{:catch error}<Problem {error} />{/await}
       {:else if /\.(zip|tar|tar\.gz|tgz)$/i.test(item.name)}<Archive {item} />
-      {:else}<Text {item} extension={extensionOf(item)} />{/if}
+      {:else}<Text {item} bind:encoding />{/if}
       {#if ['jpg', 'jpeg', 'png', 'webp', 'avif'].includes(extensionOf(item))}<CameraFacts
           {item}
         />{/if}

@@ -1,92 +1,26 @@
 <script lang="ts">
   import { resource } from '../../core/resource.svelte';
   import { t } from '../../language/language';
-  import Empty from '../../ui/Empty.svelte';
+  import EncodingField from '../../ui/EncodingField.svelte';
   import Loaded from '../../ui/Loaded.svelte';
-  import { readText, TEXT_BYTES_MAX } from '../content';
-  import { kindOf, type Item } from '../item';
+  import { decodeFile } from '../content';
+  import type { Item } from '../item';
+  import NoPreview from './NoPreview.svelte';
+  import Rendered from './Rendered.svelte';
 
-  let { item, extension }: { item: Item; extension: string } = $props();
+  let { item, encoding = $bindable() }: { item: Item; encoding: string } = $props();
 
-  const content = resource(async (signal) => {
-    const [text, { render }] = await Promise.all([readText(item, signal), import('./markup')]);
-    return text === null ? null : render(text, extension);
-  });
+  const content = resource((signal) => decodeFile(item, signal, encoding));
 </script>
 
 <Loaded resource={content}>
-  {#snippet children(rendered)}
-    {#if rendered}
-      {#if item.size > TEXT_BYTES_MAX}<p class="note is-warn">
+  {#snippet children({ IsText, Text, Complete, Encoding })}
+    {#if IsText}
+      {#if !Complete}<p class="note is-warn">
           {t`This is only the beginning. Download the file to see all of it.`}
         </p>{/if}
-      <article dir="auto" {@attach (article) => article.replaceChildren(rendered)}></article>
-    {:else}
-      <Empty
-        icon={kindOf(item)}
-        title={t`There is no preview for this kind of file`}
-        text={t`Download it to open it.`}
-      />
-    {/if}
+      <EncodingField used={Encoding} bind:chosen={encoding} />
+      <Rendered {item} text={Text} />
+    {:else}<NoPreview {item} />{/if}
   {/snippet}
 </Loaded>
-
-<style>
-  article {
-    flex: 1 0 auto;
-    inline-size: min(860px, 100%);
-    margin-inline: auto;
-    padding: clamp(16px, 4vw, 48px);
-    border-radius: var(--radius-3);
-    background: var(--sheet);
-    font-size: var(--size-4);
-    line-height: 1.6;
-    overflow-wrap: anywhere;
-  }
-  article :global {
-    :is(h1, h2, h3, p, ul, ol, pre, table, blockquote) {
-      margin-block-end: 0.8em;
-    }
-    h1 {
-      font-size: var(--size-6);
-    }
-    h2 {
-      margin-block-start: 1.4em;
-      font-size: var(--size-5);
-    }
-    h3 {
-      font-size: inherit;
-    }
-    :is(ul, ol) {
-      padding-inline-start: 1.5em;
-      list-style: revert;
-    }
-    a[href] {
-      text-decoration: underline;
-    }
-    blockquote {
-      padding-inline-start: 1em;
-      border-inline-start: 3px solid var(--accent);
-    }
-    :is(pre, code) {
-      font: var(--size-2) / 1.6 var(--font-mono);
-      white-space: pre-wrap;
-      tab-size: 4;
-    }
-    :is(.hljs-keyword, .hljs-name, .hljs-literal) {
-      color: var(--kind-video);
-    }
-    :is(.hljs-title, .hljs-attr, .hljs-section, .hljs-type) {
-      color: var(--dusk-text);
-    }
-    .hljs-string {
-      color: var(--good-text);
-    }
-    .hljs-number {
-      color: var(--warn-text);
-    }
-    .hljs-comment {
-      color: var(--text-faint);
-    }
-  }
-</style>

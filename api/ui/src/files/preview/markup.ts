@@ -19,7 +19,7 @@ const PARSED_LENGTH_MAX = 200_000;
 /** Matches a piece of a long text. It ends with a line, unless that line is too long. */
 const PIECE = /[^]{0,20000}(\n|$)|[^]{20000}/gu;
 const TAGS =
-  'a blockquote br code del em h1 h2 h3 h4 h5 h6 hr li ol p pre strong ' +
+  'a blockquote br code del em h1 h2 h3 h4 h5 h6 hr li ol p pre span strong ' +
   'table tbody td th thead tr ul';
 
 for (const [name, language] of Object.entries({
@@ -36,11 +36,11 @@ for (const [name, language] of Object.entries({
   highlighter.registerLanguage(name, language);
 }
 
-function sanitized(html: string, tags: string, attribute: string) {
+function sanitized(html: string, tags: string, attributes: string) {
   return (
     purify.sanitize(html, {
       ALLOWED_TAGS: tags.split(' '),
-      ALLOWED_ATTR: [attribute],
+      ALLOWED_ATTR: attributes.split(' '),
       RETURN_DOM_FRAGMENT: true,
     }) ?? ''
   );
@@ -52,7 +52,7 @@ export async function render(text: string, extension: string): Promise<HTMLEleme
   const element = document.createElement(isMarkdown ? 'div' : 'pre');
   if (isMarkdown) {
     const { markdown } = await import('./markdown');
-    element.append(sanitized(markdown.parse(text, { async: false }), TAGS, 'href'));
+    element.append(sanitized(markdown.parse(text, { async: false }), TAGS, 'href title'));
     for (const link of element.querySelectorAll('a'))
       Object.assign(link, { target: '_blank', rel: 'noreferrer' });
   } else if (!highlighter.getLanguage(extension)) element.append(text);

@@ -1,0 +1,100 @@
+// A text that is being edited.
+//
+// Invariant: a save replaces only a version that the person has seen, and a failed save changes
+// neither the file nor the draft.
+
+import { hasCode, retrying } from '../../core/api';
+import { t } from '../../language/language';
+import { decodeFile, type FileText } from '../content';
+import { parentOf, splitName, type Item } from '../item';
+import { ifMissing } from '../listing';
+import { isOvertaken, storeFile } from './commands';
+import { withEndsOf, withPlainEnds } from './line-ends';
+
+const COPIES_MAX = 50;
+
+export class Draft {
+  item: Item;
+  /** The version that was opened or last saved. */
+  base: FileText;
+  text: string;
+  /** The version that somebody else has saved meanwhile. */
+  theirs = $state.raw<FileText>();
+  error = $state.raw<unknown>();
+  isSaving = $state(false);
+  /** True if the file's encoding lacks a character of the text. */
+  needsUnicode = $state(false);
+  readonly isChanged: boolean;
+
+  constructor(item: Item, file: FileText) {
+    this.item = $state.raw(item);
+    this.base = $state.raw(file);
+    this.text = $state(withPlainEnds(file.Text));
+    this.isChanged = $derived(this.text !== withPlainEnds(this.base.Text));
+  }
+
+  save() {
+    return this.#saveBy(async (bytes) => {
+      try {
+        return await storeFile(this.item.path, bytes, (this.theirs ?? this.base).Etag);
+      } catch (error) {
+        if (!isOvertaken(error)) throw error;
+      }
+      const current = await decodeFile(this.item).catch(ifMissing);
+      if (!current?.Complete)
+        throw new Error(t`The file has been moved, deleted or replaced. Save your text as a copy`);
+      this.theirs = current;
+    });
+  }
+
+  /** Stores the text beside the file, and continues with that copy. */
+  saveCopy() {
+    const { stem, extension } = splitName(this.item);
+    return this.#saveBy(async (bytes) => {
+      for (let number = 2; ; number++) {
+        try {
+          return await storeFile(
+            `${parentOf(this.item.path)}/${stem} (${number})${extension}`,
+            bytes,
+          );
+        } catch (error) {
+          if (!isOvertaken(error) || number === COPIES_MAX) throw error;
+        }
+      }
+    });
+  }
+
+  /** The mark tells programs that expect the old code page about the change. */
+  saveAsUnicode() {
+    this.base = { ...this.base, Encoding: 'UTF-8', Bom: true };
+    return this.save();
+  }
+
+  async #saveBy(store: (bytes: Blob) => Promise<Item | undefined>) {
+    if (this.isSaving) return;
+    [this.isSaving, this.needsUnicode, this.error] = [true, false, undefined];
+    try {
+      const file = { ...this.base, Text: withEndsOf(this.base.Text, this.text), Exact: true };
+      const stored = await store(await this.#encode(file));
+      if (stored)
+        [this.item, this.base, this.theirs] = [stored, { ...file, Etag: stored.etag }, undefined];
+    } catch (error) {
+      this.error = error;
+    }
+    this.isSaving = false;
+  }
+
+  async #encode(body: FileText) {
+    if (body.Encoding === 'UTF-8') return new Blob([body.Bom ? '\ufeff' : '', body.Text]);
+    try {
+      return new Blob([
+        await retrying('POST', '/a/skep/text/encode', { body, onlyReads: true }, (answer) =>
+          answer.arrayBuffer(),
+        ),
+      ]);
+    } catch (error) {
+      this.needsUnicode = hasCode(error, 'bad-request');
+      throw error;
+    }
+  }
+}

@@ -1,0 +1,34 @@
+// Loads the pictures of a Markdown text from Skep. Other servers must not learn who reads it.
+
+import { encodePath } from '../../core/api';
+import { t } from '../../language/language';
+import { contentUrl } from '../content';
+import type { Item } from '../item';
+
+const PICTURES_MAX = 100;
+
+/** Replaces the marks that `markdown.ts` has left, or says that a picture is missing. */
+export async function showPictures(text: HTMLElement, file: Item) {
+  for (const [index, mark] of text.querySelectorAll<HTMLElement>('span[title]').entries()) {
+    const image = index < PICTURES_MAX && (await load(mark.title, file).catch(() => undefined));
+    if (image) mark.replaceWith(Object.assign(image, { alt: mark.textContent }));
+    else mark.textContent = t`[Picture not shown: ${mark.textContent || mark.title}]`;
+  }
+}
+
+async function load(address: string, file: Item) {
+  const image = new Image();
+  // A leading slash means the top of the workspace, and no address leads out of it.
+  const [slug, ...below] = file.path.split('/');
+  const { protocol, host, pathname } = new URL(address, `file:///${encodePath(below.join('/'))}`);
+  if (address.startsWith('data:image/')) image.src = address;
+  else if (protocol !== 'file:' || host) return;
+  else
+    image.src = await contentUrl({
+      ...file,
+      path: slug + decodeURIComponent(pathname),
+      version: undefined,
+    });
+  await image.decode();
+  return image;
+}

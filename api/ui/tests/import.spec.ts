@@ -1,0 +1,37 @@
+// The import of people from what a spreadsheet saves.
+import { button } from './support/files';
+import { checkAccessibility, Client, expect, signIn, test, unique } from './support/fixture';
+import { press, submit } from './support/steps';
+import { onDisk } from './support/uploads';
+
+test('all rows are shown and checked before anybody is created', async ({ page, admin }) => {
+  const [first, second] = [unique('jm'), unique('Ana.Silva')];
+  function choose(password: string) {
+    const lines = [
+      'Staff 2027;;;',
+      'Username;Name;Room;Password',
+      `${first};Jürgen Müller;1;long enough`,
+      ';;;',
+      `${second};"Silva; Ana";2;${password}`,
+    ];
+    const file = onDisk(`${password}.csv`, Buffer.from(lines.join('\r\n'), 'latin1'));
+    return page.getByLabel('CSV file').setInputFiles(file);
+  }
+  await signIn(page, admin, '/admin/people');
+  await press(page, 'Import');
+  const dialog = page.getByRole('dialog');
+  await choose('short');
+  await expect(dialog.locator('tbody tr')).toContainText([
+    /5.*at least 8 characters/s,
+    'Jürgen Müller',
+  ]);
+  await expect(dialog).toContainText('These columns are skipped: Room');
+  await expect(button(dialog, 'Import people')).toBeDisabled();
+  await checkAccessibility(page);
+  await choose('long enough too');
+  await expect(dialog).toContainText('creates 2 accounts');
+  await submit(page, 'Import people');
+  expect(await new Client(first, 'long enough').call('GET', '/a/skep/start')).toMatchObject({
+    DisplayName: 'Jürgen Müller',
+  });
+});
