@@ -56,7 +56,7 @@
 
 <svelte:window
   {onkeydown}
-  onbeforeunload={(event) => {
+  onbeforeunload={(event: Event) => {
     if (draft.isChanged) event.preventDefault();
   }}
 />

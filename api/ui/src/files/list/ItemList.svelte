@@ -418,7 +418,7 @@
   }
   @media (width < 640px) {
     .probe {
-      block-size: 56px;
+      block-size: max(56px, var(--row));
     }
     .has-wide-column :global(.c-when) {
       display: none;

@@ -3,6 +3,7 @@
 export const ROWS_MAX = 50_000;
 export const COLUMNS_MAX = 256;
 const CELLS_AT_ONCE = 3000;
+const LONG_TEXT_LETTERS = 70;
 const NUMBERS_WIDTH = 48;
 const COLUMN_WIDTH = 72;
 
@@ -66,9 +67,9 @@ function emptyTable({ name, widths }: Sheet, columns: number[]) {
   head.insertCell();
   head.append(...columns.map((column) => heading(lettersOf(column), 'col')));
   if (widths) {
-    table.classList.add('fixed');
+    table.classList.add('sized');
     const pixels = [NUMBERS_WIDTH, ...columns.map((column) => widths[column] ?? COLUMN_WIDTH)];
-    pixels.forEach((width, index) => (head.cells[index].style.width = `${width}px`));
+    pixels.forEach((width, index) => (head.cells[index].style.minWidth = `${width}px`));
   }
   return table;
 }
@@ -88,9 +89,15 @@ function drawRow(
     const { text = '', isNumber, look, rowSpan = 1, colSpan = 1 } = rows[row]?.[column] ?? {};
     const cell = Object.assign(line.insertCell(), { textContent: text, dir: 'auto' });
     if (isNumber) cell.className = 'number';
-    // As in a spreadsheet, a text runs on over an empty neighbour. Others wrap, so none is cut off.
-    else if (text && colSpan === 1 && !rows[row].slice(column + 1).some((next) => next.text))
+    // As in a spreadsheet, a text runs on over the empty rest of its row.
+    else if (
+      text &&
+      colSpan === 1 &&
+      !look?.textAlign?.match(/center|right/) &&
+      !rows[row].slice(column + 1).some((next) => next.text)
+    )
       cell.className = 'last';
+    else if (text.length > LONG_TEXT_LETTERS && !look?.whiteSpace) cell.className = 'long';
     Object.assign(cell.style, look);
     if (rowSpan * colSpan === 1) continue;
     const covered = visible(widths, column, Math.min(colSpan, COLUMNS_MAX));

@@ -107,6 +107,8 @@ function readCell(element: Element, book: Workbook): Cell {
   if (type === 's') return { text: book.strings[Number(value)] ?? '', look };
   if (type === 'b') return { text: value === '1' ? 'TRUE' : 'FALSE', look };
   if (type !== 'n') return { text: value, look };
+  // Excel would round a long whole number, but here nobody could click on it to see the rest.
+  if (pattern === 'General' && /^-?\d+$/.test(value)) return { text: value, isNumber: true, look };
   try {
     const isDay = book.dayOffset && isDateFormat(pattern) && /[dy]/i.test(pattern);
     const number = Number(value) + (isDay ? book.dayOffset : 0);
