@@ -115,14 +115,18 @@ async fn a_thousand_hidden_matches_do_not_displace_a_visible_one() {
         let request = json!({"Nodes": nodes.collect::<Vec<_>>(), "Recursive": true});
         node.call_as(&ana, "POST", "/a/tree/create", request).await;
     };
-    create(vec!["personal-files/x/word.txt".into(), "personal-files/x/in/other".into()]).await;
-    let bin = json!({"Nodes": [{"Path": "personal-files/x/in/recycle_bin", "Type": "COLLECTION"}]});
-    node.call_as(&ana, "POST", "/a/tree/create", bin).await;
+    create(vec!["personal-files/x/word.txt".into()]).await;
     for hundred in 0..11 {
-        let path = |number| format!("personal-files/x/in/recycle_bin/word {hundred} {number}");
+        let path = |number| format!("personal-files/x/word {hundred} {number}.key");
         create((0..100).map(path).collect()).await;
     }
-    // A cell hides what was recycled before it was shared.
+    // The index knows nothing of rules on single files.
+    let is_key = json!({"type": "StringMatchCondition", "jsonOptions": r#"{"matches":"key"}"#});
+    let group = json!({"Uuid": "keys", "ResourceGroup": "acl", "Policies": [{
+        "id": "rule", "effect": "deny", "subjects": ["user:bob"], "resources": ["acl"],
+        "actions": ["read"], "conditions": {"NodeMetaExtension": is_key},
+    }]});
+    node.call_as(&node.admin().await, "PUT", "/a/policy", group).await;
     let cell = node.create_cell(&ana.token, "X", &["personal-files/x"], &[(&bob.id, "r")]).await;
     while_indexing(&node, folder.path(), async {
         let word = json!({"FileName": "word"});
