@@ -127,7 +127,7 @@ impl ArrivedItem<'_> {
         let Some(answer::What::Locate(located)) = self.to.ask(locate).await? else { return Ok(()) };
         let moved = MovedEntry {
             id,
-            places: self.from.places(entry).await?,
+            past: self.from.past_of(entry).await?,
             datasource: self.to.datasource,
             successor: located,
             target: self.position.target.as_deref().unwrap_or_default().parse()?,

@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 use skep_metadata::wire::meta::v1::{
-    Actor, AttachmentsPage, AttachmentsQuery, Entry, EntryPath, FormerPlace, Query, StatQuery,
+    Actor, Attachments, AttachmentsPage, AttachmentsQuery, Entry, EntryPath, Query, StatQuery,
     TreeCommand, WalkPage, WalkQuery, answer, command, query, tree_command,
 };
 use skep_placement::ids::DatasourceId;
@@ -61,10 +61,10 @@ impl<'a> Unrestricted<'a> {
         }
     }
 
-    /// Returns the folders that an entry has been in, oldest first, or none if it is gone.
-    pub(super) async fn places(self, entry: &Bytes) -> Result<Vec<FormerPlace>, Failure> {
+    /// Returns an entry's attachments without their rows. They are empty if the entry is gone.
+    pub(super) async fn past_of(self, entry: &Bytes) -> Result<Attachments, Failure> {
         let wanted = AttachmentsQuery { entries: vec![entry.clone()], skip: 0, places_only: true };
-        Ok(self.attachments(wanted).await?.found.pop().unwrap_or_default().places)
+        Ok(self.attachments(wanted).await?.found.pop().unwrap_or_default())
     }
 
     pub(super) async fn change(self, what: tree_command::What) -> Result<(), Failure> {

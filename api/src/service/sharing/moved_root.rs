@@ -9,7 +9,7 @@ use skep_metadata::state::lineage;
 use skep_metadata::state::rights::{self, Identity, Target};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
-    FormerPlace, LocateAnswer, MovedRoot, WorkspaceRecord, WorkspaceRoot,
+    Attachments, FormerPlace, LocateAnswer, MovedRoot, WorkspaceRecord, WorkspaceRoot,
 };
 use skep_placement::ids::{DatasourceId, EntryId};
 
@@ -24,8 +24,8 @@ use crate::service::{Service, id_bytes};
 /// An entry that has just left its datasource.
 pub(in crate::service) struct MovedEntry {
     pub(in crate::service) id: EntryId,
-    /// The folders that it has been in, oldest first.
-    pub(in crate::service) places: Vec<FormerPlace>,
+    /// The folders that it has been in, and the end of its former shares.
+    pub(in crate::service) past: Attachments,
     /// The datasource of its successor.
     pub(in crate::service) datasource: DatasourceId,
     pub(in crate::service) successor: LocateAnswer,
@@ -44,6 +44,7 @@ impl MovedEntry {
         share: &WorkspaceRecord,
     ) -> Result<Option<MovedRoot>, Failure> {
         let old = share.roots.iter().find(|root| root.entry == self.id.0.as_slice());
+        let old = old.filter(|root| self.past.shares_ended_at < root.shared_at.max(1));
         let (Some(old), Some(owner), Some(successor)) =
             (old, view.user(record_id(&share.owner))?, &self.successor.entry)
         else {
@@ -56,7 +57,7 @@ impl MovedEntry {
                 && (owner.disabled || gives_access(service, view, &who, root, target)?))
         };
         let was = WorkspaceRoot {
-            above: self.places.last().map(folders).unwrap_or_default(),
+            above: self.past.places.last().map(folders).unwrap_or_default(),
             ..old.clone()
         };
         let mut root = WorkspaceRoot {
@@ -115,7 +116,8 @@ impl MovedEntry {
     /// Returns the stamp at which the entry last left a place where a member may not have seen it.
     /// The new datasource cannot judge the places of the old one.
     fn hidden_until(&self, view: &SystemView, old: &WorkspaceRoot) -> Result<u64, Failure> {
-        for place in self.places.iter().rev().take_while(|place| place.left_at > old.shared_at) {
+        for place in self.past.places.iter().rev().take_while(|place| place.left_at > old.shared_at)
+        {
             let mut left = folders(place);
             let was_outside = !left.contains(&old.from_root);
             let still_above =

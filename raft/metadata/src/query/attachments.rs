@@ -5,7 +5,8 @@ use prost::Message;
 use skep_placement::ids::EntryId;
 
 use crate::keys::{
-    MessageKey, NoteUserKey, Room, StampKey, TerminatedName, UserNoteKey, VersionKey, WatchKey,
+    ByIdKey, MessageKey, NoteUserKey, Room, StampKey, TerminatedName, UserNoteKey, VersionKey,
+    WatchKey,
 };
 use crate::state::people::record_bytes;
 use crate::state::reach::former_places;
@@ -41,6 +42,8 @@ pub(super) fn page(
         {
             found.places = former_places::for_successor(state, &located, stamp)?;
             bytes += found.places.iter().map(Message::encoded_len).sum::<usize>();
+            found.shares_ended_at =
+                read::get(state, &ByIdKey { entry })?.unwrap_or_default().shares_ended_at;
             page.found.push(found);
         }
         if bytes >= limits::ATTACHMENTS_PAGE_BYTES {

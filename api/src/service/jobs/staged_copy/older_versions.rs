@@ -24,7 +24,7 @@ impl StagedCopy<'_> {
         names: &[String],
         file: &Entry,
     ) -> Result<(), Failure> {
-        let places = self.source_side().places(&file.entry).await?;
+        let places = self.source_side().past_of(&file.entry).await?.places;
         let carried = CarriedVersion { record: None, is_older: true, places };
         let mut before = file.version_number;
         loop {
