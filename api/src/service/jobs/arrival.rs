@@ -77,12 +77,12 @@ impl ArrivedItem<'_> {
         after: &[String],
     ) -> Result<Successors, Failure> {
         let linked = self.to.walk(by_id(root), self.position.copy_notes_at, after).await?;
-        let mut linked = linked.unwrap_or_default().entries.into_iter();
+        let mut linked = linked.unwrap_or_default().entries.into_iter().peekable();
         let mut successors = Successors::new();
         for walked in &page.entries {
-            let copy = match linked.next() {
-                Some(copy) if copy.names == walked.names => copy.entry,
-                _ => {
+            let copy = match linked.next_if(|copy| copy.names == walked.names) {
+                Some(copy) => copy.entry,
+                None => {
                     self.to
                         .stat(EntryPath { base: root.clone(), names: walked.names.clone() })
                         .await?

@@ -32,9 +32,8 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::files::tree::{entry_id, is_folder};
 use crate::service::history::new_readers::KeptLineages;
-use crate::service::history::past_copy::{check_downloadable, is_of_bin};
+use crate::service::history::past_copy::check_downloadable;
 use crate::service::id_bytes;
-use crate::service::paths::place::RECYCLE_BIN;
 
 mod catch_up;
 mod completeness;
@@ -245,9 +244,11 @@ impl<'a> StagedCopy<'a> {
             after.clone_from(&last.names);
         }
         let more = page.more && !page.entries.is_empty();
-        if JobKind::of(&self.running.job) == Some(JobKind::Copy) {
-            page.entries.retain(|walked| !is_of_bin(walked));
+        let is_recycled = |walked: &WalkEntry| walked.is_of_bin() && !is_bin(walked);
+        if self.endpoints.removal.is_some() && page.entries.iter().any(is_recycled) {
+            return Err(bin_is_fixed());
         }
+        page.entries.retain(|walked| !walked.is_of_bin());
         for walked in &mut page.entries {
             walked.names.splice(0..0, folder.iter().cloned());
         }
@@ -297,24 +298,10 @@ impl<'a> StagedCopy<'a> {
         carried_notes::carry(self.running, self.endpoints, wanted).await
     }
 
-    /// Refuses to stage an entry that is in a recycle bin, if it would lose the access restrictions
-    /// of the folder that it was deleted from. The Raft group applies those restrictions only
-    /// inside a folder that has the name of a recycle bin.
-    fn refuse_recycled(&self, names: &[String]) -> Result<(), Failure> {
-        let folder = match names {
-            [] => None,
-            [_] => self.endpoints.source.subject().name(),
-            [.., folder, _] => Some(folder.as_str()),
-        };
-        if self.endpoints.removal.is_none() || folder != Some(RECYCLE_BIN) {
-            return Ok(());
-        }
-        let why = "a recycle bin cannot move to another datasource; empty it first";
-        Err(Failure::new(ErrorCode::Conflict, why))
-    }
-
     async fn folder(&self, names: &[String], source: &Entry, mtime: u64) -> Result<(), Failure> {
-        self.refuse_recycled(names)?;
+        if source.is_bin() && self.endpoints.removal.is_some() {
+            return Err(bin_is_fixed());
+        }
         let command = CreateFolder {
             path: Some(self.built_path(names)),
             entry: id_bytes(self.id_for(names, source)),
@@ -329,7 +316,6 @@ impl<'a> StagedCopy<'a> {
 
     /// Stages one file, unless an earlier attempt already did.
     async fn file(&self, names: &[String], entry: &Entry) -> Result<(), Failure> {
-        self.refuse_recycled(names)?;
         let built = if self.same_datasource {
             self.share(names, entry).await
         } else {
@@ -455,4 +441,14 @@ impl<'a> StagedCopy<'a> {
         path.names.extend_from_slice(names);
         path
     }
+}
+
+fn is_bin(walked: &WalkEntry) -> bool {
+    walked.entry.as_ref().is_some_and(Entry::is_bin)
+}
+
+/// Refuses to move recycled entries, which would lose the restrictions of their former folders.
+fn bin_is_fixed() -> Failure {
+    let why = "a recycle bin cannot move to another datasource; empty it first";
+    Failure::new(ErrorCode::Conflict, why)
 }

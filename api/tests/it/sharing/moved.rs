@@ -183,3 +183,18 @@ async fn a_share_closes_if_its_owners_whole_folder_is_moved_away() {
     }
     office.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_emptied_bin_stays_behind_but_a_folder_of_its_name_moves() {
+    let office = Office::open().await;
+    let (_worker, cell) = (office.node.start_worker(), office.cell(&[]).await);
+    office.write(&format!("{PLANS}/web/recycle_bin/icon"), "icon").await;
+    assert_eq!(office.on_plan(&office.ana, "DELETE", &cell).await, 204);
+    let onto = ("destination", "/dav/common-files/plans");
+    assert_eq!(office.send_with("MOVE", &format!("/dav/{PLANS}"), onto, "").await.status, 409);
+    office.relocate(&format!("{PLANS}/recycle_bin/plan.txt"), PLAN).await;
+    office.relocate(PLANS, MOVED).await;
+    assert_eq!(office.node.names(&office.ana.token, MOVED).await, ["plan.txt", "web"]);
+    assert_eq!(office.node.read(&format!("{MOVED}/web/recycle_bin/icon")).await.unwrap(), "icon");
+    office.close().await;
+}

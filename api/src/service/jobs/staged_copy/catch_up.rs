@@ -164,7 +164,8 @@ impl StagedCopy<'_> {
     /// Applies one difference to the staged copy. Parents must be applied before their members.
     async fn follow(&mut self, difference: &Difference) -> Result<(), Failure> {
         let names = difference.names.as_slice();
-        let is = difference.is.as_ref().map(shown);
+        let name = names.last().cloned().unwrap_or_default();
+        let is = difference.is.as_ref().map(|record| Entry { name, ..shown(record) });
         let is_folder = |record: &CurrentRecord| record.kind == i32::from(EntryKind::Folder);
         let stays = difference.was.as_ref().is_some_and(is_folder)
             && difference.is.as_ref().is_some_and(is_folder);
@@ -218,6 +219,7 @@ fn shown(record: &CurrentRecord) -> Entry {
     Entry {
         entry: record.entry.clone(),
         kind: record.kind,
+        bin_role: record.bin_role,
         size: record.size,
         version: record.version.clone(),
         version_number: record.version_number,

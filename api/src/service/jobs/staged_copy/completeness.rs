@@ -21,14 +21,19 @@ impl StagedCopy<'_> {
             let source =
                 self.source_side().walk(self.source_root.clone(), position.at, &after).await?;
             let copy = self.target_side().walk(self.built_path(&[]), 0, &after).await?;
-            let (mut source, copy) = source.zip(copy).ok_or_else(incomplete)?;
-            if (source.entries.len(), source.more) != (copy.entries.len(), copy.more)
+            let (mut source, mut copy) = source.zip(copy).ok_or_else(incomplete)?;
+            let end = source.entries.last().filter(|_| source.more).map(|last| last.names.clone());
+            // An empty recycle bin stays behind, so the copy's page can reach further.
+            source.entries.retain(|walked| !super::is_bin(walked));
+            copy.entries.retain(|walked| end.as_ref().is_none_or(|end| walked.names <= *end));
+            if source.entries.len() != copy.entries.len()
+                || (copy.more && !source.more)
                 || !source.entries.iter().zip(&copy.entries).all(is_successor)
             {
                 return Err(incomplete());
             }
-            let Some(last) = source.entries.pop().filter(|_| source.more) else { return Ok(()) };
-            after = last.names;
+            let Some(end) = end else { return Ok(()) };
+            after = end;
         }
     }
 
