@@ -165,7 +165,14 @@ fn transferred(
     done: Result<Transferred, Failure>,
     transfer: &TransferHeaders,
 ) -> Result<Response, Failure> {
-    Ok(success_response(done?.created, transfer))
+    let done = done?;
+    let response = success_response(done.created, transfer);
+    Ok(if done.has_skipped { marked_as_skipping(response) } else { response })
+}
+
+/// Tells the client that a copy from the past lacks entries that the caller can no longer reach.
+pub(super) fn marked_as_skipping(response: Response) -> Response {
+    ([("x-skep-skipped", "true")], response).into_response()
 }
 
 pub(super) fn success_response(created: bool, transfer: &TransferHeaders) -> Response {

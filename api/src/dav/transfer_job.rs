@@ -14,7 +14,7 @@ use tokio::time::Instant;
 
 use super::context;
 use super::if_header::IfHeader;
-use super::transfer::{TransferHeaders, success_response};
+use super::transfer::{TransferHeaders, marked_as_skipping, success_response};
 use crate::app::Caller;
 use crate::auth::rights::{ReadContent, ReadTree, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
@@ -24,7 +24,7 @@ use crate::request::context::RequestContext;
 use crate::service::files::locks::{ConditionCheck, LockAccess};
 use crate::service::files::tree::StatRequest;
 use crate::service::jobs::{
-    TransferSources, failure_of, has_failed_cleanly, has_overwritten, job_id, job_name,
+    TransferSources, failure_of, has_failed_cleanly, has_overwritten, has_skipped, job_id, job_name,
 };
 use crate::service::paths::user_path::UserPath;
 
@@ -85,6 +85,9 @@ fn answer_of(
     transfer: &TransferHeaders,
 ) -> Result<Response, Failure> {
     match ended.state() {
+        JobState::Finished if has_skipped(ended) => {
+            Ok(marked_as_skipping(success_response(created, transfer)))
+        }
         JobState::Finished => Ok(success_response(created, transfer)),
         JobState::Failed => Err(failure_of(ended)),
         JobState::Cancelled => Err(Failure::new(

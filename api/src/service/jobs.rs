@@ -17,7 +17,7 @@ use crate::auth::rights::{
     Account, Action, Administer, Authorized, ChangeJob, Cluster, Job, ReadAccount, ReadContent,
     ReadJob, Subject, WriteTree,
 };
-use crate::error_code::{AuditRule, ErrorCode, Failure};
+use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::account;
 use crate::request::context::RequestContext;
@@ -37,6 +37,7 @@ mod endpoints;
 mod leases;
 mod leftovers;
 mod move_across;
+mod outcome;
 mod pins;
 mod plan;
 mod position;
@@ -56,6 +57,7 @@ mod unrestricted;
 mod work;
 pub mod worker;
 
+pub(crate) use outcome::{failure_of, has_failed_cleanly, has_overwritten, has_skipped};
 pub(crate) use plan::{StepState, plan_of};
 
 use submitted::StoredConditions;
@@ -389,43 +391,6 @@ impl Service {
 fn transfer_label(kind: JobKind, items: usize) -> String {
     let verb = if kind == JobKind::Copy { "Copying" } else { "Moving" };
     if items == 1 { format!("{verb} 1 item") } else { format!("{verb} {items} items") }
-}
-
-/// Converts a failed job into the failure for the request that waits on it. Rejected commands were
-/// already audited by their group, but authorization failures were not.
-pub(crate) fn failure_of(job: &JobRecord) -> Failure {
-    // Jobs that failed under an older version have no error code.
-    let code = ErrorCode::of_name(&job.failure).unwrap_or(ErrorCode::Conflict);
-    let title = format!("{}: ", code.title());
-    let detail = job.message.strip_prefix(&title).unwrap_or(&job.message);
-    let audit = if matches!(code, ErrorCode::Forbidden | ErrorCode::Unauthorized) {
-        AuditRule::ByCode
-    } else {
-        AuditRule::Already
-    };
-    Failure::new(code, detail).audit(audit)
-}
-
-/// Returns true if the transfer of one item has failed without changing anything, and no
-/// administrator has run it again.
-pub(crate) fn has_failed_cleanly(job: &JobRecord) -> bool {
-    let Ok(at) = position::JobPosition::parse(&job.position_json) else { return false };
-    let was_refused = matches!(
-        failure_of(job).code,
-        ErrorCode::QuotaExceeded | ErrorCode::NoSpace | ErrorCode::Locked
-    );
-    // A position of release 0.1.0 does not record whether a copy was about to be linked.
-    let is_unlinked = (at.begun_at != 0 && !at.is_linking) || !at.is_started() || at.is_withdrawn;
-    job.state() == JobState::Failed
-        && job.can_be_repeated()
-        && at.item == 0
-        && !at.linked
-        && (was_refused || is_unlinked)
-}
-
-/// Returns true if a copy or move has found its target taken.
-pub(crate) fn has_overwritten(job: &JobRecord) -> bool {
-    position::JobPosition::parse(&job.position_json).is_ok_and(|at| at.has_overwritten)
 }
 
 /// Returns the hash of the token whose expiry or revocation stops a new job, if any. A job outlives

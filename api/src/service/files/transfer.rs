@@ -33,6 +33,8 @@ pub struct Transferred {
     pub entry: Entry,
     /// True if the target did not exist before.
     pub created: bool,
+    /// True if a copy from the past lacks entries that have since left the caller's reach.
+    pub has_skipped: bool,
 }
 
 impl Service {
@@ -162,5 +164,5 @@ fn check_ends(from: &Place, to: &Place) -> Result<(), Failure> {
 
 fn transferred(proposed: Proposed, place: &Place) -> Result<Transferred, Failure> {
     let created = proposed.done.created;
-    Ok(Transferred { entry: entry_of(proposed, place)?, created })
+    Ok(Transferred { entry: entry_of(proposed, place)?, created, has_skipped: false })
 }

@@ -55,10 +55,10 @@ impl Service {
             }
         }
         let mut size = self.collected_size();
-        let below = if is_folder(&was) && !request.shallow {
+        let (below, has_skipped) = if is_folder(&was) && !request.shallow {
             self.past_descendants(&mut from, &mut size, context).await?
         } else {
-            Vec::new()
+            (Vec::new(), false)
         };
         for _ in 0..TRIES {
             let context = context.continued();
@@ -90,12 +90,12 @@ impl Service {
                 Ok(proposed) if proposed.done.replayed => {
                     let first = proposed.done.steps.into_iter().find_map(|done| done.entry);
                     let entry = required(there.or(first), "entry")?;
-                    return Ok(Transferred { entry, created: false });
+                    return Ok(Transferred { entry, created: false, has_skipped });
                 }
                 Ok(proposed) => {
                     let root = proposed.done.steps.into_iter().nth(at);
                     let entry = required(root.and_then(|done| done.entry), "entry")?;
-                    return Ok(Transferred { entry, created: there.is_none() });
+                    return Ok(Transferred { entry, created: there.is_none(), has_skipped });
                 }
                 Err(failure) if failure.code == ErrorCode::VersionNotFound => {
                     return Err(self.pruned(from.subject()));
@@ -112,7 +112,8 @@ impl Service {
         Err(Failure::new(ErrorCode::Conflict, why))
     }
 
-    /// Restores the target if a copy of its own past means that, so that its entries keep their ids.
+    /// Restores the target if a copy of its own past means that, so that its entries keep their
+    /// ids.
     pub(in crate::service) async fn copy_back(
         &self,
         to: &mut Authorized<WriteTree, Place>,
@@ -123,13 +124,13 @@ impl Service {
         let there = self.stat_if_exists(to, StatRequest::default(), context).await?;
         if request.target_condition.is_some()
             || there.as_ref().is_some_and(|it| !request.overwrite || !is_folder(it))
-            || self.restore_as_copy(to, at, context).await?.is_none()
         {
             return Ok(None);
         }
+        let Some(restored) = self.restore_as_copy(to, at, context).await? else { return Ok(None) };
         let entry = self.stat_if_exists(to, StatRequest::default(), &context.continued()).await?;
         let entry = entry.ok_or_else(|| Failure::not_found(&to.subject().path().to_string()))?;
-        Ok(Some(Transferred { entry, created: there.is_none() }))
+        Ok(Some(Transferred { entry, created: there.is_none(), has_skipped: restored.skipped > 0 }))
     }
 
     async fn past_entry(
@@ -146,14 +147,15 @@ impl Service {
         }
     }
 
-    /// Returns all of a folder's descendants at the instant, parents first. Fails if they do not
-    /// fit into one command.
+    /// Returns all of a folder's descendants at the instant, parents first, and true if some have
+    /// left the reach of the caller. Fails if they do not fit into one command.
     async fn past_descendants(
         &self,
         from: &mut Authorized<ReadContent, Place>,
         size: &mut CollectedSize,
         context: &RequestContext,
-    ) -> Result<Vec<WalkEntry>, Failure> {
+    ) -> Result<(Vec<WalkEntry>, bool), Failure> {
+        let mut has_skipped = false;
         let mut all: Vec<WalkEntry> = Vec::new();
         loop {
             let after = all.last().map(|last| last.names.clone()).unwrap_or_default();
@@ -162,6 +164,7 @@ impl Service {
             check_downloadable(&page).map_err(|it| it.at(&from.subject().path().to_string()))?;
             let bytes = |walked: &WalkEntry| size_of_val(walked) + path_bytes(&walked.names);
             size.add(page.entries.iter().map(bytes).sum())?;
+            has_skipped |= page.is_incomplete;
             all.extend(page.entries);
             if all.len() >= limits::BATCH_STEPS {
                 let why = format!(
@@ -173,7 +176,7 @@ impl Service {
                 return Err(Failure::new(ErrorCode::TooLarge, why));
             }
             if !page.more {
-                return Ok(all);
+                return Ok((all, has_skipped));
             }
         }
     }

@@ -129,3 +129,19 @@ async fn a_member_sees_all_ten_cells_of_sixty_items() {
     server.stop().await;
     office.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_copy_from_the_past_says_that_it_has_skipped_something() {
+    let office = Office::open().await;
+    let (_worker, cell) = (office.node.start_worker(), office.cell(&[]).await);
+    office.write(&format!("{PLANS}/sub/gone"), "text").await;
+    let past = format!("{}@{}/sub", cell.slug, crate::shortcuts::now());
+    office.relocate(&format!("{PLANS}/sub/gone"), "personal-files/gone").await;
+    let onto = ("destination", "/dav/personal-files/copy");
+    let copied = office.send_with("COPY", &format!("/dav/{past}"), onto, "").await;
+    assert_eq!((copied.status.as_u16(), copied.header("x-skep-skipped")), (201, "true"));
+    let parameters = json!({"nodes": [past], "target": "common-files/copy"});
+    let task = crate::jobs::run(&office.node, &office.ana.token, "copy", &parameters).await;
+    assert!(task["StatusMessage"].to_string().contains("skipped"), "{task}");
+    office.close().await;
+}
