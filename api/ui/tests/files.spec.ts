@@ -57,7 +57,6 @@ test('items are dragged, pasted and downloaded', async ({ page, admin }) => {
   await signIn(page, admin, `/f/${folder}`);
   await row(page, away).dragTo(page.locator('a[href="/f/personal-files"]'));
   await page.getByRole('menuitem', { name: 'Move here' }).click();
-  await button(page, 'Move without older versions').click();
   await expect(names(page)).toHaveText(['In', odd]);
   expect(String(await admin.get(`personal-files/${away}`))).toBe('far');
   await row(page, odd).dragTo(row(page, 'In'));

@@ -1,7 +1,7 @@
 // Changes to files and folders. Each marks its rows while it runs, and throws if it is refused.
 
 import { hasCode, pause, post, put, query } from '../core/api';
-import { confirm, toast } from '../core/overlays.svelte';
+import { toast } from '../core/overlays.svelte';
 import type { Schema } from '../core/schema';
 import { workspaceOf } from '../core/session.svelte';
 import { t } from '../language/language';
@@ -98,7 +98,7 @@ export async function move(chosen: Item[], target: string) {
   const items = chosen.filter(({ path }) => parentOf(path) !== target);
   if (items.length === 0) return;
   const newPath = ({ name }: Item) => `${target}/${name}`;
-  let [canUndo, isWanted] = [true, true];
+  let canUndo = true;
   await change(
     items,
     t`Moving…`,
@@ -107,22 +107,13 @@ export async function move(chosen: Item[], target: string) {
         async (error) => {
           // A batch stays within one datasource. A job does not have to.
           if (!hasCode(error, 'across-datasources')) throw error;
-          const place = labelOf(target);
-          const text = t`${place} is stored separately. Comments and old versions are lost.`;
-          if (canUndo)
-            isWanted = await confirm({
-              title: t`Move ${describe(items)}?`,
-              text,
-              action: t`Move without older versions`,
-            });
           canUndo = false;
-          if (isWanted) await runJob('move', { ...sources(some), target, targetParent: true });
+          await runJob('move', { ...sources(some), target, targetParent: true });
         },
       ),
-    // A move to another workspace may need a question and a long job.
+    // A move to another workspace may need a long job.
     workspaceOf(target) === workspaceOf(items[0].path) ? leaves : undefined,
   );
-  if (!isWanted) return;
   changed(target);
   const undo = () =>
     change(items, t`Moving…`, (some) =>
