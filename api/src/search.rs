@@ -221,8 +221,11 @@ impl Search {
     ) -> Result<Vec<(SubtreeKey, Passage)>, Failure> {
         let finder = PassageFinder::new(terms);
         self.in_turn(move |index| {
-            let mut passages = Vec::new();
+            let (started, mut passages) = (Instant::now(), Vec::new());
             for (key, version) in versions {
+                if started.elapsed() > limits::PASSAGES_TIME {
+                    break;
+                }
                 let text = index.text_of(key, &version)?.unwrap_or_default();
                 passages.extend(finder.find(&text).map(|passage| (key, passage)));
             }

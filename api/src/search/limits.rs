@@ -105,6 +105,9 @@ pub(super) const TYPO_START_LETTERS_MIN: usize = 7;
 /// The length of the passage that a result shows.
 pub(super) const PASSAGE_BYTES: usize = 240;
 
+/// The time after which the further results of a page get no passage.
+pub(super) const PASSAGES_TIME: Duration = Duration::from_secs(1);
+
 /// The part of a passage that lies before its match.
 pub(super) const PASSAGE_LEAD_BYTES: usize = 30;
 

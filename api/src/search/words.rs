@@ -51,6 +51,10 @@ fn fold(word: &str) -> Cow<'_, str> {
         let has_capitals = word.bytes().any(|byte| byte.is_ascii_uppercase());
         return if has_capitals { word.to_ascii_lowercase().into() } else { word.into() };
     }
+    // The steps below are slow, and change no ideograph and no Hangul syllable.
+    if word.chars().all(|letter| matches!(u32::from(letter), 0x4E00..=0x9FFF | 0xAC00..=0xD7A3)) {
+        return word.into();
+    }
     let bare = word.nfkd().filter(|letter| !is_optional(*letter));
     // The way through the capitals unites ß with ss, ς with σ, and ı with i.
     let capitals = bare.flat_map(char::to_lowercase).flat_map(char::to_uppercase);
