@@ -29,6 +29,7 @@ mod sign_in;
 mod signature_v2;
 mod signature_v4;
 mod tags;
+mod thumbnail;
 mod versions;
 mod xml;
 
@@ -135,6 +136,7 @@ async fn on_object(call: &Call, body: &mut RequestBody) -> S3Result {
     let is_copy = call.headers.contains_key(copy::SOURCE);
     // The futures are boxed, so that a download does not pay for their size.
     match (call.method.as_str(), call.parameters.subresource()) {
+        ("GET" | "HEAD", "") if thumbnail::is_wanted(call) => Box::pin(thumbnail::get(call)).await,
         ("GET" | "HEAD", "") => get::object(call).await,
         ("PUT", "") if call.parameters.get("partNumber").is_some() => {
             refuse(Code::InvalidArgument, "a part needs an uploadId")

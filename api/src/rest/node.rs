@@ -23,6 +23,11 @@ const FILE_MODE: i32 = 0o644;
 const FOLDER_MODE: i32 = 0o755;
 /// The number of `MetaStore` keys of a file without notes.
 const KEYS_USUAL: usize = 8;
+/// The thumbnails that Cells' clients can fetch through S3.
+const THUMBNAILS: &str = concat!(
+    r#"{"Processing":false,"thumbnails":[{"id":"sm","size":256,"format":"jpg"},"#,
+    r#"{"id":"md","size":1024,"format":"jpg"}]}"#
+);
 
 /// Returns the virtual root node, whose members are the workspaces.
 pub(crate) fn root_node() -> TreeNode {
@@ -226,7 +231,12 @@ impl WorkspaceFields {
                 meta.insert("skep:folders", sums.folders.to_string());
             }
         } else {
-            meta.insert("mime", quoted(guessed(name)));
+            let media_type = guessed(name);
+            meta.insert("mime", quoted(media_type));
+            if matches!(media_type, "image/jpeg" | "image/png" | "image/gif" | "image/webp") {
+                meta.insert("is_image", "true");
+                meta.insert("ImageThumbnails", THUMBNAILS);
+            }
             if !entry.blake3.is_empty() {
                 meta.insert("skep:blake3", quoted(&hex(&entry.blake3)));
             }

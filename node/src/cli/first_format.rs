@@ -22,7 +22,8 @@ Next:
   1. On each node, set node.data_dir to an empty folder, and its devices to the new folders.
      A folder that you copy to another disk needs `skep device adopt PATH` there.
   2. On each node, run `skep restore-cluster BACKUP --prepare`.
-  3. On one node, run `skep restore-cluster BACKUP --yes`. Then start all nodes.";
+  3. On one node, run `skep restore-cluster BACKUP --yes`.
+  4. Start all nodes, and run `skep upgrade finish`.";
 
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
