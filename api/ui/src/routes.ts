@@ -9,6 +9,7 @@ export const screens: Record<string, () => Promise<{ default: Component }>> = {
   favourites: async () => ({ default: Favourites }),
   search: async () => ({ default: Search }),
   cells: () => import('./sharing/Cells.svelte'),
+  item: () => import('./files/ItemLink.svelte'),
   bin: () => import('./files/Bin.svelte'),
   recent: () => import('./files/Recent.svelte'),
   links: () => import('./sharing/Links.svelte'),
@@ -23,6 +24,7 @@ export function preloadScreens(isAdmin: boolean) {
   const wanted = Object.keys(screens).filter((name) => isAdmin || name !== 'admin');
   void Promise.allSettled([
     ...wanted.map((name) => screens[name]()),
+    import('./sharing/AddToCellDialog.svelte'),
     import('./files/preview/markup'),
     import('./files/preview/markdown'),
   ]);

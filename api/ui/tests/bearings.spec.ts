@@ -125,8 +125,7 @@ test('/bin leads to a recycle bin @long', async ({ page, admin }) => {
   await signIn(page, ana, '/bin/personal-files');
   await expect(page).toHaveURL('/f/personal-files/recycle_bin');
   await expect(names(page)).toHaveText(['old']);
-  await page.goto('/bin');
-  await expect(page).toHaveURL('/f/common-files/recycle_bin');
+
   await page.goto('/bin/nowhere');
   await expect(page.getByRole('main')).toContainText("You don't have access to this place");
 
@@ -135,7 +134,7 @@ test('/bin leads to a recycle bin @long', async ({ page, admin }) => {
     Room: { Label: 'Piers', RootNodes: [{ Path: `${folder}/In` }, { Path: `${folder}/Out` }] },
   });
   await page.goto(`/bin/${Slug}`);
-  await expect(names(page)).toHaveText(['In', 'Out']);
+  await expect(page).toHaveURL('/bin');
   await page.goto(`/bin/${Slug}/In`);
   await expect(page).toHaveURL(`/f/${Slug}/In/recycle_bin`);
 });

@@ -31,7 +31,7 @@ test('a chat shows who is online, what is unread, files and changes @long', asyn
   await checkAccessibility(page);
 
   await goTo(bens, 'Piers');
-  await expect(badge).toHaveAccessibleName('2 members');
+  await expect(badge).toHaveAccessibleName('2 people');
   await expect(bens.getByRole('button', { name: 'Attach files' })).toBeHidden();
   await bens.getByRole('log').getByRole('link', { name: 'pier (2).jpg' }).click();
   await bens.getByRole('grid').press('Space');

@@ -4,23 +4,13 @@ import { randomBytes } from 'node:crypto';
 import { mkdirSync } from 'node:fs';
 import type { Page, Route } from '@playwright/test';
 import { button, choose, folderWith, names, replaceFolder, row } from './support/files';
-import { checkAccessibility, expect, signIn, test, type Client } from './support/fixture';
+import { checkAccessibility, expect, signIn, test } from './support/fixture';
 import { exifSegment } from './support/photo';
+import { createLink } from './support/shares';
 import { goTo, press, submit } from './support/steps';
-import { onDisk, TWO_PARTS, uploadFirstPart } from './support/uploads';
-
-const createLink = (owner: Client, Path: string, Permissions: string[]) =>
-  owner.call('PUT', '/a/share/link', { ShareLink: { RootNodes: [{ Path }], Permissions } });
+import { dropFiles, onDisk, TWO_PARTS, uploadFirstPart } from './support/uploads';
 
 const picture = (page: Page) => page.screenshot({ clip: { x: 0, y: 0, width: 80, height: 60 } });
-
-/** Drops files from the disk, as the desktop would. */
-async function dropFiles(page: Page, files: string[]) {
-  const devtools = await page.context().newCDPSession(page);
-  const data = { items: [], files, dragOperationsMask: 1 };
-  for (const type of ['dragEnter', 'dragOver', 'drop'] as const)
-    await devtools.send('Input.dispatchDragEvent', { type, x: 640, y: 500, data });
-}
 
 test('visitors upload through a tray, and retry what failed @long', async ({ page, admin }) => {
   const folder = await folderWith(admin);

@@ -113,7 +113,7 @@ test('a chat is read in all browsers, and tells of changes and members @long', a
   for (const browser of [here, there]) await signIn(browser, ben, '/links');
   await expect(badge).toHaveAccessibleName('1 unread message');
   await goTo(here, 'Piers');
-  await expect(badge).toHaveAccessibleName('3 members');
+  await expect(badge).toHaveAccessibleName('3 people');
 });
 
 test('settings show storage by kind and items watched for reads @long', async ({ page, admin }) => {

@@ -19,7 +19,7 @@ test('exactly the selected items are deleted, and can be restored', async ({ pag
   await choose(page, d, 'Delete');
   await expect(names(page)).toHaveText([a, b, c]);
   await page.getByRole('link', { name: 'Recycle bin' }).click();
-  await page.getByLabel('Filter names').fill(d);
+  await page.getByLabel('Filter by name').fill(d);
   await expect(row(page, d)).toContainText(folder.split('/')[1]);
   await choose(page, d, 'Restore');
   await page.goBack();

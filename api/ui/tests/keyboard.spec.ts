@@ -45,7 +45,7 @@ test('the keyboard alone uploads, restores, shares and signs out @long', async (
   await expect(page.getByRole('option', { name: ben.name })).toBeVisible();
   await keyboard.press('Enter');
   await reach(button(page, 'Create cell'));
-  await expect(page.getByText('2 members')).toBeVisible();
+  await expect(page.getByText('2 people', { exact: true })).toBeVisible();
 
   await keyboard.type('gr');
   await expect(page.getByRole('grid', { name: 'Recent' })).toContainText('sent.txt');

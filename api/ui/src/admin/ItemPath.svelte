@@ -11,4 +11,4 @@
   );
 </script>
 
-<bdi>{found.error ? t`the item ${id}` : (found.value?.Path ?? '…')}</bdi>
+<bdi title={id}>{found.error ? t`an item that you can’t open` : (found.value?.Path ?? '…')}</bdi>

@@ -38,7 +38,7 @@
       changes={recent.value?.Changes}
       members={Object.values(card.value?.ACLs ?? {}).sort((a, b) => a.GrantedAt - b.GrantedAt)}
       prompt={t`Message ${workspace.label}`}
-      empty={t`Say hello. Write @ and a username to notify somebody.`}
+      empty={t`Say hello. Type @ to notify somebody.`}
       onattach={folder ? (files) => attach(files, { cell: id, folder }) : undefined}
     />
   {/key}

@@ -3,7 +3,7 @@
   import { plural } from '../core/format';
   import { itemUrl } from '../core/router.svelte';
   import { nameOf } from '../files/item';
-  import { authorOf, isByVisitor, type Change } from '../files/time/history.svelte';
+  import { authorOf, type Change } from '../files/time/history.svelte';
   import { t } from '../language/language';
   import Icon from '../ui/Icon.svelte';
 
@@ -11,7 +11,7 @@
 
   const SHOWN_MAX = 20;
   // Two people may have the same name. All visitors of links share one line.
-  const keyOf = (change: Change) => (isByVisitor(change) ? 'link:' : change.Login);
+  const keyOf = (change: Change) => change.Login;
 </script>
 
 {#each Map.groupBy(changes, keyOf) as [key, own] (key)}

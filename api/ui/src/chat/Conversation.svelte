@@ -13,6 +13,7 @@
   import { attachedPath } from './attachments';
   import ChangeLines from './ChangeLines.svelte';
   import MemberLines from './MemberLines.svelte';
+  import Mentions from './Mentions.svelte';
   import MessageText from './MessageText.svelte';
   import { isTooLong, Room, type Message, type RoomType } from './room.svelte';
   import { markRead } from './unread.svelte';
@@ -37,6 +38,7 @@
   const attached = $derived(new Set(room.messages.map(({ Message }) => attachedPath(Message))));
   let text = $state('');
   let log: HTMLElement;
+  let field = $state<HTMLTextAreaElement>();
   let isAtEnd = true;
   let visibilityState = $state<DocumentVisibilityState>();
   const isCellInView = $derived(type === 'WORKSPACE' && visibilityState === 'visible');
@@ -154,8 +156,11 @@
   <Problem error={isTooLong(text) ? t`This message is too long. Split it in two.` : room.error} />
 </div>
 <form class="say" onsubmit={send} {ondragover} ondrop={takeFiles} onpaste={takeFiles}>
+  {#if field}<Mentions {field} members={type === 'WORKSPACE' ? members : undefined} />{/if}
   <textarea
     rows="1"
+    aria-autocomplete="list"
+    bind:this={field}
     aria-label={prompt}
     placeholder={prompt}
     bind:value={text}
@@ -176,6 +181,7 @@
     margin: -10px 18px var(--s1);
     pointer-events: none;
   }
+  .say,
   .msg {
     position: relative;
   }

@@ -2,7 +2,9 @@
 <script lang="ts">
   let { text }: { text: string } = $props();
   // The matches are at the odd indexes.
-  const parts = $derived(text.split(/(https?:\/\/\S*[^\s.,;:!?)]|\B@[\w.-]*\w)/));
+  const parts = $derived(
+    text.split(/(https?:\/\/\S*[^\s.,;:!?)]|\B@[\p{L}\p{N}_.@+-]*[\p{L}\p{N}_])/u),
+  );
 </script>
 
 <p class="anywhere" dir="auto">

@@ -74,7 +74,7 @@ export async function report(title: string, action: () => unknown) {
   }
 }
 
-/** Opens a menu at the pointer after a right click, and otherwise below `anchor`. */
+/** Opens a menu at the pointer after a right click or a drop, and otherwise below `anchor`. */
 export function openMenu(
   event: Event,
   label: string,
@@ -83,10 +83,9 @@ export function openMenu(
 ) {
   event.preventDefault();
   const { left, right, bottom } = anchor.getBoundingClientRect();
-  const { x, y } =
-    event.type === 'contextmenu'
-      ? (event as MouseEvent)
-      : { x: isRightToLeft ? right : left, y: bottom + 4 };
+  const { x, y } = ['contextmenu', 'drop'].includes(event.type)
+    ? (event as MouseEvent)
+    : { x: isRightToLeft ? right : left, y: bottom + 4 };
   overlays.menu = { label, groups: groups.filter((group) => group.length), x, y };
 }
 

@@ -11,6 +11,8 @@ export interface Workspace {
   label: string;
   description: string;
   isCell: boolean;
+  /** True for a cell that the person owns. */
+  isMine: boolean;
   isPersonal: boolean;
   canEdit: boolean;
   skipRecycle: boolean;
@@ -30,6 +32,7 @@ export const tokenListeners = new Set<() => void>();
 class Session {
   user = $state({ id: '', login: '', name: '', admin: false, quotaBytes: 0 });
   workspaces = $state.raw<Workspace[]>([]);
+  organisation = $state({ name: '', logo: '' });
   /** True while the only node that receives the cookie is offline. */
   cannotRenew = $state(false);
 

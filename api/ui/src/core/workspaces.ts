@@ -14,12 +14,16 @@ export async function refreshWorkspaces() {
     admin: start.IsAdmin,
     quotaBytes: Number(start.QuotaBytes),
   });
+  // A node of an older release sends no organisation.
+  session.organisation.name = start.Organisation?.Name ?? '';
+  session.organisation.logo = start.Organisation?.Logo ?? '';
   const workspaces = start.Workspaces.map((sent) => ({
     id: sent.Uuid,
     slug: sent.Slug,
     label: sent.Label || sent.Slug,
     description: sent.Description,
     isCell: sent.IsCell,
+    isMine: sent.IsMine,
     isPersonal: sent.IsPersonal,
     canEdit: sent.CanEdit,
     skipRecycle: sent.SkipRecycle,

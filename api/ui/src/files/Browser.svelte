@@ -130,7 +130,11 @@
     {shortLocationOf(item.path)}
   </span>{/snippet}
 
-<main class="main" aria-busy={isLoading} {@attach dropTarget(writable)}>
+<main
+  class="main"
+  aria-busy={isLoading}
+  {@attach dropTarget(listing && !listing.root && !isPast ? listing.folder.path : writable)}
+>
   {@render children()}
   {#if items.length > 0 || paging}
     <ItemList

@@ -201,7 +201,7 @@
         text={listing?.canEdit ? t`Drop files or folders here to upload them.` : undefined}
       >
         {#if listing?.canEdit}<button class="btn" onclick={() => chooseUploads(path, 'files')}>
-            <Icon name="upload" />{t`Add files`}
+            <Icon name="upload" />{t`Upload files`}
           </button>
           <button class="btn" onclick={() => askForFolder(path)}>
             <Icon name="folder" />{t`New folder`}

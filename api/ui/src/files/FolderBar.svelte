@@ -3,10 +3,13 @@
   import { plural } from '../core/format';
   import { isTyping, openMenu, report } from '../core/overlays.svelte';
   import { preferences } from '../core/preferences.svelte';
+  import { workspaceOf } from '../core/session.svelte';
   import { t } from '../language/language';
+  import { askToAdd } from '../sharing/adding';
   import Icon from '../ui/Icon.svelte';
   import IconButton from '../ui/IconButton.svelte';
   import { chooseUploads } from '../upload/choose';
+  import { chooseNewVersion } from '../upload/new-version';
   import { askForFolder, confirmDeletion } from './commands';
   import { askForTextFile } from './editor/commands';
   import type { Listing } from './listing';
@@ -22,6 +25,14 @@
   }
   let { path, listing, isBin, canEdit, filter = $bindable(), children }: Props = $props();
   let input: HTMLInputElement;
+  const cell = $derived(workspaceOf(path));
+  const onlyFile = $derived(
+    listing &&
+      !listing.root &&
+      listing.items.length === 1 &&
+      !listing.items[0].isFolder &&
+      listing.items[0],
+  );
 
   function newFolder() {
     filter = '';
@@ -80,6 +91,26 @@
     </button>
     <button class="btn only-wide" onclick={() => chooseUploads(path, 'files')}>
       <Icon name="upload" /><span class="label-wide">{t`Upload`}</span>
+    </button>
+  {:else if onlyFile && cell?.canEdit}
+    <button
+      class="btn btn-main"
+      aria-label={t`Upload a new version`}
+      onclick={() => chooseNewVersion(onlyFile)}
+    >
+      <Icon name="upload" /><span class="label-wide">{t`Upload a new version`}</span>
+    </button>
+  {/if}
+  {#if cell?.isMine && path === cell.slug}
+    <button
+      class="btn"
+      aria-label={t`Add files`}
+      title={t`Add files and folders from your workspaces`}
+      onclick={() => askToAdd({ cell })}
+    >
+      <Icon name="cell" /><span class={[canEdit || onlyFile ? 'label-wide' : '']}>
+        {t`Add files`}
+      </span>
     </button>
   {/if}
   <span class="grow"></span>

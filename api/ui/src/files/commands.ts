@@ -5,13 +5,17 @@ import { confirm, copyText, openDialog, toast, type MenuEntry } from '../core/ov
 import { itemUrl, navigate } from '../core/router.svelte';
 import { session, workspaceOf } from '../core/session.svelte';
 import { t } from '../language/language';
+import { displayNameOf } from '../people/names.svelte';
+import { askToAdd } from '../sharing/adding';
 import LinkDialog from '../sharing/LinkDialog.svelte';
 import ShareDialog from '../sharing/ShareDialog.svelte';
+import { chooseNewVersion } from '../upload/new-version';
 import { download } from './content';
 import MoveDialog from './dialogs/MoveDialog.svelte';
 import NameDialog from './dialogs/NameDialog.svelte';
 import { edit, isEditable } from './editor/commands';
 import {
+  canShare,
   deletedFrom,
   describe,
   isFavourite,
@@ -47,8 +51,8 @@ export function commandsFor(items: Item[], context: CommandContext): Command[][]
   const { listing } = context;
   const groups = items[0].at
     ? [pastCommands(items), panelCommands(items, context)]
-    : isInBin(listing)
-      ? [binCommands(items, listing!)]
+    : isInBin(listing) || items[0].deletion
+      ? [binCommands(items, listing)]
       : [
           shareCommands(items),
           changeCommands(items, listing),
@@ -81,7 +85,7 @@ function lookCommands(items: Item[], { listing, open }: CommandContext): Command
       label: t`Show in folder`,
       short: t`Show in folder`,
       icon: 'folder',
-      when: isOne && !listing,
+      when: isOne && !listing && !item.deletion,
       run: () => navigate(itemUrl(item.path, item.at)),
     },
     {
@@ -96,26 +100,27 @@ function lookCommands(items: Item[], { listing, open }: CommandContext): Command
 
 function shareCommands(items: Item[]): Command[] {
   const [item, isOne] = [items[0], items.length === 1];
-  const canShare = !workspaceOf(item.path)?.isCell;
+  const areShareable = items.every(canShare);
   return [
     {
       label: t`Share…`,
       short: t`Share`,
       icon: 'share',
-      when: canShare,
+      when: areShareable,
       run: () => openDialog(ShareDialog, { items }),
     },
+    { label: t`Add to a cell…`, icon: 'cell', when: areShareable, run: () => askToAdd({ items }) },
     {
       label: t`Public link…`,
       icon: 'globe',
-      when: canShare && isOne,
+      when: areShareable && isOne,
       run: () => openDialog(LinkDialog, { item }),
     },
     {
       label: t`Copy link`,
       icon: 'link',
       when: isOne,
-      run: () => copyText(location.origin + itemUrl(item.path)),
+      run: () => copyText(`${location.origin}/item/${item.id}`),
     },
   ];
 }
@@ -126,6 +131,12 @@ function changeCommands(items: Item[], listing?: Listing): Command[] {
   const [areFavourites, holder] = [items.every(isFavourite), lockedBy(item)];
   const save = (name: string) => operations.rename(item, name);
   return [
+    {
+      label: t`Upload a new version`,
+      icon: 'upload',
+      when: canEditOne && !item.isFolder,
+      run: () => chooseNewVersion(item),
+    },
     {
       label: t`Rename`,
       icon: 'edit',
@@ -182,7 +193,7 @@ function panelCommands(items: Item[], { showPanel }: CommandContext): Command[] 
 }
 
 function deleteCommand(items: Item[], listing?: Listing): Command {
-  const isFinal = isInBin(listing) || workspaceOf(items[0].path)?.skipRecycle;
+  const isFinal = isInBin(listing) || items[0].deletion || workspaceOf(items[0].path)?.skipRecycle;
   const label = isFinal ? t`Delete permanently` : t`Delete`;
   const run = () => (isFinal ? confirmDeletion(items) : operations.recycle(items, listing!.root!));
   return {
@@ -191,24 +202,27 @@ function deleteCommand(items: Item[], listing?: Listing): Command {
     icon: 'bin',
     keys: 'Del',
     danger: true,
-    when: listing?.canEdit,
+    when: canEdit(items, listing),
     run,
   };
 }
 
-const binCommands = (items: Item[], listing: Listing): Command[] => [
+const canEdit = (items: Item[], listing?: Listing) =>
+  listing?.canEdit ?? items.every(({ deletion }) => deletion?.canEdit);
+
+const binCommands = (items: Item[], listing?: Listing): Command[] => [
   {
     label: t`Restore`,
     short: t`Restore`,
     icon: 'undo',
-    when: listing.canEdit && items.every(deletedFrom),
+    when: canEdit(items, listing) && items.every(deletedFrom),
     run: () => operations.restoreRecycled(items),
   },
   {
     label: t`Restore to…`,
     icon: 'move',
-    when: listing.canEdit,
-    run: () => chooseTarget('move', items, listing.root!),
+    when: canEdit(items, listing),
+    run: () => chooseTarget('move', items, listing?.root ?? items[0].deletion?.root),
   },
   deleteCommand(items, listing),
 ];
@@ -248,7 +262,7 @@ export async function confirmDeletion(items: Item[]) {
 
 async function unlock(item: Item) {
   if (lockedBy(item) === session.user.login) return operations.setNote([item], 'content_lock', '');
-  const text = t`${lockedBy(item)} locked it and may still be working on it.`;
+  const text = t`${displayNameOf(lockedBy(item))} locked it and may still be working on it.`;
   if (await confirm({ title: t`Unlock ${item.name}?`, text, action: t`Unlock` })) {
     await del(`/a/skep/locks/${encodePath(item.path)}`);
   }

@@ -1,12 +1,15 @@
 // Dropping the page's own items, or files from the computer, on a folder, and dragging a file out.
 
 import { encodePath } from '../core/api';
-import { openMenu, report } from '../core/overlays.svelte';
+import { openMenu, report, type MenuEntry } from '../core/overlays.svelte';
 import { workspaceOf } from '../core/session.svelte';
 import { t } from '../language/language';
-import { uploadDropped } from '../upload/choose';
-import { isWithin, labelOf, parentOf, pathInTime, type Item } from './item';
+import { askToAdd } from '../sharing/adding';
+import { takeDropped, uploadDropped } from '../upload/choose';
+import { canShare, isWithin, labelOf, parentOf, pathInTime, type Item } from './item';
+import { list } from './listing';
 import { copy, move } from './operations';
+import { choicesForFiles, choicesForItems, uploadNamesakes } from './top-drop';
 
 const ITEMS = 'application/x-skep-items';
 const LINGER_MS = 600;
@@ -31,7 +34,7 @@ function downloadOf(item: Item) {
 }
 
 function accepts({ dataTransfer }: DragEvent, folder: string) {
-  if (!workspaceOf(folder)?.canEdit) return false;
+  if (!workspaceOf(folder)?.canEdit && !canJoin(dragged, folder)) return false;
   if (!dataTransfer!.types.includes(ITEMS)) return dataTransfer!.types.includes('Files');
   return (
     dragged.length > 0 &&
@@ -39,17 +42,42 @@ function accepts({ dataTransfer }: DragEvent, folder: string) {
   );
 }
 
-function drop(event: DragEvent, folder: string) {
-  const items = dragged;
-  if (!event.dataTransfer!.types.includes(ITEMS)) return uploadDropped(event.dataTransfer!, folder);
+/** Returns true if the items can become items of the cell at `folder`. */
+const canJoin = (items: Item[], folder: string) =>
+  !parentOf(folder) &&
+  workspaceOf(folder)?.isMine &&
+  items.length > 0 &&
+  items.every((item) => canShare(item) && !isWithin(item.path, folder));
+
+async function drop(event: DragEvent, folder: string) {
+  const [items, data, cell] = [dragged, event.dataTransfer!, workspaceOf(folder)];
+  const files = data.types.includes(ITEMS) ? undefined : takeDropped(data);
+  const top = parentOf(folder) ? undefined : await topLevelOf(folder);
+  function offer(...groups: MenuEntry[][]) {
+    if (!groups.flat().length)
+      throw new Error(t`Only the owner of ${labelOf(folder)} can add items to it.`);
+    openMenu(event, labelOf(folder), groups, document.body);
+  }
+  if (files) {
+    if (!top) return uploadDropped(files, folder);
+    const others = uploadNamesakes(top, files);
+    return others.length && offer(choicesForFiles(top, others));
+  }
+
+  const add = canJoin(items, folder) && (() => askToAdd({ cell, items }));
+  if (top) return add ? add() : offer(choicesForItems(top, items));
   if (event.ctrlKey || event.altKey || items[0].at) return copy(items, folder);
-  if (workspaceOf(items[0].path) === workspaceOf(folder)) return move(items, folder);
-  openMenu(event, labelOf(folder), [
-    [
-      { label: t`Copy here`, icon: 'copy', run: () => copy(items, folder) },
-      { label: t`Move here`, icon: 'move', run: () => move(items, folder) },
-    ],
+  if (workspaceOf(items[0].path) === cell) return move(items, folder);
+  offer(add ? [{ label: t`Add to the cell`, icon: 'cell', run: add }] : [], [
+    { label: t`Copy here`, icon: 'copy', run: () => copy(items, folder) },
+    { label: t`Move here`, icon: 'move', run: () => move(items, folder) },
   ]);
+}
+
+/** Returns the listing of a workspace whose top is no folder. */
+async function topLevelOf(slug: string) {
+  const first = await list(slug, { range: { skip: 0, limit: 1 } }).catch(() => undefined);
+  return first && !first.root ? list(slug) : undefined;
 }
 
 /** Makes an element stand for a folder. `onLinger` runs when something is held over it. */

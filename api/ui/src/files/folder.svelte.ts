@@ -6,7 +6,7 @@ import { list, stat, STRETCH_ITEMS, WHOLE_ITEMS_MAX, type Listing } from './list
 const LARGE_ITEMS = 2000;
 const REDRAW_MS = 2000;
 
-/** The root of the folder that was shown last. The left column links to its recycle bin. */
+/** The root of the folder that was shown last. The left column shows its usage. */
 export const shown = $state({ root: '' });
 
 /** A listing that keeps itself up to date. An outage leaves the last known rows in place. */

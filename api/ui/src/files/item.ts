@@ -25,6 +25,8 @@ export interface Item {
   version?: string;
   /** The passage of a search result. */
   passage?: string[];
+  /** This is set in the overview of all recycle bins. */
+  deletion?: { root: string; from: string; by: string; canEdit: boolean };
 }
 
 export type TreeNode = Partial<
@@ -88,7 +90,10 @@ export function noteOf(item: Item, namespace: string): string {
 
 export const isFavourite = (item: Item) => !!noteOf(item, 'bookmark');
 export const lockedBy = (item: Item) => noteOf(item, 'content_lock');
-export const deletedFrom = (item: Item) => noteOf(item, 'pydio:recycle_restore');
+/** A deletion through a share records a path that starts at the folder with the bin. */
+export const deletedFrom = (item: Item) =>
+  item.deletion?.from ??
+  noteOf(item, 'pydio:recycle_restore').replace(/^\.(?=\/)/, () => parentOf(parentOf(item.path)));
 export const splitTags = (text: string) =>
   [...new Set(text.split(',').map((tag) => tag.trim()))].filter(Boolean);
 export const tagsOf = (item: Item) => splitTags(noteOf(item, 'usermeta-tags'));
@@ -115,3 +120,9 @@ export const kindOf = (item: { name: string; isFolder?: boolean }) =>
 
 export const iconOfWorkspace = ({ isCell, isPersonal }: Workspace) =>
   isCell ? 'cell' : isPersonal ? 'home' : 'workspace';
+
+/** Only its owner shares the items of a cell. */
+export function canShare({ path, at }: Item) {
+  const workspace = workspaceOf(path);
+  return !at && (!workspace?.isCell || workspace.isMine);
+}

@@ -32,9 +32,10 @@ export async function change(
 ) {
   try {
     await whileSaving(items, { text, forecast }, async () => {
-      for (let from = 0; from < items.length; from += PATHS_PER_REQUEST) {
-        await send(items.slice(from, from + PATHS_PER_REQUEST));
-      }
+      // A request stays within one datasource, and each recycle bin may be in another.
+      for (const group of Map.groupBy(items, ({ deletion }) => deletion?.root).values())
+        for (let from = 0; from < group.length; from += PATHS_PER_REQUEST)
+          await send(group.slice(from, from + PATHS_PER_REQUEST));
     });
   } finally {
     new Set(items.map(({ path }) => parentOf(path) || path)).forEach(changed);

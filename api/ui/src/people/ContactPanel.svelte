@@ -11,6 +11,7 @@
   import Icon from '../ui/Icon.svelte';
   import Loaded from '../ui/Loaded.svelte';
   import SidePanel from '../ui/SidePanel.svelte';
+  import ContactDialog from './ContactDialog.svelte';
   import {
     isPerson,
     KIND_NAMES,
@@ -45,6 +46,7 @@
     openDialog(VisibilityDialog, {
       name: contact.Label,
       seen: t`${contact.Label} in Contacts`,
+      edited: t`the name`,
       isTeam,
       of: await load(),
       load,
@@ -97,6 +99,12 @@
       </button>{/if}
     {#if contact.AwaitsInvitation && contact.Email}<button class="btn btn-s" onclick={invite}>
         <Icon name="mail" small />{t`Invite`}
+      </button>{/if}
+    {#if isPerson(contact) && contact.CanEdit && id !== session.user.id}<button
+        class="btn btn-s"
+        onclick={() => openDialog(ContactDialog, { contact })}
+      >
+        <Icon name="edit" small />{t`Edit contact`}
       </button>{/if}
     {#if isTeam && contact.CanEdit}<button
         class="btn btn-s"

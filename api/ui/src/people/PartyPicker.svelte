@@ -78,7 +78,7 @@
       {onkeydown}
     />
   </div>
-  <div {id} role="listbox" aria-label={t`Suggestions`} hidden={!options.length}>
+  <div {id} class="suggestions" role="listbox" aria-label={t`Suggestions`} hidden={!options.length}>
     {#each options as party, index (party.Uuid)}
       <button
         class="line"
@@ -106,24 +106,5 @@
 <style>
   input:focus-visible {
     box-shadow: none;
-  }
-  [role='listbox'] {
-    padding: 4px;
-    border: 1px solid var(--line-edge);
-    border-radius: var(--radius-3);
-    box-shadow: var(--shadow-2);
-  }
-  button {
-    inline-size: 100%;
-    padding: 5px 8px;
-    border: 0;
-    border-radius: var(--radius-2);
-    background: none;
-    text-align: start;
-    cursor: pointer;
-  }
-  button:hover,
-  [aria-selected='true'] {
-    background: var(--accent-soft);
   }
 </style>

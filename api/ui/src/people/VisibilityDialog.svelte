@@ -17,6 +17,8 @@
     name: string;
     /** Completes the sentence "These people can see …". */
     seen: string;
+    /** Completes the sentence "Those who can edit may change …". */
+    edited: string;
     isTeam?: boolean;
     of: { Policies?: VisibilityRow[] | null; PoliciesContextEditable: boolean };
     /** Reads the rules again, because somebody else may have changed them. */
@@ -24,7 +26,7 @@
     save: (rows: VisibilityRow[]) => Promise<unknown>;
     onclose: () => void;
   }
-  let { name, seen, isTeam = false, of, load, save, onclose }: Props = $props();
+  let { name, seen, edited, isTeam = false, of, load, save, onclose }: Props = $props();
 
   const id = $props.id();
   const isEditable = of.PoliciesContextEditable;
@@ -39,6 +41,9 @@
     rows = rows.filter((row) => row.Subject !== Subject || row.Action !== Action);
     if (isAllowed) rows.push({ Subject, Action, Effect: 'allow' } as VisibilityRow);
     if (!subjects.includes(Subject)) subjects.push(Subject);
+    // Nobody can edit what they cannot see.
+    if (Action === 'WRITE' && isAllowed && !rowsFor(Subject, 'READ').length)
+      allow(Subject, 'READ', true);
   }
 
   async function onsubmit() {
@@ -104,7 +109,8 @@
       } can see ${seen}.`}
     </b>
     {#if isTeam}{t`Anyone who can edit this team can join it, and open its cells.`}
-    {:else}{t`This doesn’t give anyone access to files.`}{/if}
+    {:else}{t`Those who can edit may change ${edited}.`}
+      {t`This doesn’t give anyone access to files.`}{/if}
   </Outcome>
 </Dialog>
 

@@ -5,6 +5,7 @@
   import Shell from '../shell/Shell.svelte';
   import Screen from '../ui/Screen.svelte';
   import Tabs from '../ui/Tabs.svelte';
+  import Devices from './Devices.svelte';
   import Profile from './Profile.svelte';
   import Security from './Security.svelte';
   import Sessions from './Sessions.svelte';
@@ -14,6 +15,7 @@
   const TABS = [
     { id: 'profile', label: t`Profile`, View: Profile },
     { id: 'security', label: t`Security`, View: Security },
+    { id: 'devices', label: t`Connect a device`, View: Devices },
     { id: 'tokens', label: t`Tokens`, View: Tokens },
     { id: 'sessions', label: t`Sessions`, View: Sessions },
     { id: 'notifications', label: t`Watched items`, View: WatchedItems },

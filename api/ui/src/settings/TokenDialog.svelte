@@ -1,9 +1,7 @@
 <script lang="ts">
-  import { encodePath, post } from '../core/api';
-  import { changed } from '../core/changes.svelte';
+  import { encodePath } from '../core/api';
   import { nowSeconds } from '../core/forms';
   import { idAt } from '../core/item-id';
-  import type { Schema } from '../core/schema';
   import { session } from '../core/session.svelte';
   import { t } from '../language/language';
   import AmountField from '../ui/AmountField.svelte';
@@ -14,12 +12,14 @@
   import PathField from '../ui/PathField.svelte';
   import SelectField from '../ui/SelectField.svelte';
   import TextField from '../ui/TextField.svelte';
+  import Credential from './Credential.svelte';
+  import { createSecret, type Secret } from './secrets';
 
   const ACCESS = { all: t`Everything you can do`, r: t`View one folder`, rw: t`Edit one folder` };
-  let { onclose }: { onclose: () => void } = $props();
+  let { isS3 = false, onclose }: { isS3?: boolean; onclose: () => void } = $props();
 
   const form = $state({ label: '', access: 'all', path: '', lifetime: 90 * 86_400, slides: false });
-  let secret = $state('');
+  let secret = $state<Secret>();
 
   async function onsubmit() {
     if (secret) return true;
@@ -27,34 +27,35 @@
     const expiry = form.slides
       ? { AutoRefresh: form.lifetime }
       : { ExpiresAt: form.lifetime && nowSeconds() + form.lifetime };
-    secret = (
-      await post<Schema<'PersonalTokenResponse'>>('/a/auth/token/personal', {
-        Label: form.label,
-        Scopes,
-        ...expiry,
-      })
-    ).AccessToken;
-    changed();
+    secret = await createSecret({ isS3, Label: form.label, Scopes, ...expiry });
     return false;
   }
 </script>
 
 <Dialog
-  title={t`New token`}
-  action={secret ? t`Done` : t`Create token`}
+  title={isS3 ? t`New S3 key` : t`New token`}
+  action={secret ? t`Done` : isS3 ? t`Create key` : t`Create token`}
   finished={!!secret}
   {onsubmit}
   {onclose}
 >
-  {#if secret}
-    <CopyBox label={t`Token`} text={secret} />
+  {#if secret?.accessKey}
+    <Credential label={t`Access key`} text={secret.accessKey} />
+    <Credential label={t`Secret key`} text={secret.text} />
+    <Credential label={t`Endpoint`} text={location.origin} />
+    <Outcome icon="key">
+      <b class="strong">{t`Copy the secret key now.`}</b>
+      {t`It can’t be shown again.`}
+    </Outcome>
+  {:else if secret}
+    <CopyBox label={t`Token`} text={secret.text} />
     <p>{t`For WebDAV, use it as the password of ${session.user.login} at this address:`}</p>
     <CopyBox
       label={t`WebDAV address`}
       text={`${location.origin}/dav/${form.access === 'all' ? '' : encodePath(form.path)}`}
     />
     <p>{t`For scripts, send it in this header:`}</p>
-    <CopyBox label={t`Header`} text={`Authorization: Bearer ${secret}`} />
+    <CopyBox label={t`Header`} text={`Authorization: Bearer ${secret.text}`} />
     <Outcome icon="key">
       <b class="strong">{t`Copy the token now.`}</b>
       {t`It can’t be shown again.`}

@@ -44,8 +44,11 @@
   }
 </script>
 
-<div class="line">
+<div class="line wrap">
   <p class="grow soft">{t`A token lets an app or script use your files without your password.`}</p>
+  <button class="btn" onclick={() => openDialog(TokenDialog, { isS3: true })}>
+    <Icon name="key" />{t`New S3 key`}
+  </button>
   <button class="btn btn-main" onclick={() => openDialog(TokenDialog, {})}>
     <Icon name="plus" />{t`New token`}
   </button>
@@ -63,7 +66,11 @@
       })}
     >
       {#snippet cells(token)}
-        <td class="strong">{token.Label}</td><td>{accessOf(token)}</td><td>
+        <td>
+          <b class="strong">{token.Label}</b>{#if token.AccessKey}<p class="small soft">
+              {t`S3 key ${token.AccessKey}`}
+            </p>{/if}
+        </td><td>{accessOf(token)}</td><td>
           {formatWhen(Number(token.CreatedAt))}
         </td>
         <td>
@@ -78,3 +85,9 @@
     {/if}
   {/snippet}
 </Loaded>
+
+<style>
+  p.grow {
+    flex-basis: 240px;
+  }
+</style>

@@ -36,7 +36,7 @@
         />{/each}
     </span>
     <button class="btn" onclick={() => openShare(cell)}>
-      <Icon name={cell.CanManage ? 'person-add' : 'people'} />{cell.CanManage
+      <Icon name={cell.CanInvite ? 'person-add' : 'people'} />{cell.CanInvite
         ? t`Invite`
         : t`Members`}
     </button>

@@ -33,6 +33,7 @@
 
   const isFolder = item?.isFolder ?? stored?.RootNodes[0]?.Type === 'COLLECTION';
   const name = item?.name ?? (lastName(stored?.RootNodes[0]?.Path ?? '') || stored?.Label);
+  const [canManage, canEdit] = [stored?.CanManage ?? true, stored?.CanEdit ?? true];
   const VERBS: Record<string, string> = {
     Preview: t`View`,
     Download: t`Download`,
@@ -66,7 +67,7 @@
     const rules = await get<Schema<'skepSharingRules'>>('/a/skep/share/rules', { signal });
     const days = rules.LinkDaysDefault || rules.LinkDaysMax;
     if (!link && days) form.expires ||= lastDay(days);
-    if (rules.ForcePassword) requirePassword(true);
+    if (rules.ForcePassword && canEdit) requirePassword(true);
     return rules;
   });
   const isSaved = $derived(
@@ -110,7 +111,9 @@
         AccessEnd: endOfDay(wanted.expires, latest?.share.AccessEnd),
         MaxDownloads: wanted.downloadsMax ?? 0,
         ViewTemplateName: wanted.layout,
-        TargetUsers: Object.fromEntries(wanted.names.filter(Boolean).map((name) => [name, {}])),
+        TargetUsers: canManage
+          ? Object.fromEntries(wanted.names.filter(Boolean).map((name) => [name, {}]))
+          : undefined,
         RestrictToTargetUsers: wanted.onlyRecipients,
       },
       PasswordEnabled: wanted.hasPassword || !!newPassword,
@@ -132,70 +135,79 @@
   {onsubmit}
   {onclose}
 >
-  {#if link}{#key link.LinkUrl}<LinkAddress {link} {isFolder} />{/key}{/if}
+  {#if link && !canManage}<p class="note">
+      {canEdit
+        ? t`${link.Owner.Label} lets you edit this link. Only its owner sees the address.`
+        : t`This link belongs to ${link.Owner.Label}. You can’t change it or see its address.`}
+    </p>
+  {:else if link}{#key link.LinkUrl}<LinkAddress {link} {isFolder} />{/key}{/if}
   {#if rules.value?.NoLinks}<p class="note is-warn">
       {t`An administrator has turned off new public links.`}
     </p>{/if}
   {#each link?.BrokenRules ?? [] as rule}<p class="note is-warn">{messageOf(rule)}</p>{/each}
-  <Checkboxes label={t`Anyone with the link can`} options={VERBS} bind:value={form.permissions} />
-  <div class="two">
-    <TextField
-      label={t`Expires`}
-      type="date"
-      max={rules.value?.LinkDaysMax ? lastDay(rules.value.LinkDaysMax + 1) : undefined}
-      bind:value={form.expires}
-    />
-    <TextField
-      label={t`Max. downloads`}
-      type="number"
-      min="1"
-      placeholder={t`No limit`}
-      bind:value={form.downloadsMax}
-    />
-  </div>
-  <Checkbox
-    label={t`Ask for a password`}
-    disabled={rules.value?.ForcePassword}
-    hint={rules.value?.ForcePassword ? t`An administrator requires this.` : ''}
-    bind:checked={() => form.hasPassword, requirePassword}
-  />
-  {#if form.hasPassword}<TextField
-      label={t`Password`}
-      minlength={8}
-      required={!link?.PasswordRequired}
-      placeholder={link?.PasswordRequired ? t`Unchanged` : ''}
-      hint={t`Copy it now. It can’t be shown again.`}
-      bind:value={password}
-    />{/if}
-  <Fold label={t`Label, start, custom address`}>
+  {#if canEdit}
+    <Checkboxes label={t`Anyone with the link can`} options={VERBS} bind:value={form.permissions} />
     <div class="two">
-      <TextField label={t`Label`} placeholder={item?.name} bind:value={form.label} /><TextField
-        label={t`Starts`}
+      <TextField
+        label={t`Expires`}
         type="date"
-        bind:value={form.starts}
+        max={rules.value?.LinkDaysMax ? lastDay(rules.value.LinkDaysMax + 1) : undefined}
+        bind:value={form.expires}
+      />
+      <TextField
+        label={t`Max. downloads`}
+        type="number"
+        min="1"
+        placeholder={t`No limit`}
+        bind:value={form.downloadsMax}
       />
     </div>
-    <TextField
-      label={t`Custom address`}
-      minlength={12}
-      hint={t`At least 12 characters. Use a password if the address is easy to guess.`}
-      bind:value={form.address}
-    />
-  </Fold>
-  <Fold label={t`Layout, recipients`}>
-    <SelectField label={t`Layout`} options={LAYOUTS} bind:value={form.layout} />
-    <Field
-      label={t`Recipients`}
-      hint={t`One name or email address per line. Each gets a link of their own.`}
-    >
-      <textarea class="input" rows="3" bind:value={form.recipients}></textarea>
-    </Field>
     <Checkbox
-      label={t`Only the recipients’ links work`}
-      hint={t`Removing a recipient then ends their access.`}
-      bind:checked={form.onlyRecipients}
+      label={t`Ask for a password`}
+      disabled={rules.value?.ForcePassword}
+      hint={rules.value?.ForcePassword ? t`An administrator requires this.` : ''}
+      bind:checked={() => form.hasPassword, requirePassword}
     />
-  </Fold>
+    {#if form.hasPassword}<TextField
+        label={t`Password`}
+        minlength={8}
+        required={!link?.PasswordRequired}
+        placeholder={link?.PasswordRequired ? t`Unchanged` : ''}
+        hint={t`Copy it now. It can’t be shown again.`}
+        bind:value={password}
+      />{/if}
+    <Fold label={canManage ? t`Label, start, custom address` : t`Label, start`}>
+      <div class="two">
+        <TextField label={t`Label`} placeholder={item?.name} bind:value={form.label} /><TextField
+          label={t`Starts`}
+          type="date"
+          bind:value={form.starts}
+        />
+      </div>
+      {#if canManage}<TextField
+          label={t`Custom address`}
+          minlength={12}
+          hint={t`At least 12 characters. Use a password if the address is easy to guess.`}
+          bind:value={form.address}
+        />{/if}
+    </Fold>
+    <Fold label={canManage ? t`Layout, recipients` : t`Layout`}>
+      <SelectField label={t`Layout`} options={LAYOUTS} bind:value={form.layout} />
+      {#if canManage}
+        <Field
+          label={t`Recipients`}
+          hint={t`One name or email address per line. Each gets a link of their own.`}
+        >
+          <textarea class="input" rows="3" bind:value={form.recipients}></textarea>
+        </Field>
+        <Checkbox
+          label={t`Only the recipients’ links work`}
+          hint={t`Removing a recipient then ends their access.`}
+          bind:checked={form.onlyRecipients}
+        />
+      {/if}
+    </Fold>
+  {/if}
   <Outcome icon="globe">
     {#if verbs.length}
       <b class="strong">
@@ -204,14 +216,17 @@
       </b>
       {#if form.onlyRecipients}{t`Only the recipients’ links work.`}{/if}
       {#if form.starts}{t`It starts on ${formatDate(startOfDay(form.starts))}.`}{/if}
-      {#if form.expires}{t`It expires on ${formatDate(endOfDay(form.expires))}.`}{:else}{t`It works until you turn it off.`}{/if}
+      {#if form.expires}{t`It expires on ${formatDate(endOfDay(form.expires))}.`}{:else if canManage}{t`It works until you turn it off.`}{/if}
       {#if form.permissions.join() === 'Upload'}{t`People who upload can’t see each other’s files.`}{:else if link}{t`${downloadsOf(
           link,
         )} so far.`}{/if}
     {:else}{t`Choose what people can do with the link.`}{/if}
   </Outcome>
   {#snippet footer()}
-    {#if link}<button class="btn btn-quiet btn-bad" onclick={() => turnOff(link!, onclose)}>
+    {#if link && canManage}<button
+        class="btn btn-quiet btn-bad"
+        onclick={() => turnOff(link!, onclose)}
+      >
         {t`Turn off link`}
       </button>{/if}
   {/snippet}

@@ -10,7 +10,8 @@
   import type { Schema } from '../core/schema';
   import { session } from '../core/session.svelte';
   import { refreshWorkspaces } from '../core/workspaces';
-  import { kindOf, type Item } from '../files/item';
+  import ItemChooser from '../files/dialogs/ItemChooser.svelte';
+  import { itemOfNode, kindOf, noteOf, type Item } from '../files/item';
   import { t } from '../language/language';
   import type { Party } from '../people/contacts';
   import PartyName from '../people/PartyName.svelte';
@@ -19,12 +20,14 @@
   import Chip from '../ui/Chip.svelte';
   import Dialog from '../ui/Dialog.svelte';
   import Fold from '../ui/Fold.svelte';
+  import Icon from '../ui/Icon.svelte';
   import IconButton from '../ui/IconButton.svelte';
   import Outcome from '../ui/Outcome.svelte';
-  import PathField from '../ui/PathField.svelte';
   import Problem from '../ui/Problem.svelte';
   import TextField from '../ui/TextField.svelte';
-  import { grantOf, lastName, membersOf, reread, type Cell, type Member } from './shares';
+  import MemberAccess from './MemberAccess.svelte';
+  import PathWarning from './PathWarning.svelte';
+  import { grantOf, membersOf, reread, type Cell, type Member } from './shares';
 
   interface Props {
     items: Item[];
@@ -36,12 +39,11 @@
 
   const owner = cell?.Owner ?? { Uuid: session.user.id, Label: session.user.name };
   const canManage = cell?.CanManage ?? true;
+  const canInvite = cell?.CanInvite ?? canManage;
   const canEdit = cell?.CanEdit ?? true;
   const storedMembers = cell ? membersOf(cell).filter(({ Uuid }) => Uuid !== owner.Uuid) : [];
-  const rootsOf = ({ RootNodes }: Cell) => RootNodes.map(({ Uuid, Path }) => ({ Uuid, Path }));
-  const firstRoots: { Uuid?: string; Path: string }[] = cell
-    ? rootsOf(cell)
-    : items.map(({ id, path }) => ({ Uuid: id, Path: path }));
+  const nodesOf = (roots: Item[]) => roots.map(({ id, path }) => ({ Uuid: id, Path: path }));
+  const firstRoots = cell?.RootNodes.map(itemOfNode) ?? items;
 
   let name = $state(
     cell?.Label ?? (invited ? `${owner.Label}, ${invited.Label}` : (items[0]?.name ?? '')),
@@ -53,43 +55,32 @@
   let members = $state<Member[]>(
     invited ? [{ ...invited, canEdit: true }] : structuredClone(storedMembers),
   );
-  let newPath = $state('');
+  let isChoosing = $state(false);
+  let folder = $state('');
 
   const ACLs = $derived(
     Object.fromEntries(members.map((member) => [member.Uuid, grantOf(member)])),
   );
+  const managers = $derived(members.filter((member) => member.isManager));
+  const Managers = $derived(managers.map(({ Uuid }) => Uuid));
   const editors = $derived(members.filter((member) => member.canEdit).map(({ Label }) => Label));
   const body = $derived({
     Room: {
       Uuid: cell?.Uuid,
       Label: name.trim() || t`New cell`,
       Description: description,
-      RootNodes: cell && roots === firstRoots ? undefined : roots,
+      RootNodes: cell && roots === firstRoots ? undefined : nodesOf(roots),
       AccessEnd: endOfDay(expires, cell?.AccessEnd),
     },
     CreateEmptyRoot: !cell && !roots.length,
     Chat: hasChat,
   });
-  const withMembers = $derived({ ...body, Room: { ...body.Room, ACLs } });
+  const withMembers = $derived({ ...body, Managers, Room: { ...body.Room, ACLs } });
   const preview = resource(async (signal) =>
-    canManage
+    canInvite
       ? debounced<Schema<'skepCellPreview'>>('/a/skep/share/try', withMembers, signal)
       : undefined,
   );
-
-  function iconOf(path: string) {
-    const isFolder = cell
-      ? cell.RootNodes.some(({ Path, Type }) => Path === path && Type === 'COLLECTION')
-      : items.some((item) => item.path === path && item.isFolder);
-    // The kind of an item that was just added is not known.
-    if (firstRoots.some(({ Path }) => Path === path))
-      return kindOf({ name: lastName(path), isFolder });
-  }
-
-  function addItem() {
-    roots = [...roots, { Path: newPath }];
-    newPath = '';
-  }
 
   async function create() {
     const created = await put<Cell>('/a/share/cell', withMembers);
@@ -140,38 +131,57 @@
       edited: { Label, Description, AccessEnd, Chat: hasChat },
       latest: fieldsOf(latest),
     });
-    const lists = { shown: firstRoots, edited: roots, latest: rootsOf(latest) };
-    const RootNodes = body.Room.RootNodes && mergedList(lists, ({ Uuid, Path }) => Uuid ?? Path);
+    const lists = { shown: firstRoots, edited: roots, latest: latest.RootNodes.map(itemOfNode) };
+    const RootNodes = body.Room.RootNodes && nodesOf(mergedList(lists, ({ id }) => id));
     // The server takes an empty list to mean that the files stay as they are.
     if (RootNodes?.length === 0) throw changedMeanwhile();
-    return { Room: { Uuid: latest.Uuid, ...fields, RootNodes, ACLs: mergedMembers(latest) }, Chat };
+    return {
+      Room: { Uuid: latest.Uuid, ...fields, RootNodes, ACLs: mergedMembers(latest) },
+      Chat,
+      Managers: mergedList({ shown: cell!.Managers, edited: Managers, latest: latest.Managers }),
+    };
   }
 </script>
 
 <Dialog
   title={cell?.Label ?? t`New cell`}
   action={!cell ? t`Create cell` : canEdit ? t`Save cell` : undefined}
+  disabled={!!cell && roots !== firstRoots && !roots.length}
   onsubmit={cell ? update : create}
   {onclose}
 >
   {#if canEdit}<TextField label={t`Name`} required bind:value={name} />{/if}
-  {#if roots.length}
+  {#if roots.length || owner.Uuid === session.user.id}
     <div class="field">
       <span class="label">{t`Files`}</span>
       <div class="line wrap">
         {#each roots as root (root)}<Chip
-            icon={iconOf(root.Path)}
-            label={lastName(root.Path)}
+            icon={kindOf(root)}
+            label={root.name || noteOf(root, 'name') || '…'}
             onremove={canManage && roots.length > 1
               ? () => (roots = toggled(roots, root))
               : undefined}
           />{/each}
+        {#if owner.Uuid === session.user.id}<button
+            class="btn btn-s"
+            type="button"
+            aria-expanded={isChoosing}
+            onclick={() => (isChoosing = !isChoosing)}
+          >
+            <Icon name="plus" small />{t`Add files`}
+          </button>{/if}
       </div>
+      {#if isChoosing}<ItemChooser
+          workspaces={session.workspaces.filter(({ isCell }) => !isCell)}
+          bind:folder
+          bind:picked={roots}
+        />{/if}
+      {#if cell}<PathWarning before={firstRoots} after={roots} />{/if}
     </div>
   {/if}
   <div class="field">
     <span class="label">{t`Members`}</span>
-    {#if canManage}<PartyPicker
+    {#if canInvite}<PartyPicker
         except={[owner.Uuid, ...Object.keys(ACLs)]}
         onpick={(party) => members.push({ ...party, canEdit: false })}
       />{/if}
@@ -182,23 +192,17 @@
       {#each members as member, index (member.Uuid)}
         <li>
           <PartyName party={member} />
-          {#if canManage}
-            <select
-              class="select select-quiet"
-              aria-label={t`Access of ${member.Label}`}
-              bind:value={member.canEdit}
-            >
-              <option value={false}>{t`Can view`}</option><option value={true}>
-                {t`Can edit`}
-              </option>
-            </select>
+          {#if canManage || (canInvite && !member.isManager)}
+            <MemberAccess mayAppoint={canManage} bind:member={members[index]} />
             <IconButton
               icon="close"
               small
               label={t`Remove ${member.Label}`}
               onclick={() => members.splice(index, 1)}
             />
-          {:else}<span class="small soft">{member.canEdit ? t`Can edit` : t`Can view`}</span>{/if}
+          {:else}<span class="small soft">
+              {member.isManager ? t`Can manage` : member.canEdit ? t`Can edit` : t`Can view`}
+            </span>{/if}
         </li>
       {/each}
     </ul>
@@ -210,7 +214,7 @@
       </p>{/each}
   </div>
   {#if canEdit}
-    <Fold label={canManage ? t`Description, expiry, chat, more files` : t`Description`}>
+    <Fold label={canManage ? t`Description, expiry, chat` : t`Description`}>
       <TextField label={t`Description`} bind:value={description} />
       {#if canManage}
         <TextField
@@ -220,15 +224,14 @@
           bind:value={expires}
         />
         <Checkbox label={t`Chat`} bind:checked={hasChat} />
-        <PathField label={t`Another file or folder`} bind:value={newPath} />
-        <div>
-          <button class="btn btn-s" type="button" disabled={!newPath} onclick={addItem}>
-            {t`Add to the cell`}
-          </button>
-        </div>
       {/if}
     </Fold>
   {/if}
+  {#if canEdit && !canManage}<p class="small soft">
+      {canInvite
+        ? t`You can change the name, description and members. Ask ${owner.Label} about the rest.`
+        : t`You can change the name and description. Ask ${owner.Label} about the rest.`}
+    </p>{/if}
   {#if preview.error}<Problem error={preview.error} />
   {:else if preview.value}
     <Outcome icon="eye">
@@ -241,6 +244,7 @@
       </b>
       {#if expires}{t`It expires on ${formatDate(body.Room.AccessEnd)}.`}{/if}
       {#if editors.length}{t`${formatList(editors)} can edit.`}{/if}
+      {#if managers.length}{t`${formatList(managers.map(({ Label }) => Label))} can invite and remove members.`}{/if}
       {#if roots.length}{t`The files stay where they are.`}{/if}
     </Outcome>
   {/if}

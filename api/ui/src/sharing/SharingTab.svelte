@@ -4,6 +4,7 @@
   import type { Item } from '../files/item';
   import { t } from '../language/language';
   import Icon from '../ui/Icon.svelte';
+  import { askToAdd } from './adding';
   import LinkDialog from './LinkDialog.svelte';
   import ShareDialog from './ShareDialog.svelte';
   import ShareList from './ShareList.svelte';
@@ -17,10 +18,14 @@
 
 <div class="section">
   {#if cell}<p class="small soft">{t`The members of ${cell.label} have access to this item.`}</p>
-  {:else}
-    <div class="line">
+  {/if}
+  {#if !cell || cell.isMine}
+    <div class="line wrap">
       <button class="btn btn-s" onclick={() => openDialog(ShareDialog, { items: [item] })}>
         <Icon name="cell" small />{t`New cell`}
+      </button>
+      <button class="btn btn-s" onclick={() => askToAdd({ items: [item] })}>
+        <Icon name="plus" small />{t`Add to a cell…`}
       </button>
       <button class="btn btn-s" onclick={() => openDialog(LinkDialog, { item })}>
         <Icon name="link" small />{t`Public link`}

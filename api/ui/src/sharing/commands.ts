@@ -27,7 +27,7 @@ export function commandsOf(share: Cell | Link): MenuEntry[] {
             icon: 'copy',
             run: () => copyText(addressOf(share)),
           },
-        share.CanManage && { label: t`Edit link`, icon: 'edit', run: () => openShare(share) },
+        share.CanEdit && { label: t`Edit link`, icon: 'edit', run: () => openShare(share) },
         visibility,
         share.CanManage && {
           label: t`Turn off link`,
@@ -56,8 +56,7 @@ export function commandsOf(share: Cell | Link): MenuEntry[] {
 
 export function openShare(share: Cell | Link) {
   if (!isLink(share)) openDialog(ShareDialog, { items: [], cell: share });
-  else if (share.CanManage) openDialog(LinkDialog, { link: share });
-  else showVisibility(share);
+  else openDialog(LinkDialog, { link: share });
 }
 
 function showVisibility(share: Cell | Link) {
@@ -67,6 +66,9 @@ function showVisibility(share: Cell | Link) {
     seen: isLink(share)
       ? t`that the link exists, but not its address`
       : t`the cell’s name and members`,
+    edited: isLink(share)
+      ? t`its label, dates, password and limits`
+      : t`the cell’s name and description, but not its members or files`,
     load: async () => (await reread(share)).share,
     save: (Policies) => put('/a/share/policies', { Uuid: share.Uuid, Policies }),
   });

@@ -7,7 +7,7 @@ import type { Party } from '../people/contacts';
 
 export type Cell = Schema<'restCell'>;
 export type Link = Schema<'restShareLink'>;
-export type Member = Party & { canEdit: boolean };
+export type Member = Party & { canEdit: boolean; isManager?: boolean };
 
 export const isLink = (share: Cell | Link): share is Link => 'LinkHash' in share;
 export const addressOf = ({ LinkUrl }: { LinkUrl: string }) =>
@@ -39,12 +39,16 @@ export const membersOf = (cell: Cell): Member[] =>
     Label: row.Label,
     Kind: row.External ? 'external' : row.IsUserRole ? 'person' : row.Group ? 'group' : 'team',
     canEdit: row.Actions.some(({ Name }) => Name === 'write'),
+    isManager: cell.Managers?.includes(row.RoleId),
   }));
 
 export const grantOf = ({ Uuid, canEdit }: Member) => ({
   RoleId: Uuid,
   Actions: (canEdit ? ['read', 'write'] : ['read']).map((Name) => ({ Name, Value: '1' })),
 });
+
+export const sizeOf = ({ People }: Cell) =>
+  People ? plural(People, 'person', 'people') : t`many people`;
 
 /** Describes a share in one line. */
 export function summaryOf(share: Cell | Link) {
@@ -57,7 +61,7 @@ export function summaryOf(share: Cell | Link) {
         share.PasswordRequired && t`password`,
         downloadsOf(share),
       ]
-    : [share.Description, plural(membersOf(share).length, 'member')];
+    : [share.Description, sizeOf(share)];
   return [...parts, expiry].filter(Boolean).join(' · ');
 }
 

@@ -11,7 +11,9 @@
     {unread > 99 ? '99+' : unread}
   </span>
 {:else if members}
-  <span class="tiny soft" role="img" aria-label={plural(members, 'member')}>{members}</span>
+  <span class="tiny soft" role="img" aria-label={plural(members, 'person', 'people')}>
+    {members}
+  </span>
 {/if}
 
 <style>

@@ -5,13 +5,13 @@
   import { connection } from '../core/nodes.svelte';
   import { openDialog } from '../core/overlays.svelte';
   import { preferences } from '../core/preferences.svelte';
-  import { folderUrl, route } from '../core/router.svelte';
+  import { route } from '../core/router.svelte';
   import { session, workspaceOf } from '../core/session.svelte';
   import { shown } from '../files/folder.svelte';
-  import { iconOfWorkspace, RECYCLE_BIN } from '../files/item';
+  import { iconOfWorkspace } from '../files/item';
   import { t } from '../language/language';
   import ShareDialog from '../sharing/ShareDialog.svelte';
-  import { isLink, listShares, membersOf } from '../sharing/shares';
+  import { isLink, listShares } from '../sharing/shares';
   import Icon from '../ui/Icon.svelte';
   import IconButton from '../ui/IconButton.svelte';
   import CellBadge from './CellBadge.svelte';
@@ -24,7 +24,7 @@
   const members = liveResource(async (signal) => {
     if (!hasCells) return;
     const { shares } = await listShares({ ShareType: 'CELLS', Limit: CELLS_MAX }, signal);
-    return new Map(shares.map((cell) => [cell.Uuid, isLink(cell) ? 0 : membersOf(cell).length]));
+    return new Map(shares.map((cell) => [cell.Uuid, isLink(cell) ? 0 : (cell.People ?? 0)]));
   });
   const root = $derived(workspaceOf(shown.root) ? shown.root : session.workspaces[0]?.slug);
   const isOpen = (section: string) => !preferences.closedSections.includes(section);
@@ -83,7 +83,7 @@
   {@render place('/activity', 'activity', t`Activity`)}
   {@render place('/links', 'link', t`Public links`)}
   {@render place('/contacts', 'contacts', t`Contacts`)}
-  {#if root}{@render place(folderUrl(`${root}/${RECYCLE_BIN}`), 'bin', t`Recycle bin`)}{/if}
+  {@render place('/bin', 'bin', t`Recycle bin`)}
   {#if session.user.admin}{@render place('/admin/overview', 'cluster', t`Administration`)}{/if}
 </ul>
 <div class="quota">

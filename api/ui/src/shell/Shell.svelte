@@ -10,6 +10,7 @@
   import Avatar from '../ui/Avatar.svelte';
   import Icon from '../ui/Icon.svelte';
   import IconButton from '../ui/IconButton.svelte';
+  import Brand from './Brand.svelte';
   import Places from './Places.svelte';
   import { searchBox } from './search-box.svelte';
   import Shortcuts from './Shortcuts.svelte';
@@ -67,6 +68,7 @@
     openMenu(event, session.user.name, [
       [
         { label: t`Settings`, icon: 'settings', run: () => navigate('/me/profile') },
+        { label: t`Connect a device`, icon: 'device', run: () => navigate('/me/devices') },
         {
           label: isDark ? t`Light theme` : t`Dark theme`,
           icon: 'sun',
@@ -84,7 +86,7 @@
   }
 </script>
 
-<svelte:head><title>{t`${title} · Skep`}</title></svelte:head>
+<svelte:head><title>{title} · {session.organisation.name || 'Skep'}</title></svelte:head>
 <svelte:window {onkeydown} onclick={closeSide} />
 
 <div class="app">
@@ -101,7 +103,7 @@
         <Icon name="left" />
       </a>
     {/if}
-    <a class="brand" translate="no" href="/f"><Icon name="skep" />skep</a>
+    <Brand />
     <nav aria-label={t`Path`} class="grow">
       <ol class="path">
         {#each trail as crumb, index (index)}

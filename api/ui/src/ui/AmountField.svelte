@@ -4,8 +4,8 @@
   import { t } from '../language/language';
   import TextField from './TextField.svelte';
 
-  const UNITS = { GB: 1e9, days: 86_400, hours: 3600 };
-  const UNIT_NAMES = { GB: 'GB', days: t`days`, hours: t`hours` };
+  const UNITS = { MB: 1e6, GB: 1e9, days: 86_400, hours: 3600 };
+  const UNIT_NAMES = { MB: 'MB', GB: 'GB', days: t`days`, hours: t`hours` };
   interface Props {
     label: string;
     unit: keyof typeof UNITS;

@@ -1,33 +1,37 @@
-<!-- A path such as `common-files/Plans`, with suggestions from the folder typed so far. -->
+<!-- The path of an item, which can be chosen, or typed as the page shows it. -->
 <script lang="ts">
-  import { query } from '../core/api';
-  import { resource } from '../core/resource.svelte';
-  import { session } from '../core/session.svelte';
+  import { typedPath } from '../core/item-id';
+  import { openDialog } from '../core/overlays.svelte';
+  import ChooseDialog from '../files/dialogs/ChooseDialog.svelte';
   import { t } from '../language/language';
-  import TextField from './TextField.svelte';
+  import Field from './Field.svelte';
+  import Icon from './Icon.svelte';
 
   interface Props {
     label: string;
     hint?: string;
     value: string;
     required?: boolean;
+    withFiles?: boolean;
   }
-  let { value = $bindable(), ...field }: Props = $props();
+  let { label, hint, value = $bindable(), required, withFiles }: Props = $props();
 
-  const id = $props.id();
-  const folder = $derived(value.slice(0, value.lastIndexOf('/') + 1));
-  const suggestions = resource(async (signal) => {
-    if (!folder) return session.workspaces.map(({ slug }) => slug);
-    const found = await query<{ Nodes?: { Path: string }[] }>(
-      '/a/tree/stats',
-      { NodePaths: [`${folder}*`], Limit: 200 },
-      { signal },
-    );
-    return found.Nodes?.map((node) => node.Path) ?? [];
-  });
+  let typed = $state('');
+  const choose = () => openDialog(ChooseDialog, { withFiles, onchoose: (path) => (value = path) });
 </script>
 
-<TextField {...field} list={id} placeholder={t`workspace/folder`} bind:value />
-<datalist {id}>
-  {#each suggestions.value ?? [] as path}<option value={path}></option>{/each}
-</datalist>
+<Field {label} {hint}>
+  <div class="line">
+    <input
+      class="input grow"
+      autocomplete="off"
+      placeholder={t`workspace/folder`}
+      {required}
+      bind:value={
+        () => (typedPath(typed) === value ? typed : value),
+        (text) => (value = typedPath((typed = text)))
+      }
+    />
+    <button class="btn" type="button" onclick={choose}><Icon name="folder" />{t`Browse…`}</button>
+  </div>
+</Field>

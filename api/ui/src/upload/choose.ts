@@ -6,9 +6,16 @@ import { Destination } from './destination';
 import { uploads } from './queue.svelte';
 import { handleOf } from './sources';
 
-export function chooseFiles(take: (files: FileList) => void, what: 'files' | 'folder' = 'files') {
+export function chooseFiles(
+  take: (files: FileList) => void,
+  what: 'file' | 'files' | 'folder' = 'files',
+) {
   const input = document.createElement('input');
-  Object.assign(input, { type: 'file', multiple: true, webkitdirectory: what === 'folder' });
+  Object.assign(input, {
+    type: 'file',
+    multiple: what !== 'file',
+    webkitdirectory: what === 'folder',
+  });
   input.onchange = () => take(input.files!);
   input.click();
 }
@@ -21,7 +28,19 @@ export function chooseUploads(folder: string, what: 'files' | 'folder', earlierI
   }, what);
 }
 
-export async function uploadDropped({ items }: DataTransfer, folder: string) {
+export type Dropped = ReturnType<typeof takeDropped>;
+
+/** Must run at once, because the browser empties `items` at the first await. */
+export const takeDropped = ({ items }: DataTransfer) =>
+  [...items]
+    .filter(({ kind }) => kind === 'file')
+    .map((item) => ({
+      file: item.getAsFile(),
+      entry: item.webkitGetAsEntry(),
+      handle: handleOf(item),
+    }));
+
+export async function uploadDropped(dropped: Dropped, folder: string) {
   const failed: string[] = [];
   const destination = new Destination(folder);
 
@@ -45,12 +64,9 @@ export async function uploadDropped({ items }: DataTransfer, folder: string) {
     }
   }
 
-  // The browser empties `items` at the first await.
-  const dropped = [...items].map((item) => item.webkitGetAsEntry() ?? item.getAsFile());
-  const handles = [...items].map(handleOf);
-  for (const [index, found] of dropped.entries()) {
-    if (found instanceof File) uploads.add(found, destination, found.name);
-    else if (found) await walk(found, await handles[index]);
+  for (const { file, entry, handle } of dropped) {
+    if (entry) await walk(entry, await handle);
+    else if (file) uploads.add(file, destination, file.name);
   }
   if (failed.length > 0) throw new Error(t`These items were left out: ${failed.join(', ')}`);
 }

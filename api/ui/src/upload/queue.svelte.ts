@@ -25,6 +25,11 @@ export interface Upload {
   error?: unknown;
 }
 
+type UploadOptions = Pick<Upload, 'needsFreeName' | 'onDone'> & {
+  source?: Source;
+  replaces?: string;
+};
+
 class UploadQueue {
   snapshot = $state.raw<Upload[]>([]);
   isPaused = $state(false);
@@ -36,10 +41,11 @@ class UploadQueue {
     file: File,
     destination: Destination,
     below: string,
-    { source, ...options }: Pick<Upload, 'needsFreeName' | 'onDone'> & { source?: Source } = {},
+    { source, replaces = '', ...options }: UploadOptions = {},
   ) {
     const { folder } = destination;
     const transfer = new Transfer(file, `${folder}/${below}`, destination, source);
+    transfer.replaces = replaces;
     this.#all.push({
       transfer,
       group: `${folder}/${below.split('/')[0]}`,

@@ -47,3 +47,11 @@ export async function uploadFolder(page: Page, path: string) {
   await page.getByRole('menuitem', { name: 'Upload a folder' }).click();
   await (await chooser).setFiles(path);
 }
+
+/** Drops files from the disk, as the desktop would. */
+export async function dropFiles(page: Page, files: string[]) {
+  const devtools = await page.context().newCDPSession(page);
+  const data = { items: [], files, dragOperationsMask: 1 };
+  for (const type of ['dragEnter', 'dragOver', 'drop'] as const)
+    await devtools.send('Input.dispatchDragEvent', { type, x: 640, y: 500, data });
+}

@@ -1,7 +1,10 @@
 <script lang="ts">
-  import { query } from '../../core/api';
+  import { get, query } from '../../core/api';
   import { toggled } from '../../core/forms';
+  import { idAt } from '../../core/item-id';
+  import { openDialog } from '../../core/overlays.svelte';
   import type { Schema } from '../../core/schema';
+  import ChooseDialog from '../../files/dialogs/ChooseDialog.svelte';
   import { t } from '../../language/language';
   import AmountField from '../../ui/AmountField.svelte';
   import Checkbox from '../../ui/Checkbox.svelte';
@@ -11,7 +14,7 @@
   import TextField from '../../ui/TextField.svelte';
   import { refuseIfChanged, type Call } from '../calls';
   import ChangeDialog from '../ChangeDialog.svelte';
-  import { ACCESS, settingsOf, workspacePath, type Workspace } from './workspaces';
+  import { ACCESS, settingsOf, slugOf, workspacePath, type Workspace } from './workspaces';
 
   interface Props {
     workspace?: Workspace;
@@ -31,9 +34,7 @@
   const count = $derived(kept.length + roots.length);
   const hasOtherRoots = $derived(roots.length > 0 || kept !== stored);
   let mayOverlap = $state(false);
-  let slug = $derived(
-    workspace?.Slug ?? (texts.Label.toLowerCase().match(/[a-z0-9]+/g) ?? []).join('-'),
-  );
+  let slug = $derived(workspace?.Slug ?? slugOf(texts.Label));
 
   const place = $derived({
     AllowOverlap: mayOverlap,
@@ -53,6 +54,16 @@
       { ...texts, Attributes: JSON.stringify(settings), ...(hasOtherRoots && place) },
     ],
   ]);
+
+  /** Takes the place of the last row, unless that names a folder. */
+  async function onchoose(path: string) {
+    const { DatasourcePath } = await get<Schema<'ItemPath'>>(`/a/skep/path/${await idAt(path)}`);
+    const [datasource, ...names] = DatasourcePath?.split('/') ?? [];
+    if (!names.length) throw new Error(t`Open one of the folders here first.`);
+    if (!roots.at(-1)?.folder) roots.pop();
+    roots.push({ datasource, folder: names.join('/') });
+    mayOverlap = true;
+  }
 
   async function check() {
     // The call that creates a workspace would also overwrite one.
@@ -105,13 +116,16 @@
       /><TextField label={t`Folder`} placeholder={slug} bind:value={root.folder} />
     </div>
   {/each}
-  <div class="line">
+  <div class="line wrap">
     <button
       class="btn btn-s"
       type="button"
       onclick={() => roots.push({ datasource: datasources[0], folder: '' })}
     >
       {t`Add a folder`}
+    </button>
+    <button class="btn btn-s" type="button" onclick={() => openDialog(ChooseDialog, { onchoose })}>
+      {t`Choose an existing folder`}
     </button>
     {#if roots.length && count > 1}<button
         class="btn btn-s"

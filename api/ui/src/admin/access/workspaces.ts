@@ -1,4 +1,5 @@
 import type { Schema } from '../../core/schema';
+import { folded } from '../../files/order';
 import { t } from '../../language/language';
 
 export type Workspace = Schema<'idmWorkspace'>;
@@ -18,4 +19,23 @@ export function settingsOf(workspace?: Workspace) {
     QUOTA: Number(QUOTA),
     SKIP_RECYCLE: Boolean(SKIP_RECYCLE),
   };
+}
+
+/** The Latin letters that are not a plain letter with an accent. */
+const SPELLINGS: Record<string, string> = {
+  ß: 'ss',
+  æ: 'ae',
+  œ: 'oe',
+  ø: 'o',
+  ł: 'l',
+  đ: 'd',
+  ð: 'd',
+  þ: 'th',
+  ı: 'i',
+};
+
+/** Suggests the address for a workspace's name. */
+export function slugOf(label: string) {
+  const plain = [...folded(label)].map((letter) => SPELLINGS[letter] ?? letter).join('');
+  return plain.match(/[a-z0-9]+/g)?.join('-') ?? '';
 }

@@ -1,8 +1,9 @@
 <script lang="ts">
   import { formatDay, formatExactTime, formatMoment } from '../../core/format';
   import { dayOf, endOfDay, nowSeconds, startOfDay } from '../../core/forms';
-  import { openDialog } from '../../core/overlays.svelte';
+  import { openDialog, report } from '../../core/overlays.svelte';
   import { route } from '../../core/router.svelte';
+  import ChooseDialog from '../../files/dialogs/ChooseDialog.svelte';
   import { t } from '../../language/language';
   import Checkbox from '../../ui/Checkbox.svelte';
   import Chip from '../../ui/Chip.svelte';
@@ -12,29 +13,26 @@
   import Skeleton from '../../ui/Skeleton.svelte';
   import EventPanel from './EventPanel.svelte';
   import ExportDialog from './ExportDialog.svelte';
+  import { anyOf, filterOf, type Filters } from './filters';
   import Histogram from './Histogram.svelte';
-  import {
-    actionOf,
-    AuditSearch,
-    FIELDS,
-    itemOf,
-    PROTOCOLS,
-    termsOf,
-    type AuditEvent,
-    type Filters,
-  } from './search.svelte';
+  import { AuditSearch, FIELDS, PROTOCOLS, type AuditEvent } from './search.svelte';
+  import { actionOf, itemOf, personOf } from './wording';
 
   const DAY_SECONDS = 86_400;
   const user = route.query.get('user');
 
-  let filters = $state<Filters>(user ? { UserName: user } : {});
+  let filters = $state<Filters>(user ? { UserName: anyOf('UserName', [user]) } : {});
   let period = $state({ since: nowSeconds() - DAY_SECONDS, until: 0 });
   let onlyRefused = $state(false);
   let field = $state<keyof Filters>('Msg');
   let typed = $state('');
   let chosen = $state.raw<AuditEvent>();
 
-  const terms = $derived([...termsOf(filters), onlyRefused ? '-Outcome:done' : ''].join(' '));
+  const terms = $derived(
+    [...Object.values(filters).map(({ terms }) => terms), onlyRefused ? '-Outcome:done' : ''].join(
+      ' ',
+    ),
+  );
   const text = $derived(
     `+Ts:>=${period.since || 1} ${period.until ? `+Ts:<${period.until}` : ''} ${terms}`.trim(),
   );
@@ -47,9 +45,17 @@
     if (field === 'Protocol' || typed in PROTOCOLS) typed = '';
   }
 
+  async function filterBy(key: keyof Filters, text: string) {
+    const filter = await filterOf(key, text);
+    filters[key] = filter;
+  }
+
+  const chooseItem = () =>
+    openDialog(ChooseDialog, { withFiles: true, onchoose: (path) => filterBy('NodePath', path) });
+
   function addFilter(event: SubmitEvent) {
     event.preventDefault();
-    filters[field] = field === 'Action' ? typed.replaceAll(' ', '-') : typed;
+    if (typed.trim()) void report(t`That didn't work`, () => filterBy(field, typed.trim()));
     typed = '';
   }
 </script>
@@ -81,6 +87,9 @@
         placeholder={t`Filter events`}
         bind:value={typed}
       />{/if}
+    {#if field === 'NodePath'}<button class="btn" type="button" onclick={chooseItem}>
+        {t`Browse…`}
+      </button>{/if}
     <button class="btn">{t`Add filter`}</button>
   </form>
   <div class="filters small">
@@ -107,7 +116,7 @@
         onremove={() => (period = { since: nowSeconds() - DAY_SECONDS, until: 0 })}
       />{/if}
     {#each Object.keys(filters) as (keyof Filters)[] as key (key)}<Chip
-        label="{FIELDS[key]}: {key === 'Protocol' ? PROTOCOLS[filters[key]!] : filters[key]}"
+        label="{FIELDS[key]}: {filters[key]?.label}"
         onremove={() => delete filters[key]}
       />{/each}
   </div>
@@ -139,16 +148,14 @@
                   {formatExactTime(event.Ts)}
                 </button>
               </td>
-              <td>{event.UserName || '–'}</td>
+              <td title={`${personOf(event)} (${event.UserName})`}>{personOf(event) || '–'}</td>
               <td>
                 {#if event.Outcome === 'done'}{actionOf(event)}{:else}<b class="is-bad strong">
                     {event.Rule ? t`Blocked` : t`Refused`}:
                   </b>
                   {actionOf(event)}{/if}
               </td>
-              <td title={event.NodePath}><bdi>{itemOf(event)}</bdi></td><td
-                class="log-address soft"
-              >
+              <td title={itemOf(event)}><bdi>{itemOf(event)}</bdi></td><td class="log-address soft">
                 {event.RemoteAddress}
               </td>
             </tr>

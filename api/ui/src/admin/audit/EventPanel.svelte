@@ -6,7 +6,10 @@
   import type { Schema } from '../../core/schema';
   import { t } from '../../language/language';
   import SidePanel from '../../ui/SidePanel.svelte';
-  import { actionOf, PROTOCOLS, type AuditEvent, type Filters } from './search.svelte';
+  import EventDetail from './EventDetail.svelte';
+  import { anyOf, type Filters } from './filters';
+  import { PROTOCOLS, type AuditEvent } from './search.svelte';
+  import { actionOf, itemOf, personOf } from './wording';
 
   const RELATED = [
     ['SpanUuid', t`Same request`],
@@ -22,10 +25,12 @@
 
   const facts = $derived(
     Object.entries({
-      [t`Person`]: event.UserName,
+      [t`Person`]: personOf(event),
+      [t`Username`]: event.UserName !== event.UserUuid && event.UserName,
       [t`Profile`]: event.Profile,
       [t`Action`]: event.Action,
-      [t`Item`]: event.NodePath,
+      [t`Item`]: itemOf(event),
+      [t`Location`]: event.names[event.WsUuid],
       [t`Result`]: event.Outcome,
       [t`Rule`]: event.Rule,
       [t`Times`]: event.Count > 1 && event.Count,
@@ -54,15 +59,28 @@
   subtitle="{formatDate(event.Ts)}, {formatExactTime(event.Ts)}"
   {onclose}
 >
-  {#if event.Detail}<p>{event.Detail}</p>{/if}
+  {#if event.Detail}<EventDetail detail={event.Detail} />{/if}
   <dl class="facts">
     {#each facts as [term, value] (term)}<dt class="nobreak">{term}</dt>
       <dd>{value}</dd>{/each}
   </dl>
   <div class="line wrap">
+    {#if event.NodeUuid}<button
+        class="btn btn-s"
+        onclick={() => onfilter({ NodePath: anyOf('Item', [event.NodeUuid], itemOf(event)) })}
+      >
+        {t`Same item`}
+      </button>{/if}
     {#each RELATED as [field, label] (field)}{#if event[field]}<button
           class="btn btn-s"
-          onclick={() => onfilter({ [field]: event[field] })}
+          onclick={() =>
+            onfilter({
+              [field]: anyOf(
+                field,
+                [event[field]],
+                field === 'UserName' ? personOf(event) : undefined,
+              ),
+            })}
         >
           {label}
         </button>{/if}{/each}

@@ -3,9 +3,9 @@
 import { pause, query } from '../../core/api';
 import type { Schema } from '../../core/schema';
 import { t } from '../../language/language';
-import { fromServer } from '../../language/server';
 
-export type AuditEvent = Schema<'logLogMessage'>;
+/** An event, with the names of the ids that it mentions. */
+export type AuditEvent = Schema<'logLogMessage'> & { names: Record<string, string | undefined> };
 
 const PAGE_SIZE = 100;
 const EVENTS_MAX = 2000;
@@ -30,23 +30,6 @@ export const PROTOCOLS: Record<string, string> = {
   socket: t`Events and chat`,
   none: t`Command line and cluster`,
 };
-export type Filters = Partial<Record<keyof typeof FIELDS, string>>;
-
-export const termsOf = (filters: Filters) =>
-  Object.entries(filters).map(
-    ([field, value]) =>
-      `+${field}:${JSON.stringify(['NodePath', 'UserAgent'].includes(field) ? `*${value}*` : value)}`,
-  );
-
-export const actionOf = ({ Action }: AuditEvent) =>
-  fromServer('audit', Action)
-    .replaceAll('-', ' ')
-    .replace(/^./, (first) => first.toUpperCase());
-
-/** Returns an event's item with its ids shortened, so that they leave room for the names. */
-export const itemOf = ({ NodePath }: AuditEvent) =>
-  NodePath?.replace(/\b[0-9a-f]{8}(?:-?[0-9a-f]{4}){3}-?[0-9a-f]{6}(?=[0-9a-f]{6}\b)/g, '…');
-
 export class AuditSearch {
   events = $state.raw<AuditEvent[]>();
   older = $state<string | null>();
@@ -96,7 +79,7 @@ export class AuditSearch {
         { signal: this.#stop.signal },
       );
       this.error = undefined;
-      return page;
+      return { ...page, Logs: page.Logs.map((line) => ({ ...line, names: page.Names ?? {} })) };
     } catch (error) {
       this.error = error;
     }

@@ -12,6 +12,7 @@
   import Screen from '../../ui/Screen.svelte';
   import SelectField from '../../ui/SelectField.svelte';
   import TextField from '../../ui/TextField.svelte';
+  import LogoField from './LogoField.svelte';
   import NodeSetups from './NodeSetups.svelte';
   import SettingsForm from './SettingsForm.svelte';
 
@@ -33,6 +34,17 @@
   title={t`Settings`}
   subtitle={t`These apply to the whole cluster. Addresses and certificates are in each node’s configuration file.`}
 >
+  <SettingsForm title={t`Organisation`} action={t`Save name and logo`} path="/a/skep/organisation">
+    {#snippet fields(organisation: Schema<'skepOrganisation'>)}
+      <TextField
+        label={t`Name of the organisation`}
+        maxlength={60}
+        hint={t`The name and logo appear here, at sign-in and on public links.`}
+        bind:value={organisation.Name}
+      />
+      <LogoField bind:value={organisation.Logo} />
+    {/snippet}
+  </SettingsForm>
   <SettingsForm title={t`Sharing`} action={t`Save sharing settings`} path="/a/skep/share/rules">
     {#snippet fields(rules: Schema<'skepSharingRules'>)}
       <Checkbox

@@ -1,8 +1,12 @@
 <script lang="ts">
   import { t } from '../../language/language';
+  import AmountField from '../../ui/AmountField.svelte';
   import Icon from '../../ui/Icon.svelte';
   import IconButton from '../../ui/IconButton.svelte';
-  import { EXAMPLES, factOf, TESTS, type Rule } from './rules';
+  import HoursField from './HoursField.svelte';
+  import MomentsField from './MomentsField.svelte';
+  import { EXAMPLES, factOf, isMoment, isPattern, ITEM_KINDS, TESTS, type Rule } from './rules';
+  import WordsField from './WordsField.svelte';
 
   let { conditions = $bindable(), onFiles }: { conditions: Rule['conditions']; onFiles: boolean } =
     $props();
@@ -24,29 +28,57 @@
   {#each Object.entries(conditions) as [key, { type, jsonOptions }] (key)}
     {const [option, is, isNot] = $derived(TESTS[type])}
     {const options = $derived(JSON.parse(jsonOptions))}
-    <div class="line wrap">
-      {factOf(key)}
-      <select
-        class="select select-quiet"
-        aria-label={t`Test of ${factOf(key)}`}
-        bind:value={() => Boolean(options.not), (not) => set(key, 'not', not)}
-      >
-        <option value={false}>{is}</option><option value={true}>{isNot}</option>
-      </select>
-      <input
-        class="input grow"
-        required
-        type={type === 'GreaterThanCondition' ? 'number' : 'text'}
-        readonly={type === 'BooleanCondition'}
-        aria-label={t`Value for ${factOf(key)}`}
-        bind:value={() => options[option], (value) => set(key, option, value)}
-      />
-      <IconButton
-        icon="close"
-        small
-        label={t`Remove the condition on ${factOf(key)}`}
-        onclick={() => delete conditions[key]}
-      />
+    {const label = $derived(t`Value for ${factOf(key)}`)}
+    {const read = () => String(options[option])}
+    {const write = (value: unknown) => set(key, option, value)}
+    <div class="condition" role="group" aria-label={factOf(key)}>
+      <div class="line">
+        {factOf(key)}
+        <select
+          class="select select-quiet"
+          aria-label={t`Test of ${factOf(key)}`}
+          bind:value={() => Boolean(options.not), (not) => set(key, 'not', not)}
+        >
+          <option value={false}>{is}</option><option value={true}>{isNot}</option>
+        </select>
+        <span class="grow"></span>
+        <IconButton
+          icon="close"
+          small
+          label={t`Remove the condition on ${factOf(key)}`}
+          onclick={() => delete conditions[key]}
+        />
+      </div>
+      {#if type === 'OfficeHoursCondition'}
+        <HoursField
+          bind:value={read, write}
+          bind:zone={() => options.zone || 'UTC', (zone) => set(key, 'zone', zone)}
+        />
+      {:else if isMoment(type)}<MomentsField bind:value={read, write} />
+      {:else if isPattern(type) && key !== 'RemoteAddress'}
+        <WordsField {label} isExtension={key === 'NodeMetaExtension'} bind:value={read, write} />
+      {:else if type === 'GreaterThanCondition'}
+        <AmountField
+          label={t`Size`}
+          unit="MB"
+          placeholder="0"
+          bind:value={() => Number(read()), write}
+        />
+      {:else if key === 'NodeMetaType' && read() in ITEM_KINDS}
+        <select class="input" aria-label={label} bind:value={read, write}>
+          {#each Object.entries(ITEM_KINDS) as [value, text] (value)}<option {value}>
+              {text}
+            </option>{/each}
+        </select>
+      {:else}
+        <input
+          class="input"
+          required
+          readonly={type === 'BooleanCondition'}
+          aria-label={label}
+          bind:value={read, write}
+        />
+      {/if}
     </div>
   {/each}
   <div class="line wrap">
@@ -61,7 +93,11 @@
 </fieldset>
 
 <style>
-  input {
-    flex-basis: 180px;
+  .condition {
+    display: grid;
+    gap: var(--s2);
+    padding-block-end: var(--s3);
+    margin-block-end: var(--s1);
+    border-block-end: 1px solid var(--line-hair);
   }
 </style>

@@ -71,7 +71,7 @@
       </select>
       {t`this item?`}
     </p>
-    <PathField label={t`Item`} bind:value={form.path} />
+    <PathField withFiles label={t`Item`} bind:value={form.path} />
     <Fold
       label={t`From ${form.address || t`here`}, ${
         form.time ? formatMoment(Date.parse(form.time) / 1000) : t`now`

@@ -1,11 +1,13 @@
 // The words for security rules, and the conditions that the form offers.
 
 import { query } from '../../core/api';
-import { formatList } from '../../core/format';
+import { formatBytes, formatList, formatMoment } from '../../core/format';
 import { randomUuid } from '../../core/forms';
 import type { Schema } from '../../core/schema';
 import { t } from '../../language/language';
 import { refuseIfChanged } from '../calls';
+import { wordsOf } from './patterns';
+import { scheduleText } from './schedule';
 
 export type PolicyGroup = Schema<'idmPolicyGroup'>;
 export type Rule = Schema<'idmPolicy'>;
@@ -85,7 +87,7 @@ const FACTS: Record<string, string> = {
   NodeMetaPath: t`the path`,
   NodeMetaType: t`the kind of item`,
   'NodeMeta:usermeta-tags': t`the list of tags`,
-  NodeMetaSize: t`the size in bytes`,
+  NodeMetaSize: t`the size`,
 };
 
 export const factOf = (key: string) => FACTS[key] ?? key;
@@ -93,7 +95,7 @@ export const factOf = (key: string) => FACTS[key] ?? key;
 const { timeZone } = Intl.DateTimeFormat().resolvedOptions();
 const nextYear = new Date().getFullYear() + 1;
 
-/** New conditions start with an example, which shows the format of their value. */
+/** New conditions start with an example. Those on texts ignore case. */
 export const EXAMPLES: [label: string, key: string, type: string, options: object][] = [
   [t`IP address`, 'RemoteAddress', 'CIDRCondition', { cidr: '10.0.0.0/8', not: true }],
   [
@@ -109,26 +111,38 @@ export const EXAMPLES: [label: string, key: string, type: string, options: objec
     'WithinPeriodCondition',
     { matches: `${nextYear}-01-01T00:00+0000/${nextYear}-02-01T00:00+0000` },
   ],
-  [t`App`, 'UserAgent', 'StringMatchCondition', { matches: 'rclone|curl' }],
-  [t`File name`, 'NodeMetaName', 'StringMatchCondition', { matches: 'confidential' }],
+  [t`App`, 'UserAgent', 'StringMatchCondition', { matches: '(?i)rclone|curl' }],
+  [t`File name`, 'NodeMetaName', 'StringMatchCondition', { matches: '(?i)confidential' }],
   [t`File extension`, 'NodeMetaExtension', 'StringMatchCondition', { matches: '^(exe|bat)$' }],
-  [t`Path`, 'NodeMetaPath', 'StringMatchCondition', { matches: '/drafts/' }],
+  [t`Path`, 'NodeMetaPath', 'StringMatchCondition', { matches: '(?i)/drafts/' }],
   [t`Kind of item`, 'NodeMetaType', 'StringEqualCondition', { equals: 'LEAF' }],
-  [t`Tags`, 'NodeMeta:usermeta-tags', 'StringMatchCondition', { matches: 'confidential' }],
+  [t`Tags`, 'NodeMeta:usermeta-tags', 'StringMatchCondition', { matches: '(?i)confidential' }],
   [t`File size`, 'NodeMetaSize', 'GreaterThanCondition', { value: 1e9 }],
 ];
+
+export const ITEM_KINDS: Record<string, string> = { LEAF: t`a file`, COLLECTION: t`a folder` };
+export const isPattern = (type: string) => type.endsWith('MatchCondition');
+export const isMoment = (type: string) => /Date|Period/.test(type);
+
+function valueText(key: string, type: string, value: string) {
+  if (type === 'OfficeHoursCondition') return scheduleText(value);
+  if (type === 'GreaterThanCondition') return formatBytes(Number(value));
+  if (isMoment(type))
+    return value
+      .split('/')
+      .map((time) => formatMoment(Date.parse(time) / 1000))
+      .join(' – ');
+  if (key === 'NodeMetaType') return ITEM_KINDS[value] ?? value;
+  if (!isPattern(type) || key === 'RemoteAddress') return value;
+  const { text, matchesCase } = wordsOf(value);
+  return matchesCase && key !== 'NodeMetaExtension' ? t`${text} (case matters)` : text;
+}
 
 export function conditionText(key: string, { type, jsonOptions }: Condition) {
   if (!TESTS[type]) return `${key} ${type} ${jsonOptions}`;
   const [option, is, isNot] = TESTS[type];
   const options = JSON.parse(jsonOptions);
-  const value =
-    type === 'OfficeHoursCondition'
-      ? options[option]
-          .replace('-', ` ${t`to`} `)
-          .replace('/', ', ')
-          .replace('/', '–')
-      : options[option];
+  const value = valueText(key, type, String(options[option]));
   return `${factOf(key)} ${options.not ? isNot : is} ${value}${options.zone ? ` (${options.zone})` : ''}`;
 }
 

@@ -59,11 +59,11 @@
   const HEADING_HEIGHT = 32;
   const REST_MS = 100;
   const TYPING_MS = 1000;
-  const SORTABLE = [
+  const sortable = $derived([
     ['name', t`Name`],
     ['size', t`Size`],
-    ['modified', t`Changed`],
-  ] as const;
+    ['modified', items[0]?.deletion ? t`Deleted` : t`Changed`],
+  ] as const);
 
   let grid: HTMLElement;
   let isScrolling = $state(false);
@@ -274,7 +274,7 @@
 >
   <div class="cols" role="row" aria-rowindex="1" bind:offsetHeight={headHeight}>
     <span role="columnheader"><span class="unseen">{t`Selected`}</span></span>
-    {#each SORTABLE as [by, title] (by)}
+    {#each sortable as [by, title] (by)}
       {const direction = $derived(
         shownOrder?.by !== by ? undefined : shownOrder.descending ? 'descending' : 'ascending',
       )}
@@ -310,7 +310,7 @@
       {const { item, index } = $derived(row)}
       {const top = $derived(view.offsetOf(layout.lineOf(index)))}
       {const isSelected = $derived(selection.has(item))}
-      {const folder = $derived(item.isFolder && !item.at ? item.path : undefined)}
+      {const folder = $derived(item.isFolder && !item.at && !item.deletion ? item.path : undefined)}
       <!-- svelte-ignore a11y_click_events_have_key_events, a11y_interactive_supports_focus -->
       <div
         class={[

@@ -1,5 +1,6 @@
 <script lang="ts">
   import { t } from '../../language/language';
+  import { displayNameOf } from '../../people/names.svelte';
   import Icon from '../../ui/Icon.svelte';
   import { isFavourite, lockedBy, type Item } from '../item';
 
@@ -12,5 +13,9 @@
   {#if isFavourite(item)}<Icon small name="star-on" label={t`Favourite`} />{/if}
   {#if isShared('ROOM')}<Icon small name="cell" label={t`Shared in a cell`} />{/if}
   {#if isShared('LINK')}<Icon small name="link" label={t`Has a public link`} />{/if}
-  {#if lockedBy(item)}<Icon small name="lock" label={t`Locked by ${lockedBy(item)}`} />{/if}
+  {#if lockedBy(item)}<Icon
+      small
+      name="lock"
+      label={t`Locked by ${displayNameOf(lockedBy(item))}`}
+    />{/if}
 </span>

@@ -6,9 +6,12 @@
   import type { Schema } from '../../core/schema';
   import { workspaceOf } from '../../core/session.svelte';
   import { t } from '../../language/language';
+  import { displayNameOf } from '../../people/names.svelte';
   import Avatar from '../../ui/Avatar.svelte';
+  import Icon from '../../ui/Icon.svelte';
   import IconButton from '../../ui/IconButton.svelte';
   import Loaded from '../../ui/Loaded.svelte';
+  import { chooseNewVersion } from '../../upload/new-version';
   import { download } from '../content';
   import type { Item } from '../item';
   import { restoreVersion } from '../operations';
@@ -25,6 +28,13 @@
   );
 </script>
 
+{#if workspaceOf(item.path)?.canEdit && !item.at}
+  <div class="new">
+    <button class="btn btn-s" onclick={() => chooseNewVersion(item)}>
+      <Icon name="upload" small />{t`Upload a new version`}
+    </button>
+  </div>
+{/if}
 <Loaded resource={versions}>
   {#snippet children({ Versions })}
     <ol class="times">
@@ -50,10 +60,14 @@
             </button>
           {/if}
           <div class="meta">
-            <Avatar name={version.OwnerName} />
-            {version.OwnerName} · {formatMoment(old.modified)} · {formatBytes(old.size)}
+            <Avatar name={displayNameOf(version.OwnerName)} />
+            {displayNameOf(version.OwnerName)} · {formatMoment(old.modified)} · {formatBytes(
+              old.size,
+            )}
           </div>
-          {#if version.Description}<p class="verdict">{version.Description}</p>{/if}
+          {#if version.Description}<p class="verdict">
+              {version.Description.replace(/^Sent by (.*)/, (_, name) => t`Sent by ${name}`)}
+            </p>{/if}
           {#if version.RemovedAt && !version.IsHead}<p class="verdict">
               {Number(version.RemovedAt)
                 ? t`Kept until about ${formatDate(Number(version.RemovedAt))}`
@@ -97,6 +111,9 @@
 </Loaded>
 
 <style>
+  .new {
+    margin-block-end: var(--s3);
+  }
   [aria-expanded='false']::after {
     content: '';
     position: absolute;

@@ -23,9 +23,7 @@ export const SECOND = 1_000_000;
 
 export const stampOf = (at: string) => Math.round(Number(at) * SECOND) || Date.parse(at) * 1000;
 export const instantOf = (stamp: number) => String(Math.round(stamp)).replace(/\d{6}$/, '.$&');
-export const isByVisitor = ({ Login }: Change) => Login.startsWith('link:');
-export const authorOf = (change?: Change) =>
-  !change?.Login ? '' : isByVisitor(change) ? t`visitor` : displayNameOf(change.Login);
+export const authorOf = (change?: Change) => displayNameOf(change?.Login ?? '');
 export const isDeletion = ({ From, To }: Change) =>
   !!From && (!To || To.includes(`/${RECYCLE_BIN}/`));
 

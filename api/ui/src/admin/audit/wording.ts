@@ -1,0 +1,72 @@
+// Puts the events of the audit log into the page's words, with names in place of ids.
+
+import { formatList } from '../../core/format';
+import { t } from '../../language/language';
+import { fromServer, originalsOf } from '../../language/server';
+import { isVisitor, visitorOf } from '../../people/names.svelte';
+import type { AuditEvent } from './search.svelte';
+
+const ID = /(?<![^\s/[])(link-)?([\da-f]{8}(?:-?[\da-f]{4}){3}-?[\da-f]{12})(?![^\s/\],;])/g;
+const ACTIONS: Record<string, string> = {
+  'put-role': t`Save team or role`,
+  'delete-role': t`Delete team or role`,
+  'set-members': t`Change team members`,
+  'put-user': t`Save account`,
+  'put-user-group': t`Save group`,
+  'put-organisation': t`Save name and logo`,
+};
+
+export const actionOf = ({ Action }: AuditEvent) =>
+  ACTIONS[Action] ??
+  fromServer('audit', Action)
+    .replace(/^put-/, 'save-')
+    .replaceAll('-', ' ')
+    .replace(/^./, (first) => first.toUpperCase());
+
+/** Returns the actions that the page shows under this name. */
+export function actionNamed(typed: string) {
+  const wanted = typed.toLowerCase();
+  const own = Object.keys(ACTIONS).filter((action) => ACTIONS[action].toLowerCase() === wanted);
+  return [
+    wanted.replaceAll(' ', '-').replace(/^save-/, 'put-'),
+    ...own,
+    ...originalsOf('audit', wanted),
+  ];
+}
+
+export function personOf({ UserName, UserUuid, names }: AuditEvent) {
+  const isLink = isVisitor(UserName) && (!UserUuid || UserUuid === UserName);
+  return isLink ? visitorOf(names[UserName]) : UserName && (names[UserUuid] ?? UserName);
+}
+
+export function itemOf({ Action, NodePath, NodeUuid, names }: AuditEvent) {
+  const nameOf = (id: string) => names[id] ?? `…${id.slice(-6)}`;
+  const list = (ids: string) => formatList(ids.split(' ').map(nameOf));
+  const joined = (...parts: string[]) => parts.filter(Boolean).join('; ');
+  const hasOwnName = /^(put-role|delete-(?!version)|update-cell)/.test(Action);
+  return (
+    (hasOwnName ? NodePath.replace(/^[\da-f]{32} /, '') : NodePath)
+      .replace(
+        /(\w{32}) gains \[(.*)\], loses \[(.*)\]/,
+        (_, team: string, added: string, removed: string) =>
+          joined(
+            added && t`${list(added)} added to ${nameOf(team)}`,
+            removed && t`${list(removed)} removed from ${nameOf(team)}`,
+          ) || nameOf(team),
+      )
+      .replace(
+        /(\w{32}) has \[(.*)\], joins \[(.*)\], leaves \[(.*)\]/,
+        (_, user: string, roles: string, joins: string, leaves: string) =>
+          joined(
+            nameOf(user),
+            roles && t`roles: ${list(roles)}`,
+            joins && t`joins ${list(joins)}`,
+            leaves && t`leaves ${list(leaves)}`,
+          ),
+      )
+      // In a path, only a personal folder is named by somebody's id.
+      .replace(ID, (_, link: string, id: string) =>
+        NodeUuid && !link && names[id] ? t`Files of ${names[id]}` : nameOf(id),
+      )
+  );
+}
