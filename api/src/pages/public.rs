@@ -141,7 +141,7 @@ async fn act(
         ("download" | "view", "GET") if !content::is_deliberate(visit, parts) => Ok(to_page("")),
         ("download", "GET" | "HEAD" | "POST") => content::download(visit, &below, parts).await,
         ("view", "GET" | "HEAD" | "POST") => content::view(visit, &below, parts).await,
-        ("thumbnail", "GET" | "HEAD") => content::thumbnail(visit, &below).await,
+        ("thumbnail", "GET" | "HEAD") => Ok(content::thumbnail(visit, &below).await),
         ("upload", "POST") => {
             let (folder, form) = (visit.path(&below)?, Request::from_parts(parts.clone(), body));
             let stored = form_upload::store_files(&visit.caller, &folder, form, None).await?;
@@ -208,7 +208,9 @@ async fn browse(visit: &Visit, below: &UserPath, parts: &Parts) -> Result<Respon
     if !is_folder(&entry) {
         let size = reserve_page(caller, below, &[])?;
         let neighbours = order::neighbours(visit, below).await?;
-        return Ok(charged(pages::file(visit, below, &entry, &neighbours)?, size));
+        let is_open = content::may_preview(visit, below).await?;
+        let file = pages::ShownFile { entry, neighbours, is_open };
+        return Ok(charged(pages::file(visit, below, &file)?, size));
     }
     let (members, total) = order::page(visit, below, query.from).await?;
     let layout = query.layout.unwrap_or_else(|| FolderLayout::of(&visit.link, &parts.headers));

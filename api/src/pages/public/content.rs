@@ -8,8 +8,9 @@ use http::request::Parts;
 use http::{HeaderValue, Method};
 use skep_convert::limits::ENCODING_SAMPLE_BYTES;
 
+use crate::app::refusals::Refused;
 use crate::app::visit::Visit;
-use crate::auth::rights::{ContentAction, PreviewContent, ReadContent, ViewContent};
+use crate::auth::rights::{ContentAction, PreviewContent, ReadContent, ViewContent, if_allowed};
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::archive::Archive;
 use crate::exchange::download::{Disposition, DownloadMode, file_response};
@@ -85,18 +86,26 @@ pub(super) async fn view(
     Ok(response)
 }
 
-/// Sends a picture that the server has scaled down, which does not count as a download.
-pub(super) async fn thumbnail(visit: &Visit, below: &UserPath) -> Result<Response, Failure> {
+/// Returns false if the owner's rights or a security policy keep a file's content from the visitor.
+pub(super) async fn may_preview(visit: &Visit, below: &UserPath) -> Result<bool, Failure> {
+    Ok(if_allowed(open::<PreviewContent>(visit, below).await)?.is_some())
+}
+
+/// Sends a picture that the server has scaled down, which does not count as a download. A failure
+/// has an icon as its body, because browsers draw a picture whatever its status is.
+pub(super) async fn thumbnail(visit: &Visit, below: &UserPath) -> Response {
+    scaled(visit, below).await.unwrap_or_else(|failure| {
+        crate::exchange::wire::log(&failure);
+        let headers = [(CONTENT_TYPE, "image/svg+xml"), (CACHE_CONTROL, "no-store")];
+        let mut response = (failure.code.rest_status(), headers, NO_PICTURE).into_response();
+        response.extensions_mut().insert(Refused(failure));
+        response
+    })
+}
+
+async fn scaled(visit: &Visit, below: &UserPath) -> Result<Response, Failure> {
     let (caller, file) = (&visit.caller, open::<PreviewContent>(visit, below).await?);
-    let made = match caller.app().thumbnails().of(file, THUMBNAIL_PIXELS, caller.context()).await {
-        Ok(made) => made,
-        Err(failure) => {
-            // Browsers draw a picture whatever its status is, so the page shows an icon.
-            crate::exchange::wire::log(&failure);
-            let headers = [(CONTENT_TYPE, "image/svg+xml"), (CACHE_CONTROL, "no-store")];
-            return Ok((failure.code.rest_status(), headers, NO_PICTURE).into_response());
-        }
-    };
+    let made = caller.app().thumbnails().of(file, THUMBNAIL_PIXELS, caller.context()).await?;
     let headers = [(CONTENT_TYPE, made.media_type), (CACHE_CONTROL, "private, no-cache")];
     Ok((headers, made.bytes).into_response())
 }

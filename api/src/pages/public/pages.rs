@@ -57,6 +57,14 @@ pub(super) struct Listing {
     pub(super) layout: FolderLayout,
 }
 
+/// The file on a file's page.
+pub(super) struct ShownFile {
+    pub(super) entry: Entry,
+    pub(super) neighbours: Neighbours,
+    /// False if the visitor may see only its name.
+    pub(super) is_open: bool,
+}
+
 pub(super) fn folder(
     visit: &Visit,
     below: &UserPath,
@@ -173,8 +181,7 @@ fn row(visit: &Visit, path: &UserPath, member: &Entry) -> Markup {
 pub(super) fn file(
     visit: &Visit,
     below: &UserPath,
-    entry: &Entry,
-    neighbours: &Neighbours,
+    ShownFile { entry, neighbours, is_open }: &ShownFile,
 ) -> Result<Response, Failure> {
     let (view, media_type) = (href(visit, "view", below), viewable_type(&entry.name));
     let is = |family: &str| media_type.is_some_and(|kind| kind.starts_with(family));
@@ -185,6 +192,15 @@ pub(super) fn file(
             span.soft { (bytes(entry.size)) " · " (date(entry.mtime)) }
         }
     };
+    if !is_open {
+        let why = html! { p.soft { (text("This file can’t be opened through this link.")) } };
+        return shared(
+            visit,
+            below,
+            &html! {},
+            &html! { (facts) (steps(visit, neighbours)) (why) },
+        );
+    }
     let preview = html! {
         @if is("video/") {
             video controls preload="none" src=(view) {}
