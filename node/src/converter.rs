@@ -56,6 +56,8 @@ fn spawn(conversion: Conversion) -> io::Result<Child> {
         .arg0("skep")
         .args(["convert", &serde_json::to_string(&conversion)?])
         .env_clear()
+        // mimalloc would reserve more than the whole limit on the heap before `serve` sets it.
+        .env("MIMALLOC_ARENA_RESERVE", "0")
         .envs(std::env::vars_os().filter(|(name, _)| name == "LD_LIBRARY_PATH"))
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
