@@ -46,6 +46,8 @@ test('a member gives a shared file new versions', async ({ page, admin }) => {
   await expect(row(page, 'plan.txt')).toContainText('1.1 MB');
   await dropFiles(page, [onDisk('plan.txt', 'three')]);
   await expect.poll(stored).toBe('three');
+  await press(page, 'Hide chat');
+  await inspect(page, 'file');
   await choose(page, 'plan.txt', 'Versions');
   await expect(page.locator('.times')).toContainText(ben.name);
   await inspect(page, 'versions');
@@ -67,8 +69,8 @@ test('one recycle bin shows who deleted what, and restores across datasources', 
   await goTo(page, 'Recycle bin');
   await page.getByLabel('Filter by name').fill(name);
   await expect(row(page, `${name}.csv`)).toContainText(`${ben.name} Piers › Drawings`);
-  await page.getByRole('grid').press('Control+a');
   await inspect(page, 'bins');
+  await page.getByRole('grid').press('Control+a');
   await press(page, 'Restore');
   await expect(page.getByText('2 items restored')).toBeVisible();
   expect(String(await ana.get(`${folder}/Drawings/${name}.csv`))).toBe('x');
@@ -107,6 +109,7 @@ test('an owner links from a cell and appoints a manager, who invites @long', asy
   expect(await (await request.get(`${address}/download`)).text()).toBe('deck');
   await submit(page, 'Done');
   await press(page, 'Hide chat');
+  await press(page, 'Clear selection');
   await inspect(page, 'cell');
   await press(page, 'Invite');
   await page.getByLabel(`Access of ${ben.name}`).selectOption('Can manage');
@@ -146,7 +149,7 @@ test('"Can edit" lets a colleague edit a contact and a link @long', async ({ pag
   await ana.call('PUT', `/a/user/${guest}`, { Password: unique('a long password'), Attributes });
   await ana.call('PUT', `/a/user/${guest}`, { Policies });
   await signIn(page, ben, '/contacts');
-  await page.locator('main .search input').fill('Femi');
+  await page.getByRole('tab', { name: 'External' }).click();
   await page.getByRole('button', { name: 'Femi Ade' }).click();
   await press(page, 'Edit contact');
   await inspect(page, 'contact');

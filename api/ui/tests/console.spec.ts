@@ -50,6 +50,9 @@ test('a rule is put together by choosing, and ignores case', async ({ page, admi
   await expect(draft).toBeHidden();
   for (const [file, status] of Object.entries(files))
     expect((await ana.send('GET', `/dav/${folder}/${file}`)).status, file).toBe(status);
+  const { LinkUrl } = await createLink(ana, folder, ['Preview']);
+  const visited = await page.request.get(`${LinkUrl}/browse/a-CONFIDENTIAL`);
+  expect(await visited.text()).toContain('can’t be opened through this link');
   await chooseAction(page, name, 'Delete rule');
   await submit(page, 'Delete rule');
 });

@@ -389,6 +389,7 @@ export interface components {
             UUID: string;
         };
         ItemPath: {
+            DatasourcePath?: string | null;
             Path: string;
         };
         JobDetails: {
@@ -621,8 +622,11 @@ export interface components {
             ACLs: {
                 [key: string]: components["schemas"]["restCellAcl"];
             };
+            CanInvite: boolean;
             Chat: boolean;
             Excluded: components["schemas"]["skepSharePerson"][];
+            Managers: string[];
+            People?: number | null;
         };
         restCellAcl: {
             Actions: components["schemas"]["skepMemberAction"][];
@@ -649,6 +653,9 @@ export interface components {
             Cursor?: string | null;
             Live: string;
             Logs: components["schemas"]["logLogMessage"][];
+            Names: {
+                [key: string]: string;
+            };
         };
         restNodeVersion: {
             Blake3: string;
@@ -761,6 +768,26 @@ export interface components {
         SignInRulesMessage: {
             SecondFactorProfiles: string[];
         };
+        skepBin: {
+            CanEdit: boolean;
+            IsComplete: boolean;
+            Items: components["schemas"]["skepBinItem"][];
+            KeptSeconds: number;
+            Path: string;
+        };
+        skepBinItem: {
+            DeletedAt: number;
+            DeletedBy: string;
+            DeletedFrom: string;
+            Etag: string;
+            IsFolder: boolean;
+            Name: string;
+            Size: number;
+            Uuid: string;
+        };
+        skepBins: {
+            Bins: components["schemas"]["skepBin"][];
+        };
         skepCellPreview: {
             Access: number;
             Items: number;
@@ -826,6 +853,10 @@ export interface components {
         skepMemberAction: {
             Name: string;
             Value: string;
+        };
+        skepOrganisation: {
+            Logo: string | null;
+            Name: string | null;
         };
         skepPreviewPolicyResponse: {
             Bytes: string;
@@ -933,6 +964,7 @@ export interface components {
             IsAdmin: boolean;
             Login: string;
             Nodes: string[];
+            Organisation: components["schemas"]["skepOrganisation"];
             QuotaBytes: string;
             Uuid: string;
             Workspaces: components["schemas"]["skepWorkspaceSummary"][];
@@ -949,6 +981,7 @@ export interface components {
             Description: string;
             HasChat: boolean;
             IsCell: boolean;
+            IsMine: boolean;
             IsPersonal: boolean;
             Label: string;
             SkipRecycle: boolean;

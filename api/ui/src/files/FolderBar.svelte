@@ -98,7 +98,7 @@
       aria-label={t`Upload a new version`}
       onclick={() => chooseNewVersion(onlyFile)}
     >
-      <Icon name="upload" /><span class="label-wide">{t`Upload a new version`}</span>
+      <Icon name="upload" /><span class="roomy">{t`Upload a new version`}</span>
     </button>
   {/if}
   {#if cell?.isMine && path === cell.slug}
@@ -108,9 +108,7 @@
       title={t`Add files and folders from your workspaces`}
       onclick={() => askToAdd({ cell })}
     >
-      <Icon name="cell" /><span class={[canEdit || onlyFile ? 'label-wide' : '']}>
-        {t`Add files`}
-      </span>
+      <Icon name="cell" /><span class={{ roomy: canEdit || onlyFile }}>{t`Add files`}</span>
     </button>
   {/if}
   <span class="grow"></span>
@@ -150,9 +148,19 @@
 </div>
 
 <style>
+  @media (width < 900px) {
+    .roomy {
+      display: none;
+    }
+  }
   @media (width >= 900px) {
+    .bar {
+      flex-wrap: wrap;
+      padding-block: var(--s2);
+    }
     .search {
-      inline-size: 190px;
+      flex: 99 1 110px;
+      max-inline-size: 190px;
     }
   }
 </style>

@@ -48,6 +48,12 @@ export const GUIDES: Guide[] = [
     ],
   },
   drive(
+    t`ownCloud app`,
+    t`Keeps a copy of your files on a computer, so that you can also work offline.`,
+    t`Add an account with this server address.`,
+    origin,
+  ),
+  drive(
     'Windows',
     protocol === 'https:'
       ? online

@@ -68,7 +68,7 @@
       bind:value={id}
     />
   {/if}
-  <Problem error={card.error} retry={card.refresh} />
+  <Problem error={card.error} retry={() => card.refresh()} />
   {#if target}
     <PathWarning before={present} after={[...present, ...added]} />
     <Outcome icon="eye">

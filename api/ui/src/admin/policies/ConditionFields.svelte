@@ -85,7 +85,8 @@
     {#each offered as [label, key, type, options] (label)}<button
         class="btn btn-s"
         type="button"
-        onclick={() => (conditions[key] = { type, jsonOptions: JSON.stringify(options) })}
+        onclick={() =>
+          (conditions = { ...conditions, [key]: { type, jsonOptions: JSON.stringify(options) } })}
       >
         <Icon name="plus" small />{label}
       </button>{/each}

@@ -63,7 +63,7 @@
             <Avatar name={displayNameOf(version.OwnerName)} />
             {displayNameOf(version.OwnerName)} · {formatMoment(old.modified)} · {formatBytes(
               old.size,
-            )}
+            ).replace(' ', '\u00a0')}
           </div>
           {#if version.Description}<p class="verdict">
               {version.Description.replace(/^Sent by (.*)/, (_, name) => t`Sent by ${name}`)}
