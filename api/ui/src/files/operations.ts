@@ -73,7 +73,7 @@ export async function runJob(name: string, parameters: object) {
       JobIDs: [JobUuid],
     });
     const task = Jobs[0]?.Tasks[0];
-    if (task?.Status === 'Finished') return;
+    if (task?.Status === 'Finished') return task.StatusMessage ?? '';
     if (!task?.CanStop)
       throw new Error(task?.StatusMessage || t`The job was stopped`, { cause: task?.ErrorCode });
   }

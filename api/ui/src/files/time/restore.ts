@@ -8,31 +8,36 @@ import { change, freePath, runJob } from '../operations';
 /** Restores items over the present ones, or as copies beside them. */
 export async function restorePast(items: Item[], where: 'over' | 'beside') {
   const restored: Item[] = [];
+  let skipped = 0;
   await change(items, t`Restoring…`, async (some) => {
     for (const item of some) {
       if (where === 'beside') {
         const target = await freePath(item.path, item.isFolder);
         await runJob('copy', { nodes: [pathInTime(item)], target });
-      } else if (!(await restoreInPlace(item))) continue;
+      } else {
+        const said = await restoreInPlace(item);
+        if (said === undefined) continue;
+        skipped += Number(/, (\d+) skipped/.exec(said)?.[1] ?? 0);
+      }
       restored.push(item);
     }
   });
-  if (restored.length > 0) toast(t`${describe(restored)} restored`);
+  if (skipped > 0) toast(t`${describe(restored)} restored, ${skipped} skipped`);
+  else if (restored.length > 0) toast(t`${describe(restored)} restored`);
 }
 
-/** Returns false if the person does not want the old contents in a newer cell or link. */
-async function restoreInPlace(item: Item, intoShares = false): Promise<boolean> {
+/** Returns the job's message, or nothing if the person does not want new readers. */
+async function restoreInPlace(item: Item, intoShares = false): Promise<string | undefined> {
   try {
-    await runJob('restore-instant', { node: item.path, at: item.at, intoShares });
-    return true;
+    return await runJob('restore-instant', { node: item.path, at: item.at, intoShares });
   } catch (error) {
     if ((error as Error).cause !== 'into-shares') throw error;
     const isWanted = await confirm({
       title: t`Restore ${describe([item])}`,
-      text: t`This puts old contents into a cell or link that was created later. Everyone who has access to it will see them.`,
+      text: t`This puts contents where more people can see them, such as a cell or link that was created later.`,
       action: t`Restore and share`,
       danger: true,
     });
-    return isWanted && restoreInPlace(item, true);
+    return isWanted ? restoreInPlace(item, true) : undefined;
   }
 }
