@@ -112,7 +112,7 @@ async fn dispatch(app: App, request: Request) -> Result<Response, Failure> {
         return Ok(options());
     }
     let caller = authenticate(&app, &mut parts).await?;
-    serve(caller, parts, body).await
+    serve(caller.saving_in_steps(), parts, body).await
 }
 
 /// Serves an authenticated request for a user's files, at any of their addresses.
@@ -120,9 +120,6 @@ pub(crate) async fn serve(caller: Caller, parts: Parts, body: Body) -> Result<Re
     let path = path::of_uri(parts.uri.path()).map_err(|failure| absent(failure, &parts.method))?;
     entry::check_selects_no_version(&parts)?;
     let caller = if_header::attach_to_caller(caller, &path, &parts)?;
-    // Sync clients, which have other addresses, track files by their ids.
-    let is_plain = parts.uri.path().starts_with("/dav/");
-    let caller = if is_plain { caller.saving_in_steps() } else { caller };
     if matches!(parts.method.as_str(), "GET" | "HEAD" | "PROPFIND") {
         check_states(&caller, &path).await?;
     }

@@ -186,7 +186,7 @@ fn save_into(
     }
     let freed = save::freeing(transaction, source, FreedBy::Unspecified)?;
     overwrite::keep_in_bin(transaction, existing, bin_of(command).as_ref())?;
-    let source = &recycle::after_new_bin(transaction, source.clone())?;
+    let source = &overwrite::named_source(transaction, source, &target.name)?;
     let saved = replacement::add_as_version(transaction, source, target, existing)?;
     if Replacement::Successor(saved.entry).lifts_restriction(transaction, source)? {
         return Err(replacement::refusal());

@@ -16,9 +16,10 @@ use crate::state::reach::origin::BinOrigin;
 use crate::state::rejection::Stop;
 use crate::state::rights::bits;
 use crate::state::transaction::Transaction;
-use crate::state::tree::Target;
+use crate::state::tree::{self, Target};
 use crate::state::{bin_role, content, limits, lineage, read};
 use crate::store::Direction;
+use crate::wire::meta::v1::Change;
 
 /// Returns true if `source` becomes the next version of `existing`. Otherwise it replaces that
 /// entry, which is refused if it would end a share because the source has more restrictions.
@@ -72,6 +73,23 @@ pub(super) fn keep_in_bin(
     note::copy(transaction, file.entry, copy.entry)?;
     let path = original_path(transaction, file, bin)?;
     Ok(note::write(transaction, copy.entry, recycle::NOTE, Some(path))?)
+}
+
+/// Locates the source of a move again. One that a job has staged gets `name`, for the recycle bin.
+pub(super) fn named_source(
+    transaction: &mut Transaction<'_>,
+    source: &Located,
+    name: &str,
+) -> Result<Located, Stop> {
+    if transaction.level() >= Level::TWO
+        && !source.is_within(EntryId::ROOT)
+        && let Some((parent, _)) = &source.place
+        && let Some(folder) = path::locate(transaction.state(), *parent)?
+    {
+        let name = recycle::free_name(transaction, folder.entry, name, false)?;
+        return tree::relink(transaction, source, &folder, &name, Change::MovedAway);
+    }
+    Ok(recycle::after_new_bin(transaction, source.clone())?)
 }
 
 /// Returns the note with the path to which a file is restored from `bin`. One that comes from

@@ -5,7 +5,7 @@ use skep_placement::ids::EntryId;
 
 use crate::keys::{ByIdKey, Descending, GoneKey, HistoryKey, TerminatedName};
 use crate::state::path::{self, Lookup};
-use crate::state::{read, tree};
+use crate::state::{name, read, tree};
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::{EntryPath, FreedName};
 
@@ -34,7 +34,8 @@ pub(crate) fn partner(state: &dyn ReadState, path: &EntryPath) -> Result<Bytes, 
     let found = match (path::look_up(state, base, names)?, names.last()) {
         (Lookup::Found(file), _) => of(state, file.entry)?.map(|it| it.successor),
         (Lookup::Missing { folder, .. }, Some(name)) => {
-            former(state, folder.entry, name)?.map(|(entry, _)| tree::bytes_of(entry))
+            former(state, folder.entry, &name::composed(name))?
+                .map(|(entry, _)| tree::bytes_of(entry))
         }
         _ => None,
     };
