@@ -110,6 +110,10 @@ impl BinContents {
         };
         let proof = caller.authorize(bin.clone())?;
         let mut reader = caller.service().open_folder(proof, wanted, caller.context()).await?;
+        if !reader.folder.is_bin() {
+            self.is_complete = true;
+            return Ok(());
+        }
         while let Some(page) = reader.next_page().await? {
             let located = locate(caller, bin, &page).await?;
             for (entry, found) in page.into_iter().zip(located) {

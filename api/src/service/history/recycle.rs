@@ -87,7 +87,12 @@ impl Service {
         context: &RequestContext,
     ) -> Result<RecycledEntry, Failure> {
         let shown = proof.subject().path().to_string();
-        if !proof.subject().is_in_recycle_bin() {
+        // The bin of a cell, or of an inherited personal folder, is below the workspace's root.
+        let inner = proof.subject().below().split_last().and_then(|(_, way)| way.split_last());
+        let inner = inner
+            .filter(|(bin, _)| *bin == RECYCLE_BIN && !proof.subject().is_in_recycle_bin())
+            .map(|(_, way)| way.to_vec());
+        if !proof.subject().is_in_recycle_bin() && inner.is_none() {
             return Err(Failure::new(
                 ErrorCode::BadRequest,
                 format!("{shown}: it is not in a recycle bin"),
@@ -109,7 +114,14 @@ impl Service {
             );
             Failure::new(ErrorCode::BadRequest, why)
         })?;
-        let original_path = path_of_note(proof.subject(), &note, find)?;
+        let original_path = match inner {
+            Some(way) => {
+                let below: UserPath =
+                    note.split_once('/').map_or("", |(_, below)| below).parse()?;
+                proof.subject().root_path().descendant(&way)?.descendant(below.names())?
+            }
+            None => path_of_note(proof.subject(), &note, find)?,
+        };
         Ok(RecycledEntry { proof, entry: entry.entry, original_path })
     }
 
