@@ -2,9 +2,8 @@
 //! so no bytes are copied.
 //!
 //! Invariant: the copy is atomic and reflects exactly that instant. Notes have no history, so files
-//! get their latest ones. A copy to its source's own path is a restore: its entries keep the
-//! lineage of the originals (the id prefix to which access restrictions are tied), so all
-//! restrictions still apply. Under another name in the same folder, the restricted entries do.
+//! get their latest ones. A copy to its source's own path is a restore if it can be. Any other copy
+//! into the source's folder keeps the restrictions, by the lineage of its ids.
 
 use bytes::Bytes;
 use skep_metadata::query::path_bytes;
@@ -16,6 +15,7 @@ use skep_metadata::wire::meta::v1::{
 
 use super::new_readers::is_own_past;
 use super::recycle::{bin_root, note_of_place};
+use super::restore::RestoreSettings;
 use crate::auth::rights::{Authorized, ReadContent, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
@@ -112,9 +112,8 @@ impl Service {
         Err(Failure::new(ErrorCode::Conflict, why))
     }
 
-    /// Restores the target if a copy of its own past means that, so that its entries keep their
-    /// ids.
-    pub(in crate::service) async fn copy_back(
+    /// Restores the target if a copy of its own past means that, so that entries keep their ids.
+    async fn copy_back(
         &self,
         to: &mut Authorized<WriteTree, Place>,
         at: u64,
@@ -127,7 +126,11 @@ impl Service {
         {
             return Ok(None);
         }
-        let Some(restored) = self.restore_as_copy(to, at, context).await? else { return Ok(None) };
+        let Some(restored) =
+            self.restore_as_copy(to, RestoreSettings::of_copy(at), context).await?
+        else {
+            return Ok(None);
+        };
         let entry = self.stat_if_exists(to, StatRequest::default(), &context.continued()).await?;
         let entry = entry.ok_or_else(|| Failure::not_found(&to.subject().path().to_string()))?;
         Ok(Some(Transferred { entry, created: there.is_none(), has_skipped: restored.skipped > 0 }))
@@ -260,7 +263,7 @@ impl Service {
         let at = steps.len();
         let item = id_for(was);
         steps.push(self.recreate_step(path, item.clone(), was));
-        for walked in below.iter().filter(|walked| !is_of_bin(walked)) {
+        for walked in below.iter().filter(|walked| !walked.is_of_bin()) {
             let Some(entry) = &walked.entry else { continue };
             let path = EntryPath { base: item.clone(), names: walked.names.clone() };
             steps.push(self.recreate_step(path, id_for(entry), entry));
@@ -309,12 +312,6 @@ pub(in crate::service) fn check_downloadable(page: &WalkPage) -> Result<(), Fail
         return Err(Failure::new(ErrorCode::Forbidden, "something in it may not be downloaded"));
     }
     Ok(())
-}
-
-/// Returns true for a recycle bin and the entries in it. Copies leave them out, because they would
-/// not record when and where these entries were deleted.
-pub(in crate::service) fn is_of_bin(walked: &WalkEntry) -> bool {
-    walked.is_of_bin()
 }
 
 fn is_race(failure: &Failure) -> bool {

@@ -76,6 +76,11 @@ pub(in crate::service) struct RestoreSettings {
 }
 
 impl RestoreSettings {
+    /// Returns the settings for a copy. Whoever copies into a shared folder means to fill it.
+    pub(in crate::service) fn of_copy(at: u64) -> Self {
+        Self { shared_at: u64::MAX, ..Self::new(RestorePoint { at, into_shares: false }) }
+    }
+
     /// Returns the settings for a restore in one step.
     pub(in crate::service) fn new(RestorePoint { at, into_shares }: RestorePoint) -> Self {
         Self {
@@ -126,33 +131,37 @@ impl Service {
         Ok((done.map_err(unrestored)?, settings.plan.skipped_notes))
     }
 
-    /// Carries out the copy of a path's past to that path as a restore. Returns `None`
-    /// without a change if it must be a plain copy, as when the entry is in use elsewhere.
+    /// Carries out the copy of a path's past to that path as a restore. Returns `None` without a
+    /// change if it must be a plain copy, as when the entry is in use elsewhere.
     pub(in crate::service) async fn restore_as_copy(
         &self,
         to: &mut Authorized<WriteTree, Place>,
-        at: u64,
+        mut settings: RestoreSettings,
         context: &RequestContext,
     ) -> Result<Option<Restored>, Failure> {
         if self.metadata().level() < Level::TWO {
             return Ok(None);
         }
-        // Whoever copies into a shared folder means to fill it.
-        let point = RestorePoint { at, into_shares: false };
-        let mut settings = RestoreSettings { shared_at: u64::MAX, ..RestoreSettings::new(point) };
-        let (plan, _) = self.ask_for_plan(to, &settings, context).await?;
-        if plan.is_elsewhere || (plan.skipped != 0 && plan.etag.is_empty()) {
+        let (plan, _) = self.ask_for_plan(to, &settings, &context.continued()).await?;
+        if plan.is_elsewhere || (plan.total == 0 && plan.etag.is_empty()) {
             return Ok(None);
         }
-        if plan.skipped != 0 {
-            let why = format!(
-                "a part of it cannot return ({}); restore it instead",
-                plan.skipped_notes.join("; ")
-            );
-            return Err(Failure::new(ErrorCode::Conflict, why).at(&to.subject().path().to_string()));
+        for _ in 0..limits::RESTORE_STEPS {
+            let confirm = |_planned, _began_at| std::future::ready(Ok(()));
+            match self.restore_step(to, &mut settings, &context.continued(), confirm).await {
+                Ok(done) if done.left == 0 => return Ok(Some(done)),
+                Ok(_step) => {}
+                Err(large)
+                    if large.code == ErrorCode::TooLarge
+                        && settings.in_steps
+                        && settings.step_size > 1 =>
+                {
+                    settings.step_size /= 2
+                }
+                Err(failure) => return Err(failure),
+            }
         }
-        let confirm = |_planned, _began_at| std::future::ready(Ok(()));
-        self.restore_step(to, &mut settings, &context.continued(), confirm).await.map(Some)
+        Err(Failure::new(ErrorCode::LimitReached, "the restore needs too many steps"))
     }
 
     /// Plans and applies the next step of a restore. Calls `confirm` between the two, and does not

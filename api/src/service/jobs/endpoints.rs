@@ -17,7 +17,9 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::service::content::may_hold;
 use crate::service::files::transfer::{check_copy, check_move};
 use crate::service::files::tree::absent_or_fault;
+use crate::service::history::new_readers::is_own_past;
 use crate::service::history::recycle::{bin_root, note_of_place};
+use crate::service::history::restore::{RestoreSettings, Restored};
 use crate::service::id_bytes;
 use crate::service::paths::place::Place;
 use crate::service::paths::user_path::UserPath;
@@ -114,6 +116,25 @@ impl TransferEndpoints {
     pub(super) async fn check_return(&mut self, running: &ClaimedJob) -> Result<(), Failure> {
         let (service, context) = (running.service(), running.context());
         service.check_return_of_copy(&mut self.source, self.target.subject(), &context).await
+    }
+
+    /// Restores the target if the source is its own past. Returns `None` if it must be copied.
+    pub(super) async fn restore(
+        &mut self,
+        running: &ClaimedJob,
+    ) -> Result<Option<Restored>, Failure> {
+        let has_condition = self.condition.is_some() || self.target_condition.is_some();
+        if has_condition || !is_own_past(self.source.subject(), self.target.subject()) {
+            return Ok(None);
+        }
+        let mut settings = RestoreSettings::of_copy(self.source.subject().instant());
+        settings.in_steps = true;
+        // Saving fails if the job was stopped, or if another node has taken it over.
+        running.save().await?;
+        running
+            .service()
+            .restore_as_copy(&mut self.target, settings, &running.commit_context())
+            .await
     }
 
     /// Returns true if the source and target are in different datasources.

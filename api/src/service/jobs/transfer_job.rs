@@ -114,6 +114,13 @@ async fn item(
         position.keeps_restriction = kept.contains(&source.entry);
         position.has_overwritten |= there.is_some() && endpoints.overwrite;
         endpoints.check_return(running).await?;
+        if there.as_ref().is_none_or(is_folder)
+            && let Some(restored) = Box::pin(endpoints.restore(running)).await?
+        {
+            position.is_incomplete |= restored.skipped != 0;
+            running.set_position(position);
+            return Ok(used);
+        }
         begin(running, &endpoints, &source, stamp, &mut position).await?;
     }
     running.work().begin(position.work, position.work_done);

@@ -53,7 +53,12 @@ impl ReaderChanges {
             }
         }
         self.receivers.extend(to.iter().filter(|it| is_deleted || !from.contains(*it)));
-        self.entered.extend(to.iter().filter(|it| !from.contains(*it)));
+        // If its folder has moved since the deletion, older shares have never shown it.
+        let deleted_at =
+            last.records.iter().map(|it| it.deleted_at).fold(last.unlinked_at, u64::max);
+        let mut moves = last.records.iter().skip(1).flat_map(|it| &it.former_places);
+        let is_unseen = is_deleted && moves.any(|place| place.left_at > deleted_at);
+        self.entered.extend(to.iter().filter(|it| is_unseen || !from.contains(*it)));
         self.left.extend(
             from.iter().filter(|it| !to.iter().any(|to| lineage::are_related(&to.0, &it.0))),
         );
