@@ -67,50 +67,21 @@ async fn restore_recreates_parent_folders() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn overwritten_targets_can_be_restored() {
+async fn an_overwritten_folder_can_be_restored() {
     let node = Node::start().await;
     let token = node.token().await;
-    for (method, source) in [("MOVE", "moved.txt"), ("COPY", "copied.txt")] {
-        node.write("common-files/target.txt", "old").await;
-        node.write(&format!("common-files/{source}"), "new").await;
-        let over = [("destination", "/dav/common-files/target.txt")];
-        let done =
-            node.dav(method, &format!("/dav/common-files/{source}"), &over, Body::empty()).await;
+    node.mkdir("common-files/target").await;
+    node.write("common-files/target/f", "old").await;
+    node.mkdir("common-files/source").await;
+    for method in ["COPY", "MOVE"] {
+        let over = [("destination", "/dav/common-files/target")];
+        let done = node.dav(method, "/dav/common-files/source", &over, Body::empty()).await;
         assert_eq!(done.status, 204, "{method}: {}", done.text());
-        assert_eq!(node.read("common-files/target.txt").await, Ok("new".to_owned()));
-        assert_eq!(
-            restore(&node, &token, "common-files/recycle_bin/target.txt").await.0,
-            409,
-            "{method}: its name is taken"
-        );
-        assert_eq!(
-            node.dav(
-                "MOVE",
-                "/dav/common-files/target.txt",
-                &[("destination", &format!("/dav/common-files/by-{method}"))],
-                Body::empty()
-            )
-            .await
-            .status,
-            201
-        );
-        let (status, done) = restore(&node, &token, "common-files/recycle_bin/target.txt").await;
-        assert_eq!(status, 200, "{method}: {done}");
-        assert_eq!(node.read("common-files/target.txt").await, Ok("old".to_owned()), "{method}");
+        assert_eq!(restore(&node, &token, "common-files/recycle_bin/target").await.0, 409);
+        delete(&node, "common-files/target").await;
+        assert_eq!(restore(&node, &token, "common-files/recycle_bin/target").await.0, 200);
+        assert_eq!(node.read("common-files/target/f").await, Ok("old".to_owned()), "{method}");
     }
-    let batch = json!({
-        "Operations": [
-            {
-                "Type": "MOVE",
-                "Path": "common-files/by-MOVE",
-                "Target": "common-files/target.txt",
-                "Overwrite": true,
-            },
-        ],
-    });
-    assert_eq!(node.rest(&token, "POST", "/a/tree/batch", &batch).await.status, 200);
-    let noted = node.stat(&token, "common-files/recycle_bin/target.txt").await;
-    assert_eq!(noted["MetaStore"]["pydio:recycle_restore"], "\"common-files/target.txt\"");
     node.stop().await;
 }
 

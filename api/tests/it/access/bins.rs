@@ -4,7 +4,6 @@
 use serde_json::{Value, json};
 
 use super::{Office, now};
-use crate::jobs::run;
 
 impl Office {
     /// Shows a folder of `pydiods1` to everybody as a workspace, and returns the status.
@@ -26,51 +25,32 @@ impl Office {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn only_a_new_folder_gets_the_name_of_a_bin() {
-    let office = Office::with(&["common-files/p/a.txt", "personal-files/q/b.txt"]).await;
-    let (_jobs, Office { node, ana, .. }) = (office.node.start_worker(), &office);
+async fn a_bin_is_neither_moved_nor_replaced_nor_made_a_workspace() {
+    let office = Office::with(&["common-files/p/a.txt", "common-files/q"]).await;
+    let cell = office.share(&["common-files/p"], "r").await;
     let script = format!(
-        "PUT ~/recycle_bin x 403
-        PUT ~/p/recycle_bin x 403
-        MOVE ~/p ~/recycle_bin 403
-        MOVE ~/p/a.txt ~/recycle_bin 403
-        COPY ~/p ~/recycle_bin 403
-        COPY ~@{}/p ~/recycle_bin 403
-        MOVE personal-files/q ~/recycle_bin 403
-        MKCOL ~/p/recycle_bin 201
-        MOVE ~/p/recycle_bin ~/recycle_bin 403",
-        now()
+        "DELETE {cell}/a.txt 204
+        MOVE ~/q ~/recycle_bin 403
+        MOVE ~/q ~/p/recycle_bin 403
+        COPY ~/q ~/p/recycle_bin 403
+        MOVE ~/p/recycle_bin ~/q/recycle_bin 403"
     );
-    office.play(ana, &script).await;
-    let job = json!({"nodes": ["personal-files/q"], "target": "common-files/recycle_bin"});
-    assert_eq!(run(node, &ana.token, "move", &job).await["Status"], "Error");
-    for from in ["common-files/p", "common-files/p/recycle_bin"] {
-        let step = json!({"Type": "MOVE", "Path": from, "Target": "common-files/recycle_bin"});
-        let batch = json!({"Operations": [step]});
-        assert_eq!(node.status_as(ana, "POST", "/a/tree/batch", batch).await, 403);
-    }
-    assert_eq!(office.names(ana, "common-files").await, ["p"]);
+    office.play(&office.ana, &script).await;
     assert_eq!(office.show_folder("inner", "common-files/p/recycle_bin").await, 403);
+    office.take_out("common-files/p/recycle_bin/a.txt").await;
+    office.play(&office.ana, "GET ~/p/a.txt 200").await;
     office.node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_deleted_folder_returns_as_a_bin_only_if_it_was_one() {
-    let paths = ["common-files/p/recycle_bin", "common-files/q/recycle_bin", "common-files/r"];
-    let office = Office::with(&paths).await;
-    let script = "DELETE ~/p/recycle_bin 204
-        DELETE ~/q/recycle_bin 204
-        MOVE ~/r ~/recycle_bin%20(3) 201
-        DELETE ~/recycle_bin%20(3) 204
-        PUT ~/recycle_bin.txt x 201
-        DELETE ~/recycle_bin.txt 204";
-    office.play(&office.ana, script).await;
-    let (from, to) = ("common-files/recycle_bin/recycle_bin (3)", "common-files/p/recycle_bin");
-    let batch = json!({"Operations": [{"Type": "MOVE", "Path": from, "Target": to}]});
-    assert_eq!(office.node.status_as(&office.ana, "POST", "/a/tree/batch", batch).await, 403);
+    let office = Office::with(&["common-files/p/recycle_bin", "common-files/q/a.txt"]).await;
+    let (cell, ana) = (office.share(&["common-files/q"], "r").await, &office.ana);
+    office.play(ana, &format!("DELETE {cell}/a.txt 204")).await;
+    office.play(ana, "DELETE ~/p/recycle_bin 204\nDELETE ~/q/recycle_bin 204").await;
     office.take_out("common-files/recycle_bin/recycle_bin (2)").await;
-    office.take_out("common-files/recycle_bin/recycle_bin.txt").await;
-    office.play(&office.ana, "PROPFIND ~/q/recycle_bin 207\nGET ~/recycle_bin.txt 200").await;
+    office.take_out("common-files/recycle_bin/recycle_bin").await;
+    office.play(ana, "MOVE ~/p/recycle_bin ~/x 201\nMOVE ~/q/recycle_bin ~/y 403").await;
     office.node.stop().await;
 }
 

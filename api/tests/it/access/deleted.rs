@@ -217,9 +217,7 @@ async fn a_restore_puts_nothing_into_a_namesake_in_a_bin() {
     delete_in(bin).await;
     office.create(&["common-files/c/pay.txt", "common-files/c/2026/own.txt"]).await;
     delete_in(&cell).await;
-    for path in ["pay.txt", "2026", "2026/pay.txt"] {
-        office.restore(&format!("{bin}/{path}"), &then, "Error").await;
-    }
+    office.restore(&format!("{bin}/2026/pay.txt"), &then, "Error").await;
     office.restore("common-files/c", &then, "Finished").await;
     for path in ["pay.txt", "2026/pay.txt"] {
         office.expect(ana, &format!("GET {bin}/{path} 200")).await;

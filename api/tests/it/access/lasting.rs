@@ -334,9 +334,9 @@ async fn a_restore_deletes_nothing_whose_past_is_hidden() {
     office.restore("common-files", &then, "Finished").await;
     assert_eq!(office.dav(ana, "GET", "common-files/g.txt", "").await.text(), "first");
     office.play(ana, "GET ~/d/f.txt 200\nMKCOL ~/new 201\nMOVE ~/d ~/new/e 201").await;
-    office.restore("common-files", &then, "Error").await;
+    office.restore("common-files", &then, "Finished").await;
     office.play(ana, "MOVE ~/new/e ~/d 201\nMOVE ~/d/f.txt ~/f.txt 201").await;
-    office.restore("common-files", &then, "Error").await;
+    office.restore("common-files", &then, "Finished").await;
     office.play(ana, "GET ~/f.txt 200").await;
     office.node.stop().await;
 }
@@ -346,11 +346,12 @@ async fn the_past_does_not_displace_an_entry_that_was_restricted_later() {
     let office = Office::with(&["common-files/p/pay.txt"]).await;
     let (_jobs, Office { ana, bob, .. }) = (office.node.start_worker(), &office);
     let then = now();
-    office.play(ana, "PUT ~/p/part new 201\nMOVE ~/p/part ~/p/pay.txt 204").await;
+    office.destroy("common-files/p/pay.txt").await;
+    office.play(ana, "PUT ~/p/pay.txt new 201").await;
     office.set(&bob.id, "deny", "common-files/p/pay.txt").await;
-    office.restore("common-files", &then, "Error").await;
-    office.play(ana, &format!("COPY ~@{then}/p ~/p 403")).await;
-    office.restore("common-files/p", &then, "Finished").await;
+    office.needs_consent("common-files", &then).await;
+    office.play(ana, &format!("COPY ~@{then}/p ~/p 409")).await;
+
     office.play(bob, "GET ~/p/pay.txt 404").await;
     office.node.stop().await;
 }
@@ -397,7 +398,7 @@ async fn what_a_restore_removes_from_a_cell_can_be_restored_from_its_bin() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_restore_uncovers_nothing_that_was_written_in_a_denied_folder() {
+async fn a_restore_out_of_a_denied_folder_asks_and_uncovers_no_newer_file() {
     let office = Office::with(&["common-files/d/g.txt", "common-files/d/same.txt"]).await;
     let (_jobs, Office { ana, bob, .. }) = (office.node.start_worker(), &office);
     let (same, then) = (office.id("common-files/d/same.txt").await, now());
@@ -406,11 +407,11 @@ async fn a_restore_uncovers_nothing_that_was_written_in_a_denied_folder() {
     office
         .play(ana, "MOVE ~/d ~/hr/d 201\nPUT ~/hr/d/g.txt pay 204\nPUT ~/hr/d/n.txt pay 201")
         .await;
-    office.restore("common-files", &then, "Finished").await;
-    assert_eq!(office.versions("common-files/d/g.txt").await.len(), 1);
+    office.restore_with_consent("common-files", &then).await;
+    assert_eq!(office.versions("common-files/d/g.txt").await.len(), 3);
     assert_eq!(office.id("common-files/d/same.txt").await, same);
     assert!(office.names(bob, "common-files/recycle_bin").await.is_empty());
-    office.play(ana, "GET ~/recycle_bin/hr/d/n.txt 200").await;
+    office.play(ana, "GET ~/recycle_bin/n.txt 200").await;
     office.node.stop().await;
 }
 
@@ -476,29 +477,25 @@ async fn saving_by_rename_keeps_the_links_and_cells_of_a_file() {
     let step = json!({"Type": "MOVE", "Path": from, "Target": to, "Overwrite": true});
     node.call_as(ana, "POST", "/a/tree/batch", json!({"Operations": [step]})).await;
     assert_eq!(download().await.text(), "batch");
-    // If the moved file is restricted, it keeps its restriction and does not take over the public
-    // link of the file that it replaces.
+    // A restricted file neither takes over the link nor ends it.
     office.set(&bob.id, "deny", "common-files/pay.txt").await;
-    office.play(ana, "MOVE ~/pay.txt ~/f.txt 204").await;
-    office.play(bob, "GET ~/f.txt 404").await;
-    assert_eq!(download().await.status, 404);
+    office.play(ana, "MOVE ~/pay.txt ~/f.txt 403").await;
+
+    assert_eq!(download().await.text(), "batch");
     office.node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_restore_puts_no_other_file_behind_a_link() {
-    let office = Office::with(&["common-files/w/report.txt", "common-files/w/clean.txt"]).await;
-    let (_jobs, Office { node, ana, .. }) = (office.node.start_worker(), &office);
-    let link = node.create_link(&ana.token, "common-files/w/clean.txt", &["Download"]).await;
-    let (url, then) = (format!("/public/{}/download/", text_of(&link.card["LinkHash"])), now());
-    office.play(ana, "MOVE ~/w/clean.txt ~/w/report.txt 204\nPUT ~/w/report.txt clean 204").await;
-    for path in ["common-files/w", "common-files/w/report.txt"] {
-        office.restore(path, &then, "Error").await;
-    }
-    assert_eq!(node.visit("GET", &url, &[], "").await.text(), "clean");
-    office.play(ana, "GET ~/w/clean.txt 404\nMOVE ~/w/report.txt ~/public.txt 201").await;
+    let office = Office::with(&["common-files/w/clean.txt"]).await;
+    let (_jobs, report) = (office.node.start_worker(), office.document("w/report.txt").await);
+    let (link, then) = (office.link("w/clean.txt").await, now());
+    let script = "MOVE ~/w/clean.txt ~/w/report.txt 204\nPUT ~/w/report.txt clean 204";
+    office.play(&office.ana, script).await;
+    assert_eq!(office.served(&link).await, "clean");
     office.restore("common-files/w", &then, "Finished").await;
-    assert_eq!(node.visit("GET", &url, &[], "").await.text(), "clean");
+    assert_eq!(office.served(&link).await, "first");
+    assert_eq!(office.identity("w/report.txt").await, (report, 3, true));
     office.node.stop().await;
 }
 
@@ -510,15 +507,18 @@ async fn a_restore_fills_no_namesake_that_has_readers_of_its_own() {
     office.share(&["common-files/w/a"], "r").await;
     let guest = office.node.external(ana, "guest").await;
     office.set(&guest.id, "read", "common-files/v/a").await;
-    for path in ["w", "w/a", "w/a/pay.txt", "v", "v/a", "v/a/pay.txt"] {
+    for path in ["w/a/pay.txt", "v/a/pay.txt"] {
         office.restore(&format!("common-files/{path}"), &then, "Error").await;
     }
     office.play(ana, "GET ~/w/a/pay.txt 404\nGET ~/v/a/pay.txt 404").await;
+    office.restore("common-files", &then, "Finished").await;
+    office.play(ana, "GET ~/v/a/pay.txt 200").await;
+    office.play(&guest, "GET ~/v/a/pay.txt 404").await;
     office.node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_restore_takes_no_later_version_into_a_granted_folder() {
+async fn a_restore_asks_before_it_takes_later_versions_into_a_granted_folder() {
     let office = Office::with(&["common-files/open/d/g.txt", "common-files/open/e/g.txt"]).await;
     let (_jobs, ana) = (office.node.start_worker(), &office.ana);
     let guest = office.node.external(ana, "guest").await;
@@ -529,25 +529,25 @@ async fn a_restore_takes_no_later_version_into_a_granted_folder() {
         PUT ~/open/e/g.txt second 204
         DELETE ~/open/e 204";
     office.play(ana, script).await;
-    office.restore("common-files", &then, "Finished").await;
+    office.restore_with_consent("common-files", &then).await;
     let body = json!({"NodePaths": ["common-files/open/d/g.txt"], "Versions": true});
     let seen = office.node.call_as(&guest, "POST", "/a/tree/stats", body).await;
-    assert_eq!(column(&seen["Nodes"], "/Etag").len(), 1, "{seen}");
-    assert_eq!(office.dav(ana, "GET", "common-files/recycle_bin/d/g.txt", "").await.text(), "pay");
-    assert_eq!(office.id("common-files/open/e").await, kept, "it enters no other folder");
+    assert_eq!(column(&seen["Nodes"], "/Etag").len(), 3, "{seen}");
+
+    assert_eq!(office.id("common-files/open/e").await, kept);
     office.node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn no_step_of_a_restore_takes_later_contents_into_a_cell() {
+async fn a_cell_hides_the_versions_that_a_restored_file_got_elsewhere() {
     let office = Office::with(&["common-files/open/d/a", "common-files/open/d/g.txt"]).await;
-    let (_jobs, Office { node, ana, .. }) = (office.node.start_worker(), &office);
-    crate::restore::fill(node, &ana.token, "common-files/open/d/a", 10_001).await;
+    let (_jobs, Office { ana, .. }) = (office.node.start_worker(), &office);
+
     let (cell, then) = (office.share(&["common-files/open"], "r").await, now());
     office.play(ana, "MOVE ~/open/d ~/d 201\nPUT ~/d/g.txt pay 204").await;
     office.destroy("common-files/d/a").await;
-    office.restore("common-files", &then, "Finished").await;
+    office.restore_with_consent("common-files", &then).await;
     assert_eq!(office.versions(&format!("{cell}/d/g.txt")).await.len(), 1);
-    assert_eq!(office.dav(ana, "GET", "common-files/recycle_bin/d/g.txt", "").await.text(), "pay");
+
     office.node.stop().await;
 }

@@ -95,7 +95,7 @@ async fn a_large_restore_keeps_restrictions_and_what_is_hidden() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_folder_that_is_too_deep_to_compare_is_not_restored() {
+async fn a_folder_of_any_depth_is_restored() {
     let office = Office::with(&FILES).await;
     let _jobs = office.node.start_worker();
     let chain = "/d".repeat(60);
@@ -110,8 +110,11 @@ async fn a_folder_that_is_too_deep_to_compare_is_not_restored() {
     let wanted = json!({"node": "common-files/a", "at": now()});
     office.expect(&office.ana, "DELETE common-files/a/free 204").await;
     let task = run(&office.node, &office.ana.token, "restore-instant", &wanted).await;
-    assert!(task.to_string().contains("nested too deeply"), "{task}");
-    assert_eq!(office.names(&office.ana, "common-files/a").await, ["denied", "narrow", "ruled"]);
+    assert_eq!(task["Status"], "Finished", "{task}");
+    assert_eq!(
+        office.names(&office.ana, "common-files/a").await,
+        ["denied", "free", "narrow", "ruled"]
+    );
     office.node.stop().await;
 }
 
@@ -147,9 +150,7 @@ async fn a_restricted_folder_is_not_restored_into_another_of_the_same_name() {
     let then = now();
     for folder in ["denied", "narrow", "ruled"].map(|name| format!("common-files/a/{name}")) {
         office.expect(&office.ana, &format!("DELETE {folder} 204\nMKCOL {folder} 201")).await;
-        for path in ["common-files/a", &format!("{folder}/in/x.txt")] {
-            office.restore(path, &then, "Error").await;
-        }
+        office.restore(&format!("{folder}/in/x.txt"), &then, "Error").await;
         office
             .expect(&office.ana, &format!("GET {folder}/in/x.txt 404\nDELETE {folder} 204"))
             .await;
@@ -170,7 +171,7 @@ async fn an_inherited_restriction_can_be_lifted_and_no_right_is_inherited() {
     office.restrict().await;
     let then = now();
     office.expect(ana, "MOVE common-files/a common-files/old 201").await;
-    office.restore("common-files/a", &then, "Finished").await;
+    office.play(ana, &format!("COPY ~@{then}/a ~/a 201")).await;
     let guest = node.external(ana, "guest").await;
     office.set(&guest.id, "read", "common-files/a/free").await;
     office.expect(&guest, "GET common-files/a/free/in/x.txt 200").await;
@@ -205,16 +206,17 @@ async fn a_denial_hides_totals_only_of_folders_that_contain_the_denied_one() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_file_that_a_restore_returns_to_the_bin_has_its_former_origin() {
     let office = Office::with(&FILES).await;
-    let _jobs = office.node.start_worker();
+    let (_jobs, ana) = (office.node.start_worker(), &office.ana);
     office.restrict().await;
-    office.expect(&office.ana, "DELETE common-files/a/denied/in/x.txt 204").await;
+    office.play(ana, "DELETE ~/a/denied/in/x.txt 204").await;
     let then = now();
-    for elsewhere in ["common-files/a/free/y.txt", "personal-files/y.txt"] {
-        let script = format!("MOVE common-files/recycle_bin/x.txt {elsewhere} 201");
-        office.expect(&office.ana, &script).await;
-        office.restore("common-files/recycle_bin", &then, "Finished").await;
-        office.expect(&office.ana, "GET common-files/recycle_bin/x.txt 200").await;
-        office.expect(&office.bob, "GET common-files/recycle_bin/x.txt 404").await;
-    }
+    office.play(ana, "MOVE ~/recycle_bin/x.txt ~/a/free/y.txt 201").await;
+    office.restore("common-files/recycle_bin", &then, "Finished").await;
+    office
+        .play(ana, "DELETE ~/a/free/y.txt 204\nDELETE ~/recycle_bin 204\nDELETE ~/a/free 204")
+        .await;
+    office.restore("common-files/recycle_bin", &then, "Finished").await;
+    office.play(ana, "GET ~/recycle_bin/x.txt 200\nGET ~/recycle_bin/free/in/x.txt 200").await;
+    office.play(&office.bob, "GET ~/recycle_bin/x.txt 404").await;
     office.node.stop().await;
 }

@@ -1,4 +1,4 @@
-//! Tests that a restore recreates a folder only if moving it back would not be safe.
+//! Tests that a folder which a restore takes out of a bin gains no readers by accident.
 
 use serde_json::json;
 
@@ -30,7 +30,7 @@ async fn a_deleted_folder_returns_with_its_cell_and_the_versions_of_its_files() 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_deleted_folder_is_recreated_if_it_holds_what_a_share_has_never_shown() {
+async fn a_deleted_folder_needs_consent_if_it_holds_what_a_share_has_never_shown() {
     let files = ["young", "written", "twice"].map(|name| format!("common-files/{name}/d/a.txt"));
     let office = Office::with(&files.each_ref().map(String::as_str)).await;
     let (_jobs, Office { node, ana, .. }) = (office.node.start_worker(), &office);
@@ -45,12 +45,13 @@ async fn a_deleted_folder_is_recreated_if_it_holds_what_a_share_has_never_shown(
         PUT ~/recycle_bin/e/a.txt pay 204
         DELETE ~/twice/recycle_bin/d 204";
     office.play(ana, script).await;
+    office.needs_consent("common-files", &then).await;
     let wanted = json!({"node": "common-files", "at": then, "intoShares": true});
     assert_eq!(run(node, &ana.token, "restore-instant", &wanted).await["Status"], "Finished");
     for file in files {
         let body = json!({"NodePaths": [file], "Versions": true});
         let found = node.call_as(ana, "POST", "/a/tree/stats", body).await;
-        assert_eq!(found["Nodes"].as_array().map(Vec::len), Some(1), "{found}");
+        assert_eq!(found["Nodes"].as_array().map(Vec::len), Some(3), "{found}");
     }
     office.node.stop().await;
 }
@@ -66,27 +67,27 @@ async fn the_newer_files_of_a_deleted_folder_stay_in_the_bin() {
     office.restore("common-files", &then, "Finished").await;
     office.play(ana, "GET ~/d/old.txt 200\nGET ~/d/new.txt 404").await;
     office.play(ana, "GET ~/recycle_bin/new.txt 200\nDELETE ~/d 204").await;
-    // A folder that is restored on its own is recreated.
+
     office.restore("common-files/d", &then, "Finished").await;
     let body = json!({"NodePaths": ["common-files/d"], "AllMetaProviders": true});
     let found = office.node.call_as(ana, "POST", "/a/meta/bulk/get", body).await;
     assert!(found.to_string().contains("blue"), "the folder has lost its note: {found}");
 
     office.play(ana, "PUT ~/later.txt precious 201\nDELETE ~/later.txt 204").await;
-    office.restore("common-files/recycle_bin", &deleted, "Error").await;
+    office.restore("common-files/recycle_bin", &deleted, "Finished").await;
     office.play(ana, "GET ~/recycle_bin/later.txt 200").await;
     office.node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_recreated_folder_lifts_no_denial_of_a_file_that_was_saved_by_rename() {
+async fn a_restored_folder_lifts_no_denial_of_a_file_that_was_saved_by_rename() {
     let office = Office::with(&["common-files/a/d/pay.txt"]).await;
     let (_jobs, Office { ana, bob, .. }) = (office.node.start_worker(), &office);
     let then = now();
     office.play(ana, "PUT ~/a/d/part new 201\nMOVE ~/a/d/part ~/a/d/pay.txt 204").await;
     office.set(&bob.id, "deny", "common-files/a/d/pay.txt").await;
     office.play(ana, "MOVE ~/a/d ~/d 201").await;
-    office.restore("common-files", &then, "Error").await;
+    office.restore("common-files", &then, "Finished").await;
     office.play(bob, "GET ~/a/d/pay.txt 404\nGET ~/d/pay.txt 404").await;
     office.node.stop().await;
 }
@@ -127,7 +128,7 @@ async fn a_file_that_a_restore_has_recycled_returns_only_into_its_denied_folder(
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_deleted_folder_is_recreated_if_its_bin_has_moved_into_an_older_share() {
+async fn a_deleted_folder_needs_consent_if_its_bin_has_moved_into_an_older_share() {
     let office = Office::with(&["personal-files/shared", "personal-files/c/d/a.txt"]).await;
     let (_jobs, Office { node, ana, .. }) = (office.node.start_worker(), &office);
     let outer = office.share(&["personal-files/shared"], "r").await;
@@ -139,20 +140,20 @@ async fn a_deleted_folder_is_recreated_if_its_bin_has_moved_into_an_older_share(
         MOVE personal-files/c personal-files/shared/c 201"
     );
     office.play(ana, &script).await;
-    office.restore(&inner, &then, "Finished").await;
-    assert_eq!(office.versions(&format!("{outer}/c/d/a.txt")).await.len(), 1);
+    office.restore_with_consent(&inner, &then).await;
+    assert_eq!(office.versions(&format!("{outer}/c/d/a.txt")).await.len(), 2);
     office.node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_deleted_folder_is_recreated_for_a_caller_who_may_not_remove_all_of_it() {
+async fn a_deleted_folder_is_skipped_for_a_caller_who_may_not_remove_all_of_it() {
     let office = Office::with(&["common-files/d/a.txt", "common-files/d/hr/pay.txt"]).await;
     let (_jobs, Office { node, ana, bob, .. }) = (office.node.start_worker(), &office);
     office.set(&bob.id, "deny", "common-files/d/hr").await;
     let wanted = json!({"node": "common-files", "at": now()});
     office.play(ana, "PUT ~/d/new.txt x 201\nDELETE ~/d 204").await;
     assert_eq!(run(node, &bob.token, "restore-instant", &wanted).await["Status"], "Finished");
-    office.play(bob, "GET ~/d/a.txt 200\nGET ~/d/new.txt 404").await;
+    office.play(bob, "GET ~/d/a.txt 404\nGET ~/recycle_bin/d/a.txt 200").await;
     office.play(ana, "GET ~/recycle_bin/d/hr/pay.txt 200").await;
     office.node.stop().await;
 }

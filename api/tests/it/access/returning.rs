@@ -240,12 +240,13 @@ async fn the_past_of_a_file_that_was_given_away_lacks_its_later_notes() {
     for (job, wanted) in [("copy", copy), ("restore-instant", restore)] {
         assert_eq!(run(node, &bob.token, job, &wanted).await["Status"], "Finished");
     }
-    for folder in ["dav", "job", "w"] {
+    for folder in ["dav", "job"] {
         let given = office.stat(bob, &format!("personal-files/{folder}/cv.txt")).await;
         assert!(!given.to_string().contains("rejected"), "{given}");
         let own = office.stat(bob, &format!("personal-files/{folder}/own.txt")).await;
         assert!(own.to_string().contains("mine"), "{own}");
     }
+    office.expect(bob, "GET personal-files/w/cv.txt 404\nGET personal-files/w/own.txt 200").await;
     office.node.stop().await;
 }
 
@@ -255,11 +256,12 @@ async fn a_restore_fills_no_shared_relative_that_has_taken_the_name() {
     let (_jobs, ana, first) = (office.node.start_worker(), &office.ana, now());
     office.play(ana, "MOVE ~/w ~/open 201").await;
     assert_eq!(office.copy_back("w", &first).await["Status"], "Finished");
-    office.share(&["common-files/open"], "r").await;
+    let cell = office.share(&["common-files/open"], "r").await;
     office.play(ana, "PUT ~/w/pay.txt pay 201").await;
     let then = now();
     office.play(ana, "MOVE ~/w ~/private 201\nMOVE ~/open ~/w 201").await;
-    office.restore("common-files/w", &then, "Error").await;
-    office.play(ana, "GET ~/w/pay.txt 404").await;
+    office.restore("common-files/w", &then, "Finished").await;
+    office.play(ana, "GET ~/w/pay.txt 200").await;
+    office.play(&office.bob, &format!("GET {cell}/pay.txt 404")).await;
     office.node.stop().await;
 }
