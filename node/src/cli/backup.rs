@@ -91,11 +91,9 @@ fn print_report(report: &OfflineReport) {
 /// Starts over if a node fails. A replica that turns out to be damaged refuses the next attempt
 /// until it is rebuilt, so that attempt reads another replica or the repaired one.
 async fn download_with_retries(config: &Config, backup: &mut Backup) -> Result<(), CliError> {
-    let (admin, request) = (Admin::of(config, None)?, PlanBackupRequest::default);
-    // A busy node may miss one connection, but a stopped one is reported at once.
-    if admin.ask(async |calls| calls.plan_backup(request()).await).await.is_err() {
-        admin.ask(async |calls| calls.plan_backup(request()).await).await?;
-    }
+    // A node that is not running is reported at once.
+    let admin = Admin::of(config, None)?;
+    admin.ask(async |calls| calls.plan_backup(PlanBackupRequest::default()).await).await?;
     let (started, mut pause) = (Instant::now(), FAILURE_PAUSE_MIN);
     loop {
         match download_all(config, backup).await {

@@ -19,7 +19,7 @@ use crate::identity::StoredIdentity;
 const BOOT_FILE: &str = "boot";
 const BOOT_BYTES: u64 = 16;
 
-/// Returns a function that lists the folders anew, because devices come and go.
+/// Returns a function that lists the folders at each call, because devices come and go.
 pub(crate) fn folders(config: &Config, own: StoredIdentity) -> DeviceFolderList {
     let (data_dir, configured) = (config.node.data_dir.clone(), config.devices.clone());
     Arc::new(move || {

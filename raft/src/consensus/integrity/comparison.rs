@@ -113,7 +113,7 @@ async fn scrub_log(context: &Arc<Context>) {
         other => other.to_string(),
     };
     metrics::counter!(names::LOGS_DAMAGED_TOTAL).increment(1);
-    let text = format!("the Raft log was damaged, and is written anew. Check the disk ({finding})");
+    let text = format!("the Raft log was damaged, and gets new files. Check the disk ({finding})");
     context.warnings.raise(WarningTopic::Log, text, limits::WARNING_LIFETIME);
 }
 

@@ -190,7 +190,8 @@ fn votes_again(context: &Context, directory: &Directory) -> bool {
         };
         context.replica(*group).is_some_and(|replica| {
             let applied = replica.state.applied_position().last_membership;
-            matches!(&applied.membership().get_joint_config()[..], [all] if all.contains(&own.raft.0))
+            let configs = applied.membership().get_joint_config();
+            matches!(&configs[..], [all] if all.contains(&own.raft.0))
         })
     })
 }

@@ -55,7 +55,7 @@ fn twin(file: &Path, base: Option<&Path>) -> Option<PathBuf> {
     (is_same && matches!(file.extension()?.to_str()?, "sst" | "blob")).then_some(twin)
 }
 
-/// Writes the bytes anew. `fs::copy` and `io::copy` may share blocks, and with them any damage.
+/// Writes every byte. `fs::copy` and `io::copy` may share blocks, and with them any damage.
 fn copy_file(from: &Path, to: &Path) -> io::Result<()> {
     let (mut source, mut target) = (File::open(from)?, File::create_new(to)?);
     let mut buffer = vec![0; BUFFER_BYTES];
