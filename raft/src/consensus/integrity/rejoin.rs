@@ -27,11 +27,12 @@ use tonic::Status;
 
 use super::{blocking, diverged, remove_folder, state_files};
 use crate::consensus::context::Context;
+use crate::consensus::limits;
 use crate::consensus::placement::directory::{Directory, MemberEntry};
+use crate::consensus::placement::voter_count::voters_for_parity;
 use crate::consensus::recovery::adoption::{self, AdoptedPlacement};
 use crate::consensus::replica::replica_state;
 use crate::consensus::replica::snapshot::sync_parent;
-use crate::consensus::{limits, voters_wanted};
 use crate::metrics as names;
 use crate::options::{MetadataOptions, Peers};
 use crate::wire::raft::v1::metadata_client::MetadataClient;
@@ -185,8 +186,7 @@ fn votes_again(context: &Context, directory: &Directory) -> bool {
         let is_voter = |member: &MemberEntry| member.role == MemberRole::Voter;
         let Some(own) = entry.on(context.options.node).filter(is_voter) else {
             let voters = entry.members.iter().copied().filter(is_voter).count();
-            // A group keeps an even number of voters only if no node is left to add.
-            return voters >= voters_wanted(*group, active) && (voters % 2 == 1 || voters >= active);
+            return voters >= voters_for_parity(*group, active, entry.parity);
         };
         context.replica(*group).is_some_and(|replica| {
             let applied = replica.state.applied_position().last_membership;

@@ -57,7 +57,7 @@ pub fn voters_wanted(group: GroupId, nodes: usize) -> usize {
 
 /// Returns the largest odd number that exceeds neither `nodes` nor the group's need. As an
 /// exception, both nodes of a two-node cluster vote.
-pub(super) fn voters_for_parity(group: GroupId, nodes: usize, parity: u32) -> usize {
+pub(crate) fn voters_for_parity(group: GroupId, nodes: usize, parity: u32) -> usize {
     let usual = if group == GroupId::SYSTEM {
         limits::SYSTEM_VOTERS_MAX
     } else {
