@@ -99,7 +99,7 @@ fn leaves_share(caller: &Caller, from: &UserPath, to: &UserPath) -> bool {
 
 /// Copies an entry, and recycles the original unless it has changed meanwhile. Nothing can be moved
 /// out of a share, but the person has already moved the local file, and the client would retry
-/// for ever.
+/// indefinitely.
 async fn move_out_of_share(
     caller: Caller,
     from: &UserPath,

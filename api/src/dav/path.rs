@@ -34,7 +34,7 @@ const ESCAPED: &AsciiSet = &CONTROLS
     .add(b'}')
     .add(b'/');
 
-/// A request extension with the cluster's configured URL, which a proxy may have left out of `Host`.
+/// A request extension with the configured URL, whose host a proxy may have replaced in `Host`.
 #[derive(Clone, Debug)]
 pub(super) struct PublicUrl(pub(super) String);
 

@@ -19,8 +19,8 @@ use crate::app::App;
 
 /// The paths that a listed origin may use. None of them is a page.
 const OPEN_PATHS: [&str; 6] = ["a", "n", "dav", "remote.php", "ocs", "status.php"];
-const METHODS: &str = "GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS, COPY, MOVE, MKCOL, PROPFIND, PROPPATCH, LOCK, \
-     UNLOCK";
+const METHODS: &str = "GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS, \
+                       COPY, MOVE, MKCOL, PROPFIND, PROPPATCH, LOCK, UNLOCK";
 
 /// Returns the origins of all nodes. With a public URL there are none: the load balancer behind it
 /// chooses the node, and the nodes' own addresses stay private.

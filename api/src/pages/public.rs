@@ -20,7 +20,7 @@ use axum::routing::any;
 use cookie::{Cookie, SameSite};
 use http::header::{REFERRER_POLICY, SET_COOKIE};
 use http::request::Parts;
-use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
+use http::{HeaderName, HeaderValue, Method, StatusCode};
 use serde::Deserialize;
 use skep_metadata::state::rights::bits;
 

@@ -9,8 +9,8 @@ use skep_placement::chunk::FileHasher;
 use skep_placement::ids::RecordId;
 use utoipa::ToSchema;
 
-use super::node::hex;
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::digest::hex;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer, number};
 use crate::limits;

@@ -9,6 +9,7 @@ use skep_placement::ids::{EntryId, VersionId};
 
 use super::messages::{AppearsIn, MetaStore, Text, TreeNode};
 use crate::error_code::Failure;
+use crate::exchange::digest::hex;
 use crate::exchange::media_type::guessed;
 use crate::exchange::wire::seconds;
 use crate::service::files::tree::is_folder;
@@ -292,17 +293,6 @@ fn text(value: &str) -> String {
 /// Encodes a string that needs no escaping as JSON.
 fn quoted(plain: &str) -> String {
     ["\"", plain, "\""].concat()
-}
-
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    const DIGITS: &[u8; 16] = b"0123456789abcdef";
-    let digit = |half: u8| char::from(DIGITS[usize::from(half)]);
-    let mut text = String::with_capacity(2 * bytes.len());
-    for byte in bytes {
-        text.push(digit(byte >> 4));
-        text.push(digit(byte & 15));
-    }
-    text
 }
 
 #[cfg(test)]

@@ -10,11 +10,12 @@ use skep_placement::ids::VersionId;
 use utoipa::ToSchema;
 
 use super::messages::TreeNode;
-use super::node::{entry_node, hex};
+use super::node::entry_node;
 use crate::app::App;
 use crate::auth::rights::{ReadTree, WriteContent};
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::conditions::version_id;
+use crate::exchange::digest::hex;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{Context, RestRequest, RestResult, answer, seconds};
 use crate::limits;
