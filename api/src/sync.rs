@@ -24,6 +24,7 @@ use crate::dav::{self, if_header, path, transfer};
 use crate::error_code::{ErrorCode, Failure};
 use crate::request::dav_address::{DavAddress, DavArea, destination_of};
 use crate::service::files::tree::{DeleteRequest, StatRequest};
+use crate::service::paths::place::RECYCLE_BIN;
 use crate::service::paths::user_path::UserPath;
 
 pub(crate) fn routes() -> Router<App> {
@@ -51,13 +52,13 @@ async fn dispatch(app: App, request: Request) -> Result<Response, Failure> {
         return Err(elsewhere(&caller));
     }
     if destination.is_some() {
-        refuse_bin(&caller, &path::destination(&parts)?)?;
+        refuse_bin(&caller, &path::destination(&parts)?).await?;
     }
     if address.area == DavArea::Uploads {
         return chunks::serve(caller, &path::decoded(address.below)?, &parts, body).await;
     }
     match (parts.method.as_str(), path::decoded(address.below)) {
-        ("PUT" | "MKCOL" | "LOCK" | "DELETE", Ok(path)) => refuse_bin(&caller, &path)?,
+        ("PUT" | "MKCOL" | "LOCK" | "DELETE", Ok(path)) => refuse_bin(&caller, &path).await?,
         ("MOVE", Ok(path)) if leaves_share(&caller, &path, &path::destination(&parts)?) => {
             // A copy without members must not be followed by the deletion of all of them.
             parts.headers.remove("depth");
@@ -81,11 +82,19 @@ fn elsewhere(caller: &Caller) -> Failure {
 
 /// Refuses a change in a recycle bin. Listings leave the bin out, so the next sync would take an
 /// uploaded file for deleted.
-fn refuse_bin(caller: &Caller, path: &UserPath) -> Result<(), Failure> {
-    let proof = caller.at::<WriteTree>(path);
-    if proof.is_ok_and(|proof| proof.subject().is_in_recycle_bin()) {
-        let why = format!("{path}: the recycle bin has this name; rename your folder");
-        return Err(Failure::new(ErrorCode::Forbidden, why));
+async fn refuse_bin(caller: &Caller, path: &UserPath) -> Result<(), Failure> {
+    for length in 2..=path.names().len() {
+        if path.names()[length - 1] != RECYCLE_BIN {
+            continue;
+        }
+        let (mut proof, request) =
+            (caller.at::<WriteTree>(&path.prefix(length))?, StatRequest::default());
+        // A root's bin may not exist yet. A deeper folder is a bin if it belongs to a cell.
+        let found = caller.service().stat_if_exists(&mut proof, request, caller.context()).await?;
+        if proof.subject().is_in_recycle_bin() || found.is_some_and(|entry| entry.is_bin()) {
+            let why = format!("{path}: a recycle bin has this name; rename your folder");
+            return Err(Failure::new(ErrorCode::Forbidden, why));
+        }
     }
     Ok(())
 }
