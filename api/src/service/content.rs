@@ -173,6 +173,8 @@ impl Service {
                 self.stat_creating_home(&mut proof, StatRequest::default(), context).await?;
             pin = UploadPin::of(proof.subject(), &found);
             let growth = if proof.who().identity().link {
+                Box::pin(self.check_not_used_up(proof.subject().workspace(), context.deadline()))
+                    .await?;
                 Growth { entries: 1, ..Growth::default() }
             } else {
                 match refuse_early(&proof, &request, &found) {
