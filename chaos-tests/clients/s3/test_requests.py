@@ -1,5 +1,6 @@
 """Signatures and bodies, with requests that boto3 signs but would not send."""
 
+import json
 import os
 import re
 from contextlib import closing
@@ -86,6 +87,19 @@ class Requests(BucketCase):
         self.assertEqual(send("GET", url, headers={"X-Pydio-Bearer": token}).result, "text")
         by_host = signed("GET", "/", headers={"Host": f"{self.bucket}.localhost"})
         self.assertIn("<Key>é</Key>", result(by_host))
+
+    def test_thumbnails_of_cells_clients(self):
+        pixel = b"GIF89a\1\0\1\0\x80\0\0\x20\x40\x60\0\0\0,\0\0\0\0\1\0\1\0\0\2\2D\1\0;"
+        CLIENT.put_object(Bucket=self.bucket, Key="a.gif", Body=pixel)
+        bearer = {"Authorization": f"Bearer {os.environ['SKEP_TOKEN']}"}
+        stat = send("GET", f"/a/tree/stat/{self.bucket}/a.gif", headers=bearer)
+        node = json.loads(stat.result)["Node"]
+        small = json.loads(node["MetaStore"]["ImageThumbnails"])["thumbnails"][0]
+        key = f"pydio-thumbstore/{node['Uuid']}-{small['size']}.{small['format']}"
+        self.assertRegex(CLIENT.get_object(Bucket="io", Key=key)["ContentType"], "image/(jpeg|png)")
+        CLIENT.delete_object(Bucket=self.bucket, Key="a.gif")
+        with self.refused(404, "NoSuchKey"):
+            CLIENT.get_object(Bucket="io", Key=key)
 
     def test_signed_chunks(self):
         request = signed("PUT", f"/{self.bucket}/a", "STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER", {
