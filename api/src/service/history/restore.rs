@@ -76,7 +76,7 @@ pub(in crate::service) struct RestoreSettings {
 }
 
 impl RestoreSettings {
-    /// Returns the settings for a copy. Whoever copies into a shared folder means to fill it.
+    /// Returns the settings for a copy. It may fill a later share, like any other copy.
     pub(in crate::service) fn of_copy(at: u64) -> Self {
         Self { shared_at: u64::MAX, ..Self::new(RestorePoint { at, into_shares: false }) }
     }

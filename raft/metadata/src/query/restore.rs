@@ -81,7 +81,7 @@ struct RestorePlanner<'a> {
 /// A folder whose past members are to return.
 struct PastFolder {
     entry: EntryId,
-    /// The folder that gets the members. It differs only for a recycle bin that was made anew.
+    /// The folder that gets the members. It differs only for a recycle bin that was made again.
     into: EntryId,
     /// The caller's rights on the folder's past.
     trail: Trail,
@@ -148,7 +148,7 @@ impl RestorePlanner<'_> {
                 was.current = is.current.clone();
             }
         }
-        // Missing parents are made anew, with the restrictions of the former ones.
+        // Missing parents are made again, with the restrictions of the former ones.
         let into = chain.last().copied().unwrap_or(EntryId::ROOT);
         chain.extend(was.chain.iter().skip(1));
         let folder = &PastFolder {

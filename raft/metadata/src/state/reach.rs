@@ -119,7 +119,7 @@ pub(crate) fn in_force<'a>(
 }
 
 /// Returns true if a share's root is in the tree, outside of all recycle bins, and has not been
-/// deleted and written anew since it was shared.
+/// deleted and written again since it was shared.
 fn is_in_use(state: &dyn ReadState, reach: &Reach) -> Result<bool, StateError> {
     let Ok(entry) = EntryId::try_from(reach.share_root.as_ref()) else { return Ok(false) };
     if !path::locate(state, entry)?.is_some_and(|root| root.is_within(EntryId::ROOT)) {

@@ -94,7 +94,7 @@ impl Service {
         }
     }
 
-    /// Completes and counts a step. A removal uses the bin even if the workspace's deletions do not.
+    /// Completes and counts a step. A removal uses the bin even if the workspace skips it.
     fn batch_step_of(
         &self,
         place: &Place,

@@ -80,12 +80,6 @@ impl Rules {
         tests.map(|test| test.namespace.clone()).collect::<BTreeSet<_>>().into_iter().collect()
     }
 
-    /// Returns true if a rule tests the paths of files.
-    pub(crate) fn test_paths(&self) -> bool {
-        let mut tests = self.files.iter().flat_map(|rule| &rule.entry_tests);
-        tests.any(|test| test.property() == EntryProperty::Path)
-    }
-
     /// Returns the tests that restrict a file without notes, as in "only files tagged public".
     pub(crate) fn opening_tests(&self) -> Vec<EntryTest> {
         let tests = self.files.iter().filter(|rule| !rule.allows).flat_map(|it| &it.entry_tests);
