@@ -261,3 +261,19 @@ async fn keeping_links_does_not_reopen_one_that_a_denial_has_closed() {
     assert_eq!(office.stranger("GET", &link, "/download").await.status, 404);
     office.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_heir_who_could_not_open_the_files_is_refused() {
+    let office = Office::open().await;
+    let admin = office.node.admin().await;
+    let all = office.administer("POST", "/a/workspace", json!({})).await;
+    let mut all = all["Workspaces"].as_array().unwrap().iter();
+    let personal = all.find(|it| it["Slug"] == "personal-files").unwrap();
+    let row = json!({"RoleID": office.bob.id, "WorkspaceID": personal["UUID"],
+        "Action": {"Name": "deny", "Value": "1"}});
+    office.administer("PUT", "/a/acl", row).await;
+    let refused = office.send(&admin, "DELETE", "/a/user/ana?heir=bob").await;
+    assert!(refused.text().contains("could not open"), "{}", refused.text());
+    assert_eq!(office.send(&office.ana, "GET", &format!("/dav/{PLAN}")).await.status, 200);
+    office.close().await;
+}
