@@ -154,14 +154,14 @@ export interface components {
         };
         ClusterStatus: {
             advice: string[];
-            can_fail: components["schemas"]["FailureMargin"];
-            deleted_bytes: number;
             answered_by: number;
             awaiting_collection_bytes: number;
             below_profile: number;
             below_profile_at_least: boolean;
+            can_fail: components["schemas"]["FailureMargin"];
             cluster: string;
             datasources: components["schemas"]["DatasourceStatus"][];
+            deleted_bytes: number;
             devices: components["schemas"]["DeviceStatus"][];
             disk: components["schemas"]["DiskUsage"];
             full_redundancy: boolean;
@@ -209,7 +209,10 @@ export interface components {
             coded: components["schemas"]["StoredClass"];
             condemned_bytes: number;
             copies: components["schemas"]["StoredClass"];
+            deleted_at_least: boolean;
+            deleted_bytes: number;
             entries: number;
+            expired_bytes: number;
             frozen: boolean;
             id: number;
             inlined: components["schemas"]["StoredClass"];
@@ -283,6 +286,11 @@ export interface components {
             QrSvg: string;
             Secret: string;
             Uri: string;
+        };
+        FailureMargin: {
+            domain: string;
+            healthy: number;
+            now?: number | null;
         };
         GroupStatus: {
             applied: number;
@@ -570,11 +578,6 @@ export interface components {
             id: number;
             incomplete: number;
             placement_groups: number;
-        };
-        FailureMargin: {
-            domain: string;
-            healthy: number;
-            now?: number | null;
         };
         PoolTolerance: {
             domain: string;
