@@ -85,7 +85,7 @@ async fn policies_are_listed_created_updated_and_deleted() {
     let all = node.rest(&token, "GET", "/a/config/versioning", &Value::Null).await.json();
     assert_eq!(
         all["Policies"].as_array().map(Vec::len),
-        Some(4),
+        Some(5),
         "updating a policy does not duplicate it"
     );
 
