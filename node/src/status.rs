@@ -98,11 +98,12 @@ impl StatusSource {
         let is_mapped = system.index().is_ok_and(|index| index <= self.maps.current().index)
             || self.maps.refresh(&self.metadata).is_ok();
         let map = self.maps.current();
-        let (replicas, counted, quotas, reports, is_fresh) = tokio::join!(
+        let (replicas, counted, quotas, reports, overlaps, is_fresh) = tokio::join!(
             self.replicas(&map),
             self.counted(&map),
             self.quotas(&system),
             self.node_reports(&map),
+            overlaps::warnings(&self.metadata, &system),
             self.is_fresh(&system)
         );
         let current = voters::current_replicas(&system.groups().unwrap_or_default(), &replicas);
@@ -114,6 +115,7 @@ impl StatusSource {
                 ClusterStatus { warnings, ..ClusterStatus::default() }
             });
         quotas.add_to(&mut status);
+        status.warnings.extend(overlaps);
         status.warnings.extend(replicas.iter().filter_map(scrub::damage_warning));
         status.warnings.extend(replicas.iter().flat_map(scrub::node_warnings));
         status.warnings.extend(divergence::diverged(&replicas));
@@ -234,7 +236,6 @@ impl StatusSource {
             ..Default::default()
         };
         status.jobs = system.jobs(&filter)?.into_iter().map(job_row).collect();
-        status.warnings.extend(overlaps::warnings(system)?);
         status.warnings.extend(crate::upgrade::warning(system)?);
         Ok(status)
     }

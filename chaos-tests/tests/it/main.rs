@@ -33,6 +33,7 @@ mod lost;
 mod metrics;
 mod moving;
 mod operator;
+mod overlaps;
 mod people_commands;
 mod power;
 mod programs;
