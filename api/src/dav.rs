@@ -117,7 +117,7 @@ async fn dispatch(app: App, request: Request) -> Result<Response, Failure> {
 
 /// Serves an authenticated request for a user's files, at any of their addresses.
 pub(crate) async fn serve(caller: Caller, parts: Parts, body: Body) -> Result<Response, Failure> {
-    let path = path::of_uri(parts.uri.path()).map_err(|failure| absent(failure, &parts.method))?;
+    let path = path::of_uri(parts.uri.path()).map_err(|failure| absent(failure, &parts))?;
     entry::check_selects_no_version(&parts)?;
     let caller = if_header::attach_to_caller(caller, &path, &parts)?;
     if matches!(parts.method.as_str(), "GET" | "HEAD" | "PROPFIND") {
@@ -148,10 +148,12 @@ pub(crate) async fn serve(caller: Caller, parts: Parts, body: Body) -> Result<Re
     }
 }
 
-/// Treats a name that cannot exist as missing, unless the request would create it.
-fn absent(failure: Failure, method: &Method) -> Failure {
-    if failure.code != ErrorCode::NameInvalid || matches!(method.as_str(), "PUT" | "MKCOL" | "LOCK")
-    {
+/// Treats a name that cannot exist as missing, unless the request would create it or tries to leave
+/// a folder.
+fn absent(failure: Failure, parts: &Parts) -> Failure {
+    let creates = matches!(parts.method.as_str(), "PUT" | "MKCOL" | "LOCK");
+    let path = percent_encoding::percent_decode_str(parts.uri.path()).decode_utf8_lossy();
+    if failure.code != ErrorCode::NameInvalid || creates || path.split('/').any(|it| it == "..") {
         return failure;
     }
     Failure { code: ErrorCode::NotFound, ..failure }

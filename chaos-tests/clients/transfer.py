@@ -53,9 +53,10 @@ def rclone(vendor):
 
 def lftp():
     user = user_with_tree()
-    steps = "set cmd:fail-exit yes; set net:max-retries 2; mkdir t; cd t; mirror -R -p here .;"
-    steps += "mv a.txt b.txt; rm empty; mirror . back; quit"
+    steps = "set cmd:fail-exit yes; set net:max-retries 2; set net:reconnect-interval-base 1;"
+    steps += "mkdir t; cd t; mirror -R -p here .; mv a.txt b.txt; rm empty; mirror . back; quit"
     run("lftp", "-u", f"{user.login},{user.password}", "-e", steps, URL)
+    assert user.send("GET", "/dav/personal-files/t/b.txt") == TREE["a.txt"]
     os.rename("here/a.txt", "here/b.txt")
     os.remove("here/empty")
     assert_equal(files("back"), files("here"))
@@ -67,9 +68,9 @@ def libraries():
 
     user = user_with_tree()
     four = WebdavFileSystem(URL, auth=(user.login, user.password), timeout=60)
-    three = Client(
-        {"webdav_hostname": URL, "webdav_login": user.login, "webdav_password": user.password}
-    )
+    options = {"hostname": NODES[0], "root": "/dav/personal-files"}
+    options.update(login=user.login, password=user.password)
+    three = Client({f"webdav_{key}": value for key, value in options.items()})
     four.put("here", "four", recursive=True)
     three.upload("three", "here")
     three.move("three", "moved")

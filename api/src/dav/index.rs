@@ -2,7 +2,8 @@
 //! wget list a folder that way, and would take a page without links for an empty folder.
 
 use axum::response::{IntoResponse, Response};
-use http::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE};
+use http::StatusCode;
+use http::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, LOCATION};
 use http::request::Parts;
 
 use super::path::Mount;
@@ -33,6 +34,12 @@ pub(super) async fn get(
         Members::new(Vec::new(), Some(folder.await?.charged()?))
     };
     let mount = Mount::of(parts.uri.path());
+    // Without this, lftp takes the folder for a file, and uploads into its parent. Not all other
+    // programs follow a redirection.
+    if caller.context().facts.user_agent.starts_with("lftp") && !parts.uri.path().ends_with('/') {
+        let location = [(LOCATION, mount.href(path) + "/")];
+        return Ok((StatusCode::MOVED_PERMANENTLY, location).into_response());
+    }
     let link = move |text: &mut String, item: &ListedEntry| {
         let (href, name) = (item.href(&mount), item.path.last().unwrap_or_default());
         text.extend(["<li><a href=\"", &escaped(&href), "\">", &escaped(name), "</a></li>\n"]);

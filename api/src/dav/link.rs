@@ -26,7 +26,7 @@ pub(crate) fn options() -> Response {
 pub(crate) async fn serve(visit: &Visit, parts: &Parts, body: Body) -> Result<Response, Failure> {
     let address =
         DavAddress::of(parts.uri.path()).ok_or_else(|| Failure::not_found("the address"))?;
-    let below = path::decoded(address.below).map_err(|failure| absent(failure, &parts.method))?;
+    let below = path::decoded(address.below).map_err(|failure| absent(failure, parts))?;
     let (caller, path) = (&visit.caller, visit.path(&below)?);
     match parts.method.as_str() {
         "GET" => entry::get(caller, &path, parts, DownloadMode::Body).await,
