@@ -17,6 +17,7 @@
   const id = $derived(workspace.id);
   const card = liveResource((signal) => get<Cell>(`/a/share/cell/${id}`, { signal }));
   const cell = $derived(card.value?.Uuid === id ? card.value : undefined);
+  const canInvite = $derived(cell?.CanInvite ?? cell?.CanManage);
 </script>
 
 <header class="place">
@@ -36,9 +37,7 @@
         />{/each}
     </span>
     <button class="btn" onclick={() => openShare(cell)}>
-      <Icon name={cell.CanInvite ? 'person-add' : 'people'} />{cell.CanInvite
-        ? t`Invite`
-        : t`Members`}
+      <Icon name={canInvite ? 'person-add' : 'people'} />{canInvite ? t`Invite` : t`Members`}
     </button>
     <IconButton
       icon="more"

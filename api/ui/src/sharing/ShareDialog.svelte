@@ -138,7 +138,10 @@
     return {
       Room: { Uuid: latest.Uuid, ...fields, RootNodes, ACLs: mergedMembers(latest) },
       Chat,
-      Managers: mergedList({ shown: cell!.Managers, edited: Managers, latest: latest.Managers }),
+      // A node of an older release knows no managers.
+      Managers:
+        latest.Managers &&
+        mergedList({ shown: cell!.Managers ?? [], edited: Managers, latest: latest.Managers }),
     };
   }
 </script>

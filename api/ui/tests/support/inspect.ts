@@ -11,6 +11,8 @@ export async function inspect(page: Page, name: string) {
   await page.emulateMedia({ colorScheme: 'dark' });
   await page.screenshot({ path: test.info().outputPath(`${name}-phone.png`) });
   expect.soft(await page.evaluate(() => document.documentElement.scrollWidth), name).toBe(390);
+  for (const form of await page.locator('dialog form').all())
+    expect.soft(await form.evaluate((it) => it.scrollWidth - it.clientWidth), name).toBe(0);
   await page.emulateMedia({ colorScheme: 'light' });
   await page.setViewportSize(size);
 }

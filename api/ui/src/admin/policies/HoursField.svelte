@@ -25,7 +25,7 @@
 {#if !schedule.days.length}<p class="small is-bad" role="alert">
     {t`Choose at least one day.`}
   </p>{/if}
-<div class="three">
+<div class="line wrap">
   <TextField
     label={t`From`}
     type="time"

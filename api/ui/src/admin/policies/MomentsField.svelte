@@ -16,7 +16,7 @@
   }
 </script>
 
-<div class="two">
+<div class="line wrap">
   {#each labels as label, index (index)}
     <TextField
       {label}
