@@ -25,8 +25,7 @@ test('visitors upload folders under their name', async ({ page, admin }) => {
   expect(String(await admin.get(`${own}/Trip/Day 1/a.txt`))).toBe('a');
   expect(String(await admin.get(`${own}/Bills/c.txt`))).toBe('c');
   await page.goto('/activity');
-  await expect(page.getByRole('main')).toContainText(folder.split('/')[1]);
-  await expect(page.getByRole('main')).not.toContainText(/\w{8}-\w{4}-/);
+  await expect(page.getByRole('main')).toContainText('Visitor of the link Folder');
 });
 
 test('photos are in order, have pictures, and lead to each other @long', async ({

@@ -164,9 +164,15 @@ impl NoticeReader<'_> {
             let is_known = if_allowed(known)?.flatten().is_some();
             user = user.filter(|_| is_known);
         }
+        // The visitors of a link act under its id. Only its owner learns which link it was.
+        let link = if user.is_none() { self.caller.view().workspace(id)? } else { None };
+        let name = match link.filter(|link| record_id(&link.owner) == self.caller.user()) {
+            Some(link) => format!("Visitor of the link {}", link.label),
+            None => user.as_ref().map_or("Somebody", label_of).to_owned(),
+        };
         Ok(ActivityParty {
             kind: "Person",
-            name: user.as_ref().map_or("Somebody", label_of).to_owned(),
+            name,
             id: user.map(|user| user.login).unwrap_or_default(),
             href: String::new(),
         })

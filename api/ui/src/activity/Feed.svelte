@@ -9,6 +9,7 @@
   import { labelOf, parentOf } from '../files/item';
   import { t } from '../language/language';
   import { activityText } from '../language/server';
+  import { visitorOf } from '../people/names.svelte';
   import Avatar from '../ui/Avatar.svelte';
   import Loaded from '../ui/Loaded.svelte';
   import { grouped, type Activity } from './groups';
@@ -38,6 +39,9 @@
 
   const urlOf = ({ type, href = '' }: { type: string; href?: string }) =>
     type === 'Link' ? '/links' : href.includes('/') ? itemUrl(href) : folderUrl(href);
+
+  const nameOf = ({ id, name }: Activity['actor']) =>
+    id ? name : name.replace(/^Visitor of the link (.*)/s, (_, link) => visitorOf(link));
 </script>
 
 {#snippet when(time: string)}<span class="detail">
@@ -46,7 +50,9 @@
 
 {#snippet link({ actor, object, summary, updated }: Activity)}
   <a class="anywhere" href={object.href || object.type === 'Link' ? urlOf(object) : undefined}>
-    {activityText(summary, actor.name, object.name)}{@render when(updated)}
+    {activityText(summary, actor.name, object.name).replace(actor.name, () =>
+      nameOf(actor),
+    )}{@render when(updated)}
   </a>
 {/snippet}
 
@@ -60,7 +66,7 @@
           <Avatar name={actor.name || '?'} size="m" />
           <svelte:element this={files > 1 ? 'details' : 'div'} class="grow">
             {#if files > 1}<summary class="anywhere">
-                {t`${actor.name} changed ${plural(files, 'file')} in ${labelOf(parentOf(object.href!))}`}{@render when(
+                {t`${nameOf(actor)} changed ${plural(files, 'file')} in ${labelOf(parentOf(object.href!))}`}{@render when(
                   updated,
                 )}
               </summary>{/if}

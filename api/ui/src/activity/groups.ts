@@ -11,6 +11,7 @@ const isFileChange = ({ type, object }: Activity) =>
 const belongTogether = (newer: Activity, older: Activity) =>
   [newer, older].every(isFileChange) &&
   newer.actor.id === older.actor.id &&
+  newer.actor.name === older.actor.name &&
   parentOf(newer.object.href!) === parentOf(older.object.href!) &&
   Date.parse(newer.updated) - Date.parse(older.updated) < GAP_MS_MAX;
 
