@@ -85,7 +85,8 @@ async fn every_archive_has_a_folder_that_keeps_being_renamed() {
             let answer =
                 office.send(&office.ana, "GET", &format!("/a/skep/archive?path={PLANS}")).await;
             let zip = ZipArchive::new(Cursor::new(answer.body)).expect("a zip archive");
-            assert_eq!(zip.file_names().filter(|name| name.ends_with("-mover/inner")).count(), 1);
+            let names = zip.file_names().map(Result::unwrap);
+            assert_eq!(names.filter(|name| name.ends_with("-mover/inner")).count(), 1);
         }
         is_done.store(true, Ordering::Relaxed);
     };
