@@ -93,6 +93,8 @@ fn open(
         Some(other) if has_flags => {
             let name = free_name(transaction, root.entry, BIN, other.is_folder())?;
             tree::relink(transaction, &other, root, &name, Change::MovedAway)?;
+            let (key, record) = tree::by_id(transaction, other.entry)?;
+            transaction.put(&key, &ByIdRecord { set_aside_at: transaction.stamp(), ..record });
         }
         Some(_) => return Err(refuse(RejectionCode::NotAFolder, format!("{BIN:?} is a file"))),
         None => {}

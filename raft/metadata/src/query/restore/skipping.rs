@@ -66,9 +66,7 @@ impl RestorePlanner<'_> {
         let Some(last) = LastPlace::of(state, entry)? else { return Ok(None) };
         let why = if self.spared.contains(&entry) {
             "it is or holds something that cannot return"
-        } else if self.is_changed(&last)
-            || past::as_now(state, entry, self.query.began_at)?.is_none()
-        {
+        } else if self.is_changed(&last) || self.holds_later_entry(entry)? {
             CHANGED
         } else if self.may_move(&last)? {
             return Ok(Some(last));
@@ -141,6 +139,26 @@ impl RestorePlanner<'_> {
         let changed_at = last.located.current.changed_at.max(last.unlinked_at);
         (1..changed_at).contains(&self.query.began_at)
             && last.records.first().is_some_and(|own| own.set_aside_at != changed_at)
+    }
+
+    /// Returns true if something was written below a folder since the restore began. Its ETag
+    /// cannot tell, because the restore itself may have fetched entries from it.
+    fn holds_later_entry(&self, folder: EntryId) -> Result<bool, StateError> {
+        let (state, began_at, mut open) = (self.sight.state, self.query.began_at, vec![folder]);
+        while let Some(folder) = open.pop() {
+            if past::as_now(state, folder, began_at)?.is_some() {
+                continue;
+            }
+            for row in past::members(state, folder, "", 0) {
+                let (_, member) = row?;
+                if member.changed_at > began_at {
+                    return Ok(true);
+                } else if member.kind() == EntryKind::Folder {
+                    open.push(id_of(&member)?);
+                }
+            }
+        }
+        Ok(false)
     }
 
     /// Returns false if the caller may not take an entry, or something in it, from its place.
