@@ -90,7 +90,9 @@ async fn answer(
     if app.service().metadata().level() < Level::TWO {
         return refuse(Code::NotImplemented, "S3 works once the cluster's upgrade is finished");
     }
-    left_out::refuse_form(&parts)?;
+    if left_out::is_form(&parts.method, &parts.headers) {
+        return refuse(Code::NotImplemented, "Skep takes no forms; presign a PUT instead");
+    }
     let parameters = Parameters::of(&parts.uri)?;
     let signing_in = sign_in::sign_in(app, &mut parts, &parameters, &address, context);
     let (caller, signer) = Box::pin(signing_in).await?;

@@ -2,7 +2,7 @@
 //!
 //! The signature selects S3, not the path, so a bucket may have the name of any other route.
 
-use axum::extract::Request;
+use axum::extract::{MatchedPath, Request};
 use http::Uri;
 use percent_encoding::percent_decode_str;
 use s3s::S3ErrorCode as Code;
@@ -10,6 +10,7 @@ use unicode_normalization::UnicodeNormalization;
 
 use super::call::header;
 use super::failure::{S3Failure, S3Result};
+use super::left_out::is_form;
 use crate::app::{App, Caller};
 use crate::error_code::{ErrorCode, Failure};
 use crate::service::objects::{ObjectPath, buckets};
@@ -119,6 +120,10 @@ fn is_s3(request: &Request) -> bool {
         || header(headers, "access-control-request-headers").is_some_and(|it| it.contains("x-amz-"))
         // An SDK without credentials should get an error that it understands.
         || headers.contains_key("amz-sdk-invocation-id")
+        // The signature of a form is in its body. It is posted to a bucket, which is no route.
+        || (is_form(request.method(), headers)
+            && !uri.path().trim_matches('/').contains('/')
+            && request.extensions().get::<MatchedPath>().is_none())
 }
 
 fn bucket_in_host<'a>(app: &App, request: &'a Request) -> Option<&'a str> {

@@ -2,7 +2,6 @@
 //! not configured. Asking for one is refused, and never ignored.
 
 use axum::response::IntoResponse;
-use http::request::Parts;
 use http::{HeaderMap, Method, StatusCode};
 use s3s::S3ErrorCode as Code;
 use s3s::dto::{AccessControlPolicy, Grant, Grantee, Permission, Type};
@@ -30,12 +29,9 @@ pub(super) fn operation(call: &Call) -> S3Result {
     refuse(Code::NotImplemented, why)
 }
 
-pub(super) fn refuse_form(parts: &Parts) -> S3Result<()> {
-    let kind = header(&parts.headers, "content-type").unwrap_or_default();
-    if parts.method == Method::POST && kind.to_ascii_lowercase().contains("multipart/form-data") {
-        return refuse(Code::NotImplemented, "Skep takes no forms; presign a PUT instead");
-    }
-    Ok(())
+pub(super) fn is_form(method: &Method, headers: &HeaderMap) -> bool {
+    let kind = header(headers, "content-type").unwrap_or_default();
+    *method == Method::POST && kind.to_ascii_lowercase().contains("multipart/form-data")
 }
 
 pub(super) fn check_headers(headers: &HeaderMap) -> S3Result<()> {

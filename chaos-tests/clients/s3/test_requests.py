@@ -130,6 +130,7 @@ class Requests(BucketCase):
             (signed("PUT", f"{path}/a", "0" * 64), "x", "XAmzContentSHA256Mismatch"),
             (signed("PUT", f"{path}/a?unknown"), "x", "NotImplemented"),
             (signed("POST", path, headers=form), "--x", "NotImplemented"),
+            (AWSRequest("POST", path, form), "--x", "NotImplemented"),
             (delete, f"<Delete>{one}", "MalformedXML"),
             (delete, f"<Delete>{one * 1001}</Delete>", "MalformedXML"),
             (delete, f"<Delete>{one}</Delete>" + " " * (4 << 20), "MaxMessageLengthExceeded"),

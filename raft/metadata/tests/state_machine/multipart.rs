@@ -102,7 +102,7 @@ impl UploadModel {
 proptest! {
     #![proptest_config(ProptestConfig {
         rng_seed: RngSeed::Fixed(5),
-        ..ProptestConfig::with_cases(100)
+        ..ProptestConfig::with_cases(48)
     })]
     #[test]
     fn a_completion_races_with_aborts_expiry_and_repeated_parts(

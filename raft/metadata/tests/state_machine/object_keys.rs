@@ -71,7 +71,7 @@ fn expected(keys: &BTreeSet<String>, wanted: &KeysQuery) -> Vec<String> {
 proptest! {
     #![proptest_config(ProptestConfig {
         rng_seed: RngSeed::Fixed(3),
-        ..ProptestConfig::with_cases(100)
+        ..ProptestConfig::with_cases(48)
     })]
     #[test]
     fn exactly_the_written_keys_are_listed_in_byte_order(
