@@ -269,9 +269,11 @@ async fn an_heir_who_could_not_open_the_files_is_refused() {
     let all = office.administer("POST", "/a/workspace", json!({})).await;
     let mut all = all["Workspaces"].as_array().unwrap().iter();
     let personal = all.find(|it| it["Slug"] == "personal-files").unwrap();
-    let row = json!({"RoleID": office.bob.id, "WorkspaceID": personal["UUID"],
-        "Action": {"Name": "deny", "Value": "1"}});
-    office.administer("PUT", "/a/acl", row).await;
+    for right in ["read", "write"] {
+        let row = json!({"RoleID": office.bob.id, "WorkspaceID": personal["UUID"],
+            "Action": {"Name": right, "Value": "0"}});
+        office.administer("PUT", "/a/acl", row).await;
+    }
     let refused = office.send(&admin, "DELETE", "/a/user/ana?heir=bob").await;
     assert!(refused.text().contains("could not open"), "{}", refused.text());
     assert_eq!(office.send(&office.ana, "GET", &format!("/dav/{PLAN}")).await.status, 200);
