@@ -34,6 +34,9 @@ pub(crate) struct PurgeStep {
     files: usize,
     /// The size of all their versions. Contents that other files share are not freed.
     bytes: u64,
+    /// The size of the contents that only their grace period still kept. The first step frees them,
+    /// unless `OlderThanSeconds` is set.
+    condemned_bytes: u64,
     /// The cursor for the next step. Empty after the last.
     cursor: String,
 }
@@ -66,8 +69,13 @@ pub(crate) async fn purge(request: RestRequest) -> RestResult {
     };
     let wanted = DeletedQuery { after: id_bytes(after.0), deleted_until };
     let mode = if sent.confirm { ActionMode::Apply } else { ActionMode::DryRun };
+    let condemned_bytes = if sent.cursor.is_empty() && sent.older_than_seconds == 0 {
+        service.purge_condemned(&proof, (view, &record), mode, caller.context()).await?
+    } else {
+        0
+    };
     let page = service.purge_page(proof, (view, &record), wanted, mode, caller.context()).await?;
     let cursor = EntryId::try_from(page.cursor.as_ref()).map(|entry| entry.to_string());
     let cursor = cursor.unwrap_or_default();
-    Ok(answer(PurgeStep { files: page.files.len(), bytes: page.bytes, cursor }))
+    Ok(answer(PurgeStep { files: page.files.len(), bytes: page.bytes, condemned_bytes, cursor }))
 }

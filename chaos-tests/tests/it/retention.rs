@@ -107,6 +107,18 @@ async fn deleted_files_expire_by_default_and_the_status_shows_those_that_do_not(
     assert!(status["advice"].to_string().contains(advised), "{}", status["advice"]);
     skep(&cluster, advised).unwrap();
     wait_for_counter(&cluster, "versions", 2).await;
+
+    skep(&cluster, "worker pause collection").unwrap();
+    assert!(!skep(&cluster, "purge --yes").unwrap().contains("awaiting collection"));
+    skep(&cluster, "worker resume collection").unwrap();
+    skep(&cluster, "purge --older-than 1h --yes").unwrap();
+    assert!(skep(&cluster, "purge").unwrap().contains("19.5 KiB awaiting collection"));
+    wait_for("the end of the grace period", LIMIT, async || {
+        let printed = skep(&cluster, "purge --yes")?;
+        if printed.contains("awaiting collection") { Err(printed) } else { Ok(()) }
+    })
+    .await;
+    assert!(cluster.client(0).get("/common-files/live").await.unwrap().is_some());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

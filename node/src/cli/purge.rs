@@ -33,18 +33,31 @@ pub(super) struct PurgeArguments {
     yes: bool,
 }
 
+/// The sums of all steps in one datasource.
+struct Purged {
+    files: u64,
+    bytes: u64,
+    condemned_bytes: u64,
+}
+
 pub(super) fn run(arguments: &PurgeArguments) -> Result<(), CliError> {
     let (mut results, mut has_found_any) = (Vec::new(), false);
     let verb = if arguments.yes { "purged" } else { "would purge" };
     for name in chosen_datasources(arguments)? {
-        let (files, bytes) = purge(arguments, &name)?;
-        has_found_any |= files > 0;
+        let Purged { files, bytes, condemned_bytes } = purge(arguments, &name)?;
+        has_found_any |= files > 0 || condemned_bytes > 0;
         if !arguments.target.json {
             let noun = if files == 1 { "file" } else { "files" };
             let size = output::bytes(bytes);
             output::line(format!("{name}: {verb} {files} permanently deleted {noun}, {size}"));
+            if condemned_bytes > 0 {
+                let size = output::bytes(condemned_bytes);
+                output::line(format!("{name}: {verb} {size} awaiting collection"));
+            }
         }
-        results.push(json!({"Datasource": name, "Files": files, "Bytes": bytes}));
+        results.push(json!({
+            "Datasource": name, "Files": files, "Bytes": bytes, "CondemnedBytes": condemned_bytes
+        }));
     }
     if arguments.target.json {
         output::line(json!({"Purged": arguments.yes, "Datasources": results}).to_string());
@@ -73,19 +86,21 @@ fn chosen_datasources(arguments: &PurgeArguments) -> Result<Vec<String>, CliErro
 }
 
 /// Goes through one datasource, and returns the number and the size of its deleted files.
-fn purge(arguments: &PurgeArguments, name: &str) -> Result<(u64, u64), CliError> {
+fn purge(arguments: &PurgeArguments, name: &str) -> Result<Purged, CliError> {
     let mut request = json!({
         "Datasource": name,
         "OlderThanSeconds": arguments.older_than.unwrap_or(0),
         "Confirm": arguments.yes,
     });
-    let (mut files, mut bytes, progress) = (0, 0, ProgressBar::new_spinner());
+    let (mut files, mut bytes, mut condemned_bytes) = (0, 0, 0);
+    let progress = ProgressBar::new_spinner();
     loop {
         let step = arguments.target.call("POST /a/skep/purge", &request)?;
         files += step["Files"].as_u64().unwrap_or(0);
         bytes += step["Bytes"].as_u64().unwrap_or(0);
+        condemned_bytes += step["CondemnedBytes"].as_u64().unwrap_or(0);
         let Some(cursor) = step["Cursor"].as_str().filter(|cursor| !cursor.is_empty()) else {
-            return Ok((files, bytes));
+            return Ok(Purged { files, bytes, condemned_bytes });
         };
         request["Cursor"] = json!(cursor);
         progress.set_message(format!("{name}: {files} files so far, {}", output::bytes(bytes)));

@@ -7,10 +7,11 @@ use bytes::Bytes;
 use skep_metadata::level::Level;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
-    ContentCommand, DatasourceRecord, DeletedPage, DeletedQuery, PurgeFiles, answer, command,
-    content_command, query,
+    ContentCommand, DatasourceRecord, DeletedPage, DeletedQuery, PurgeFiles, TakeContentsApart,
+    TotalsQuery, answer, command, content_command, query,
 };
 use skep_placement::ids::DatasourceId;
+use skep_raft::workers::WorkerName;
 
 use crate::auth::rights::{Administer, Authorized, Cluster};
 use crate::error_code::{ErrorCode, Failure};
@@ -19,7 +20,40 @@ use crate::request::context::RequestContext;
 use crate::service::Service;
 use crate::service::jobs::readers_of_the_past;
 
+/// One step of a collection with the shortest grace period.
+const COLLECT_NOW: TakeContentsApart = TakeContentsApart { grace_seconds: 1, limit: 1_000 };
+
 impl Service {
+    /// Returns the size of the contents that only their grace period still keeps, and ends that
+    /// period unless this is a dry run. Returns 0 while a purge or the collection is not allowed.
+    pub(crate) async fn purge_condemned(
+        &self,
+        proof: &Authorized<Administer, Cluster>,
+        (view, record): (&SystemView, &DatasourceRecord),
+        mode: ActionMode,
+        context: &RequestContext,
+    ) -> Result<u64, Failure> {
+        let workers = view.cluster()?.unwrap_or_default().workers;
+        let is_paused = workers.get(WorkerName::Collection.as_str()).is_some_and(|it| it.paused);
+        if is_paused || view.level()? < Level::TWO || check_may_purge(view, record).is_err() {
+            return Ok(0);
+        }
+        let datasource = DatasourceId(record.id);
+        let found = self.query_as_cluster(datasource, query::What::Totals(TotalsQuery {})).await?;
+        let Some(answer::What::Totals(totals)) = found.what else {
+            return Err(Failure::new(ErrorCode::Internal, "the group did not send its totals"));
+        };
+        let mut has_more = mode == ActionMode::Apply && totals.condemned_contents > 0;
+        while has_more {
+            let what = Some(content_command::What::TakeContentsApart(COLLECT_NOW));
+            let what = command::What::Content(ContentCommand { what });
+            let context = context.continued().once();
+            let next = self.propose(proof, datasource.into(), what, &context).await?.done.cursor;
+            has_more = !next.is_empty();
+        }
+        Ok(totals.condemned_bytes)
+    }
+
     /// Finds one page of deleted files, and purges them unless this is a dry run.
     pub(crate) async fn purge_page(
         &self,
