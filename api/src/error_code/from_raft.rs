@@ -202,8 +202,8 @@ impl From<WriteError> for Failure {
             WriteError::NoSpace { why } => Self::new(
                 ErrorCode::NoSpace,
                 format!(
-                    "nothing was stored: {why}; delete files permanently and try again in a \
-                     minute, or ask an administrator to make room"
+                    "nothing was stored: {why}; ask an administrator to add a disk, or to free \
+                     permanently deleted files with `skep purge`"
                 ),
             ),
             WriteError::TooBusy => Self::new(

@@ -112,16 +112,21 @@ fn advise(status: &mut ClusterStatus, level: Level) {
     let size =
         |bytes| format!("{}{}", if is_partial { "at least " } else { "" }, HumanBytes(bytes));
     status.deleted_bytes = status.datasources.iter().map(|row| row.deleted_bytes).sum();
+    let is_full = status.devices.iter().any(|device| device.state == "full");
     if status.deleted_bytes > 0 {
         let advice = format!(
             "permanently deleted files take {}; `skep purge --yes` frees them{when}",
             size(status.deleted_bytes)
         );
-        if status.devices.iter().any(|device| device.state == "full") {
+        if is_full {
             status.warnings.push(format!("a device is full, and {advice}"));
         } else {
             status.advice.push(advice);
         }
+    } else if is_full {
+        status.warnings.push(format!(
+            "a device is full: add a disk, or delete files permanently and run `skep purge`{when}"
+        ));
     }
     let keep_all = policy::built_in().into_iter().next().unwrap_or_default().name;
     let hoards = |row: &&DatasourceStatus| row.expired_bytes > 0 && row.policy == keep_all;
@@ -131,5 +136,22 @@ fn advise(status: &mut ClusterStatus, level: Level) {
              them; `skep datasource set {name} --policy keep-until-deleted` frees them{when}",
             size(*expired_bytes)
         ));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use skep_api::ports::DeviceStatus;
+
+    use super::{ClusterStatus, Level, advise};
+
+    #[test]
+    fn a_full_device_is_a_warning_even_if_nothing_was_deleted() {
+        for (state, warnings) in [("active", 0), ("full", 1)] {
+            let devices = vec![DeviceStatus { state: state.into(), ..DeviceStatus::default() }];
+            let mut status = ClusterStatus { devices, ..ClusterStatus::default() };
+            advise(&mut status, Level::TWO);
+            assert_eq!(status.warnings.len(), warnings, "{state}");
+        }
     }
 }
