@@ -122,8 +122,6 @@ def killed_node(one, two, pid):
 
 
 def converge(second_program, first_node_pid):
-    # The clients retry a failed file at once.
-    os.environ.update(OWNCLOUD_BLACKLIST_TIME_MIN="0", OWNCLOUD_BLACKLIST_TIME_MAX="0")
     user = new_user()
     team, handbook = share("team", user, ["read", "write"]), share("handbook", user, ["read"])
     one = Desktop("one", "nextcloudcmd", user, NODES[0])
