@@ -43,7 +43,7 @@ impl Office {
 async fn versions_keep_their_ids_authors_and_dates_there_and_back() {
     let office = Office::open().await;
     let (_worker, large) = (office.node.start_worker(), "large".repeat(30_000));
-    for text in [large.as_str(), "", "last"] {
+    for text in [large.as_str(), "last", ""] {
         office.save(PLAN, text).await;
     }
     let before = office.versions(&office.ana, PLAN).await;
@@ -52,7 +52,7 @@ async fn versions_keep_their_ids_authors_and_dates_there_and_back() {
     {
         office.relocate(from, to).await;
         assert_eq!(office.versions(&office.ana, file).await, before);
-        for (id, text) in column(&before, "/VersionId").iter().zip(["last", "", &large, "the plan"])
+        for (id, text) in column(&before, "/VersionId").iter().zip(["", "last", &large, "the plan"])
         {
             let read =
                 office.send(&office.ana, "GET", &format!("/dav/{file}?versionId={id}")).await;
@@ -72,14 +72,14 @@ async fn shares_denials_and_counts_of_downloads_follow() {
     office.save(PLAN, "newest").await;
     office.deny(&office.bob, PLAN).await;
     let link = office.link(PLAN, json!({"MaxDownloads": 9})).await;
-    assert_eq!(office.stranger("GET", &link, "/download").await.status, 200);
+    assert_eq!(office.stranger("POST", &link, "/download").await.status, 200);
     office.relocate(PLANS, MOVED).await;
     assert_eq!(office.downloads(&link).await, "1");
     assert_eq!(column(&office.versions(&guest, MOVED_PLAN).await, "/Number"), ["3", "2"]);
     assert_eq!(office.send(&office.bob, "GET", &format!("/dav/{MOVED_PLAN}")).await.status, 404);
     for (from, to) in [(MOVED, PLANS), (PLANS, MOVED)] {
         office.relocate(from, to).await;
-        assert_eq!(office.stranger("GET", &link, "/download").await.text(), "newest", "in {to}");
+        assert_eq!(office.stranger("POST", &link, "/download").await.text(), "newest", "in {to}");
         assert_eq!(office.on_plan(&guest, "GET", &cell).await, 200, "in {to}");
         assert_eq!(office.on_plan(&office.bob, "GET", &cell).await, 404, "in {to}");
     }
