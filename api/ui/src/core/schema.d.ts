@@ -1002,6 +1002,7 @@ export interface components {
             stored_bytes: number;
         };
         TokenMessage: {
+            AccessKey?: string;
             AutoRefreshWindow: number;
             CreatedAt: string;
             ExpiresAt: string;
