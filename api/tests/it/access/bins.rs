@@ -55,7 +55,7 @@ async fn a_deleted_folder_returns_as_a_bin_only_if_it_was_one() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_restore_recreates_a_deleted_bin_with_its_protection() {
+async fn a_restore_brings_back_a_deleted_bin_with_its_protection() {
     let office = Office::with(&["common-files/c/hr/pay.txt"]).await;
     let (_jobs, Office { ana, bob, .. }) = (office.node.start_worker(), &office);
     office.set(&bob.id, "deny", "common-files/c/hr").await;
@@ -66,7 +66,7 @@ async fn a_restore_recreates_a_deleted_bin_with_its_protection() {
     office.restore("common-files", &then, "Finished").await;
     office.play(ana, "GET ~/c/recycle_bin/pay.txt 200").await;
     office.play(bob, "GET ~/c/recycle_bin/pay.txt 404").await;
-    office.take_out(&format!("{cell}/recycle_bin/pay.txt")).await;
+    office.take_out("common-files/c/recycle_bin/pay.txt").await;
     office.play(ana, "GET ~/c/hr/pay.txt 200").await;
     office.node.stop().await;
 }

@@ -57,11 +57,14 @@ async fn a_restore_does_not_mix_a_public_file_with_a_hidden_one() {
         if was_public {
             office.classify("d/f.txt", "public").await;
         }
-        office.play(&office.ana, "DELETE ~/d/f.txt 204\nPUT ~/d/f.txt other 201").await;
+        office.destroy("common-files/d/f.txt").await;
+        office.play(&office.ana, "PUT ~/d/f.txt other 201").await;
         if !was_public {
             office.classify("d/f.txt", "public").await;
         }
-        office.restore("common-files/d", &then, "Error").await;
+        office.restore("common-files/d", &then, "Finished").await;
+        let status = if was_public { 200 } else { 404 };
+        office.play(&office.bob, &format!("GET ~/d/f.txt {status}")).await;
         office.node.stop().await;
     }
 }

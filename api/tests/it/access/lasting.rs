@@ -511,7 +511,7 @@ async fn a_restore_fills_no_namesake_that_has_readers_of_its_own() {
         office.restore(&format!("common-files/{path}"), &then, "Error").await;
     }
     office.play(ana, "GET ~/w/a/pay.txt 404\nGET ~/v/a/pay.txt 404").await;
-    office.restore("common-files", &then, "Finished").await;
+    office.restore_with_consent("common-files", &then).await;
     office.play(ana, "GET ~/v/a/pay.txt 200").await;
     office.play(&guest, "GET ~/v/a/pay.txt 404").await;
     office.node.stop().await;

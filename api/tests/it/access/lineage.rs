@@ -204,16 +204,16 @@ async fn a_denial_hides_totals_only_of_folders_that_contain_the_denied_one() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_file_that_a_restore_returns_to_the_bin_has_its_former_origin() {
+async fn a_file_that_a_restore_returns_to_the_bin_has_its_last_origin() {
     let office = Office::with(&FILES).await;
     let (_jobs, ana) = (office.node.start_worker(), &office.ana);
     office.restrict().await;
     office.play(ana, "DELETE ~/a/denied/in/x.txt 204").await;
     let then = now();
-    office.play(ana, "MOVE ~/recycle_bin/x.txt ~/a/free/y.txt 201").await;
+    office.play(ana, "MOVE ~/recycle_bin/x.txt ~/a/denied/y.txt 201").await;
     office.restore("common-files/recycle_bin", &then, "Finished").await;
     office
-        .play(ana, "DELETE ~/a/free/y.txt 204\nDELETE ~/recycle_bin 204\nDELETE ~/a/free 204")
+        .play(ana, "DELETE ~/a/denied/y.txt 204\nDELETE ~/recycle_bin 204\nDELETE ~/a/free 204")
         .await;
     office.restore("common-files/recycle_bin", &then, "Finished").await;
     office.play(ana, "GET ~/recycle_bin/x.txt 200\nGET ~/recycle_bin/free/in/x.txt 200").await;

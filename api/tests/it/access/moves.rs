@@ -10,7 +10,8 @@ async fn a_folder_is_moved_only_if_its_copy_is_complete() {
     let Office { node, ana, bob, .. } = &office;
     let worker = node.start_worker();
     office.set(&bob.id, "deny", "common-files/hr").await;
-    office.play(ana, "MKCOL ~/old/recycle_bin 201").await;
+    let cell = node.create_cell(&ana.token, "Old", &["common-files/old"], &[]).await.slug;
+    office.play(ana, &format!("PUT {cell}/x x 201\nDELETE {cell}/x 204")).await;
     office.play(ana, "MOVE ~/hr/pay.txt ~/old/recycle_bin/pay.txt 201").await;
     let refused = office.dav(bob, "MOVE", "common-files/old", "personal-files/old").await;
     assert!(refused.status.is_client_error(), "{}", refused.text());
