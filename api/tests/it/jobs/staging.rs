@@ -259,11 +259,11 @@ async fn a_move_does_not_replace_the_copy_of_another_move_of_its_source() {
     let node = Node::start().await;
     let (worker, token) = (node.start_worker(), node.token().await);
     let parameters = source_folder(&node).await;
-    let back = json!({"node": "personal-files/dir", "at": now()});
+    let past = format!("/dav/personal-files@{}/dir", now());
+    assert_eq!(run(&node, &token, "move", &parameters).await["Status"], "Finished");
     // Afterwards the source and its copy both exist, as they do in the middle of a move.
-    for (job, parameters) in [("move", parameters), ("restore-instant", back)] {
-        assert_eq!(run(&node, &token, job, &parameters).await["Status"], "Finished");
-    }
+    let back = [("destination", "/dav/personal-files/dir")];
+    assert_eq!(node.dav("COPY", &past, &back, "").await.status, 201);
     let onto = [("destination", "/dav/common-files/dir")];
     let moved = node.dav("MOVE", "/dav/personal-files/dir", &onto, "").await;
     assert_eq!(moved.status, 409, "{}", moved.text());
