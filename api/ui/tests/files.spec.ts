@@ -86,7 +86,7 @@ test('favourites, locks and tags are shown and found', async ({ page, admin }) =
   await page.getByLabel('Add a tag').pressSequentially(`${tag}\n`);
   await expect(row(page, name)).toContainText(tag);
   await choose(page, name, 'Lock');
-  await expect(row(page, name)).toContainText('Locked by admin');
+  await expect(row(page, name)).toContainText('Locked by Administrator');
   await choose(page, name, 'Unlock');
   await expect(row(page, name)).not.toContainText('Locked');
   await page.getByRole('link', { name: 'Favourites' }).click();
