@@ -39,7 +39,10 @@ test('photos are in order, have pictures, and lead to each other @long', async (
     return canvas.toDataURL('image/jpeg').split(',')[1];
   });
   await admin.put(`${folder}/IMG_2.jpg`, Buffer.from(photo, 'base64'));
-  await page.goto((await createLink(admin, folder, ['Download'])).LinkUrl);
+  const { LinkUrl } = await createLink(admin, folder, ['Download']);
+  // An unoptimised binary can take longer than one request waits. This client asks again.
+  expect((await admin.send('GET', `${LinkUrl}/thumbnail/IMG_2.jpg`)).status).toBe(200);
+  await page.goto(LinkUrl);
   await expect(page.locator('a.item')).toHaveText(['about.txt', 'IMG_2.jpg', 'IMG_10.jpg']);
   await expect(page.getByAltText('IMG_2.jpg')).toHaveJSProperty('naturalHeight', 1024);
   await expect(page.getByAltText('IMG_10.jpg')).toHaveJSProperty('naturalHeight', 240);
