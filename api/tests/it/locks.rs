@@ -619,11 +619,10 @@ async fn transfer_job_honours_locks_and_conditions_and_replaces_atomically() {
         node.dav("COPY", own, &[onto, ("if", &right), ("if-match", &etag)], Body::empty()).await;
     assert_eq!(copied.status, 204, "{}", copied.text());
     assert_eq!(node.dav("GET", common, &[], Body::empty()).await.text(), "new");
-    assert_eq!(
-        node.dav("GET", "/dav/common-files/recycle_bin/f.txt", &[], Body::empty()).await.text(),
-        "old",
-        "the old target is in the recycle bin"
-    );
+    let earlier = format!("{common}?versionId={}", old.trim_matches('"'));
+    assert_eq!(node.dav("GET", &earlier, &[], Body::empty()).await.text(), "old");
+    let held = [("lock-token", mine.as_str())];
+    assert_eq!(node.dav("UNLOCK", common, &held, Body::empty()).await.status, 204);
 
     // A locked source can be moved only with its token.
     let leaving = token(&node.dav("LOCK", own, &[], EXCLUSIVE).await);

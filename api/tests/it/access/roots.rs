@@ -148,7 +148,8 @@ async fn a_root_cannot_be_moved_into_another_workspace() {
     }
     let script = "MOVE outer/a/inner side/inner 409
                   MOVE outer/a side/a 409
-                  MKCOL outer/recycle_bin 201
+                  MKCOL outer/deleted 201
+                  DELETE outer/deleted 204
                   MOVE outer/a outer/recycle_bin/a 409
                   MOVE outer/a/inner outer/renamed 201";
     office.expect(&office.bob, script).await;
