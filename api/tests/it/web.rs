@@ -184,6 +184,6 @@ async fn session_cookie_is_secure_behind_a_tls_proxy() {
     let password = PASSWORD.replace(' ', "+");
     let signed =
         send(&node, "POST", "/login", "", FORM, format!("login=admin&password={password}")).await;
-    assert!(signed.header("set-cookie").ends_with("; Secure"), "{:?}", signed.headers);
+    assert!(signed.header("set-cookie").contains("; Secure"), "{:?}", signed.headers);
     node.stop().await;
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use skep_metadata::state::namespace::name_fault;
+use skep_metadata::state::namespace::OWN_PREFIX;
 use skep_metadata::state::people::parse_role;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{PolicyGroupRecord, ResourceGroup};
@@ -22,10 +22,9 @@ pub(super) fn check_new(view: &SystemView, group: &PolicyGroupRecord) -> Result<
             )));
         }
         let exists = match (kind, parse_role(name)) {
-            // Skep's own notes and WebDAV properties have names that nobody can define.
+            // Notes under other names need no definition.
             ("NodeMeta", _) => {
-                view.namespace_definition(name)?.is_some()
-                    || (name_fault(name).is_some() && name.contains(':'))
+                !name.starts_with(OWN_PREFIX) || view.namespace_definition(name)?.is_some()
             }
             ("role", Some(id)) => view.role_holder(id)?.is_some(),
             ("user", Some(id)) => view.user(id)?.is_some(),

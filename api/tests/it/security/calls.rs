@@ -29,7 +29,7 @@ const FOR_ADMINISTRATORS: &str = "
     GET /a/config/datasource, GET /a/config/datasource/x, POST /a/config/datasource/x,
     DELETE /a/config/versioning/x, POST /a/config/versioning/x, POST /a/config/versioning/x/preview,
     POST /a/log/audit, POST /a/log/audit/chartdata, POST /a/log/audit/export,
-    POST /a/policy, PUT /a/policy, DELETE /a/policy/x,
+    POST /a/policy, PUT /a/policy, DELETE /a/policy/x, DELETE /a/scheduler/jobs/x,
     PUT /a/user-meta/namespace, DELETE /a/user-meta/tags/x/x,
     DELETE /a/workspace/x, PUT /a/workspace/x,";
 

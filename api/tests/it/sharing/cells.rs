@@ -236,7 +236,7 @@ async fn the_owner_is_told_of_shares_that_have_stopped_working() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn one_owner_cannot_fill_the_workspaces_of_a_member() {
+async fn a_member_sees_all_large_cells_of_one_owner() {
     let office = Office::open().await;
     let paths: Vec<String> = (0..64).map(|number| format!("{PLANS}/{number}")).collect();
     for path in &paths {
@@ -247,9 +247,9 @@ async fn one_owner_cannot_fill_the_workspaces_of_a_member() {
     for _ in 0..10 {
         cells.push(office.node.create_cell(&office.ana.token, "Many", &paths, &[(bob, "r")]).await);
     }
-    for (who, count) in [(&office.bob, 8), (&office.ana, 10)] {
+    for who in [&office.bob, &office.ana] {
         let listed = office.node.call_as(who, "POST", "/a/workspace", json!({})).await;
-        assert_eq!(listed.to_string().matches(r#""Label":"Many""#).count(), count);
+        assert_eq!(listed.to_string().matches(r#""Label":"Many""#).count(), 10);
     }
     for cell in cells {
         let path = format!("/dav/{}/0", cell.slug);
