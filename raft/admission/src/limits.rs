@@ -6,7 +6,7 @@ use std::time::Duration;
 pub const ACCOUNT_REQUESTS_MAX: usize = 1_024;
 
 /// The memory that a request or socket may hold without counting towards the node's limit.
-pub const HELD_BYTES_FREE: usize = 64 * 1024;
+pub const HELD_BYTES_FREE: usize = 96 * 1024;
 
 /// The number of lookups in one group that an account has open at other nodes.
 pub const ACCOUNT_PEER_LOOKUPS_MAX: usize = 64;
