@@ -148,7 +148,7 @@ async fn store_all(
                 proven = true;
             }
             Some("sender") if session.is_none() => {
-                sender = sender_in(&short_text(field, ahead).await?)
+                sender = sender_in(&short_text(field, ahead).await?);
             }
             // If no file was selected, browsers send a field with an empty file name.
             Some("file" | PATH) if proven && field.file_name() == Some("") => {}

@@ -64,10 +64,8 @@ impl Service {
             let context = context.continued();
             let there = self.stat_if_exists(&mut to, StatRequest::default(), &context).await?;
             if there.is_some() && !request.overwrite {
-                return Err(Failure::new(
-                    ErrorCode::AlreadyExists,
-                    format!("{}: this name is already in use", to.subject().path()),
-                ));
+                let why = format!("{}: this name is already in use", to.subject().path());
+                return Err(Failure::new(ErrorCode::AlreadyExists, why));
             }
             let (steps, at) = self.steps(
                 (from.subject(), &to),

@@ -156,7 +156,7 @@ impl Service {
                         && settings.in_steps
                         && settings.step_size > 1 =>
                 {
-                    settings.step_size /= 2
+                    settings.step_size /= 2;
                 }
                 Err(failure) => return Err(failure),
             }

@@ -54,10 +54,8 @@ pub(super) fn content(sight: &Sight<'_>, query: &ContentQuery) -> Result<Found, 
         answer.entry = Some(if query.at == 0 {
             entry::show(state, &located, false)?
         } else {
-            past::show(
-                located.place.as_ref().map(|(parent, name)| (*parent, name.as_str())),
-                &located.current,
-            )?
+            let place = located.place.as_ref().map(|(parent, name)| (*parent, name.as_str()));
+            past::show(place, &located.current)?
         });
         let content = ContentId(version.content);
         answer.version = Some(version);

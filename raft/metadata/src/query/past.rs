@@ -168,6 +168,7 @@ fn changed_members<'a>(
 }
 
 /// The current state of a name in a folder.
+#[expect(clippy::large_enum_variant, reason = "a box would cost an allocation per listed name")]
 pub(super) enum NameState {
     /// The name refers to this entry.
     Current(CurrentRecord),
