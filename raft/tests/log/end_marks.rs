@@ -42,7 +42,7 @@ fn a_log_of_any_length_is_either_whole_or_refused() {
                 assert_eq!(group.read(0..9, usize::MAX).unwrap().len(), 3, "{length} bytes");
             }
             Err(error) => {
-                assert!(length < bytes.len() && matches!(error, LogError::Damaged { .. }))
+                assert!(length < bytes.len() && matches!(error, LogError::Damaged { .. }));
             }
         }
     }

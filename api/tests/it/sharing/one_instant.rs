@@ -30,7 +30,7 @@ impl Office {
         if let Some(who) = who {
             request = request.header("authorization", format!("Bearer {}", who.token));
         }
-        let response = self.node.open(request.body(Body::empty()).unwrap()).await;
+        let response = self.node.open(request.body(Body::empty()).expect("valid input")).await;
         assert!(response.status().is_success(), "{uri}: {}", response.status());
         response.into_body()
     }
