@@ -237,8 +237,8 @@ fn the_account_that_holds_the_most_loses_its_largest_requests() {
 fn strangers_count_together_and_ordinary_requests_not_at_all() {
     let shares = with_memory(4);
     let ordinary: Vec<_> = (0..200).map(|_| Waiting::new(&shares, None, 60)).collect();
-    let of_bob = Waiting::new(&shares, Some(BOB), 1_500);
-    let greedy: Vec<_> = (0..100).map(|_| Waiting::new(&shares, None, 200)).collect();
+    let of_bob = Waiting::new(&shares, Some(BOB), 1_532);
+    let greedy: Vec<_> = (0..100).map(|_| Waiting::new(&shares, None, 232)).collect();
     assert!(!of_bob.is_ended() && !ordinary.iter().any(Waiting::is_ended));
     let left = greedy.iter().filter(|it| !it.is_ended()).count();
     assert!((18..=21).contains(&left), "{left} are left");
