@@ -219,7 +219,9 @@ impl Day {
             self.export(&expected.map(|event| format!("Action:{}", event.1)).join(" ")).await;
         for (user, action, outcome, count) in expected {
             let found = lines.iter().filter(|line| {
-                let columns: Vec<&str> = line.split(',').collect();
+                // Quoted cells may hold commas, and none of them is compared.
+                let unquoted: String = line.split('"').step_by(2).collect();
+                let columns: Vec<&str> = unquoted.split(',').collect();
                 [columns[2], columns[3], columns[5]] == [user, action, outcome]
             });
             assert_eq!(found.count(), count, "{user} {action} {outcome}: {lines:#?}");
