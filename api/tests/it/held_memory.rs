@@ -35,9 +35,9 @@ async fn without_memory_a_large_change_has_an_unknown_outcome_and_small_ones_wor
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn unread_listings_lose_their_connections_and_another_user_is_served() {
-    let node = Node::start_with(AppOptions { held_bytes: 4 << 20, ..AppOptions::default() }).await;
+    let node = Node::start_with(AppOptions { held_bytes: 2 << 20, ..AppOptions::default() }).await;
     let (eve, token) = (node.person("eve").await, node.token().await);
-    let names: Vec<_> = (0..500).map(|index| format!("<a{index}/>")).collect();
+    let names: Vec<_> = (0..500).map(|index| format!("<a{index:0>60}/>")).collect();
     let (namespace, names) = ("n".repeat(120), names.concat());
     let body = format!(
         "<D:propfind xmlns:D='DAV:' xmlns='{namespace}'><D:prop>{names}</D:prop></D:propfind>"
