@@ -51,6 +51,18 @@ pub fn start_with(
     child.map_err(|error| Fault::io("start", program.display(), error))
 }
 
+/// Runs a short command and returns what it printed.
+pub(crate) async fn output_of(program: &Path, arguments: &[&str]) -> Result<String, Fault> {
+    let mut command = tokio::process::Command::new(program);
+    let ran = command.args(arguments).stdin(Stdio::null()).kill_on_drop(true).output().await;
+    let ran = ran.map_err(|error| Fault::io("start", program.display(), error))?;
+    if !ran.status.success() {
+        let why = String::from_utf8_lossy(&ran.stderr);
+        return Err(Fault::io("run", program.display(), why.trim()));
+    }
+    Ok(String::from_utf8_lossy(&ran.stdout).into_owned())
+}
+
 /// Implements `guard PARENT PROGRAM ARGUMENTS…` by executing the program. Returns only on failure.
 pub fn exec_guarded(arguments: &[String]) -> Fault {
     let [parent, program, rest @ ..] = arguments else {

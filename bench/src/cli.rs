@@ -1,9 +1,10 @@
 //! The command-line interface.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::{Args, Parser, Subcommand};
 
+use crate::fault::Fault;
 use crate::limit::LimitNodeOptions;
 
 /// Benchmarks Skep against the limits of this machine.
@@ -56,6 +57,12 @@ pub struct RunOptions {
     /// Run all rows instead of the default selection
     #[arg(long)]
     pub long: bool,
+    /// Measure what more nodes gain, instead of the usual rows
+    #[arg(long, conflicts_with_all = ["rivals", "before", "target", "long"])]
+    pub scale: bool,
+    /// Compare with MinIO, SeaweedFS and Garage, whose programs are in this folder
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["before", "target", "long"])]
+    pub rivals: Option<PathBuf>,
     /// List the selected rows and exit
     #[arg(long)]
     pub list: bool,
@@ -83,6 +90,13 @@ pub struct RunOptions {
     /// An external server to compare with
     #[command(flatten)]
     pub target: TargetOptions,
+}
+
+impl RunOptions {
+    /// Returns the `skep` binary to measure.
+    pub(crate) fn binary(&self) -> Result<&Path, Fault> {
+        self.skep.as_deref().ok_or_else(|| Fault::new("--skep FILE is required"))
+    }
 }
 
 /// Options for comparing with an external server, called the peer.

@@ -1,5 +1,7 @@
 //! A cluster started by `skep dev` and driven only through its public interfaces.
 
+mod growth;
+
 use std::collections::BTreeMap;
 use std::net::{SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
@@ -26,7 +28,7 @@ use crate::work_folder::cluster_folder;
 const START_MAX: Duration = Duration::from_secs(120);
 const PAUSE: Duration = Duration::from_millis(50);
 /// The admin password. These clusters are short-lived and listen only on loopback.
-const PASSWORD: &str = "only for the benchmark";
+pub(crate) const PASSWORD: &str = "only for the benchmark";
 
 #[derive(Clone, Debug, Deserialize)]
 struct BenchClusterFile {
@@ -82,9 +84,20 @@ impl BenchCluster {
         below: &Path,
         nodes: usize,
     ) -> Result<Self, Fault> {
+        Self::start_with(binary, name, below, nodes, &[]).await
+    }
+
+    /// Like [`BenchCluster::start`], with further flags for `skep dev`.
+    pub(crate) async fn start_with(
+        binary: &Path,
+        name: &str,
+        below: &Path,
+        nodes: usize,
+        flags: &[&str],
+    ) -> Result<Self, Fault> {
         let folder = cluster_folder(below)?;
         // Each node's RPC port is its API port plus 100.
-        let port = free_ports(110)?;
+        let port = free_ports(112)?;
         let dir = folder.path().join("c").display().to_string();
         let words = [
             "dev",
@@ -97,7 +110,8 @@ impl BenchCluster {
             "--admin-password",
             PASSWORD,
         ];
-        let dev = child::start(binary, &words.map(str::to_owned), &folder.path().join("dev.log"))?;
+        let words: Vec<String> = words.iter().chain(flags).map(|it| (*it).to_owned()).collect();
+        let dev = child::start(binary, &words, &folder.path().join("dev.log"))?;
         let client = Arc::new(ProtocolClient::new(Protocol::Skep));
         let side = Side { name: name.to_owned(), client, addresses: Vec::new(), pids: Vec::new() };
         let file = BenchClusterFile { nodes: Vec::new() };
@@ -160,8 +174,14 @@ impl BenchCluster {
     /// # Errors
     /// If the sign-in is rejected.
     pub async fn sign_in(&self) -> Result<(), Fault> {
+        self.side.client.authorize(&format!("Bearer {}", self.token_of("admin").await?));
+        Ok(())
+    }
+
+    /// Opens a session of a user who has the benchmark's password.
+    pub(crate) async fn token_of(&self, login: &str) -> Result<String, Fault> {
         let body =
-            json!({"AuthInfo": {"type": "credentials", "login": "admin", "password": PASSWORD}})
+            json!({"AuthInfo": {"type": "credentials", "login": login, "password": PASSWORD}})
                 .to_string();
         let request = Request::builder()
             .method(Method::POST)
@@ -174,11 +194,9 @@ impl BenchCluster {
         let token = serde_json::from_slice::<Value>(&answer.body)
             .ok()
             .and_then(|answer| Some(answer["JWT"].as_str()?.to_owned()));
-        let token = token.ok_or_else(|| {
+        token.ok_or_else(|| {
             Fault::new(format!("sign-in failed: {} {}", answer.status, answer.shown()))
-        })?;
-        self.side.client.authorize(&format!("Bearer {token}"));
-        Ok(())
+        })
     }
 
     async fn wait_formed(&self, begun: Instant) -> Result<(), Fault> {
@@ -270,7 +288,7 @@ fn leader_of(status: &Value) -> Option<u64> {
 /// Returns whether every group has all its voters and every pool uses the erasure code that is
 /// expected for this cluster size.
 fn is_formed(status: &Value, nodes: usize) -> bool {
-    let codes = BTreeMap::from([(1, "1+0"), (2, "1+1"), (6, "4+2")]);
+    let codes = BTreeMap::from([(1, "1+0"), (2, "1+1"), (6, "4+2"), (12, "8+3")]);
     let code = codes.get(&nodes).copied().unwrap_or("2+1");
     let groups = status["groups"].as_array().cloned().unwrap_or_default();
     let has_voters = |group: &Value| {

@@ -46,6 +46,16 @@ pub struct Address {
     pub tls: Option<(TlsConnector, ServerName<'static>)>,
 }
 
+impl Address {
+    /// Returns the address of a plain HTTP server on this machine.
+    pub(crate) fn on_loopback(name: &str, port: u16) -> Result<Arc<Self>, Fault> {
+        let socket = SocketAddr::from(([127, 0, 0, 1], port));
+        let host = HeaderValue::from_str(&socket.to_string());
+        let host = host.map_err(|error| Fault::io("name", socket, error))?;
+        Ok(Arc::new(Self { name: name.to_owned(), socket, host, tls: None }))
+    }
+}
+
 impl std::fmt::Debug for Address {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{} at {}", self.name, self.socket)

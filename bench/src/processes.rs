@@ -39,6 +39,11 @@ pub fn counters(pids: &[u32]) -> Counters {
     sum
 }
 
+/// Returns the user and system time of each process.
+pub(crate) fn cpu_seconds_of_each(pids: &[u32]) -> Vec<f64> {
+    pids.iter().map(|pid| counters(&[*pid]).cpu_seconds).collect()
+}
+
 /// Resets each process's peak resident size to its current size. Requires the same user or root.
 pub fn reset_peaks(pids: &[u32]) {
     for pid in pids {

@@ -1,6 +1,7 @@
 //! Runs the benchmark: starts each cluster in turn and measures its rows in alternating rounds.
 
 mod stage;
+mod studies;
 
 use std::collections::BTreeMap;
 use std::process::ExitCode;
@@ -25,14 +26,36 @@ use stage::Stage;
 /// # Errors
 /// If the run as a whole fails. Failed rows appear in the results and set the exit code.
 pub fn run(options: &RunOptions) -> Result<ExitCode, Fault> {
+    if options.scale || options.rivals.is_some() {
+        return studies::run(options);
+    }
     let rows = select(all(), options.rows.as_deref(), options.long)?;
     if options.list {
         rows.iter().for_each(|row| output::line(&row.id()));
         return Ok(ExitCode::SUCCESS);
     }
+    let (rows, run) = supervised(options, options.rows.is_none(), measure(options, &rows))?;
+    let results = Results { rows, ..run };
+    show(&results, options.json)?;
+    if let Some(folder) = &options.results {
+        report::write(&results, folder)?;
+        if !options.json {
+            output::line(&format!("written to {}", folder.join("RESULTS.md").display()));
+        }
+    }
+    let (_met, _missed, failed) = tally(&results.rows);
+    Ok(if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+/// Does the work in the locked folder, unless a signal ends it. Also describes the run.
+fn supervised<T>(
+    options: &RunOptions,
+    all_rows: bool,
+    work: impl Future<Output = Result<T, Fault>>,
+) -> Result<(T, Results), Fault> {
     options.parent.map_or(Ok(()), exit_with_parent)?;
     let _own = work_folder::take(&options.dir)?;
-    work_folder::check_room(&options.dir, options.rows.is_none())?;
+    work_folder::check_room(&options.dir, all_rows)?;
     let machine = Machine::detect(&options.dir)?;
     // A single thread leaves the other cores to the servers. It also ties children to the main
     // thread, since the kernel signals them when the spawning thread exits.
@@ -46,7 +69,7 @@ pub fn run(options: &RunOptions) -> Result<ExitCode, Fault> {
         let signals = ending.iter_mut().map(|signal| Box::pin(signal.recv()));
         let ended = futures_util::future::select_all(signals);
         tokio::select! {
-            found = measure(options, &rows) => found,
+            found = work => found,
             _signal = ended => Err(Fault::new("interrupted; stopped all child processes")),
         }
     })?;
@@ -58,17 +81,9 @@ pub fn run(options: &RunOptions) -> Result<ExitCode, Fault> {
         machine,
         seconds: options.seconds,
         rounds: options.rounds,
-        rows: found,
+        rows: Vec::new(),
     };
-    show(&results, options.json)?;
-    if let Some(folder) = &options.results {
-        report::write(&results, folder)?;
-        if !options.json {
-            output::line(&format!("written to {}", folder.join("RESULTS.md").display()));
-        }
-    }
-    let (_met, _missed, failed) = tally(&results.rows);
-    Ok(if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    Ok((found, results))
 }
 
 async fn measure(options: &RunOptions, rows: &[Row]) -> Result<Vec<RowResult>, Fault> {

@@ -9,15 +9,15 @@ use crate::results::{BASE, LIMIT, RowResult, SKEP};
 use crate::row::Family;
 use crate::table::amount;
 
-const WIDTH: f64 = 900.0;
-const LEFT: f64 = 270.0;
-const RIGHT: f64 = 190.0;
-const BAR: f64 = 14.0;
-const GAP: f64 = 10.0;
-const TOP: f64 = 56.0;
+pub(crate) const WIDTH: f64 = 900.0;
+pub(crate) const LEFT: f64 = 270.0;
+pub(crate) const RIGHT: f64 = 190.0;
+pub(crate) const BAR: f64 = 14.0;
+pub(crate) const GAP: f64 = 10.0;
+pub(crate) const TOP: f64 = 56.0;
 /// Bars are truncated at this percentage. The label shows the real value.
 const PERCENT_MAX: f64 = 200.0;
-const COLOURS: [&str; 4] = ["#2a78b5", "#e08a1e", "#7a5195", "#4c9f70"];
+pub(crate) const COLOURS: [&str; 4] = ["#2a78b5", "#e08a1e", "#7a5195", "#4c9f70"];
 
 /// Returns a bar's length in percent, and the text that follows the rate in its label.
 fn share(row: &RowResult, name: &str) -> Option<(f64, String)> {
@@ -67,16 +67,10 @@ pub fn plot(family: Family, rows: &[&RowResult]) -> Option<String> {
                 y += BAR + 2.0;
             }
         }
-        let middle = f64::midpoint(start, y) + 3.0;
-        let _infallible = writeln!(
-            body,
-            r#"<text x="{}" y="{middle:.0}" text-anchor="end">{}</text>"#,
-            LEFT - 8.0,
-            row.id
-        );
+        label_bars(&mut body, &row.id, start, y);
         y += GAP;
     }
-    Some(frame(family, &names, &body, LEFT + 100.0 * scale, y))
+    Some(frame(family.title(), &names, &body, (LIMIT, LEFT + 100.0 * scale), y))
 }
 
 /// The position, size and label of one bar.
@@ -106,14 +100,27 @@ fn bar(out: &mut String, bar: &Bar, summary: &Summary) {
     let _infallible = writeln!(out, r#"<text x="{x:.1}" y="{base:.1}">{label}</text>"#);
 }
 
-fn frame(family: Family, names: &[&str], body: &str, limit_x: f64, height: f64) -> String {
+/// Names the bars between two heights.
+pub(crate) fn label_bars(out: &mut String, label: &str, top: f64, bottom: f64) {
+    let (x, y) = (LEFT - 8.0, f64::midpoint(top, bottom) + 3.0);
+    let _infallible = writeln!(out, r#"<text x="{x}" y="{y:.0}" text-anchor="end">{label}</text>"#);
+}
+
+/// Surrounds bars with a title, a legend and a named vertical line.
+pub(crate) fn frame(
+    title: &str,
+    names: &[&str],
+    body: &str,
+    (line, limit_x): (&str, f64),
+    height: f64,
+) -> String {
     let mut out = format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {WIDTH} {:.0}\" \
          font-family=\"sans-serif\" font-size=\"11\">\n\
          <rect width=\"100%\" height=\"100%\" fill=\"#fff\"/>\n\
          <text x=\"8\" y=\"18\" font-size=\"14\">{}</text>\n",
         height + 10.0,
-        family.title()
+        title
     );
     let mut x = 8.0;
     for (place, name) in names.iter().enumerate() {
@@ -130,7 +137,7 @@ fn frame(family: Family, names: &[&str], body: &str, limit_x: f64, height: f64) 
         out,
         "<line x1=\"{limit_x:.1}\" x2=\"{limit_x:.1}\" y1=\"{}\" y2=\"{height:.1}\" \
          stroke=\"#b00\" stroke-dasharray=\"4 3\"/>\
-         <text x=\"{limit_x:.1}\" y=\"{}\" text-anchor=\"middle\" fill=\"#b00\">limit</text>",
+         <text x=\"{limit_x:.1}\" y=\"{}\" text-anchor=\"middle\" fill=\"#b00\">{line}</text>",
         TOP - 6.0,
         TOP - 10.0
     );

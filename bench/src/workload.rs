@@ -16,6 +16,7 @@ use std::time::Instant;
 
 use futures_util::future::try_join_all;
 
+pub(crate) use data::write_set;
 pub use data::{PreparedData, list_whole, prepare};
 use meter::Meter;
 pub(crate) use restore::restore;

@@ -65,9 +65,7 @@ pub(super) struct Stage<'a> {
 impl<'a> Stage<'a> {
     /// Starts Skep, the limit program and any other side.
     pub(super) async fn start(options: &'a RunOptions, nodes: usize) -> Result<Self, Fault> {
-        let binary =
-            options.skep.as_deref().ok_or_else(|| Fault::new("--skep FILE is required"))?;
-        let skep = BenchCluster::start(binary, SKEP, &options.dir, nodes).await?;
+        let skep = BenchCluster::start(options.binary()?, SKEP, &options.dir, nodes).await?;
         let before = match &options.before {
             Some(binary) => {
                 let name = options.before_name.as_deref().unwrap_or("before");

@@ -95,7 +95,7 @@ async fn prepare_set(side: &Side, size: u64, data: &mut PreparedData) -> Result<
 }
 
 /// Writes files of a size into a new folder.
-pub(super) async fn write_set(
+pub(crate) async fn write_set(
     side: &Side,
     folder: &str,
     count: u64,

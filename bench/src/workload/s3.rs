@@ -33,12 +33,8 @@ pub(crate) async fn measure(
     options: &RunOptions,
     result: &mut RowResult,
 ) -> Result<(), Fault> {
-    let key = skep.send(Method::POST, "/a/auth/token/s3", &json!({"Label": "benchmark"})).await?;
-    let [access_key, secret_key] =
-        ["AccessKey", "SecretKey"].map(|name| key[name].as_str().unwrap_or_default().to_owned());
-    let bucket = S3 { bucket: "common-files".into(), region: "any".into(), access_key, secret_key };
-    let client = Arc::new(ProtocolClient::new(Protocol::S3(bucket.clone())));
-    let s3 = &Side { client, ..skep.clone() };
+    let (s3, bucket) = side_of(skep).await?;
+    let s3 = &s3;
     let pair = match work {
         S3Work::Put(size) => [s3, skep].map(|side| (side, Workload::Put(size))),
         S3Work::Get(size) => [s3, skep].map(|side| (side, Workload::Get { size, cold: false })),
@@ -65,9 +61,20 @@ pub(crate) async fn measure(
     Ok(())
 }
 
-struct Uploader<'a> {
-    side: &'a Side,
-    bucket: S3,
+/// Returns the side that reaches the same cluster and workspace through S3, and its bucket.
+pub(crate) async fn side_of(skep: &Side) -> Result<(Side, S3), Fault> {
+    let key = skep.send(Method::POST, "/a/auth/token/s3", &json!({"Label": "benchmark"})).await?;
+    let [access_key, secret_key] =
+        ["AccessKey", "SecretKey"].map(|name| key[name].as_str().unwrap_or_default().to_owned());
+    let bucket = S3 { bucket: "common-files".into(), region: "any".into(), access_key, secret_key };
+    let client = Arc::new(ProtocolClient::new(Protocol::S3(bucket.clone())));
+    Ok((Side { client, ..skep.clone() }, bucket))
+}
+
+/// Sends signed requests to a bucket.
+pub(crate) struct Uploader<'a> {
+    pub(crate) side: &'a Side,
+    pub(crate) bucket: S3,
 }
 
 impl Uploader<'_> {
@@ -106,7 +113,7 @@ impl Uploader<'_> {
         self.send(Method::PUT, target, SendBody::Content(content.body())).await
     }
 
-    async fn send(
+    pub(crate) async fn send(
         &self,
         method: Method,
         target: &str,

@@ -5,6 +5,7 @@
 //! crates' microbenchmarks instead.
 
 mod options;
+mod rivals;
 
 use crate::fault::Fault;
 use crate::interrupt::Interrupt;
@@ -34,6 +35,9 @@ pub(crate) fn run(options: &BenchOptions) -> Result<ExitCode, Fault> {
         .arg("--dir")
         .arg(&folder)
         .args(["--parent", &std::process::id().to_string()]);
+    if options.rivals {
+        command.arg("--rivals").arg(rivals::programs()?);
+    }
     if !options.list {
         output::heading("Building");
         packages::ensure(&packages::TO_BUILD)?;
@@ -124,6 +128,8 @@ pub(crate) fn described(root: &Path) -> Result<String, Fault> {
             ".",
             ":!bench/RESULTS.md",
             ":!bench/RESULTS.json",
+            ":!bench/RIVALS.md",
+            ":!bench/SCALING.md",
             ":!bench/results",
             ":!chaos-tests/RESULTS.md",
             ":!chaos-tests/runs.jsonl",
@@ -154,7 +160,7 @@ pub(crate) fn succeed(command: &mut Command, otherwise: &str) -> Result<(), Faul
     if status.success() {
         Ok(())
     } else {
-        Err(Fault::new(format!("{otherwise}: see cargo's output above")))
+        Err(Fault::new(format!("{otherwise}: see the output above")))
     }
 }
 

@@ -19,6 +19,13 @@ pub(crate) struct BenchOptions {
     /// Run all rows, with every size, client count and cluster; takes hours
     #[arg(long)]
     pub(crate) long: bool,
+    /// Measure 3, 6 and 12 nodes and the idle costs instead; writes bench/SCALING.md
+    #[arg(long, conflicts_with_all = ["rivals", "compare", "target", "long"])]
+    pub(crate) scale: bool,
+    /// Start MinIO, SeaweedFS and Garage, and measure them beside Skep instead; needs micromamba
+    /// and writes bench/RIVALS.md
+    #[arg(long, conflicts_with_all = ["compare", "target", "long"])]
+    pub(crate) rivals: bool,
     /// Run the microbenchmarks (codec, checksums, keys, state machine, log, shard frames) instead,
     /// or only those that match FILTER
     #[arg(long, value_name = "FILTER", num_args = 0..=1, default_missing_value = "")]
@@ -96,7 +103,12 @@ impl BenchOptions {
         for (name, value) in pairs {
             words.extend(value.map(|value| [name.to_owned(), value]).into_iter().flatten());
         }
-        let flags = [("--long", self.long), ("--list", self.list), ("--json", self.json)];
+        let flags = [
+            ("--long", self.long),
+            ("--list", self.list),
+            ("--json", self.json),
+            ("--scale", self.scale),
+        ];
         words.extend(flags.iter().filter(|(_, given)| *given).map(|(name, _)| (*name).to_owned()));
         words
     }

@@ -1,0 +1,87 @@
+//! Adds nodes to a running cluster, and waits until it has rearranged itself.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use serde_json::Value;
+
+use super::{BenchCluster, BenchNodeEntry, KilledNode, free_ports};
+use crate::child;
+use crate::fault::Fault;
+use crate::http_client::Address;
+
+/// The time for which no voter or leader may move before a cluster counts as calm.
+const CALM: Duration = Duration::from_secs(20);
+const CALM_WAIT_MAX: Duration = Duration::from_secs(900);
+
+impl BenchCluster {
+    /// Runs a `skep` command with the first node's configuration, and returns its output.
+    pub(crate) async fn command(&self, words: &[&str]) -> Result<String, Fault> {
+        self.command_of(&self.file.nodes[0].config, words).await
+    }
+
+    async fn command_of(&self, config: &Path, words: &[&str]) -> Result<String, Fault> {
+        let config = config.display().to_string();
+        child::output_of(&self.binary, &[words, &["--config", &config]].concat()).await
+    }
+
+    /// Returns the folder of each node.
+    pub(crate) fn node_folders(&self) -> Vec<PathBuf> {
+        self.file.nodes.iter().map(|node| node.config.with_file_name("")).collect()
+    }
+
+    /// Joins and starts a node that is configured like the first.
+    pub(crate) async fn add_node(&mut self) -> Result<(), Fault> {
+        let place = self.file.nodes.len();
+        let name = format!("n{}", place + 1);
+        let folder = self.folder.path().join("c").join(&name);
+        let cannot = |error| Fault::io("configure", &name, error);
+        let (first_port, port) = (self.side.addresses[0].socket.port(), free_ports(2)?);
+        let text = fs::read_to_string(&self.file.nodes[0].config)
+            .map_err(cannot)?
+            .replace("\"n1\"", &format!("\"{name}\""))
+            .replace("/c/n1/", &format!("/c/{name}/"))
+            .replace(&format!(":{first_port}\""), &format!(":{port}\""))
+            .replace(&format!(":{}\"", first_port + 100), &format!(":{}\"", port + 1));
+        let config = folder.join("skep.toml");
+        fs::create_dir_all(folder.join("d1")).map_err(cannot)?;
+        fs::write(&config, text).map_err(cannot)?;
+        let token = self.command(&["join-token"]).await?;
+        self.command_of(&config, &["join", "--token", token.trim()]).await?;
+        let address = Address::on_loopback(&name, port)?;
+        let api = format!("http://{}", address.socket);
+        self.restart(KilledNode { place, address, config: config.clone() }).await?;
+        let (id, pid) = (self.file.nodes[place - 1].id + 1, self.side.pids[place]);
+        self.file.nodes.push(BenchNodeEntry { id, name, api, pid, config });
+        Ok(())
+    }
+
+    /// Waits until no data, voter or leader moves and the search has caught up. Returns the status.
+    pub(crate) async fn wait_calm(&self) -> Result<Value, Fault> {
+        let begun = Instant::now();
+        let (mut layout, mut since) = (Vec::new(), begun);
+        loop {
+            let text = self.command(&["status", "--json"]).await?;
+            let status: Value = serde_json::from_str(&text)
+                .map_err(|error| Fault::io("parse", "the status", error))?;
+            let list = |name: &str| status[name].as_array().into_iter().flatten();
+            let now: Vec<String> = list("groups")
+                .map(|group| format!("{} {}", group["leader"], group["voters"]))
+                .collect();
+            let indexes = list("workers").any(|it| it["name"] == "search" && it["queue"] != 0);
+            if now != layout || indexes || status["settled"] != true {
+                (layout, since) = (now, Instant::now());
+            } else if since.elapsed() > CALM {
+                return Ok(status);
+            }
+            if begun.elapsed() > CALM_WAIT_MAX {
+                return Err(Fault::new(format!(
+                    "the cluster is not calm after {CALM_WAIT_MAX:?}: {layout:?} {}",
+                    status["warnings"]
+                )));
+            }
+            tokio::time::sleep(Duration::from_secs(3)).await;
+        }
+    }
+}

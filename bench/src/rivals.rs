@@ -1,0 +1,111 @@
+//! The study that measures Skep beside other stores, with three nodes each.
+
+mod cluster;
+mod stores;
+mod tables;
+
+use std::path::Path;
+
+use serde::Serialize;
+
+use crate::cli::RunOptions;
+use crate::cluster::BenchCluster;
+use crate::fault::Fault;
+use crate::measure::Summary;
+use crate::output;
+use crate::results::SKEP;
+use crate::row::{self, Family, Row, Unit};
+use crate::side::Side;
+use crate::study::Study;
+use crate::workload::{PreparedData, round, s3};
+use cluster::RivalCluster;
+use stores::Rival;
+
+/// The rows, and the multiple of the best rival's rate that Skep aims at.
+const AIMS: [(&str, f64); 7] = [
+    ("3n/put/4k/c64", 4.0),
+    ("3n/get/4k/c64", 4.2),
+    ("3n/stat/c64", 1.3),
+    ("3n/mixed/16k/c64", 1.6),
+    ("3n/get/1m/c16", 1.2),
+    ("3n/put/64m/c16", 1.3),
+    ("3n/get/64m/c16", 1.0),
+];
+
+/// One row, measured on Skep and on one rival in alternating rounds.
+#[derive(Debug, Serialize)]
+struct Duel {
+    row: String,
+    unit: Unit,
+    rival: Rival,
+    /// Skep through WebDAV and REST.
+    skep: Summary,
+    skep_s3: Summary,
+    theirs: Summary,
+}
+
+/// Returns the names of the study's rows.
+pub(crate) fn row_names() -> Vec<String> {
+    AIMS.iter().map(|(name, _aim)| (*name).to_owned()).collect()
+}
+
+/// Measures the named rows. The rivals' programs are in the folder `programs`.
+pub(crate) async fn study(
+    options: &RunOptions,
+    programs: &Path,
+    names: &[String],
+) -> Result<Study, Fault> {
+    let all = row::all();
+    let rows: Vec<&Row> =
+        names.iter().filter_map(|name| all.iter().find(|row| row.id() == *name)).collect();
+    let (mut duels, mut versions) = (Vec::new(), Vec::new());
+    for rival in Rival::ALL {
+        versions.push(rival.version(programs).await?);
+        // Each row of large files gets new clusters, which frees the disk.
+        for stage in rows.chunk_by(|_row, next| next.family != Family::Large) {
+            let theirs = RivalCluster::start(rival, programs, &options.dir).await?;
+            let ours = BenchCluster::start(options.binary()?, SKEP, &options.dir, 3).await?;
+            let sides = [ours.side(), s3::side_of(&ours.side()).await?.0, theirs.side()?];
+            let mut data = Default::default();
+            for row in stage {
+                output::progress(&format!("{}: beside {}", row.id(), rival.name()));
+                duels.push(duel(options, rival, row, &sides, &mut data).await?);
+            }
+        }
+    }
+    Ok(tables::study(&duels, &versions))
+}
+
+async fn duel(
+    options: &RunOptions,
+    rival: Rival,
+    row: &Row,
+    sides: &[Side; 3],
+    data: &mut [PreparedData; 2],
+) -> Result<Duel, Fault> {
+    let mut rounds = [Vec::new(), Vec::new(), Vec::new()];
+    for _round in 0..options.rounds {
+        // Skep's two protocols read the same files.
+        for ((side, store), rounds) in sides.iter().zip([0, 0, 1]).zip(&mut rounds) {
+            // What one store leaves unsynced must not slow the next.
+            rustix::fs::sync();
+            let measured = round(side, row, &mut data[store], options.seconds).await;
+            rounds.push(measured.map_err(|fault| fault.at(&side.name))?);
+        }
+    }
+    let [Some(skep), Some(skep_s3), Some(theirs)] = rounds.map(|rounds| Summary::of(&rounds))
+    else {
+        return Err(Fault::new("no round was measured"));
+    };
+    Ok(Duel { row: row.id(), unit: row.unit(), rival, skep, skep_s3, theirs })
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn every_row_is_in_the_catalogue() {
+        for name in super::row_names() {
+            assert!(crate::row::all().iter().any(|row| row.id() == name), "{name}");
+        }
+    }
+}

@@ -1,0 +1,136 @@
+//! The processes of another store, on loopback.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Child;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use http::Method;
+use tempfile::TempDir;
+
+use super::stores::Rival;
+use crate::child;
+use crate::cluster::free_ports;
+use crate::fault::Fault;
+use crate::http_client::{Address, SendBody};
+use crate::protocol::{Protocol, ProtocolClient, S3};
+use crate::side::Side;
+use crate::work_folder::cluster_folder;
+use crate::workload::s3::Uploader;
+
+pub(super) const NODES: [u16; 3] = [0, 1, 2];
+const PORTS: u16 = 20;
+const START_MAX: Duration = Duration::from_secs(120);
+
+/// A running cluster with one bucket. Dropping it kills all its processes.
+#[derive(Debug)]
+pub(super) struct RivalCluster {
+    rival: Rival,
+    program: PathBuf,
+    folder: TempDir,
+    children: Vec<Child>,
+    /// The first of its ports. The first three serve S3.
+    pub(super) port: u16,
+    pub(super) bucket: S3,
+}
+
+impl RivalCluster {
+    /// Starts the store under the folder `below`, and waits until each node writes and reads.
+    pub(super) async fn start(rival: Rival, programs: &Path, below: &Path) -> Result<Self, Fault> {
+        let random = rand::random::<u128>;
+        let bucket = S3 {
+            bucket: "bench".to_owned(),
+            region: "us-east-1".to_owned(),
+            // Garage accepts only keys of this form.
+            access_key: format!("GK{:024x}", random() >> 32),
+            secret_key: format!("{:032x}{:032x}", random(), random()),
+        };
+        let (folder, port) = (cluster_folder(below)?, free_ports(PORTS)?);
+        let program = programs.join(rival.program());
+        let mut cluster = Self { rival, program, folder, children: Vec::new(), port, bucket };
+        if let Err(fault) = cluster.serve().await {
+            let log = fs::read_to_string(cluster.path("log")).unwrap_or_default();
+            let last = log.lines().next_back().unwrap_or_default();
+            return Err(fault.at(rival.name()).advise(format!("Its last output: {last}")));
+        }
+        Ok(cluster)
+    }
+
+    async fn serve(&mut self) -> Result<(), Fault> {
+        let rival = self.rival;
+        rival.launch(self).await?;
+        let side = &self.side()?;
+        let uploader = Uploader { side, bucket: self.bucket.clone() };
+        patiently(async || uploader.send(Method::PUT, "", SendBody::Empty).await).await?;
+        side.wait_serving(1, START_MAX).await.map(drop)
+    }
+
+    pub(super) fn side(&self) -> Result<Side, Fault> {
+        let name = self.rival.name();
+        let addresses = NODES.iter().map(|node| Address::on_loopback(name, self.port + node));
+        Ok(Side {
+            name: name.to_owned(),
+            client: Arc::new(ProtocolClient::new(Protocol::S3(self.bucket.clone()))),
+            addresses: addresses.collect::<Result<_, _>>()?,
+            pids: self.children.iter().map(Child::id).collect(),
+        })
+    }
+
+    /// Returns the path of a file or folder of this cluster.
+    pub(super) fn path(&self, name: &str) -> String {
+        self.folder.path().join(name).display().to_string()
+    }
+
+    /// Creates a folder and returns its path.
+    pub(super) fn create_folder(&self, name: &str) -> Result<String, Fault> {
+        fs::create_dir(self.path(name)).map_err(|error| Fault::io("create", name, error))?;
+        Ok(self.path(name))
+    }
+
+    /// Writes a file and returns its path.
+    pub(super) fn write(&self, name: &str, text: &str) -> Result<String, Fault> {
+        fs::write(self.path(name), text).map_err(|error| Fault::io("write", name, error))?;
+        Ok(self.path(name))
+    }
+
+    /// Starts a server. Its arguments are the words of `line`, and then `paths`.
+    pub(super) fn spawn(
+        &mut self,
+        line: &str,
+        paths: &[String],
+        environment: &[(&str, &str)],
+    ) -> Result<(), Fault> {
+        let words: Vec<String> = line.split(' ').map(str::to_owned).chain(paths.to_vec()).collect();
+        let log = self.folder.path().join("log");
+        self.children.push(child::start_with(&self.program, &words, environment, &log)?);
+        Ok(())
+    }
+
+    /// Runs a command with a configuration file until it succeeds, and returns its output.
+    pub(super) async fn command(&self, config: &str, line: &str) -> Result<String, Fault> {
+        let words: Vec<&str> = ["-c", config].into_iter().chain(line.split(' ')).collect();
+        patiently(async || child::output_of(&self.program, &words).await).await
+    }
+}
+
+/// Repeats a step that fails while the servers are starting.
+async fn patiently<T>(step: impl AsyncFn() -> Result<T, Fault>) -> Result<T, Fault> {
+    let begun = Instant::now();
+    loop {
+        let outcome = step().await;
+        if outcome.is_ok() || begun.elapsed() > START_MAX {
+            return outcome;
+        }
+        tokio::time::sleep(Duration::from_millis(500)).await;
+    }
+}
+
+impl Drop for RivalCluster {
+    fn drop(&mut self) {
+        for child in &mut self.children {
+            let _already_dead = child.kill();
+            let _status = child.wait();
+        }
+    }
+}

@@ -1,0 +1,84 @@
+//! Ordinary users, each with files in a personal and in a common folder.
+
+use futures_util::future::try_join_all;
+use http::Method;
+use serde_json::json;
+
+use crate::cluster::{BenchCluster, PASSWORD};
+use crate::content::Content;
+use crate::fault::Fault;
+use crate::protocol::{Operation, Protocol, ProtocolClient};
+
+const USERS: usize = 24;
+/// The files that each user has before the first round.
+pub(super) const FILES: u64 = 50;
+const FILE_BYTES: u64 = 2 << 10;
+
+/// A user who is signed in.
+#[derive(Debug)]
+pub(super) struct BenchUser {
+    login: String,
+    pub(super) token: String,
+    pub(super) client: ProtocolClient,
+}
+
+impl BenchUser {
+    /// Creates a user and the two folders.
+    pub(super) async fn create(cluster: &BenchCluster, number: usize) -> Result<Self, Fault> {
+        let (login, side) = (format!("user{number}"), cluster.side());
+        side.send(Method::PUT, &format!("/a/user/{login}"), &json!({"Password": PASSWORD})).await?;
+        let token = cluster.token_of(&login).await?;
+        let client = ProtocolClient::new(Protocol::Skep);
+        client.authorize(&format!("Bearer {token}"));
+        for workspace in ["personal-files", "common-files"] {
+            let folder = Operation::CreateFolders(vec![format!("@{workspace}/{login}")]);
+            client.perform(&mut side.connection(number), &folder).await?;
+        }
+        Ok(Self { login, token, client })
+    }
+
+    pub(super) fn put(&self, number: u64) -> Operation {
+        let (name, content) = self.file(number);
+        Operation::Put(name, content)
+    }
+
+    pub(super) fn get(&self, number: u64) -> Operation {
+        let (name, content) = self.file(number);
+        Operation::Get(name, content, None)
+    }
+
+    /// Returns a numbered file. Four in five are personal.
+    fn file(&self, number: u64) -> (String, Content) {
+        let workspace = if number.is_multiple_of(5) { "common-files" } else { "personal-files" };
+        let name = format!("@{workspace}/{}/f{number}", self.login);
+        let seed = u64::from(crc32c::crc32c(name.as_bytes()));
+        (name, Content { seed, length: FILE_BYTES })
+    }
+}
+
+/// A cluster with its users.
+#[derive(Debug)]
+pub(super) struct Office {
+    pub(super) cluster: BenchCluster,
+    pub(super) users: Vec<BenchUser>,
+}
+
+impl Office {
+    /// Creates the users and their first files.
+    pub(super) async fn open(cluster: BenchCluster) -> Result<Self, Fault> {
+        let mut users = Vec::new();
+        for number in 0..USERS {
+            users.push(BenchUser::create(&cluster, number).await?);
+        }
+        let side = &cluster.side();
+        try_join_all(users.iter().enumerate().map(|(place, user)| async move {
+            let mut connection = side.connection(place);
+            for number in 0..FILES {
+                user.client.perform(&mut connection, &user.put(number)).await?;
+            }
+            Ok::<_, Fault>(())
+        }))
+        .await?;
+        Ok(Self { cluster, users })
+    }
+}

@@ -1,0 +1,88 @@
+//! A study compares whole clusters instead of running rows, and has a results page of its own.
+
+mod plot;
+
+use std::fs;
+use std::path::Path;
+
+use comfy_table::CellAlignment;
+use serde::Serialize;
+use serde_json::{Value, json};
+
+pub(crate) use plot::RatioPlot;
+
+use crate::cli::RunOptions;
+use crate::fault::Fault;
+use crate::output;
+use crate::results::Results;
+
+/// What a study found.
+#[derive(Debug)]
+pub(crate) struct Study {
+    /// The heading of the page, and the name of its files.
+    pub(crate) name: &'static str,
+    pub(crate) tables: Vec<StudyTable>,
+    pub(crate) plot: RatioPlot,
+    /// The measurements from which the tables follow.
+    pub(crate) figures: Value,
+}
+
+/// A table with an explanation.
+#[derive(Debug, Serialize)]
+pub(crate) struct StudyTable {
+    pub(crate) title: &'static str,
+    pub(crate) legend: &'static str,
+    pub(crate) header: Vec<&'static str>,
+    pub(crate) lines: Vec<Vec<String>>,
+}
+
+impl StudyTable {
+    /// Renders the table as Markdown that also reads well in a terminal.
+    fn markdown(&self) -> String {
+        let mut table = comfy_table::Table::new();
+        table.load_style(comfy_table::presets::ASCII_MARKDOWN).set_header(&self.header);
+        table.add_rows(&self.lines);
+        for column in table.column_iter_mut().skip(1) {
+            column.set_cell_alignment(CellAlignment::Right);
+        }
+        format!("\n## {}\n\n{}\n\n{table}\n", self.title, self.legend)
+    }
+}
+
+/// Returns the word for the outcome of an aim.
+pub(crate) fn verdict(is_met: bool) -> &'static str {
+    if is_met { "met" } else { "MISSED" }
+}
+
+impl Study {
+    /// Prints the findings, and stores them if the options name a folder.
+    pub(crate) fn publish(&self, run: &Results, options: &RunOptions) -> Result<(), Fault> {
+        let Results { commit, date, machine, rounds, .. } = run;
+        let heading = format!(
+            "# {}\n\nCommit {commit}, {date}, {rounds} rounds.\n{}.\n",
+            self.name,
+            machine.line()
+        );
+        let filled = self.tables.iter().filter(|table| !table.lines.is_empty());
+        let tables: String = filled.map(StudyTable::markdown).collect();
+        let record = json!({
+            "commit": commit, "date": date, "machine": machine, "figures": self.figures,
+        });
+        let record = format!("{record:#}\n");
+        output::line(&if options.json { record.clone() } else { format!("{heading}{tables}") });
+        let Some(folder) = &options.results else { return Ok(()) };
+        let word = self.name.to_lowercase();
+        let page = format!(
+            "{heading}\n[The method](README.md#{word}).\n\n![{}](results/{word}.svg)\n{tables}",
+            self.plot.title
+        );
+        store(folder, &format!("{}.md", word.to_uppercase()), &page)?;
+        store(&folder.join("results"), &format!("{word}.json"), &record)?;
+        store(&folder.join("results"), &format!("{word}.svg"), &self.plot.svg())
+    }
+}
+
+fn store(folder: &Path, name: &str, text: &str) -> Result<(), Fault> {
+    let written = fs::create_dir_all(folder).and_then(|()| fs::write(folder.join(name), text));
+    written.map_err(|error| Fault::io("write", folder.join(name).display(), error))
+}
