@@ -111,8 +111,8 @@ async fn compare(options: &RunOptions, shape: ClusterShape) -> Result<ShapeFigur
             pair.base.add_round(&base, mix, seconds).await?;
         }
     }
-    spread.cluster.wait_calm().await?;
-    let index_share = footprint::IndexSizes::of(&spread.cluster).largest_share();
+    let index_share =
+        footprint::IndexSizes::build(&spread.cluster, &spread.users).await?.largest_share();
     let groups = status["groups"].as_array().map_or(0, Vec::len);
     Ok(ShapeFigures { shape, groups, gets, mixed, index_share })
 }

@@ -16,7 +16,7 @@ use crate::fault::Fault;
 use crate::output;
 use crate::results::Results;
 
-/// What a study found.
+/// The findings of a study.
 #[derive(Debug)]
 pub(crate) struct Study {
     /// The heading of the page, and the name of its files.

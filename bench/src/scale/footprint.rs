@@ -26,16 +26,17 @@ pub(super) struct Footprint {
 
 pub(super) async fn measure(cluster: BenchCluster) -> Result<Footprint, Fault> {
     let empty = metadata_bytes(&cluster, "empty").await?;
+    let mut users = Vec::new();
     for number in 0..USERS {
-        BenchUser::create(&cluster, number.into()).await?;
+        users.push(BenchUser::create(&cluster, number.into()).await?);
     }
     let with_users = metadata_bytes(&cluster, "users").await?;
     write_set(&cluster.side(), "files", FILES, FILE_BYTES).await?;
-    cluster.wait_calm().await?;
+    let indexes = IndexSizes::build(&cluster, &users[..1]).await?;
     Ok(Footprint {
         metadata_per_user: (with_users - empty) / f64::from(USERS),
         metadata_per_file: (metadata_bytes(&cluster, "files").await? - with_users) / as_f64(FILES),
-        index_per_file: IndexSizes::of(&cluster).whole_bytes() / as_f64(FILES),
+        index_per_file: indexes.whole_bytes() / as_f64(FILES),
     })
 }
 
@@ -51,13 +52,18 @@ async fn metadata_bytes(cluster: &BenchCluster, name: &str) -> Result<f64, Fault
 pub(super) struct IndexSizes(Vec<BTreeMap<PathBuf, u64>>);
 
 impl IndexSizes {
-    pub(super) fn of(cluster: &BenchCluster) -> Self {
+    /// Lets the users search, which builds the indexes, and then measures those.
+    pub(super) async fn build(cluster: &BenchCluster, users: &[BenchUser]) -> Result<Self, Fault> {
+        for user in users {
+            user.search(cluster).await?;
+        }
+        cluster.wait_calm().await?;
         let indexes = |node: &PathBuf| {
             let mut sizes = folder_sizes(node);
             sizes.retain(|folder, _bytes| node.join(folder).join("meta.json").exists());
             sizes
         };
-        Self(cluster.node_folders().iter().map(indexes).collect())
+        Ok(Self(cluster.node_folders().iter().map(indexes).collect()))
     }
 
     /// Returns the largest node's part of one whole index, from 0 to 1.

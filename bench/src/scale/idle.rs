@@ -20,7 +20,8 @@ use crate::side::Side;
 
 const GROUPS: usize = 64;
 const SOCKETS: usize = 1_000;
-const WATCH: Duration = Duration::from_secs(30);
+/// Long enough for each socket to check its rights twice.
+const WATCH: Duration = Duration::from_secs(64);
 /// The pause between two sockets, because a node allows few that have not signed in yet.
 const OPEN_PAUSE: Duration = Duration::from_millis(10);
 
@@ -55,10 +56,10 @@ pub(super) async fn measure(cluster: BenchCluster) -> Result<Vec<IdleCost>, Faul
         sockets.spawn(listen(side.addresses[0].socket, user.token.clone(), format!("/f{last}\"")));
         sleep(OPEN_PAUSE).await;
     }
-    sleep(WATCH / 3).await;
+    sleep(WATCH / 4).await;
     costs.push(watch(&side, GROUPS, SOCKETS).await);
     users[0].client.perform(&mut side.connection(1), &users[0].put(last)).await?;
-    let heard = timeout(WATCH * 2, sockets.join_all()).await;
+    let heard = timeout(WATCH, sockets.join_all()).await;
     let heard = heard.map_err(|error| Fault::io("get", "an event on every socket", error))?;
     heard.into_iter().collect::<Result<(), Fault>>()?;
     Ok(costs)

@@ -1,5 +1,8 @@
 //! Ordinary users, each with files in a personal and in a common folder.
 
+use std::sync::Arc;
+use std::time::Duration;
+
 use futures_util::future::try_join_all;
 use http::Method;
 use serde_json::json;
@@ -8,10 +11,12 @@ use crate::cluster::{BenchCluster, PASSWORD};
 use crate::content::Content;
 use crate::fault::Fault;
 use crate::protocol::{Operation, Protocol, ProtocolClient};
+use crate::side::Side;
 
 const USERS: usize = 24;
 /// The files that each user has before the first round.
 pub(super) const FILES: u64 = 50;
+const SEARCHES_MAX: usize = 120;
 const FILE_BYTES: u64 = 2 << 10;
 
 /// A user who is signed in.
@@ -19,7 +24,7 @@ const FILE_BYTES: u64 = 2 << 10;
 pub(super) struct BenchUser {
     login: String,
     pub(super) token: String,
-    pub(super) client: ProtocolClient,
+    pub(super) client: Arc<ProtocolClient>,
 }
 
 impl BenchUser {
@@ -28,13 +33,26 @@ impl BenchUser {
         let (login, side) = (format!("user{number}"), cluster.side());
         side.send(Method::PUT, &format!("/a/user/{login}"), &json!({"Password": PASSWORD})).await?;
         let token = cluster.token_of(&login).await?;
-        let client = ProtocolClient::new(Protocol::Skep);
+        let client = Arc::new(ProtocolClient::new(Protocol::Skep));
         client.authorize(&format!("Bearer {token}"));
         for workspace in ["personal-files", "common-files"] {
             let folder = Operation::CreateFolders(vec![format!("@{workspace}/{login}")]);
             client.perform(&mut side.connection(number), &folder).await?;
         }
         Ok(Self { login, token, client })
+    }
+
+    /// Repeats a search until its result is complete.
+    pub(super) async fn search(&self, cluster: &BenchCluster) -> Result<(), Fault> {
+        let side = Side { client: Arc::clone(&self.client), ..cluster.side() };
+        let query = json!({"Query": {"FileName": self.login}});
+        for _attempt in 0..SEARCHES_MAX {
+            if side.send(Method::POST, "/a/search/nodes", &query).await?["Incomplete"] != true {
+                return Ok(());
+            }
+            tokio::time::sleep(Duration::from_secs(1)).await;
+        }
+        Err(Fault::new(format!("the searches of {} stay incomplete", self.login)))
     }
 
     pub(super) fn put(&self, number: u64) -> Operation {

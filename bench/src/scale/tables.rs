@@ -108,7 +108,7 @@ fn idle(figures: &ScaleFigures) -> StudyTable {
     });
     StudyTable {
         title: "Idle",
-        legend: "The highest figures of three nodes. Each has every group, and one has all sockets.",
+        legend: "The highest use of three nodes. Each has every group, and one has all sockets.",
         header: vec!["groups", "sockets", "% of a core", "memory"],
         lines: lines.collect(),
     }
