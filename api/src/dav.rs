@@ -125,8 +125,7 @@ pub(crate) async fn serve(caller: Caller, parts: Parts, body: Body) -> Result<Re
     }
     // The large futures are boxed, so that a download does not pay for their size.
     match parts.method.as_str() {
-        "GET" => entry::get(&caller, &path, &parts, entry::DownloadMode::Body).await,
-        "HEAD" => entry::get(&caller, &path, &parts, entry::DownloadMode::HeadOnly).await,
+        "GET" | "HEAD" => entry::get(&caller, &path, &parts).await,
         "PUT" => Box::pin(put::put(&caller, &path, &parts, body)).await,
         "DELETE" => Box::pin(transfer::delete(&caller, &path, &parts.headers)).await,
         "COPY" => Box::pin(transfer::copy(&caller, &path, &parts)).await,

@@ -11,12 +11,10 @@ use crate::app::Caller;
 use crate::auth::rights::ReadContent;
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::conditions::version_id;
-use crate::exchange::download::{Disposition, file_response};
+use crate::exchange::download::{Disposition, DownloadMode, file_response};
 use crate::exchange::range;
 use crate::service::content::OpenRequest;
 use crate::service::paths::user_path::UserPath;
-
-pub(super) use crate::exchange::download::DownloadMode;
 
 /// The query parameters that select a version of a file. The default is the current version.
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -49,9 +47,8 @@ pub(super) async fn get(
     caller: &Caller,
     path: &UserPath,
     parts: &Parts,
-    mode: DownloadMode,
 ) -> Result<Response, Failure> {
-    let headers = &parts.headers;
+    let (headers, mode) = (&parts.headers, DownloadMode::of(&parts.method));
     let (offset, length) = range::prefetch_range(range::parse_range(headers));
     let Query(query) = Query::<FileQuery>::try_from_uri(&parts.uri).map_err(|error| {
         Failure::new(
@@ -69,13 +66,13 @@ pub(super) async fn get(
     }
     let is_present = version.is_none() && query.at.is_empty();
     if path.below().is_empty() && is_present {
-        return Box::pin(index::get(caller, path, parts, mode)).await;
+        return Box::pin(index::get(caller, path, parts)).await;
     }
     let proof = caller.at_instant::<ReadContent>(path, &query.at)?;
     let request = OpenRequest { version, offset, length };
     let file = match caller.service().open_file(proof, request, caller.context()).await {
         Err(failure) if failure.code == ErrorCode::IsAFolder && is_present => {
-            return Box::pin(index::get(caller, path, parts, mode)).await;
+            return Box::pin(index::get(caller, path, parts)).await;
         }
         opened => opened?,
     };

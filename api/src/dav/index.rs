@@ -2,7 +2,7 @@
 //! wget list a folder that way, and would take a page without links for an empty folder.
 
 use axum::response::{IntoResponse, Response};
-use http::StatusCode;
+use http::{Method, StatusCode};
 use http::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, LOCATION};
 use http::request::Parts;
 
@@ -12,7 +12,6 @@ use super::propfind::workspaces;
 use super::xml::escaped;
 use crate::app::Caller;
 use crate::error_code::Failure;
-use crate::exchange::download::DownloadMode;
 use crate::service::files::listing::ListRequest;
 use crate::service::paths::user_path::UserPath;
 
@@ -23,12 +22,11 @@ pub(super) async fn get(
     caller: &Caller,
     path: &UserPath,
     parts: &Parts,
-    mode: DownloadMode,
 ) -> Result<Response, Failure> {
     let members = if path.slug().is_none() {
         Members::new(workspaces::named(caller)?, None)
     } else {
-        let limit = (mode == DownloadMode::HeadOnly).then_some(0);
+        let limit = (parts.method == Method::HEAD).then_some(0);
         let request = ListRequest { limit, ..ListRequest::default() };
         let folder = caller.service().open_folder(caller.at(path)?, request, caller.context());
         Members::new(Vec::new(), Some(folder.await?.charged()?))

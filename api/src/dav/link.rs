@@ -11,7 +11,6 @@ use http::{HeaderValue, Method};
 use super::{absent, entry, error_response, folder, path, propfind, put};
 use crate::app::visit::Visit;
 use crate::error_code::{ErrorCode, Failure};
-use crate::exchange::download::DownloadMode;
 use crate::limits;
 use crate::request::body::read_whole;
 use crate::request::dav_address::DavAddress;
@@ -29,8 +28,7 @@ pub(crate) async fn serve(visit: &Visit, parts: &Parts, body: Body) -> Result<Re
     let below = path::decoded(address.below).map_err(|failure| absent(failure, parts))?;
     let (caller, path) = (&visit.caller, visit.path(&below)?);
     match parts.method.as_str() {
-        "GET" => entry::get(caller, &path, parts, DownloadMode::Body).await,
-        "HEAD" => entry::get(caller, &path, parts, DownloadMode::HeadOnly).await,
+        "GET" | "HEAD" => entry::get(caller, &path, parts).await,
         "PUT" => put::put(caller, &path, parts, body).await,
         "MKCOL" => folder::create(caller, &path, parts, body).await,
         "PROPFIND" => {

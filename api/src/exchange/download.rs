@@ -26,6 +26,12 @@ pub(crate) enum DownloadMode {
     HeadOnly,
 }
 
+impl DownloadMode {
+    pub(crate) fn of(method: &http::Method) -> Self {
+        if method == http::Method::HEAD { Self::HeadOnly } else { Self::Body }
+    }
+}
+
 /// How a browser should handle a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Disposition {

@@ -259,11 +259,7 @@ async fn download(State(app): State<App>, Path(path): Path<String>, request: Req
         .service()
         .open_file(proof, OpenRequest { version: None, offset, length }, visitor.caller.context())
         .await?;
-    let wanted = if request.method() == http::Method::HEAD {
-        DownloadMode::HeadOnly
-    } else {
-        DownloadMode::Body
-    };
+    let wanted = DownloadMode::of(request.method());
     Ok(file_response(
         file,
         request.headers(),

@@ -5,7 +5,7 @@ use http::header::{
     CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_SECURITY_POLICY, CONTENT_TYPE, RANGE,
 };
 use http::request::Parts;
-use http::{HeaderValue, Method};
+use http::HeaderValue;
 use skep_convert::limits::ENCODING_SAMPLE_BYTES;
 
 use crate::app::refusals::Refused;
@@ -37,7 +37,7 @@ pub(super) async fn download(
     let (caller, path) = (&visit.caller, visit.target(below)?);
     let stat = caller.service().stat(caller.at(&path)?, StatRequest::default(), caller.context());
     if is_folder(&stat.await?) {
-        return Archive::plan(caller, &[path]).await?.into_response(mode_of(parts)).await;
+        return Archive::plan(caller, &[path]).await?.into_response(DownloadMode::of(&parts.method)).await;
     }
     send(visit, open::<ReadContent>(visit, below).await?, parts).await
 }
@@ -117,9 +117,5 @@ async fn open<A: ContentAction>(visit: &Visit, below: &UserPath) -> Result<OpenF
 
 async fn send(visit: &Visit, file: OpenFile, parts: &Parts) -> Result<Response, Failure> {
     let context = visit.caller.context();
-    file_response(file, &parts.headers, mode_of(parts), Disposition::Attachment, context).await
-}
-
-fn mode_of(parts: &Parts) -> DownloadMode {
-    if parts.method == Method::HEAD { DownloadMode::HeadOnly } else { DownloadMode::Body }
+    file_response(file, &parts.headers, DownloadMode::of(&parts.method), Disposition::Attachment, context).await
 }

@@ -124,7 +124,7 @@ pub(crate) async fn content(
         return Ok(crate::exchange::archive::response(&caller, &paths).await?);
     }
     let file = open(&caller, &wanted, prefetch_range(parse_range(&request.headers))).await?;
-    let mode = if method == Method::HEAD { DownloadMode::HeadOnly } else { DownloadMode::Body };
+    let mode = DownloadMode::of(&method);
     let disposition =
         if wanted.download { Disposition::Attachment } else { Disposition::InlineIfSafe };
     Ok(file_response(file, &request.headers, mode, disposition, caller.context()).await?)

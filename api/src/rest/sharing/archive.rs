@@ -32,6 +32,6 @@ pub(crate) async fn get_archive(method: Method, uri: Uri, request: RestRequest) 
         .filter(|(name, _)| name == "path")
         .map(|(_, path)| path.parse())
         .collect::<Result<Vec<UserPath>, _>>()?;
-    let mode = if method == Method::HEAD { DownloadMode::HeadOnly } else { DownloadMode::Body };
+    let mode = DownloadMode::of(&method);
     Ok(Archive::plan(&caller, &paths).await?.into_response(mode).await?)
 }
