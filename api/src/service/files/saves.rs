@@ -78,6 +78,7 @@ impl Service {
         let paths = match what {
             What::PutFile(put) if !all.entries.is_empty() => vec![&put.path],
             What::SetLock(lock) if !all.entries.is_empty() => vec![&lock.path],
+            What::CopyEntry(copy) if !all.entries.is_empty() => vec![&copy.to],
             What::MoveEntry(moved) => vec![&moved.from, &moved.to],
             What::DeleteEntry(delete) => vec![&delete.path],
             _ => return Ok(Vec::new()),

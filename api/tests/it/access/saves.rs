@@ -6,7 +6,7 @@ use super::Office;
 use crate::people_fixtures::text_of;
 
 /// The ways of saving `D/f.txt` after which it keeps everything.
-const SAVES: [&str; 7] = [
+const SAVES: [&str; 8] = [
     "PUT D/f.txt new 204",
     "PUT D/tmp new 201\nMOVE D/tmp D/f.txt 204",
     "PUT D/tmp new 201\nCOPY D/tmp D/f.txt 204",
@@ -15,6 +15,7 @@ const SAVES: [&str; 7] = [
     "MOVE D/f.txt D/f.txt%7E 201\nPUT D/f.txt new 201\nDELETE D/f.txt%7E 204",
     "MOVE D/f.txt D/f.bak 201\nPUT D/f.txt 201\nDELETE D/f.bak 204\nPUT D/f.txt new 204",
     "MOVE D/f.txt D/f.bak 201\nDELETE D/f.bak 204\nPUT D/f.txt new 201",
+    "PUT D/n new 201\nMOVE D/f.txt D/f.bak 201\nCOPY D/n D/f.txt 201\nDELETE D/f.bak 204",
 ];
 
 impl Office {
@@ -93,11 +94,11 @@ async fn a_member_saves_again_and_again_through_a_cell() {
     let office = Office::with(&["common-files/c"]).await;
     let cell = office.share(&["common-files/c"], "rw").await;
     let id = office.document("c/f.txt").await;
-    for script in SAVES.iter().chain(&SAVES[3..]) {
+    for script in SAVES.iter().chain(&SAVES[3..7]) {
         office.play(&office.bob, &script.replace("D/", &format!("{cell}/"))).await;
     }
-    assert_eq!(office.identity("c/f.txt").await, (id, 14, true));
-    assert_eq!(office.versions(&format!("{cell}/f.txt")).await.len(), 14);
+    assert_eq!(office.identity("c/f.txt").await, (id, 15, true));
+    assert_eq!(office.versions(&format!("{cell}/f.txt")).await.len(), 15);
     office.node.stop().await;
 }
 
@@ -219,5 +220,21 @@ async fn an_overwrite_recycles_a_source_with_a_past_and_what_the_policy_would_dr
     office.play(ana, "PUT ~/tmp new 201\nMOVE ~/tmp ~/f.txt 204").await;
     assert_eq!(office.text("recycle_bin/f.txt").await, "third");
     office.play(bob, "GET ~/recycle_bin/f.txt 404").await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_file_survives_a_leftover_backup_and_a_save_that_is_taken_back() {
+    let office = Office::with(&["common-files/f.txt.bak"]).await;
+    let (id, ana) = (office.document("f.txt").await, &office.ana);
+    office.play(ana, "PUT ~/reserved.tmp 201").await;
+    for (backup, versions) in [("f.txt.bak", 4), ("reserved.tmp", 5)] {
+        let save = format!("MOVE ~/f.txt ~/{backup} 204\nPUT ~/f.txt new 201");
+        office.play(ana, &format!("{save}\nDELETE ~/{backup} 204")).await;
+        assert_eq!(office.identity("f.txt").await, (id.clone(), versions, true), "{backup}");
+    }
+    office.play(ana, "MOVE ~/f.txt ~/b 201\nPUT ~/f.txt half 201\nMOVE ~/b ~/f.txt 204").await;
+    assert_eq!(office.identity("f.txt").await, (id, 5, true));
+    assert_eq!(office.text("recycle_bin/f.txt").await, "half");
     office.node.stop().await;
 }

@@ -11,7 +11,7 @@ use skep_placement::ids::{ContentId, EntryId};
 use super::move_entry::{check_not_nested, replace};
 use super::recycle::Bin;
 use super::replacement::{self, Replacement};
-use super::{note, overwrite, put_file};
+use super::{note, overwrite, put_file, save};
 use crate::keys::{CurrentKey, Descending, VersionKey};
 use crate::state::path::Located;
 use crate::state::rejection::{Stop, invalid, refuse};
@@ -77,13 +77,29 @@ pub(super) fn apply(transaction: &mut Transaction<'_>, command: &CopyEntry) -> R
     } else {
         lock::check_new_member(transaction, &target.folder)?;
     }
-    let copy = copy_one(transaction, &command.seed, &source.current, &target)?;
+    let copy = copy_top(transaction, &command.seed, &source, &target)?;
     let mut count = 1;
     if !command.shallow && source.is_folder() {
         count += copy_below(transaction, &command.seed, &source, copy.clone())?;
     }
     let shown = entry::show(transaction.state(), &copy, false)?;
     Ok(Done { entry: Some(shown), created, count, final_path, ..Done::default() })
+}
+
+/// Copies the entry that the command names. A file may fill the name that a save has freed.
+fn copy_top(
+    transaction: &mut Transaction<'_>,
+    seed: &[u8],
+    source: &Located,
+    target: &Target,
+) -> Result<Located, Stop> {
+    let entry = EntryId(derive(seed, b"entry", source.entry));
+    if source.is_folder() {
+        return copy_one(transaction, seed, &source.current, target, entry);
+    }
+    save::create_copy(transaction, target, entry, |transaction, entry| {
+        copy_one(transaction, seed, &source.current, target, entry)
+    })
 }
 
 /// Copies those descendants of `folder` that the caller may see into `copy`, and rejects the
@@ -109,12 +125,14 @@ fn copy_below(
                 return Err(refuse(RejectionCode::Forbidden, detail));
             }
             let target = Target { folder: Rc::clone(&copy), name: key.name.0, existing: None };
-            let made = copy_one(transaction, seed, &current, &target)?;
+            let member: EntryId = read::stored_id(&current.entry, "an entry id")?;
+            let entry = EntryId(derive(seed, b"entry", member));
+            let made = copy_one(transaction, seed, &current, &target, entry)?;
             transaction.check_size()?;
             count += 1;
             if made.is_folder() {
                 let trail = trail.kept(transaction.state());
-                open.push((read::stored_id(&current.entry, "an entry id")?, trail, Rc::new(made)));
+                open.push((member, trail, Rc::new(made)));
             }
         }
     }
@@ -127,9 +145,9 @@ fn copy_one(
     seed: &[u8],
     current: &CurrentRecord,
     target: &Target,
+    entry: EntryId,
 ) -> Result<Located, Stop> {
     let source: EntryId = read::stored_id(&current.entry, "an entry id")?;
-    let entry = EntryId(derive(seed, b"entry", source));
     let copy = if current.version.is_empty() {
         tree::create_folder(transaction, &target.folder, &target.name, entry, current.mtime)?
     } else {

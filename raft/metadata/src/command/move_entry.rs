@@ -75,6 +75,7 @@ fn carry_out(
         if Replacement::Successor(source.entry).lifts_restriction(transaction, existing)?
             || replacement::lacks_restricted_member(transaction, &source, existing)?
             || (!replacement::is_shared(transaction, &source)
+                && !save::is_set_aside_or_back(transaction, &source, existing)?
                 && overwrite::continues(transaction, &source, existing)?)
         {
             return save_into(transaction, command, &source, &target, existing);

@@ -12,6 +12,7 @@ mod leftovers;
 
 use skep_placement::ids::{ContentId, EntryId};
 
+pub(super) use fresh::is_set_aside_or_back;
 pub(super) use leftovers::{is_lock_file, mark_placeholder};
 
 use super::copy_entry::derive;
@@ -79,7 +80,7 @@ pub(super) fn mark(
 pub(super) fn create_file(
     transaction: &mut Transaction<'_>,
     target: &Target,
-    mut entry: EntryId,
+    entry: EntryId,
     version: &mut VersionRecord,
 ) -> Result<Located, Stop> {
     let Some((original, freed)) = original_of(transaction, target)? else {
@@ -88,10 +89,25 @@ pub(super) fn create_file(
     if let Some(file) = take_from_bin(transaction, original, &freed, target)? {
         return put_file::add_version(transaction, target, &file, version);
     }
-    if is_restricted(transaction, original) {
-        entry = EntryId(lineage::successor(&original.0, entry.0));
-    }
+    let entry = successor_id(transaction, original, entry);
     let made = put_file::new_file(transaction, target, entry, version)?;
+    pair(transaction, (original, freed), made.entry)?;
+    Ok(made)
+}
+
+/// Lets `write` create a copy at a free name, under the id that it is given. That is `entry`,
+/// unless the copy is the successor of a restricted file.
+pub(super) fn create_copy(
+    transaction: &mut Transaction<'_>,
+    target: &Target,
+    entry: EntryId,
+    write: impl FnOnce(&mut Transaction<'_>, EntryId) -> Result<Located, Stop>,
+) -> Result<Located, Stop> {
+    let Some((original, freed)) = original_of(transaction, target)? else {
+        return write(transaction, entry);
+    };
+    let entry = successor_id(transaction, original, entry);
+    let made = write(transaction, entry)?;
     pair(transaction, (original, freed), made.entry)?;
     Ok(made)
 }
@@ -165,6 +181,15 @@ fn is_recent(transaction: &Transaction<'_>, stamp: u64, seconds: u64) -> bool {
     transaction
         .saver()
         .is_some_and(|it| passed.saturating_sub(it.request_micros) <= seconds * 1_000_000)
+}
+
+/// Returns an id to which the restrictions of `original` apply.
+fn successor_id(transaction: &Transaction<'_>, original: EntryId, drawn: EntryId) -> EntryId {
+    if is_restricted(transaction, original) {
+        EntryId(lineage::successor(&original.0, drawn.0))
+    } else {
+        drawn
+    }
 }
 
 fn is_restricted(transaction: &Transaction<'_>, file: EntryId) -> bool {

@@ -53,6 +53,27 @@ pub(super) fn is_unattached(
         && !replacement::is_shared(transaction, file))
 }
 
+/// Returns true if `source` is the original of a save, which must stay itself although it is moved
+/// over `existing`: that is a leftover with the backup's name, or the successor of a failed save.
+pub(in crate::command) fn is_set_aside_or_back(
+    transaction: &Transaction<'_>,
+    source: &Located,
+    existing: &Located,
+) -> Result<bool, Stop> {
+    if transaction.saver().is_none()
+        || source.is_folder()
+        || !source.is_within(EntryId::ROOT)
+        || replacement::is_shared(transaction, existing)
+    {
+        return Ok(false);
+    }
+    let (_, from) = tree::by_id(transaction, source.entry)?;
+    let (_, to) = tree::by_id(transaction, existing.entry)?;
+    Ok(from.freed.as_ref().is_some_and(|freed| freed.successor == existing.current.entry)
+        || (is_backup_name(&from.name, &to.name) && from.created_at < to.created_at)
+        || (is_rotated(&from.name, &to.name) && overwrite::has_older_content(transaction, source)?))
+}
+
 /// Returns true if a rename looks like the making of a backup.
 pub(super) fn is_backup_name(from: &str, to: &str) -> bool {
     is_rotated(from, to) || ["~", ".bak", ".tmp", ".TMP"].iter().any(|end| to.ends_with(end))
