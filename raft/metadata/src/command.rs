@@ -41,6 +41,7 @@ mod namespace;
 mod node;
 mod note;
 mod note_index;
+mod old_grants;
 mod operator;
 mod organisation;
 mod overwrite;

@@ -31,6 +31,16 @@ async fn enter(office: &Office, workspace: &str, node: &str, rows: &str) {
     }
 }
 
+/// Stores the row `read=1` for Bob, as level 1 does for a workspace and for its only root.
+async fn let_read_at_level_1(office: &Office, workspace: &str) {
+    let id = |text: &str| bytes::Bytes::copy_from_slice(&text.parse::<RecordId>().unwrap().0);
+    let (user, workspace, rights) = (id(&office.bob.id), id(workspace), Some(bits::READING));
+    let put = vec![GrantRecord { user, workspace, rights, ..GrantRecord::default() }];
+    let what = Some(identity_command::What::PutGrants(PutGrants { put, ..PutGrants::default() }));
+    let what = Some(command::What::Identity(IdentityCommand { what }));
+    office.node.propose(GroupId::SYSTEM, Command { what, ..Command::default() }).await;
+}
+
 async fn delete_rows(office: &Office, workspace: &str, node: &str) {
     let rows = json!({"RoleID": office.bob.id, "WorkspaceID": workspace, "NodeID": node});
     office.node.call_as(&office.admin, "POST", "/a/acl/bulk/delete", rows).await;
@@ -112,15 +122,25 @@ async fn a_rule_from_before_the_upgrade_keeps_its_meaning_until_it_is_entered_ag
     for action in ["read", "write"] {
         office.set("ROOT_GROUP", action, "common-files/team").await;
     }
-    let id = |text: &str| bytes::Bytes::copy_from_slice(&text.parse::<RecordId>().unwrap().0);
-    let (user, workspace, rights) = (id(&office.bob.id), id(COMMON), Some(bits::READING));
-    let put = vec![GrantRecord { user, workspace, rights, ..GrantRecord::default() }];
-    let what = Some(identity_command::What::PutGrants(PutGrants { put, ..PutGrants::default() }));
-    let what = Some(command::What::Identity(IdentityCommand { what }));
-    office.node.propose(GroupId::SYSTEM, Command { what, ..Command::default() }).await;
+    let_read_at_level_1(&office, COMMON).await;
     office.set(&office.bob.id, "read", "common-files/own").await;
     office.play(&office.bob, "PUT ~/b.txt x 403\nPUT ~/team/a.txt x 204").await;
     enter(&office, COMMON, "", "read=1").await;
     office.play(&office.bob, "PUT ~/team/a.txt x 403").await;
     office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_rule_from_before_the_upgrade_opens_no_later_root() {
+    for (default, status) in [("", 404), ("r", 207), ("rw", 404)] {
+        let office = Office::with(&[]).await;
+        let (workspace, _) = set_roots(&office, &["pub"], default).await;
+        let_read_at_level_1(&office, &workspace).await;
+        set_roots(&office, &["pub", "hr"], default).await;
+        let script = format!("PROPFIND ws/pub 207\nPUT ws/pub/a x 403\nPROPFIND ws/hr {status}");
+        office.expect(&office.bob, &script).await;
+        enter(&office, &workspace, "", "read=1").await;
+        office.expect(&office.bob, "PROPFIND ws/hr 207\nPUT ws/hr/a x 403").await;
+        office.node.stop().await;
+    }
 }

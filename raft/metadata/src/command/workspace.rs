@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use skep_placement::ids::{DatasourceId, EntryId};
 
-use super::{compare_and_set, grant, link, rights_revision};
+use super::{compare_and_set, grant, link, old_grants, rights_revision};
 use crate::keys::{
     DatasourceKey, OwnedKey, OwnedKind, TrailingName, WorkspaceByRootKey, WorkspaceBySlugKey,
     WorkspaceKey,
@@ -40,6 +40,9 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutWorkspace) -> 
     };
     if was.as_ref().is_some_and(|was| !opens_the_same(was)) {
         rights_revision::raise(transaction);
+    }
+    if let Some(was) = &was {
+        old_grants::tie_to_root(transaction, was, given)?;
     }
     let created = write(transaction, given.clone(), was)?;
     if has_new_roots && !command.may_overlap {
