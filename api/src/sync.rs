@@ -11,9 +11,9 @@ use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::response::Response;
 use axum::routing::any;
-use http::header::CONTENT_TYPE;
+use http::header::{CONTENT_TYPE, USER_AGENT, WWW_AUTHENTICATE};
 use http::request::Parts;
-use http::{HeaderValue, Method};
+use http::{HeaderValue, Method, StatusCode};
 use percent_encoding::percent_decode_str;
 use skep_metadata::state::name::folded_login;
 use skep_metadata::wire::meta::v1::Precondition;
@@ -22,6 +22,7 @@ use crate::app::{App, Caller};
 use crate::auth::rights::WriteTree;
 use crate::dav::{self, if_header, path, transfer};
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::site::Site;
 use crate::request::dav_address::{DavAddress, DavArea, destination_of};
 use crate::service::files::tree::{DeleteRequest, StatRequest};
 use crate::service::paths::place::RECYCLE_BIN;
@@ -33,10 +34,24 @@ pub(crate) fn routes() -> Router<App> {
         .route("//remote.php/{*path}", any(handle))
 }
 
-async fn handle(State(app): State<App>, request: Request) -> Response {
+async fn handle(State(app): State<App>, site: Site, request: Request) -> Response {
     let method = request.method().clone();
+    let offers_oauth = can_use_oauth(&site, &request);
     let served = Box::pin(dispatch(app, request)).await;
-    served.unwrap_or_else(|failure| error_response(&failure, &method))
+    let mut response = served.unwrap_or_else(|failure| error_response(&failure, &method));
+    if offers_oauth && response.status() == StatusCode::UNAUTHORIZED {
+        let challenge = HeaderValue::from_static("Bearer realm=\"Skep\"");
+        response.headers_mut().append(WWW_AUTHENTICATE, challenge);
+    }
+    response
+}
+
+/// Returns true for ownCloud's desktop client, which opens only HTTPS addresses in the browser. A
+/// program that is offered OAuth no longer asks for a password, so no other one may get the offer.
+fn can_use_oauth(site: &Site, request: &Request) -> bool {
+    let agent = request.headers().get(USER_AGENT).and_then(|agent| agent.to_str().ok());
+    site.url.starts_with("https:")
+        && agent.is_some_and(|agent| agent.contains("mirall/") && agent.contains("ownCloud"))
 }
 
 async fn dispatch(app: App, request: Request) -> Result<Response, Failure> {

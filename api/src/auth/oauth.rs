@@ -23,6 +23,9 @@ pub(crate) const SCOPES: [&str; 6] =
 /// The client id of a browser's session.
 pub(crate) const WEB_CLIENT: &str = "cells-frontend";
 
+/// The public client id that is built into ownCloud's desktop client.
+const OWNCLOUD_CLIENT: &str = "xdXOt13JKxym1B1QcEncf2XDkLAexMBFwiT9j6EfhhHFJhs2KM9jbjTmf8JBXE69";
+
 /// Returns a client's display name, or `None` if there is no such client.
 pub(crate) fn client_name(client: &str) -> Option<&'static str> {
     match client {
@@ -30,6 +33,7 @@ pub(crate) fn client_name(client: &str) -> Option<&'static str> {
         "cells-client" => Some("Cells Client"),
         "cells-sync" => Some("Cells Sync"),
         "cells-mobile" => Some("Cells mobile app"),
+        OWNCLOUD_CLIENT => Some("ownCloud desktop client"),
         _ => None,
     }
 }
@@ -42,6 +46,10 @@ fn is_registered(request: &Parameters, site: &str) -> bool {
         "cells-client" => is_local(3000) || uri.strip_prefix(site) == Some("/oauth2/oob"),
         "cells-sync" => is_local(3000) || (3636..=3666).any(is_local),
         "cells-mobile" => uri == "cellsauth://callback",
+        // It listens on any free port. Source: RFC 8252, section 7.3.
+        OWNCLOUD_CLIENT => uri.rsplit_once(':').is_some_and(|(host, port)| {
+            matches!(host, "http://localhost" | "http://127.0.0.1") && port.parse::<u16>().is_ok()
+        }),
         _ => false,
     }
 }

@@ -2,9 +2,9 @@
 //! wget list a folder that way, and would take a page without links for an empty folder.
 
 use axum::response::{IntoResponse, Response};
-use http::{Method, StatusCode};
 use http::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, LOCATION};
 use http::request::Parts;
+use http::{Method, StatusCode};
 
 use super::path::Mount;
 use super::propfind::members::{ListedEntry, Members};

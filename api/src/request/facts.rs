@@ -51,6 +51,8 @@ fn equivalent(request: &Request) -> (&str, Cow<'_, str>) {
         }
         (_, "/index.php/login/v2") => (method, "/login".into()),
         (_, "/index.php/login/v2/poll") => (method, "/a/auth/token/personal".into()),
+        (_, "/index.php/apps/oauth2/authorize") => (method, "/oidc/oauth2/auth".into()),
+        (_, "/index.php/apps/oauth2/api/v1/token") => (method, "/oidc/oauth2/token".into()),
         _ => (method, path.into()),
     }
 }

@@ -1,6 +1,7 @@
 //! Tests the parts of the sync protocol that the command-line clients do not reach.
 
 use serde_json::json;
+use skep_api::app::AppOptions;
 
 use crate::access::COMMON;
 use crate::everyday_requests::property;
@@ -123,5 +124,22 @@ async fn a_policy_on_webdav_binds_sync_clients() {
     assert_eq!(node.dav("PUT", &format!("{UPLOAD}/1"), &[], "x").await.status, 201);
     let moved = node.dav("MOVE", &format!("{UPLOAD}/.file"), &[("destination", TARGET)], "").await;
     assert_eq!(moved.status, 403);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_the_client_of_owncloud_is_offered_oauth_and_only_on_its_own_machine() {
+    let public_url = Some("https://files.example".to_owned());
+    let node = Node::start_with(AppOptions { public_url, ..AppOptions::default() }).await;
+    for (agent, schemes) in [("mirall/2.11 (ownCloud)", 2), ("mirall/3.7 (Nextcloud)", 1)] {
+        let refused = node.visit("PROPFIND", TARGET, &[("user-agent", agent)], "").await;
+        assert_eq!(refused.headers.get_all("www-authenticate").iter().count(), schemes, "{agent}");
+    }
+    let start = "/index.php/apps/oauth2/authorize?response_type=code&prompt=select_account+consent\
+                 &client_id=xdXOt13JKxym1B1QcEncf2XDkLAexMBFwiT9j6EfhhHFJhs2KM9jbjTmf8JBXE69";
+    for (host, status) in [("localhost", 303), ("127.0.0.1", 303), ("localhost:1@x.example", 400)] {
+        let url = format!("{start}&redirect_uri=http://{host}:40000");
+        assert_eq!(node.visit("GET", &url, &[], "").await.status, status, "{host}");
+    }
     node.stop().await;
 }

@@ -1,11 +1,11 @@
 //! Sends files, archives and thumbnails to a visitor. The service counts the downloads.
 
 use axum::response::{IntoResponse, Response};
+use http::HeaderValue;
 use http::header::{
     CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_SECURITY_POLICY, CONTENT_TYPE, RANGE,
 };
 use http::request::Parts;
-use http::HeaderValue;
 use skep_convert::limits::ENCODING_SAMPLE_BYTES;
 
 use crate::app::refusals::Refused;
@@ -37,7 +37,10 @@ pub(super) async fn download(
     let (caller, path) = (&visit.caller, visit.target(below)?);
     let stat = caller.service().stat(caller.at(&path)?, StatRequest::default(), caller.context());
     if is_folder(&stat.await?) {
-        return Archive::plan(caller, &[path]).await?.into_response(DownloadMode::of(&parts.method)).await;
+        return Archive::plan(caller, &[path])
+            .await?
+            .into_response(DownloadMode::of(&parts.method))
+            .await;
     }
     send(visit, open::<ReadContent>(visit, below).await?, parts).await
 }
@@ -117,5 +120,12 @@ async fn open<A: ContentAction>(visit: &Visit, below: &UserPath) -> Result<OpenF
 
 async fn send(visit: &Visit, file: OpenFile, parts: &Parts) -> Result<Response, Failure> {
     let context = visit.caller.context();
-    file_response(file, &parts.headers, DownloadMode::of(&parts.method), Disposition::Attachment, context).await
+    file_response(
+        file,
+        &parts.headers,
+        DownloadMode::of(&parts.method),
+        Disposition::Attachment,
+        context,
+    )
+    .await
 }

@@ -36,6 +36,8 @@ pub(super) fn routes() -> Router<App> {
         .route("/oidc/oauth2/revoke", post(revoke))
         .route("/oidc/oauth2/sessions/logout", get(confirm_sign_out).post(sign_out))
         .route("/oidc/userinfo", get(user_info).post(user_info))
+        .route("/index.php/apps/oauth2/authorize", get(authorize))
+        .route("/index.php/apps/oauth2/api/v1/token", post(token))
         .route("/oauth2/oob", get(show_code))
         .route("/auth/callback", get(confirm_code).post(accept_code))
         .route("/auth/logout", get(confirm_sign_out).post(sign_out))
@@ -241,7 +243,10 @@ impl IntoResponse for OauthFailure {
             ErrorCode::Unauthorized => (StatusCode::BAD_REQUEST, "invalid_grant"),
             ErrorCode::Unsupported => (status, "unsupported_grant_type"),
             ErrorCode::Forbidden => (status, "access_denied"),
-            _ if status.is_server_error() => (status, "temporarily_unavailable"),
+            // Clients discard their refresh token after `invalid_request`.
+            _ if status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS => {
+                (status, "temporarily_unavailable")
+            }
             _ => (status, "invalid_request"),
         };
         let body = json!({

@@ -21,8 +21,8 @@ use crate::secret::Secret;
 /// Browsers apply `form-action` to the redirect after a form, so the policy must also allow the
 /// addresses of the OAuth clients.
 const POLICY: &str = "default-src 'none'; style-src 'self'; img-src 'self' data:; \
-                      form-action 'self' http://localhost:* cellsauth:; base-uri 'none'; \
-                      frame-ancestors 'none'";
+                      form-action 'self' http://localhost:* http://127.0.0.1:* cellsauth:; \
+                      base-uri 'none'; frame-ancestors 'none'";
 
 /// The frame around all sign-in pages, and the values that their forms pass on.
 #[derive(Default)]
