@@ -179,7 +179,8 @@ impl Connection {
     ) -> Result<BufferedResponse, Fault> {
         request.headers_mut().insert(HOST, self.address.host.clone());
         if request.headers().get(CONTENT_LENGTH).is_none()
-            && let Some(length) = request.body().size_hint().exact().filter(|length| *length > 0)
+            && let Some(length) = request.body().size_hint().exact()
+            && (length > 0 || request.method() == http::Method::PUT)
         {
             request.headers_mut().insert(CONTENT_LENGTH, HeaderValue::from(length));
         }

@@ -81,6 +81,18 @@ impl RequestBody {
         self.fault.get().cloned()
     }
 
+    /// Fails if the body cannot be the whole of an object or a part, which it would replace.
+    pub(super) fn check_whole(&self, call: &Call) -> S3Result<()> {
+        if call.headers.contains_key("content-range") {
+            return refuse(Code::NotImplemented, "a PUT cannot write a range; upload in parts");
+        }
+        let is_missing = self.unread.is_none() && !call.headers.contains_key("content-length");
+        if is_missing && !call.address.key.ends_with('/') {
+            return refuse(Code::MissingContentLength, "an empty body needs Content-Length: 0");
+        }
+        Ok(())
+    }
+
     /// Starts to read the body. This may wait for memory, so the caller needs a new deadline.
     pub(super) async fn open(&mut self, call: &Call) -> S3Result<Payload> {
         let hash = call.header(PAYLOAD_HASH).unwrap_or("UNSIGNED-PAYLOAD").to_owned();
@@ -126,9 +138,7 @@ impl RequestBody {
         let held =
             held.map_err(S3Failure::mapping(ErrorCode::TooLarge, Code::MaxMessageLengthExceeded))?;
         let bytes = buffer.bytes();
-        if payload.request.expected_md5.is_some_and(|sent| sent != md5(&bytes)) {
-            return refuse(Code::BadDigest, "the body does not match its Content-MD5");
-        }
+        check_md5(&payload.request, &bytes)?;
         Ok(charged_piece(bytes, held))
     }
 
@@ -167,6 +177,14 @@ fn digested<E: Send + 'static>(
         running.add(&piece);
         Ok(Some((piece, (bytes, running, at_end))))
     }))
+}
+
+/// Verifies a body that is not stored as a file.
+pub(super) fn check_md5(request: &PutRequest, bytes: &[u8]) -> S3Result<()> {
+    if request.expected_md5.is_some_and(|sent| sent != md5(bytes)) {
+        return refuse(Code::BadDigest, "the body does not match its Content-MD5");
+    }
+    Ok(())
 }
 
 fn check_hash(found: &ObjectChecksum, sent: &str) -> S3Result<()> {

@@ -62,6 +62,7 @@ fn options_of(call: &Call) -> S3Result<MultipartOptions> {
 
 pub(super) async fn put_part(call: &Call, body: &mut RequestBody) -> S3Result {
     let (number, upload) = (part_number(call)?, find(call).await?);
+    body.check_whole(call)?;
     let sent = Algorithm::sent_in(&call.headers)?;
     let missing = algorithm_of(&upload).filter(|needed| sent != Some(*needed));
     let payload = missing.into_iter().fold(body.open(call).await?, Payload::computing);

@@ -9,7 +9,7 @@ use http::header::ETAG;
 use s3s::S3ErrorCode as Code;
 use skep_metadata::wire::meta::v1::{Entry, VersionProperties};
 
-use super::body::{Payload, RequestBody};
+use super::body::{Payload, RequestBody, check_md5};
 use super::call::{Call, set_header};
 use super::checksum::{ObjectChecksum, hex, md5};
 use super::conditions::ExpectedObject;
@@ -26,6 +26,7 @@ pub(super) const FOLDER_IS_EMPTY: &str = "a key that ends in a slash is a folder
 
 pub(super) async fn object(call: &Call, body: &mut RequestBody) -> S3Result {
     let write = ObjectWrite::prepare(call, properties::sent_in(&call.headers)?).await?;
+    body.check_whole(call)?;
     let payload = body.open(call).await?;
     let checksum = Arc::clone(&payload.extras.checksum);
     let entry = write.store(call, payload).await?;
@@ -77,6 +78,7 @@ impl ObjectWrite {
                     return refuse(Code::InvalidArgument, FOLDER_IS_EMPTY);
                 }
             }
+            check_md5(&payload.request, b"")?;
             let made = objects::put_folder(&caller, &object, extras.properties, request.condition);
             let folder = Box::pin(made).await.map_err(S3Failure::of_write)?;
             return Ok(Entry { md5: md5(b"").to_vec().into(), ..folder });

@@ -15,9 +15,13 @@ from bucket_case import ACCESS, CLIENT, ENDPOINT, SECRET, BucketCase, connect
 SIGNER = SigV4Auth(Credentials(ACCESS, SECRET), "s3", "anywhere")
 
 
+def connected():
+    return closing(HTTPConnection(ENDPOINT.removeprefix("http://"), timeout=60))
+
+
 def send(method, url, body=None, headers=()):
     """Returns the response, with `result` as its error code or else its body."""
-    with closing(HTTPConnection(ENDPOINT.removeprefix("http://"), timeout=60)) as connection:
+    with connected() as connection:
         connection.request(method, url.removeprefix(ENDPOINT), body, dict(headers))
         answer = connection.getresponse()
         answer.result = re.sub(r"(?s).*<Code>(.*)</Code>.*", r"\1", answer.read().decode())
@@ -137,6 +141,21 @@ class Requests(BucketCase):
         ]:
             self.assertEqual(result(request, body), code)
         self.assertEqual(self.read("a"), b"a")
+
+    def test_a_put_without_the_whole_object_changes_nothing(self):
+        self.put("a")
+        path = f"/{self.bucket}/a"
+        piece = signed("PUT", path, headers={"Content-Range": "bytes 1-1/2"})
+        self.assertEqual(result(piece, "x"), "NotImplemented")
+        with connected() as connection:
+            connection.putrequest("PUT", path)
+            for name, value in signed("PUT", path).headers.items():
+                connection.putheader(name, value)
+            connection.endheaders()
+            self.assertEqual(connection.getresponse().status, 411)
+        with self.refused(400, "BadDigest"):
+            self.s3.put_object(Key="folder/", ContentMD5="A" * 22 + "==")
+        self.assertEqual((self.keys(), self.read("a")), (["a"], b"a"))
 
     def test_a_connection_that_got_no_continue_is_closed(self):
         request = signed("PUT", f"/{self.bucket}/empty", headers={"Expect": "100-continue"})
