@@ -120,6 +120,8 @@ fn is_s3(request: &Request) -> bool {
         || header(headers, "access-control-request-headers").is_some_and(|it| it.contains("x-amz-"))
         // An SDK without credentials should get an error that it understands.
         || headers.contains_key("amz-sdk-invocation-id")
+        || (headers.contains_key("x-amz-date")
+            && header(headers, "authorization").is_none_or(str::is_empty))
         // The signature of a form is in its body. It is posted to a bucket, which is no route.
         || (is_form(request.method(), headers)
             && !uri.path().trim_matches('/').contains('/')

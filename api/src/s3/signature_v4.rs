@@ -8,12 +8,15 @@ use s3s::route::S3Route;
 use s3s::service::S3ServiceBuilder;
 use s3s::validation::NameValidation;
 use s3s::{Body, S3ErrorCode as Code, S3Request, S3Response};
+use time::macros::format_description;
+use time::OffsetDateTime;
 
 use super::body::PAYLOAD_HASH;
-use super::call::{Parameters, header};
+use super::call::{Parameters, header, set_header};
 use super::chunked::ChunkSigner;
 use super::failure::{S3Failure, S3Result, refuse};
 use super::sign_in::CELLS_TOKEN_PARAMETER;
+use crate::exchange::http_date;
 use crate::limits;
 
 /// The unverified fields of a signature.
@@ -22,6 +25,8 @@ pub(super) struct SignatureV4 {
     /// The day, the region, the service and `aws4_request`, joined by slashes.
     scope: String,
     signature: String,
+    /// The time of signing, or `None` for a presigned URL.
+    time: Option<String>,
 }
 
 impl SignatureV4 {
@@ -55,7 +60,11 @@ impl SignatureV4 {
         check_scope(scope)?;
         check_all_signed(&parts.headers, signed)?;
         let [access_key, scope, signature] = [access_key, scope, signature].map(str::to_owned);
-        Ok(Some(Self { access_key, scope, signature }))
+        let time = in_header.and_then(|_| time_of_signing(&parts.headers));
+        if in_header.is_some() && time.is_none() {
+            return refuse(Code::AccessDenied, "a signature needs a valid x-amz-date or Date");
+        }
+        Ok(Some(Self { access_key, scope, signature, time }))
     }
 
     pub(super) async fn verify(&self, parts: &Parts, secret: &str) -> S3Result<()> {
@@ -76,6 +85,10 @@ impl SignatureV4 {
         let mut head = Request::new(Body::empty());
         head.method_mut().clone_from(&parts.method);
         head.headers_mut().clone_from(&parts.headers);
+        if let Some(time) = &self.time {
+            // `s3s` does not look at `Date`.
+            set_header(head.headers_mut(), "x-amz-date", time);
+        }
         *head.uri_mut() = uri;
         match service.build().call(head).await {
             Ok(response) if response.status().is_success() => Ok(()),
@@ -86,9 +99,20 @@ impl SignatureV4 {
 
     pub(super) fn chunk_signer(&self, parts: &Parts, secret: &str) -> Option<ChunkSigner> {
         header(&parts.headers, PAYLOAD_HASH).filter(|it| it.starts_with("STREAMING-AWS4"))?;
-        let time = header(&parts.headers, "x-amz-date").unwrap_or_default();
+        let time = self.time.as_deref().unwrap_or_default();
         Some(ChunkSigner::new(secret, (time, &self.scope), self.signature.clone()))
     }
+}
+
+/// Returns a request's time in the form that is signed. `Date` may also have that of HTTP or mail.
+fn time_of_signing(headers: &HeaderMap) -> Option<String> {
+    let form = format_description!("[year][month][day]T[hour][minute][second]Z");
+    let sent = header(headers, "x-amz-date").or_else(|| header(headers, "date"))?;
+    if sent.len() == "YYYYMMDDTHHMMSSZ".len() && sent.ends_with('Z') {
+        return Some(sent.to_owned());
+    }
+    let nanos = i128::from(http_date::modification_time(sent)?) * 1_000;
+    OffsetDateTime::from_unix_timestamp_nanos(nanos).ok()?.format(form).ok()
 }
 
 fn check_scope(scope: &str) -> S3Result<()> {

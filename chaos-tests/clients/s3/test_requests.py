@@ -63,6 +63,19 @@ class Requests(BucketCase):
             with self.refused(status, code):
                 connect(**options).put_object(Bucket=self.bucket, Key="a", Body="x")
 
+    def test_a_signature_needs_one_of_the_two_dates(self):
+        self.put("a")
+        path = f"/{self.bucket}/a"
+        dated = signed("GET", path, headers={"Date": "the signer sets it"})
+        self.assertNotIn("X-Amz-Date", dated.headers)
+        self.assertEqual(result(dated), "a")
+        for name in ["X-Amz-Date", "Authorization"]:
+            request = signed("GET", path)
+            del request.headers[name]
+            self.assertEqual(result(request), "AccessDenied")
+            request.headers[name] = ""
+            self.assertEqual(result(request), "AccessDenied")
+
     def test_presigned_urls_of_both_versions(self):
         key = {"Bucket": self.bucket, "Key": "a b+é"}
         for client in [CLIENT, connect(signature_version="s3v4")]:
