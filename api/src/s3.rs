@@ -101,6 +101,7 @@ async fn answer(
     let Parts { method, uri, headers, extensions, .. } = parts;
     let is_https = app.is_https(extensions.get::<Transport>().is_some_and(|it| it.secure));
     let call = Call { caller, method, uri, is_https, headers, parameters, address };
+    call.check_owner()?;
     if !call.address.key.is_empty() {
         on_object(&call, body).await
     } else if !call.address.bucket.is_empty() {

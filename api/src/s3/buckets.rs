@@ -6,6 +6,7 @@ use http::header::LOCATION;
 use s3s::S3ErrorCode as Code;
 use s3s::dto::{Bucket, CreateBucketConfiguration, ListBucketsOutput};
 use s3s::path::check_bucket_name;
+use skep_metadata::wire::meta::v1::WorkspaceRecord;
 
 use super::address::JOINT_BUCKETS;
 use super::body::RequestBody;
@@ -20,7 +21,10 @@ pub(super) const REGION: &str = "us-east-1";
 
 pub(super) fn list(call: &Call) -> S3Result {
     let sent = &call.parameters;
-    let most = sent.number("max-buckets")?.unwrap_or(usize::MAX).max(1);
+    let most = sent.number("max-buckets")?.unwrap_or(usize::MAX);
+    if most == 0 {
+        return refuse(Code::InvalidArgument, "max-buckets must be at least 1");
+    }
     let mut workspaces = call.caller.workspaces()?;
     workspaces.retain(|workspace| {
         let name = workspace.slug.as_str();
@@ -28,10 +32,11 @@ pub(super) fn list(call: &Call) -> S3Result {
             && !JOINT_BUCKETS.contains(&name)
             && name.starts_with(sent.text("prefix"))
             && name > sent.text("continuation-token")
+            && sent.get("bucket-region").is_none_or(|it| it == region_of(workspace))
     });
     let last = workspaces.get(most - 1).filter(|_| workspaces.len() > most);
     let buckets = workspaces.iter().take(most).map(|workspace| Bucket {
-        bucket_region: None,
+        bucket_region: Some(region_of(workspace)),
         creation_date: Some(xml::date(workspace.created_at)),
         name: Some(workspace.slug.clone()),
     });
@@ -47,6 +52,10 @@ pub(super) async fn create(call: &Call, body: &mut RequestBody) -> S3Result {
     let (name, text) = (&call.address.bucket, body.read(call).await?);
     let sent = (!text.is_empty()).then(|| xml::parse::<CreateBucketConfiguration>(&text));
     let region = sent.transpose()?.and_then(|sent| sent.location_constraint);
+    // `s3s` skips this element.
+    if String::from_utf8_lossy(&text).contains("<Tag>") {
+        return refuse(Code::NotImplemented, "Skep has no bucket tags");
+    }
     if call.address.is_joint() || buckets::is_writable(&call.caller, name)? {
         return Ok(StatusCode::OK.into_response());
     }
@@ -71,17 +80,21 @@ pub(super) async fn delete(call: &Call) -> S3Result {
 }
 
 pub(super) fn head(call: &Call) -> S3Result {
-    let region = region_of(call).unwrap_or_else(|| REGION.to_owned());
-    Ok([("x-amz-bucket-region", region)].into_response())
+    Ok([("x-amz-bucket-region", region_of_bucket(call))].into_response())
 }
 
 pub(super) fn location(call: &Call) -> S3Result {
-    let region = region_of(call).unwrap_or_default();
+    let region = Some(region_of_bucket(call)).filter(|it| it != REGION).unwrap_or_default();
     Ok(xml::written(|out| out.content_with_ns("LocationConstraint", xml::NAMESPACE, &region)))
 }
 
-fn region_of(call: &Call) -> Option<String> {
-    let workspace = buckets::find(&call.caller, &call.address.bucket).ok()?;
-    let region: String = serde_json::from_str(workspace.attributes.get(buckets::MARK)?).ok()?;
-    Some(region).filter(|region| !region.is_empty() && region != REGION)
+fn region_of_bucket(call: &Call) -> String {
+    let found = buckets::find(&call.caller, &call.address.bucket);
+    found.map_or_else(|_joint| REGION.to_owned(), |workspace| region_of(&workspace))
+}
+
+fn region_of(workspace: &WorkspaceRecord) -> String {
+    let mark = workspace.attributes.get(buckets::MARK);
+    let region = mark.and_then(|json| serde_json::from_str::<String>(json).ok());
+    region.filter(|region| !region.is_empty()).unwrap_or_else(|| REGION.to_owned())
 }

@@ -46,6 +46,25 @@ impl Call {
     pub(super) fn version(&self) -> S3Result<Option<VersionId>> {
         version(self.parameters.get("versionId"))
     }
+
+    /// Returns the header that repeats the version of the query, if it has one.
+    pub(super) fn version_header(&self) -> HeaderMap {
+        let mut headers = HeaderMap::new();
+        if let Some(version) = self.parameters.get("versionId") {
+            set_header(&mut headers, "x-amz-version-id", version);
+        }
+        headers
+    }
+
+    /// Fails if the request expects another owner than the caller, who is shown as the owner.
+    pub(super) fn check_owner(&self) -> S3Result<()> {
+        for name in ["x-amz-expected-bucket-owner", "x-amz-source-expected-bucket-owner"] {
+            if self.header(name).is_some_and(|it| !it.is_empty() && it != self.caller.login()) {
+                return refuse(Code::AccessDenied, format!("{name} must be your login"));
+            }
+        }
+        Ok(())
+    }
 }
 
 /// The decoded parameters of a query, in their order. They may hold secrets.
@@ -75,7 +94,12 @@ impl Parameters {
     }
 
     pub(super) fn number(&self, name: &str) -> S3Result<Option<usize>> {
-        number(name, self.get(name))
+        match number::<usize>(name, self.get(name))? {
+            Some(sent) if i32::try_from(sent).is_err() => {
+                refuse(Code::InvalidArgument, format!("{name} must be at most {}", i32::MAX))
+            }
+            sent => Ok(sent),
+        }
     }
 
     /// Returns the parameter that selects the operation, or an empty string. An unknown one without

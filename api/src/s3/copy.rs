@@ -4,7 +4,7 @@ use axum::response::{IntoResponse, Response};
 use http::HeaderMap;
 use percent_encoding::percent_decode_str;
 use s3s::S3ErrorCode as Code;
-use s3s::dto::{CopyObjectResult, ETag};
+use s3s::dto::{ChecksumType, CopyObjectResult, ETag};
 use skep_metadata::wire::meta::v1::{CurrentRecord, Entry, VersionProperties};
 
 use super::body::Payload;
@@ -87,13 +87,19 @@ fn copied(call: &Call, entry: Entry, multipart_etag: String) -> Response {
     let Entry { md5, version, mtime, checksum, .. } = entry;
     let etag = etag_of(&CurrentRecord { md5, version, multipart_etag, ..CurrentRecord::default() });
     let result = CopyObjectResult {
+        checksum_type: ObjectChecksum::of_record(&checksum).map(|it| ChecksumType::from_static(it.kind())),
         e_tag: Some(ETag::Strong(etag)),
         last_modified: Some(xml::date(mtime)),
         ..CopyObjectResult::default()
     };
+    (source_header(call), xml::response(&with_checksum!(result, &checksum))).into_response()
+}
+
+/// Returns the header that repeats the version of the source, if the request names one.
+pub(super) fn source_header(call: &Call) -> HeaderMap {
     let mut headers = HeaderMap::new();
     if let Some(version) = source_of(call).1 {
         set_header(&mut headers, "x-amz-copy-source-version-id", version);
     }
-    (headers, xml::response(&with_checksum!(result, &checksum))).into_response()
+    headers
 }

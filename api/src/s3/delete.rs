@@ -21,8 +21,7 @@ use crate::service::objects;
 pub(super) async fn one(call: &Call) -> S3Result {
     let expected = ExpectedObject::of(&call.headers)?;
     remove(&call.caller, &call.address, call.version()?, &expected).await?;
-    let version = call.parameters.get("versionId").map(|id| [("x-amz-version-id", id.to_owned())]);
-    Ok((StatusCode::NO_CONTENT, version, ()).into_response())
+    Ok((StatusCode::NO_CONTENT, call.version_header()).into_response())
 }
 
 pub(super) async fn many(call: &Call, body: &mut RequestBody) -> S3Result {

@@ -1,7 +1,7 @@
 //! `GetObject`, `HeadObject` and `GetObjectAttributes`.
 
 use axum::body::Body;
-use axum::response::IntoResponse;
+use axum::response::{IntoResponse, Response};
 use http::header::{
     ACCEPT_RANGES, CONTENT_LENGTH, CONTENT_RANGE, CONTENT_SECURITY_POLICY, ETAG, LAST_MODIFIED,
 };
@@ -12,7 +12,7 @@ use skep_metadata::wire::meta::v1::PartRecord;
 
 use super::call::{Call, number, set_header};
 use super::checksum::{ObjectChecksum, with_checksum};
-use super::failure::{S3Result, refuse};
+use super::failure::{S3Failure, S3Result, refuse};
 use super::object::StoredObject;
 use super::{conditions, multipart, properties, xml};
 use crate::exchange::conditions::{ReadDecision, if_range_matches};
@@ -21,13 +21,15 @@ use crate::exchange::range::{ResolvedRange, parse_range, resolve_range};
 use crate::exchange::wire::seconds;
 use crate::limits;
 
+const ATTRIBUTES: [&str; 5] = ["ETag", "Checksum", "ObjectParts", "StorageClass", "ObjectSize"];
+
 pub(super) async fn object(call: &Call) -> S3Result {
     let object = StoredObject::of(call).await?;
     let (mut headers, size) = (version_headers(call, &object), object.size());
     set_header(&mut headers, ETAG, &format!("\"{}\"", object.etag));
     match conditions::of_read(&call.headers, "", object.validators())? {
         ReadDecision::Proceed => add_content_headers(&mut headers, call, &object),
-        ReadDecision::NotModified => return Ok((StatusCode::NOT_MODIFIED, headers).into_response()),
+        ReadDecision::NotModified => return Ok(not_modified(headers, call, &object)),
         ReadDecision::Failed => return conditions::failed(&object.etag),
     }
     let range =
@@ -48,9 +50,7 @@ pub(super) async fn object(call: &Call) -> S3Result {
             set_header(&mut headers, CONTENT_RANGE, &format!("bytes {offset}-{last}/{size}"));
             (StatusCode::PARTIAL_CONTENT, offset, length)
         }
-        ResolvedRange::Unsatisfiable => {
-            return refuse(Code::InvalidRange, format!("the object has only {size} bytes"));
-        }
+        ResolvedRange::Unsatisfiable => return Ok(beyond_end(call, size)),
     };
     headers.insert(CONTENT_LENGTH, length.into());
     let body = if call.method == Method::HEAD {
@@ -61,13 +61,30 @@ pub(super) async fn object(call: &Call) -> S3Result {
     Ok((status, headers, body).into_response())
 }
 
+/// Builds a 304, which tells a cache how long its copy is now fresh.
+fn not_modified(mut headers: HeaderMap, call: &Call, object: &StoredObject) -> Response {
+    let mut all = HeaderMap::new();
+    add_content_headers(&mut all, call, object);
+    for name in ["cache-control", "expires"] {
+        if let Some(value) = all.remove(name) {
+            headers.insert(name, value);
+        }
+    }
+    (StatusCode::NOT_MODIFIED, headers).into_response()
+}
+
+/// Builds a 416, from whose size a resumed download learns that it is complete.
+fn beyond_end(call: &Call, size: u64) -> Response {
+    let failure = S3Failure::new(Code::InvalidRange, format!("the object has only {size} bytes"));
+    let mut response = failure.respond(&call.caller.context().request_id);
+    set_header(response.headers_mut(), CONTENT_RANGE, &format!("bytes */{size}"));
+    response
+}
+
 fn version_headers(call: &Call, object: &StoredObject) -> HeaderMap {
-    let mut headers = HeaderMap::new();
+    let mut headers = call.version_header();
     if let Some(date) = http_date::format(seconds(object.mtime)) {
         set_header(&mut headers, LAST_MODIFIED, &date);
-    }
-    if let Some(version) = call.parameters.get("versionId") {
-        set_header(&mut headers, "x-amz-version-id", version);
     }
     headers
 }
@@ -124,6 +141,10 @@ pub(super) async fn attributes(call: &Call) -> S3Result {
     let lists = call.headers.get_all("x-amz-object-attributes");
     let lists = lists.iter().filter_map(|list| list.to_str().ok());
     let wanted: Vec<&str> = lists.flat_map(|list| list.split(',')).map(str::trim).collect();
+    if let Some(unknown) = wanted.iter().copied().find(|name| !ATTRIBUTES.contains(name)) {
+        let why = format!("the attribute {unknown:?} is none of {}", ATTRIBUTES.join(", "));
+        return refuse(Code::InvalidArgument, why);
+    }
     let checksum = ObjectChecksum::of_record(&object.properties.checksum).map(|it| Checksum {
         checksum_type: Some(ChecksumType::from_static(it.kind())),
         ..with_checksum!(Checksum::default(), &object.properties.checksum)

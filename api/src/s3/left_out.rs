@@ -25,6 +25,9 @@ const HEADERS: [&str; 7] = [
 const NO_ACLS: &str = "Skep has no ACLs; grant rights on the workspace, or create a public link";
 
 pub(super) fn operation(call: &Call) -> S3Result {
+    if call.parameters.subresource().is_empty() {
+        return refuse(Code::MethodNotAllowed, format!("S3 has no {} here", call.method));
+    }
     let why = format!("Skep does not offer {} ?{}", call.method, call.parameters.subresource());
     refuse(Code::NotImplemented, why)
 }

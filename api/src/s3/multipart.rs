@@ -83,7 +83,8 @@ pub(super) async fn copy_part(call: &Call) -> S3Result {
         last_modified: Some(xml::date(part.stored_at)),
         ..CopyPartResult::default()
     };
-    Ok(xml::response(&with_checksum!(result, &part.checksum)))
+    let body = xml::response(&with_checksum!(result, &part.checksum));
+    Ok((copy::source_header(call), body).into_response())
 }
 
 /// Returns the offset and the length that `bytes=first-last` names.

@@ -114,6 +114,7 @@ pub(super) fn record_of(version: &VersionRecord) -> CurrentRecord {
         mtime: version.mtime,
         md5: version.md5.clone(),
         multipart_etag: properties.map(|it| it.multipart_etag.clone()).unwrap_or_default(),
+        checksum: properties.map(|it| it.checksum.clone()).unwrap_or_default(),
         ..CurrentRecord::default()
     }
 }

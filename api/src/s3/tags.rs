@@ -18,19 +18,21 @@ use crate::service::objects;
 pub(super) async fn get(call: &Call) -> S3Result {
     let tags = StoredObject::of(call).await?.properties.tags.into_iter();
     let tag_set = tags.map(|(key, value)| Tag { key: Some(key), value: Some(value) }).collect();
-    Ok(xml::response(&GetObjectTaggingOutput { tag_set, version_id: None }))
+    let body = xml::response(&GetObjectTaggingOutput { tag_set, version_id: None });
+    Ok((call.version_header(), body).into_response())
 }
 
 pub(super) async fn put(call: &Call, body: &mut RequestBody) -> S3Result {
     let sent: Tagging = xml::parse(&body.read(call).await?)?;
     let pair = |tag: Tag| (tag.key.unwrap_or_default(), tag.value.unwrap_or_default());
     let tags = checked(sent.tag_set.into_iter().map(pair).collect())?;
-    replace(call, tags).await.map(IntoResponse::into_response)
+    replace(call, tags).await?;
+    Ok(call.version_header().into_response())
 }
 
 pub(super) async fn delete(call: &Call) -> S3Result {
     replace(call, BTreeMap::new()).await?;
-    Ok(StatusCode::NO_CONTENT.into_response())
+    Ok((StatusCode::NO_CONTENT, call.version_header()).into_response())
 }
 
 async fn replace(call: &Call, tags: BTreeMap<String, String>) -> S3Result<()> {

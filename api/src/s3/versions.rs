@@ -1,11 +1,12 @@
 //! `ListObjectVersions`. The current version is called `null`, and there are no delete markers.
 
 use s3s::S3ErrorCode as Code;
-use s3s::dto::{ETag, ListObjectVersionsOutput, ObjectVersion, ObjectVersionStorageClass};
+use s3s::dto::{ChecksumAlgorithm, ChecksumType, ETag, ListObjectVersionsOutput, ObjectVersion, ObjectVersionStorageClass};
 use skep_metadata::wire::meta::v1::{CurrentRecord, ListedKey};
 use skep_placement::ids::VersionId;
 
 use super::call::{self, Call};
+use super::checksum::ObjectChecksum;
 use super::failure::{S3Failure, S3Result, refuse};
 use super::list::ListOptions;
 use super::object::{etag_of, record_of};
@@ -77,7 +78,10 @@ fn id_of(record: &CurrentRecord) -> String {
 
 fn shown(call: &Call, options: &ListOptions<'_>, listed: &ListedKey) -> Option<ObjectVersion> {
     let record = listed.current.as_ref()?;
+    let checksum = ObjectChecksum::of_record(&record.checksum);
     Some(ObjectVersion {
+        checksum_type: checksum.as_ref().map(|it| ChecksumType::from_static(it.kind())),
+        checksum_algorithm: checksum.map(|it| vec![ChecksumAlgorithm::from_static(it.algorithm.name())]),
         key: Some(options.shown(&listed.key)),
         version_id: Some(id_of(record)),
         is_latest: Some(is_latest(record)),

@@ -18,11 +18,18 @@ class Buckets(BucketCase):
             region = {"LocationConstraint": "eu"}
             CLIENT.create_bucket(Bucket=name, CreateBucketConfiguration=region)
             self.assertHas(CLIENT.get_bucket_location(Bucket=name), **region)
+            [listed] = CLIENT.list_buckets(BucketRegion="eu")["Buckets"]
+            self.assertHas(listed, Name=name, BucketRegion="eu")
             CLIENT.delete_bucket(Bucket=name)
             with self.refused(404, "NoSuchBucket"):
                 CLIENT.put_object(Bucket=name, Key="key")
         pages = CLIENT.get_paginator("list_buckets").paginate(PaginationConfig={"PageSize": 1})
         self.assertLess({self.bucket, "common-files"}, set(pages.search("Buckets[].Name")))
+
+    def test_an_expected_owner_is_compared(self):
+        with self.refused(403, "AccessDenied"):
+            self.s3.put_object(Key="a", ExpectedBucketOwner="other")
+        self.assertEqual(self.keys(ExpectedBucketOwner=CLIENT.list_buckets()["Owner"]["ID"]), [])
 
     def test_listings(self):
         keys = ["a+ b/c", "a-b", "a/b", "a/c/d", "a0", "b"]
@@ -44,7 +51,8 @@ class Buckets(BucketCase):
         self.assertHas(self.s3.list_objects(**odd), **odd)
         self.assertHas(self.s3.list_objects_v2(MaxKeys=0, ContinuationToken=""),
                        IsTruncated=False, KeyCount=0, ContinuationToken="")
-        for wrong in [{"MaxKeys": -1}, {"ContinuationToken": "?"}, {"EncodingType": "x"}]:
+        for wrong in [{"MaxKeys": -1}, {"MaxKeys": 1 << 31}, {"ContinuationToken": "?"},
+                      {"EncodingType": "x"}]:
             with self.refused(400, "InvalidArgument"):
                 self.s3.list_objects_v2(**wrong)
 
@@ -62,6 +70,8 @@ class Buckets(BucketCase):
             (self.s3.put_object_legal_hold, {"Key": "a", "LegalHold": {"Status": "ON"}}),
             (self.s3.put_bucket_versioning, {"VersioningConfiguration": {"Status": "Enabled"}}),
             (self.s3.delete_bucket_lifecycle, {}),
+            (self.s3.create_bucket,
+             {"CreateBucketConfiguration": {"Tags": [{"Key": "k", "Value": "v"}]}}),
         ]:
             with self.refused(501, "NotImplemented"):
                 call(**options)

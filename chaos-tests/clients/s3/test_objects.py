@@ -117,6 +117,24 @@ class Objects(BucketCase):
         self.assertHas(self.s3.get_object_tagging(Key="copy"), TagSet=tags[:1])
         self.assertHas(self.s3.get_object_tagging(Key="a ?"), TagSet=[])
 
+    def test_answers_name_the_version_and_the_kind_of_checksum(self):
+        self.put("a")
+        version = {"Key": "a", "VersionId": "null"}
+        for answer in [self.s3.put_object_tagging(Tagging={"TagSet": []}, **version),
+                       self.s3.get_object_tagging(**version),
+                       self.s3.delete_object_tagging(**version)]:
+            self.assertHas(answer, VersionId="null")
+        self.assertHas(self.s3.list_object_versions()["Versions"][0], ChecksumAlgorithm=["CRC32"])
+        copy = {"Key": "b", "CopySource": {"Bucket": self.bucket, **version}}
+        self.assertHas(self.s3.copy_object(**copy)["CopyObjectResult"], ChecksumType="FULL_OBJECT")
+        self.s3.create_multipart_upload(Key="b", ChecksumAlgorithm="SHA1")
+        [upload] = self.s3.list_multipart_uploads()["Uploads"]
+        self.assertHas(upload, ChecksumAlgorithm="SHA1", ChecksumType="COMPOSITE")
+        part = self.s3.upload_part_copy(UploadId=upload["UploadId"], PartNumber=1, **copy)
+        self.assertHas(part, CopySourceVersionId="null")
+        with self.refused(400, "InvalidArgument"):
+            self.s3.get_object_attributes(Key="a", ObjectAttributes=["Size"])
+
     def test_old_versions(self):
         self.bucket, own = "common-files", self.bucket
         key = {"Bucket": self.bucket, "Key": own}

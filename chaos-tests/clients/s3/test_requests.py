@@ -148,6 +148,8 @@ class Requests(BucketCase):
             (signed("PUT", f"{path}/a?unknown"), "x", "NotImplemented"),
             (signed("POST", path, headers=form), "--x", "NotImplemented"),
             (AWSRequest("POST", path, form), "--x", "NotImplemented"),
+            (signed("PATCH", f"{path}/a"), "x", "MethodNotAllowed"),
+            (signed("GET", "/?max-buckets=0"), None, "InvalidArgument"),
             (delete, f"<Delete>{one}", "MalformedXML"),
             (delete, f"<Delete>{one * 1001}</Delete>", "MalformedXML"),
             (delete, f"<Delete>{one}</Delete>" + " " * (4 << 20), "MaxMessageLengthExceeded"),
@@ -169,6 +171,16 @@ class Requests(BucketCase):
         with self.refused(400, "BadDigest"):
             self.s3.put_object(Key="folder/", ContentMD5="A" * 22 + "==")
         self.assertEqual((self.keys(), self.read("a")), (["a"], b"a"))
+
+    def test_answers_without_the_object_tell_its_lifetime_or_size(self):
+        self.s3.put_object(Key="a", Body="text", CacheControl="max-age=5")
+        for sent, status, name, value in [
+            ({"If-None-Match": "*"}, 304, "Cache-Control", "max-age=5"),
+            ({"Range": "bytes=4-"}, 416, "Content-Range", "bytes */4"),
+        ]:
+            request = signed("GET", f"/{self.bucket}/a", headers=sent)
+            answer = send("GET", request.url, headers=request.headers)
+            self.assertEqual((answer.status, answer.headers[name]), (status, value))
 
     def test_a_connection_that_got_no_continue_is_closed(self):
         request = signed("PUT", f"/{self.bucket}/empty", headers={"Expect": "100-continue"})

@@ -20,7 +20,7 @@ pub(in crate::s3) async fn uploads(call: &Call) -> S3Result {
     let options = ListOptions::of(call, "max-uploads")?;
     let [key, id] = ["key-marker", "upload-id-marker"].map(|name| call.parameters.text(name));
     // A common prefix has no id.
-    let mut found: BTreeMap<(String, Option<String>), u64> = BTreeMap::new();
+    let mut found: BTreeMap<(String, Option<String>), MultipartRecord> = BTreeMap::new();
     for upload in all_uploads(call).await? {
         let below = upload.path.split_once('/').unwrap_or_default().1;
         let own = if call.address.is_joint() { upload.path.as_str() } else { below };
@@ -32,7 +32,7 @@ pub(in crate::s3) async fn uploads(call: &Call) -> S3Result {
             };
         let is_later_upload = place.0 == key && !id.is_empty() && place.1.as_deref() > Some(id);
         if place.0.as_str() > key || is_later_upload {
-            found.insert(place, upload.opened_at);
+            found.insert(place, upload);
         }
     }
     let mut page = ListMultipartUploadsOutput {
@@ -46,21 +46,23 @@ pub(in crate::s3) async fn uploads(call: &Call) -> S3Result {
         encoding_type: options.encoding.clone(),
         ..ListMultipartUploadsOutput::default()
     };
-    for ((key, upload_id), opened_at) in found.into_iter().take(options.limit()) {
+    for ((key, upload_id), upload) in found.into_iter().take(options.limit()) {
         let key = Some(options.shown(&key));
         (page.next_key_marker, page.next_upload_id_marker) = (key.clone(), upload_id.clone());
         if upload_id.is_none() {
             page.common_prefixes.get_or_insert_default().push(CommonPrefix { prefix: key });
             continue;
         }
+        let chosen = upload.options.filter(|it| !it.checksum_algorithm.is_empty());
         page.uploads.get_or_insert_default().push(MultipartUpload {
             key,
             upload_id,
-            initiated: Some(xml::date(opened_at)),
+            initiated: Some(xml::date(upload.opened_at)),
             initiator: Some(initiator(call)),
             owner: Some(xml::owner(&call.caller)),
             storage_class: Some(StorageClass::from_static(xml::STANDARD)),
-            ..MultipartUpload::default()
+            checksum_type: chosen.as_ref().map(|it| ChecksumType::from_static(kind_name(it.is_composite))),
+            checksum_algorithm: chosen.map(|it| ChecksumAlgorithm::from(it.checksum_algorithm)),
         });
     }
     Ok(xml::response(&page))
