@@ -84,7 +84,7 @@ class Objects(BucketCase):
             with self.refused(304, "304"):
                 self.read("a", **condition)
         for condition in [{"Key": "a", "IfMatch": etag}, {"Key": "b", "IfNoneMatch": "*"}]:
-            def write(number):
+            def write(number, condition=condition):
                 try:
                     [self.s3, self.other][number % 2].put_object(Body=str(number), **condition)
                 except ClientError as error:

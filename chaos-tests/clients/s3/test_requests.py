@@ -29,7 +29,8 @@ def send(method, url, body=None, headers=()):
 
 
 def signed(method, path, payload="UNSIGNED-PAYLOAD", headers=()):
-    request = AWSRequest(method, ENDPOINT + path, {"x-amz-content-sha256": payload, **dict(headers)})
+    headers = {"x-amz-content-sha256": payload, **dict(headers)}
+    request = AWSRequest(method, ENDPOINT + path, headers)
     SIGNER.add_auth(request)
     return request
 
@@ -184,4 +185,5 @@ class Requests(BucketCase):
 
     def test_a_connection_that_got_no_continue_is_closed(self):
         request = signed("PUT", f"/{self.bucket}/empty", headers={"Expect": "100-continue"})
-        self.assertEqual(send("PUT", request.url, "", request.headers).headers["Connection"], "close")
+        answer = send("PUT", request.url, "", request.headers)
+        self.assertEqual(answer.headers["Connection"], "close")

@@ -86,6 +86,13 @@ fn run_step(
         StepAction::Tidy => StepStatus::of(
             tidy::run().map_or_else(|fault| report_error(&fault), |code| code == ExitCode::SUCCESS),
         ),
+        StepAction::PythonLints => client_programs::lint_scripts()?.map_or_else(
+            || {
+                counts.skipped = 1;
+                StepStatus::Skipped("ruff could not be installed".to_owned())
+            },
+            StepStatus::of,
+        ),
         StepAction::Instructions => match instructions::check() {
             Ok(InstructionCheck::Compared { held, broken }) => {
                 counts = TestCounts { passed: held, failed: broken, skipped: 0 };

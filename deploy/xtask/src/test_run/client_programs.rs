@@ -61,6 +61,15 @@ pub(super) fn install_missing(options: &TestOptions) -> Result<(), Fault> {
     Ok(())
 }
 
+/// Returns true if ruff accepts the Python scripts, or `None` if it is missing.
+pub(super) fn lint_scripts() -> Result<Option<bool>, Fault> {
+    let [python, ..] = folders()?;
+    let (ruff, scripts) = (python.join("bin/ruff"), target::workspace_root().join("chaos-tests/clients"));
+    let mut check = Command::new(&ruff);
+    check.args(["check", "--no-cache"]).arg(scripts);
+    Ok(ruff.exists().then(|| succeeds(&mut check)))
+}
+
 /// Returns the folders whose `bin` has the programs.
 pub(super) fn folders() -> Result<[PathBuf; 3], Fault> {
     let tools = target::target_dir()?.join("tools");

@@ -29,6 +29,8 @@ pub(crate) struct TestStep {
 pub(crate) enum StepAction {
     /// Runs the tidy checks in this process.
     Tidy,
+    /// Runs ruff on the scripts that drive client programs.
+    PythonLints,
     /// Compares the instruction counts of the microbenchmarks.
     Instructions,
     /// Builds or tests the web page.
@@ -71,6 +73,7 @@ pub(crate) fn of(options: &TestOptions) -> Vec<TestStep> {
             "Lints of the models",
             &format!("clippy --release --manifest-path {MODELS} --all-targets -- -D warnings"),
         ));
+        steps.push(TestStep { title: "Lints of the client scripts", work: StepAction::PythonLints });
         steps.push(TestStep { title: "Tidy", work: StepAction::Tidy });
         if options.long {
             steps
@@ -175,6 +178,7 @@ mod tests {
         for title in [
             "Formatting",
             "Lints",
+            "Lints of the client scripts",
             "Tidy",
             "Documentation",
             "Tests",
