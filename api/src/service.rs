@@ -53,6 +53,8 @@ pub(crate) mod sign_in;
 mod system_turns;
 pub mod workspaces;
 
+pub use self::sign_in::key_pairs::KeyPairOwner;
+
 // These paths are part of release 0.1.0.
 pub use self::cluster::datasources;
 pub use self::files::{batch, listing, locks, metadata, properties, transfer, tree};

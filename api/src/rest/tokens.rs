@@ -16,6 +16,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{Context, RestRequest, RestResult, answer, seconds};
 use crate::service::people::identity::{by_login, record_id};
+use crate::service::sign_in::key_pairs::KeyPairOwner;
 use crate::service::sign_in::sessions::TokenRequest;
 
 /// Creates a personal access token. Its secret is returned only in this response.
@@ -69,13 +70,13 @@ pub(crate) async fn create_key_pair(State(_app): State<App>, request: RestReques
     let caller = request.caller().await?;
     let (service, view, context) = (caller.service(), caller.view(), caller.context());
     let wanted = token_request(&message, &caller)?;
-    let (access_key, token) = if ["", caller.login()].contains(&message.user_login.as_str()) {
-        service.create_key_pair(caller.own()?, view, wanted, context).await?
+    let owner = if ["", caller.login()].contains(&message.user_login.as_str()) {
+        KeyPairOwner::Caller(caller.own()?)
     } else {
         let proof = caller.administer()?;
-        let user = record_id(&by_login(view, &message.user_login)?.id);
-        service.create_key_pair_for(proof, view, user, wanted, context).await?
+        KeyPairOwner::User(proof, record_id(&by_login(view, &message.user_login)?.id))
     };
+    let (access_key, token) = service.create_key_pair(owner, view, wanted, context).await?;
     let secret_key = token.secret.expose().to_owned();
     Ok(answer(KeyPairResponse { uuid: token.id.to_string(), access_key, secret_key }))
 }

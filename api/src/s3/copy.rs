@@ -87,7 +87,8 @@ fn copied(call: &Call, entry: Entry, multipart_etag: String) -> Response {
     let Entry { md5, version, mtime, checksum, .. } = entry;
     let etag = etag_of(&CurrentRecord { md5, version, multipart_etag, ..CurrentRecord::default() });
     let result = CopyObjectResult {
-        checksum_type: ObjectChecksum::of_record(&checksum).map(|it| ChecksumType::from_static(it.kind())),
+        checksum_type: ObjectChecksum::of_record(&checksum)
+            .map(|it| ChecksumType::from_static(it.kind())),
         e_tag: Some(ETag::Strong(etag)),
         last_modified: Some(xml::date(mtime)),
         ..CopyObjectResult::default()

@@ -8,8 +8,8 @@ use s3s::route::S3Route;
 use s3s::service::S3ServiceBuilder;
 use s3s::validation::NameValidation;
 use s3s::{Body, S3ErrorCode as Code, S3Request, S3Response};
-use time::macros::format_description;
 use time::OffsetDateTime;
+use time::macros::format_description;
 
 use super::body::PAYLOAD_HASH;
 use super::call::{Parameters, header, set_header};

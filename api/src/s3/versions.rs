@@ -1,7 +1,10 @@
 //! `ListObjectVersions`. The current version is called `null`, and there are no delete markers.
 
 use s3s::S3ErrorCode as Code;
-use s3s::dto::{ChecksumAlgorithm, ChecksumType, ETag, ListObjectVersionsOutput, ObjectVersion, ObjectVersionStorageClass};
+use s3s::dto::{
+    ChecksumAlgorithm, ChecksumType, ETag, ListObjectVersionsOutput, ObjectVersion,
+    ObjectVersionStorageClass,
+};
 use skep_metadata::wire::meta::v1::{CurrentRecord, ListedKey};
 use skep_placement::ids::VersionId;
 
@@ -81,7 +84,8 @@ fn shown(call: &Call, options: &ListOptions<'_>, listed: &ListedKey) -> Option<O
     let checksum = ObjectChecksum::of_record(&record.checksum);
     Some(ObjectVersion {
         checksum_type: checksum.as_ref().map(|it| ChecksumType::from_static(it.kind())),
-        checksum_algorithm: checksum.map(|it| vec![ChecksumAlgorithm::from_static(it.algorithm.name())]),
+        checksum_algorithm: checksum
+            .map(|it| vec![ChecksumAlgorithm::from_static(it.algorithm.name())]),
         key: Some(options.shown(&listed.key)),
         version_id: Some(id_of(record)),
         is_latest: Some(is_latest(record)),

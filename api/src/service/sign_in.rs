@@ -8,7 +8,7 @@ pub(crate) mod factors;
 mod families;
 pub(crate) mod id_token;
 mod issue;
-mod key_pairs;
+pub(crate) mod key_pairs;
 mod mailed;
 pub(crate) mod oauth;
 pub mod sessions;

@@ -33,13 +33,15 @@ impl S3Site {
         let environment = vec![("SKEP_API_PUBLIC_URL".to_owned(), "http://localhost".to_owned())];
         let cluster =
             Cluster::start(ClusterOptions { environment, ..ClusterOptions::nodes(3) }).await;
-        let key = wait_for("a key", LIMIT, async || cluster.skep(0, &CREATE_KEY).into_stdout()).await;
+        let key =
+            wait_for("a key", LIMIT, async || cluster.skep(0, &CREATE_KEY).into_stdout()).await;
         Self { cluster, key: serde_json::from_str(&key).unwrap(), home: TempDir::new().unwrap() }
     }
 
     /// Returns a client that knows only this key and this node, and the next node as the other one.
     fn client(&self, name: &str, node: usize) -> Command {
-        let [own, next] = [node, (node + 1) % 3].map(|it| self.cluster.client(it).base().to_owned());
+        let [own, next] =
+            [node, (node + 1) % 3].map(|it| self.cluster.client(it).base().to_owned());
         client_at(name, &self.key, self.home.path(), [own.as_str(), next.as_str()])
     }
 
@@ -49,21 +51,21 @@ impl S3Site {
 }
 
 fn client_at(name: &str, key: &Value, home: &Path, [endpoint, other]: [&str; 2]) -> Command {
-        let mut command = program(name);
-        for (variable, _) in std::env::vars().filter(|(name, _)| name.starts_with("AWS_")) {
-            command.env_remove(variable);
-        }
-        command.current_dir(home).env("HOME", home).envs([
-            ("AWS_ACCESS_KEY_ID", key["access_key"].as_str().unwrap()),
-            ("AWS_SECRET_ACCESS_KEY", key["secret_key"].as_str().unwrap()),
-            ("AWS_DEFAULT_REGION", "us-east-1"),
-            ("AWS_EC2_METADATA_DISABLED", "true"),
-            ("AWS_ENDPOINT_URL", endpoint),
-            ("OTHER_ENDPOINT", other),
-            ("NO_PROXY", "127.0.0.1"),
-            ("PYTHONDONTWRITEBYTECODE", "1"),
-        ]);
-        command
+    let mut command = program(name);
+    for (variable, _) in std::env::vars().filter(|(name, _)| name.starts_with("AWS_")) {
+        command.env_remove(variable);
+    }
+    command.current_dir(home).env("HOME", home).envs([
+        ("AWS_ACCESS_KEY_ID", key["access_key"].as_str().unwrap()),
+        ("AWS_SECRET_ACCESS_KEY", key["secret_key"].as_str().unwrap()),
+        ("AWS_DEFAULT_REGION", "us-east-1"),
+        ("AWS_EC2_METADATA_DISABLED", "true"),
+        ("AWS_ENDPOINT_URL", endpoint),
+        ("OTHER_ENDPOINT", other),
+        ("NO_PROXY", "127.0.0.1"),
+        ("PYTHONDONTWRITEBYTECODE", "1"),
+    ]);
+    command
 }
 
 /// Only over TLS does boto3 send its bodies in chunks, with the checksum in a trailer.

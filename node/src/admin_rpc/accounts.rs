@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use skep_api::auth::secret::Secret;
 use skep_api::auth::token::access_key_hash;
+use skep_api::service::KeyPairOwner;
 use skep_api::service::identity::{PasswordReset, UserChange, UserRequest};
 use skep_api::service::sessions::{NewToken, TokenRequest};
 use skep_placement::ids::RecordId;
@@ -148,8 +149,8 @@ impl AdminParts {
     ) -> Result<CreateTokenReply, Status> {
         let user = user_id(&call, &request.login)?;
         let (service, wanted) = (self.app.service(), token_request(request));
-        let made =
-            service.create_key_pair_for(call.proof()?, &call.view, user, wanted, &call.context);
+        let owner = KeyPairOwner::User(call.proof()?, user);
+        let made = service.create_key_pair(owner, &call.view, wanted, &call.context);
         let (access_key, token) = made.await.map_err(status)?;
         Ok(CreateTokenReply { access_key, ..token_reply(&token) })
     }

@@ -61,7 +61,9 @@ pub(in crate::s3) async fn uploads(call: &Call) -> S3Result {
             initiator: Some(initiator(call)),
             owner: Some(xml::owner(&call.caller)),
             storage_class: Some(StorageClass::from_static(xml::STANDARD)),
-            checksum_type: chosen.as_ref().map(|it| ChecksumType::from_static(kind_name(it.is_composite))),
+            checksum_type: chosen
+                .as_ref()
+                .map(|it| ChecksumType::from_static(kind_name(it.is_composite))),
             checksum_algorithm: chosen.map(|it| ChecksumAlgorithm::from(it.checksum_algorithm)),
         });
     }

@@ -22,31 +22,37 @@ use crate::service::Service;
 const PURPOSE: &str = "secret of an S3 key";
 const ACCESS_KEY_LETTERS: &[u8; 32] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
 
-impl Service {
-    /// Creates a key pair for the caller. Returns the access key, and the token with the secret.
-    pub(crate) async fn create_key_pair(
-        &self,
-        proof: Authorized<ChangeAccount, Account>,
-        view: &SystemView,
-        request: TokenRequest,
-        context: &RequestContext,
-    ) -> Result<(String, NewToken), Failure> {
-        self.put_key_pair(&proof, view, proof.subject().0, request, context).await
-    }
+/// The user who gets a key pair, with the proof that the caller may create one for them.
+#[derive(Debug)]
+pub enum KeyPairOwner {
+    /// The caller.
+    Caller(Authorized<ChangeAccount, Account>),
+    /// Any user, named by an administrator.
+    User(Authorized<Administer, Cluster>, RecordId),
+}
 
-    /// Creates a key pair for any user. Returns the access key, and the token with the secret.
+impl Service {
+    /// Creates a key pair. Returns the access key, and the token with the secret.
+    ///
+    /// Public: `owner` holds the proof.
     ///
     /// # Errors
     /// As [`Service::create_token`].
-    pub async fn create_key_pair_for(
+    pub async fn create_key_pair(
         &self,
-        proof: Authorized<Administer, Cluster>,
+        owner: KeyPairOwner,
         view: &SystemView,
-        user: RecordId,
         request: TokenRequest,
         context: &RequestContext,
     ) -> Result<(String, NewToken), Failure> {
-        self.put_key_pair(&proof, view, user, request, context).await
+        match owner {
+            KeyPairOwner::Caller(proof) => {
+                self.put_key_pair(&proof, view, proof.subject().0, request, context).await
+            }
+            KeyPairOwner::User(proof, user) => {
+                self.put_key_pair(&proof, view, user, request, context).await
+            }
+        }
     }
 
     /// Returns the secret key of a pair.

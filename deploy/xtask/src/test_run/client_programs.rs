@@ -64,7 +64,8 @@ pub(super) fn install_missing(options: &TestOptions) -> Result<(), Fault> {
 /// Returns true if ruff accepts the Python scripts, or `None` if it is missing.
 pub(super) fn lint_scripts() -> Result<Option<bool>, Fault> {
     let [python, ..] = folders()?;
-    let (ruff, scripts) = (python.join("bin/ruff"), target::workspace_root().join("chaos-tests/clients"));
+    let (ruff, scripts) =
+        (python.join("bin/ruff"), target::workspace_root().join("chaos-tests/clients"));
     let mut check = Command::new(&ruff);
     check.args(["check", "--no-cache"]).arg(scripts);
     Ok(ruff.exists().then(|| succeeds(&mut check)))

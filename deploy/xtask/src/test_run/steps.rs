@@ -73,7 +73,8 @@ pub(crate) fn of(options: &TestOptions) -> Vec<TestStep> {
             "Lints of the models",
             &format!("clippy --release --manifest-path {MODELS} --all-targets -- -D warnings"),
         ));
-        steps.push(TestStep { title: "Lints of the client scripts", work: StepAction::PythonLints });
+        steps
+            .push(TestStep { title: "Lints of the client scripts", work: StepAction::PythonLints });
         steps.push(TestStep { title: "Tidy", work: StepAction::Tidy });
         if options.long {
             steps
