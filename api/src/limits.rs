@@ -245,7 +245,11 @@ pub const FEED_WAIT: Duration = Duration::from_secs(60);
 pub const FEED_HEARTBEAT: Duration = Duration::from_secs(15);
 /// The minimum interval between feed queries while changes keep arriving.
 pub const FEED_PAUSE: Duration = Duration::from_millis(20);
-/// The feed polling interval on a node that has no local replica to notify it.
+/// The same interval on a node that has no replica of the group.
+pub const REMOTE_FEED_PAUSE: Duration = Duration::from_millis(100);
+/// The number of changed entries after which a node's watch on a group wakes all its followers.
+pub const WATCHED_ENTRIES_MAX: usize = 4_096;
+/// The feed polling interval while no replica can notify the node.
 pub const FEED_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The time for which rendered metrics are cached.
 pub const METRICS_SHARED: Duration = Duration::from_millis(200);

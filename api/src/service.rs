@@ -34,6 +34,7 @@ mod cluster_reads;
 pub(crate) mod collected_size;
 pub mod content;
 pub mod files;
+pub(crate) mod group_watch;
 pub mod history;
 pub mod jobs;
 pub(crate) mod lookup;
@@ -95,7 +96,7 @@ pub struct Service {
     creations: Arc<Rate<RecordId>>,
     sign_ins: Arc<Rate<(RecordId, IpAddr)>>,
     scan_turns: Arc<scan_turns::ScanTurns>,
-    signals: Arc<activity::signals::Signals>,
+    group_watches: Arc<group_watch::GroupWatches>,
     waiting_reads: Arc<activity::reads::WaitingReads>,
     visitors: Arc<sharing::visitors::Visitors>,
     audit_queue: Arc<audit::queue::AuditQueue>,
@@ -121,7 +122,7 @@ impl Service {
             )),
             sign_ins: Arc::new(Rate::new(Limit::SignIns, SIGN_INS.into(), SIGN_INS_PERIOD)),
             scan_turns: Arc::default(),
-            signals: Arc::default(),
+            group_watches: Arc::default(),
             waiting_reads: Arc::default(),
             visitors: Arc::default(),
             arriving: arriving_bytes::ArrivingBytes::default(),

@@ -30,3 +30,5 @@ pub mod profile;
 mod rendezvous;
 pub mod repair_plan;
 pub mod testing;
+
+pub use rendezvous::hash_numbers as rendezvous_hash;

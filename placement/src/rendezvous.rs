@@ -32,7 +32,8 @@ pub(crate) fn score(hash: u64, weight: u64) -> Score {
 }
 
 /// Hashes a list of numbers. Both their values and their order matter.
-pub(crate) fn hash_numbers(numbers: &[u64]) -> u64 {
+#[must_use]
+pub fn hash_numbers(numbers: &[u64]) -> u64 {
     numbers.iter().fold(0x736b_6570, |state, number| {
         mix(state ^ mix(number.wrapping_add(0x9e37_79b9_7f4a_7c15)))
     })

@@ -15,6 +15,13 @@ pub enum PeerRequest {
     ChatPresence([u8; 16]),
     /// Asks for a thumbnail.
     Thumbnail(ThumbnailJob),
+    /// Asks for an answer once the node's replica of a group has changed, or after a heartbeat.
+    Applied {
+        /// The id of the group.
+        group: u64,
+        /// The log index that the asking node knows.
+        after: u64,
+    },
 }
 
 /// The nodes that are responding.

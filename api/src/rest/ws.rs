@@ -28,6 +28,7 @@ use crate::ports::protocols::ProtocolMeter;
 
 mod account_events;
 mod chat;
+mod idle_checks;
 mod socket;
 mod subscription;
 mod unsent;

@@ -1,11 +1,12 @@
 //! Answers the requests of other nodes.
 
 use bytes::Bytes;
-use skep_placement::ids::RecordId;
+use skep_placement::ids::{GroupId, RecordId};
 
 use crate::app::App;
 use crate::error_code::Failure;
 use crate::ports::peer_requests::PeerRequest;
+use crate::service::group_watch::applied;
 
 impl App {
     /// Answers another node. The answer is empty if there is no such asset or thumbnail.
@@ -19,6 +20,10 @@ impl App {
                 Ok(self.chat_presence().on_this_node(RecordId(cell)))
             }
             PeerRequest::Thumbnail(job) => self.thumbnails().make(&job).await,
+            PeerRequest::Applied { group, after } => {
+                let waiting = applied::wait_here(self.service(), GroupId(group), after);
+                Ok(self.draining().run_until_cancelled(waiting).await.flatten().unwrap_or_default())
+            }
         }
     }
 }

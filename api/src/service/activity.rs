@@ -7,11 +7,11 @@
 //! record of one event, and is shown to clients as an *activity*.
 
 pub(crate) mod chat;
+pub(crate) mod concerned;
 pub(crate) mod digest;
 mod notify;
 pub(crate) mod reads;
 pub(crate) mod shown;
-pub(crate) mod signals;
 pub(crate) mod worker;
 
 use std::collections::BTreeMap;
@@ -90,10 +90,10 @@ impl Service {
     }
 }
 
-/// Reads the caller's inbox from all datasources.
+/// Reads the caller's inbox from the groups that can hold a part of it.
 pub(crate) async fn inbox(caller: &Caller, query: InboxQuery) -> Result<PeopleAnswers, Failure> {
     let query = InboxQuery { user: id_bytes(caller.user().0), ..query };
-    ask_all(caller, people_query::What::Inbox(query)).await
+    ask_concerned(caller, people_query::What::Inbox(query)).await
 }
 
 /// Marks everything in these answers of [`inbox`] as read.
@@ -120,7 +120,7 @@ pub(crate) async fn of_entry(caller: &Caller, uuid: EntryId) -> Result<PeopleAns
 /// Reads the latest changes that a user has made.
 pub(crate) async fn of_user(caller: &Caller, user: RecordId) -> Result<PeopleAnswers, Failure> {
     let query = RecentQuery { actor: id_bytes(user.0), ..RecentQuery::default() };
-    ask_all(caller, people_query::What::Recent(query)).await
+    ask_concerned(caller, people_query::What::Recent(query)).await
 }
 
 /// Starts or changes the caller's watch on an entry. Without events, ends it.
@@ -142,7 +142,7 @@ pub(crate) async fn watches(
 ) -> Result<BTreeMap<(DatasourceId, EntryId), WatchedEvents>, Failure> {
     let what = people_query::What::WatchesOf(id_bytes(caller.user().0));
     let mut watches = BTreeMap::new();
-    for (datasource, answer) in ask_all(caller, what).await? {
+    for (datasource, answer) in ask_concerned(caller, what).await? {
         for (id, watch) in answer.ids.iter().zip(answer.watches) {
             let events = WatchedEvents { changes: !watch.ignores_changes, reads: watch.reads };
             watches
@@ -165,10 +165,9 @@ pub(crate) async fn watched_entries(
     Ok(entries)
 }
 
-async fn ask_all(caller: &Caller, what: people_query::What) -> Result<PeopleAnswers, Failure> {
+async fn ask_concerned(caller: &Caller, what: people_query::What) -> Result<PeopleAnswers, Failure> {
     let _has_account = caller.own::<ReadAccount>()?;
-    let datasources: Vec<_> =
-        caller.view().datasources()?.into_iter().map(|record| DatasourceId(record.id)).collect();
+    let datasources = concerned::groups_of(caller)?;
     let ask = |datasource: DatasourceId| caller.service().query_people(datasource, what.clone());
     let answers = join_all(datasources.clone().into_iter().map(ask)).await;
     datasources

@@ -2,6 +2,7 @@
 //! workspaces, the progress of jobs, and new activities in the inbox.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use serde_json::{Value, json};
 use skep_metadata::keys::SignalKey;
@@ -12,6 +13,7 @@ use skep_placement::ids::{DatasourceId, RecordId};
 use tokio::sync::mpsc::Sender;
 use tokio::time::{sleep, timeout};
 
+use super::idle_checks::aligned;
 use super::is_transient;
 use super::subscription::SubscriptionEvent;
 use super::unsent::UnsentMessage;
@@ -21,6 +23,7 @@ use crate::limits;
 use crate::request::account::run_blocking;
 use crate::rest::jobs::job_message;
 use crate::service::activity::shown;
+use crate::service::group_watch::GroupWatch;
 use crate::service::id_bytes;
 use crate::service::people::identity::record_id;
 use crate::service::scan_turns::ScanKind;
@@ -31,13 +34,13 @@ pub(super) async fn forward_account(mut caller: Caller, to: Sender<SubscriptionE
     let mut system = caller.service().metadata().watch_system();
     loop {
         system.borrow_and_update();
-        let events = account_events(&mut caller).await;
+        let events = Box::pin(account_events(&mut caller)).await;
         if !forward(events, &to).await {
             return;
         }
         sleep(limits::ACCOUNT_EVENTS_PAUSE).await;
         // A share can also expire, which changes nothing in the system group.
-        let _look_again = timeout(limits::FEED_HEARTBEAT, system.changed()).await;
+        let _look_again = timeout(aligned(limits::FEED_HEARTBEAT), system.changed()).await;
     }
 }
 
@@ -55,7 +58,9 @@ async fn account_events(before: &mut Caller) -> Result<Vec<SubscriptionEvent>, F
     }
     let (view, user, stamp) = (now.view().clone(), now.user(), before.view().stamp()?);
     let read = move || view.jobs_changed_after(user, stamp).map_err(Failure::from);
-    for job in run_blocking(read).await? {
+    let is_unchanged = now.view().index()? == before.view().index()?;
+    let jobs = if is_unchanged { Vec::new() } else { run_blocking(read).await? };
+    for job in jobs {
         let job = job_message(&job);
         events.push(event(now.app(), &json!({"TaskUpdated": job.tasks.first(), "Job": job}))?);
     }
@@ -98,20 +103,22 @@ fn workspaces(caller: &Caller) -> Result<BTreeMap<RecordId, Value>, Failure> {
     Ok(shown)
 }
 
-/// Sends the activities that arrive in the user's inbox in one datasource.
+/// Sends the activities that have reached the user's inbox in one datasource since `subscribed_at`.
 pub(super) async fn forward_inbox(
     caller: Caller,
     datasource: DatasourceId,
+    subscribed_at: u64,
     to: Sender<SubscriptionEvent>,
 ) {
-    let subscribed_at = caller.facts().now_micros;
-    let mut inbox = InboxCursor { caller, datasource, subscribed_at, signal: 0, number: 0 };
+    let watch = caller.service().watch_group(datasource);
+    let mut inbox = InboxCursor { caller, datasource, watch, subscribed_at, signal: 0, number: 0 };
     while forward(inbox.next().await, &to).await {}
 }
 
 struct InboxCursor {
     caller: Caller,
     datasource: DatasourceId,
+    watch: Arc<GroupWatch>,
     subscribed_at: u64,
     /// The value that the inbox's signal had before it was last read.
     signal: u64,
@@ -121,13 +128,18 @@ struct InboxCursor {
 
 impl InboxCursor {
     async fn next(&mut self) -> Result<Vec<SubscriptionEvent>, Failure> {
+        let changed = self.watch.signal(SignalKey::of(self.caller.user().0), self.signal);
+        let changed = timeout(aligned(limits::STREAM_RIGHTS_CHECK), changed).await;
+        // The box keeps a waiting task small.
+        Box::pin(self.read(changed.ok())).await
+    }
+
+    async fn read(&mut self, changed: Option<u64>) -> Result<Vec<SubscriptionEvent>, Failure> {
         let (service, user) = (self.caller.service().clone(), self.caller.user());
-        let changed = service.signal(self.datasource, SignalKey::of(user.0), self.signal);
-        let changed = timeout(limits::STREAM_RIGHTS_CHECK, changed).await;
         // Refreshing also drops the old system view, which would otherwise keep a database snapshot
         // alive.
         self.caller = self.caller.refreshed(&self.caller.context().continued()).await?;
-        let Ok(signal) = changed else { return Ok(Vec::new()) };
+        let Some(signal) = changed else { return Ok(Vec::new()) };
         let _turn = service.scan_turns().wait(ScanKind::SocketInbox(self.datasource)).await?;
         let query = InboxQuery { user: id_bytes(user.0), after: self.number, unread_only: false };
         let mut answer = service.query_people(self.datasource, What::Inbox(query)).await?;

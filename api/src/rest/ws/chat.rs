@@ -24,6 +24,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::wire::{log, number, seconds};
 use crate::limits;
 use crate::service::activity::chat::{NewMessage, OpenRoom};
+use crate::service::group_watch::GroupWatch;
 use crate::service::people::identity::record_id;
 use crate::service::people::malformed;
 
@@ -86,6 +87,7 @@ struct JoinedRoom {
     /// The id by which the client named the room.
     uuid: String,
     open: OpenRoom,
+    watch: Arc<GroupWatch>,
     /// The stamp of the last message or deletion that was delivered.
     position: u64,
     /// The value that the room's signal (a stamp that grows with each new message) had before the
@@ -202,6 +204,7 @@ impl ChatSession {
         };
         self.rooms.push(JoinedRoom {
             uuid: uuid.to_owned(),
+            watch: self.caller.service().watch_group(open.datasource),
             open,
             position,
             signal: 0,
@@ -276,9 +279,9 @@ impl ChatSession {
             return std::future::pending().await;
         }
         let mut waits = Vec::new();
-        for JoinedRoom { open, signal, .. } in &self.rooms {
+        for JoinedRoom { open, watch, signal, .. } in &self.rooms {
             let key = SignalKey::of(open.room.object());
-            waits.push(Box::pin(self.caller.service().signal(open.datasource, key, *signal)));
+            waits.push(Box::pin(watch.signal(key, *signal)));
         }
         let (signal, index, _others) = select_all(waits).await;
         (signal, index)

@@ -16,9 +16,10 @@ use skep_admission::budget::BudgetPermit;
 use skep_admission::fair_share;
 use skep_admission::slots::Slot;
 use skep_placement::ids::RecordId;
-use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
+use tokio::time::{Instant, MissedTickBehavior, interval_at, timeout};
 
 use super::chat::ChatSession;
+use super::idle_checks::aligned;
 use super::subscription::{Subscription, SubscriptionEvent};
 use super::unsent::UnsentMessage;
 use super::{CloseReason, SocketKind, is_transient};
@@ -111,7 +112,8 @@ impl Socket {
 
     async fn serve(&mut self) -> Result<CloseReason, Failure> {
         let draining = self.app.draining().clone();
-        let mut tick = interval(limits::FEED_HEARTBEAT);
+        let mut tick =
+ interval_at(Instant::now() + aligned(Duration::ZERO), limits::FEED_HEARTBEAT);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             fair_share::pause().await;

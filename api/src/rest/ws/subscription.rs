@@ -18,12 +18,14 @@ use tokio::time::Instant;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::account_events::{event, forward, forward_account, forward_inbox};
+use super::idle_checks::aligned;
 use super::unsent::UnsentMessage;
 use crate::app::{App, Caller};
 use crate::auth::rights::{Authorized, ReadAccount, ReadTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::rest::changes::{IdPlacement, message};
+use crate::service::activity::concerned;
 use crate::service::history::feed::{FeedPoll, Follower};
 use crate::service::paths::place::Place;
 
@@ -44,6 +46,10 @@ pub(super) struct Subscription {
     /// The tasks by workspace and root entry.
     followed: BTreeMap<(RecordId, Bytes), FollowedRoot>,
     inboxes: BTreeSet<DatasourceId>,
+    /// The index of the system group at which `inboxes` was last completed.
+    inboxes_found_at: u64,
+    /// The time of the subscription in microseconds.
+    subscribed_at: u64,
     events: mpsc::Receiver<SubscriptionEvent>,
     to_events: mpsc::Sender<SubscriptionEvent>,
     refreshed_at: Instant,
@@ -70,7 +76,9 @@ impl Subscription {
         let (to_events, events) = mpsc::channel(limits::SOCKET_EVENTS);
         let (tasks, followed) = (JoinSet::new(), BTreeMap::new());
         let mut subscription = Self {
+            subscribed_at: caller.facts().now_micros,
             caller: caller.for_socket(),
+            inboxes_found_at: 0,
             tasks,
             followed,
             inboxes: BTreeSet::new(),
@@ -128,13 +136,6 @@ impl Subscription {
         mut roots: Vec<Authorized<ReadTree, Place>>,
     ) -> Result<(), Failure> {
         let _may_read_inbox = self.caller.own::<ReadAccount>()?;
-        for datasource in self.caller.view().datasources()? {
-            let id = DatasourceId(datasource.id);
-            if self.inboxes.insert(id) {
-                let inbox = forward_inbox(self.caller.clone(), id, self.to_events.clone());
-                self.tasks.spawn(inherit(inbox));
-            }
-        }
         // Anybody can add the user to cells, and those must not crowd out the other workspaces.
         roots.sort_by_key(|root| root.subject().is_share());
         let slug_of = |root: &Authorized<ReadTree, Place>| root.subject().workspace().slug.clone();
@@ -165,6 +166,25 @@ impl Subscription {
             let message = serde_json::json!({"@type": "resync", "Unfollowed": unfollowed});
             // If the queue is full, the next refresh says it again.
             let _queued = self.to_events.try_send(event(self.caller.app(), &message)?);
+        }
+        self.follow_inboxes().await
+    }
+
+    /// Follows the inbox in each group that has begun to concern the user. The notice about a new
+    /// share can be there before the socket learns of the share.
+    async fn follow_inboxes(&mut self) -> Result<(), Failure> {
+        let (caller, index) = (&self.caller, self.caller.view().index()?);
+        let mut groups: BTreeSet<_> =
+            self.followed.values().map(|root| root.place.datasource()).collect();
+        if std::mem::replace(&mut self.inboxes_found_at, index) != index {
+            let turns = caller.service().scan_turns();
+            groups.extend(turns.update_socket(|| concerned::groups_of(caller)).await?);
+        }
+        for id in groups {
+            if self.inboxes.insert(id) {
+                let to = self.to_events.clone();
+                self.tasks.spawn(inherit(forward_inbox(caller.clone(), id, self.subscribed_at, to)));
+            }
         }
         Ok(())
     }
@@ -198,7 +218,7 @@ fn key_of(root: &Place) -> (RecordId, Bytes) {
 /// Forwards a workspace's changes until the user loses access or the follower is stopped.
 async fn forward_changes(app: App, mut follower: Follower, to: mpsc::Sender<SubscriptionEvent>) {
     loop {
-        match follower.next(limits::FEED_CHANGES_DEFAULT, limits::FEED_HEARTBEAT).await {
+        match follower.next(limits::FEED_CHANGES_DEFAULT, aligned(limits::FEED_HEARTBEAT)).await {
             Ok(FeedPoll::Changes { changes, .. }) => {
                 // Moves can make paths longer than the limit for paths that clients send. Skip such
                 // changes, because they would take too much memory in the queue.

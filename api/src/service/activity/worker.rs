@@ -1,7 +1,9 @@
 //! The activity worker. For each datasource that its node leads, it turns changes into notices and
 //! removes the rows of deleted cells, entries and users. On every node, it reports watched reads.
 //!
-//! It keeps no progress in memory, so a new leader simply continues.
+//! Its progress is stored in the group, so a new leader simply continues.
+
+use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use skep_metadata::wire::meta::v1::people_command::What;
@@ -21,11 +23,21 @@ use crate::service::people::identity::record_id;
 pub(crate) async fn run(service: &Service) {
     let worker = service.metadata().worker(WorkerName::Activity);
     let notify = async {
+        // A group is asked again only after its replica has applied another entry.
+        let mut settled_at = BTreeMap::new();
         loop {
             let mut behind = 0;
             for datasource in led_datasources(service).await {
+                let applied = service.metadata().watch_applied(datasource.into());
+                let applied = applied.map(|index| *index.borrow());
+                if settled_at.get(&datasource) == Some(&applied) {
+                    continue;
+                }
                 match advance(service, datasource).await {
-                    Ok(more) => behind += u64::from(more),
+                    Ok(true) => behind += 1,
+                    Ok(false) => {
+                        settled_at.insert(datasource, applied);
+                    }
                     Err(failure) => {
                         tracing::debug!(%failure, "watchers will be notified later");
                         worker.failed(failure);

@@ -16,8 +16,7 @@ use std::time::Duration;
 use skep_metadata::wire::meta::v1::{
     ChangeKind, ChangesPage, ChangesQuery, EntryKind, EntryPlace, FeedChange, answer, query,
 };
-use skep_placement::ids::{EntryId, GroupId, VersionId};
-use tokio::sync::watch;
+use skep_placement::ids::{EntryId, VersionId};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -30,6 +29,8 @@ use crate::service::files::metadata::VisibleNotes;
 use crate::service::files::tree::absent_or_fault;
 use crate::service::paths::place::Place;
 use crate::service::scan_turns::ScanKind;
+
+mod waiting;
 
 /// A position in a datasource's feed: the group's generation, a log index, and a sequence number
 /// within that log entry.
@@ -185,6 +186,7 @@ pub struct Follower {
     checked_at: u64,
     takes_turns: bool,
     stop: CancellationToken,
+    waiting: waiting::WaitingState,
 }
 
 impl Service {
@@ -223,6 +225,7 @@ impl Service {
             proof,
             context: context.clone(),
             position: begin,
+            waiting: waiting::WaitingState::default(),
         };
         if position.is_none() {
             let page = follower.query_page(begin, 1).await?;
@@ -257,31 +260,35 @@ impl Follower {
     /// [`ErrorCode::Unavailable`].
     ///
     /// # Cancel safety
-    /// Dropping the future leaves the position unchanged.
+    /// No change is lost if the future is dropped.
     pub(crate) async fn next(&mut self, limit: u32, wait: Duration) -> Result<FeedPoll, Failure> {
         let until = Instant::now() + wait;
-        let mut applied = self.service.metadata().watch_applied(self.group());
+        let stop = self.stop.clone();
+        let stopped = || Failure::new(ErrorCode::Conflict, "the feed was stopped");
         loop {
-            let turn = if self.takes_turns {
+            let news = self.wait_for_news(until.min(Instant::now() + limits::STREAM_RIGHTS_CHECK));
+            let has_news = stop.run_until_cancelled(news).await.ok_or_else(stopped)?;
+            let _turn = if has_news && self.takes_turns {
                 let kind = ScanKind::SocketFeed(self.place().datasource());
                 let turn = self.service.scan_turns().wait(kind);
-                let stopped = || Failure::new(ErrorCode::Conflict, "the feed was stopped");
-                Some(self.stop.run_until_cancelled(turn).await.ok_or_else(stopped)??)
+                Some(stop.run_until_cancelled(turn).await.ok_or_else(stopped)??)
             } else {
                 None
             };
-            self.service.renew_if_due(&mut self.proof, &self.context).await?;
-            if let Some(applied) = &mut applied {
-                applied.borrow_and_update();
-            }
-            let looked_at = Instant::now();
-            match self.read_available(limit).await? {
+            // The boxes keep a waiting follower small.
+            Box::pin(self.service.renew_if_due(&mut self.proof, &self.context)).await?;
+            let poll = if has_news {
+                Box::pin(self.read_available(limit)).await?
+            } else {
+                self.check_place_if_due()?;
+                FeedPoll::Changes { changes: Vec::new(), more: false }
+            };
+            match poll {
                 FeedPoll::Changes { changes, more: false }
                     if changes.is_empty() && Instant::now() < until => {}
                 poll => return Ok(poll),
             }
-            drop(turn);
-            self.stop.run_until_cancelled(pause(&mut applied, looked_at, until)).await;
+            Box::pin(self.prepare_to_wait()).await?;
         }
     }
 
@@ -290,6 +297,7 @@ impl Follower {
         let mut changes = Vec::new();
         let mut position = self.position;
         let mut pages = 0;
+        self.waiting.read_until = None;
         loop {
             let count = u32::try_from(changes.len()).unwrap_or(u32::MAX);
             let shared =
@@ -332,6 +340,7 @@ impl Follower {
                     > limits::LISTING_BYTES_FREE;
             if !page.more || is_full || pages == limits::FEED_PAGES {
                 self.position = position;
+                self.waiting.read_until = (!page.more).then_some(page.end_index);
                 return Ok(FeedPoll::Changes { changes, more: page.more });
             }
         }
@@ -356,10 +365,7 @@ impl Follower {
                 &self.context.continued(),
             )
             .await?;
-        if self.checked_at != self.proof.index() {
-            self.check_place()?;
-            self.checked_at = self.proof.index();
-        }
+        self.check_place_if_due()?;
         match answer.what {
             Some(answer::What::Changes(page)) => Ok(page),
             other => Err(absent_or_fault(self.place(), other)),
@@ -404,29 +410,12 @@ impl Follower {
         Err(Failure::new(ErrorCode::Conflict, why))
     }
 
-    fn group(&self) -> GroupId {
-        self.place().group()
-    }
-}
-
-/// Waits until the group applies another entry or the deadline passes. Without a local replica to
-/// watch, sleeps for the polling interval.
-async fn pause(applied: &mut Option<watch::Receiver<u64>>, looked_at: Instant, until: Instant) {
-    let Some(receiver) = applied else {
-        return tokio::time::sleep_until((Instant::now() + limits::FEED_POLL_INTERVAL).min(until))
-            .await;
-    };
-    match tokio::time::timeout_at(
-        until.min(Instant::now() + limits::STREAM_RIGHTS_CHECK),
-        receiver.changed(),
-    )
-    .await
-    {
-        // Deliver the first change after a quiet period at once, but coalesce bursts into one
-        // query.
-        Ok(Ok(())) => tokio::time::sleep_until((looked_at + limits::FEED_PAUSE).min(until)).await,
-        Ok(Err(_replica_ended)) => *applied = None,
-        Err(_nothing_came) => {}
+    fn check_place_if_due(&mut self) -> Result<(), Failure> {
+        if self.checked_at != self.proof.index() {
+            self.check_place()?;
+            self.checked_at = self.proof.index();
+        }
+        Ok(())
     }
 }
 

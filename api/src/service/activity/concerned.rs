@@ -1,0 +1,33 @@
+//! Finds the groups that can hold notices for a user, so that the others need not be asked.
+
+use std::collections::BTreeSet;
+
+use skep_metadata::keys::OwnedKind;
+use skep_metadata::wire::meta::v1::{WorkspaceRecord, WorkspaceScope};
+use skep_placement::ids::DatasourceId;
+
+use crate::app::Caller;
+use crate::auth::rights::ReadTree;
+use crate::error_code::Failure;
+
+/// Returns the groups of the entries that the caller may read, and of the shares that the caller
+/// can open or owns. A notice is shown only if it is about one of those.
+pub(crate) fn groups_of(caller: &Caller) -> Result<BTreeSet<DatasourceId>, Failure> {
+    let roots = caller.roots::<ReadTree>()?;
+    let mut groups: BTreeSet<_> = roots.iter().map(|root| root.subject().datasource()).collect();
+    let mut add = |share: WorkspaceRecord| {
+        if matches!(share.scope(), WorkspaceScope::Room | WorkspaceScope::Link) {
+            let ids = share.roots.iter().map(|root| root.datasource).chain([share.chat]);
+            groups.extend(ids.map(DatasourceId));
+        }
+    };
+    caller.workspaces()?.into_iter().for_each(&mut add);
+    for kind in [OwnedKind::Cell, OwnedKind::Link] {
+        for id in caller.view().owned(caller.user(), kind)? {
+            add(caller.view().workspace(id)?.unwrap_or_default());
+        }
+    }
+    // A link has no chat, and a broken share can name a deleted datasource.
+    groups.retain(|id| !matches!(caller.view().datasource(*id), Ok(None)));
+    Ok(groups)
+}
