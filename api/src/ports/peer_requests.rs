@@ -15,6 +15,8 @@ pub enum PeerRequest {
     ChatPresence([u8; 16]),
     /// Asks for a thumbnail.
     Thumbnail(ThumbnailJob),
+    /// Asks a search index a question, which is written as JSON.
+    Search(String),
     /// Asks for an answer once the node's replica of a group has changed, or after a heartbeat.
     Applied {
         /// The id of the group.

@@ -92,7 +92,7 @@ pub(crate) struct NodeSearchResults {
     results: Vec<TreeNode>,
     /// The number of results up to the end of this page, plus one if another page follows.
     total: usize,
-    /// True while the node is still indexing or a datasource is silent, so that results may be
+    /// True while an index is behind or a datasource is silent, so that results may be
     /// missing.
     incomplete: bool,
     /// True if a search of the past has reached its limit, or a workspace's history is shorter.
@@ -169,7 +169,7 @@ async fn answer_search(caller: Caller, request: RestRequest) -> RestResult {
     let page = outcome.found.get(from..outcome.found.len().min(from + size)).unwrap_or_default();
     let terms = SearchTerms { with_typos: outcome.is_approximate, ..terms };
     let passages = if with_passages && at.is_none() {
-        Some(passages(&caller, &terms, page).await?)
+        Some(passages(&caller, &outcome.indexes, &terms, page).await)
     } else {
         None
     };
@@ -237,7 +237,7 @@ impl NodeSearchQuery {
             author = caller.view().user_by_login(&self.author.to_lowercase())?;
         }
         Ok(SearchTerms {
-            author: author.map(|user| record_id(&user.id)),
+            author: author.map(|user| record_id(&user.id).0),
             in_name: self.file_name.clone(),
             in_tags: self.tags.clone(),
             in_text: self.content.clone(),
@@ -245,7 +245,7 @@ impl NodeSearchQuery {
             with_tags: caller.visible_notes().may_read(TAGS)?,
             with_typos: false,
             extensions: extensions.filter(|one| !one.is_empty()).collect(),
-            kind,
+            kind: kind.map(i32::from),
             sizes: scaled(self.min_size..=self.max_size, 1)?,
             mtimes: scaled(self.min_date..=self.max_date, 1_000_000)?,
         })

@@ -3,7 +3,7 @@
 //! A merge can write the whole index again, so the index grows only while there is room for that.
 //! Texts stop earlier, so that new names can still be found.
 
-use std::path::Path;
+use std::path::PathBuf;
 
 use super::limits;
 
@@ -16,16 +16,9 @@ pub(super) enum IndexRoom {
 }
 
 impl IndexRoom {
-    /// Compares the size of the index in `folder` with the room that its disk has left.
-    pub(super) async fn measure(folder: &Path, room_bytes: u64) -> Self {
-        let folder = folder.to_owned();
-        // A merge may delete files while they are listed.
-        let add_up = move || {
-            let files = std::fs::read_dir(folder).into_iter().flatten().flatten();
-            files.filter_map(|file| Some(file.metadata().ok()?.len())).sum::<u64>()
-        };
-        let index_bytes = tokio::task::spawn_blocking(add_up).await.unwrap_or(0);
-        match room_bytes / (index_bytes + limits::PENDING_BYTES_MAX as u64) {
+    /// Compares the sizes of a node's indexes with the room that their disk has left.
+    pub(super) fn of(sizes_bytes: impl Iterator<Item = u64>, room_bytes: u64) -> Self {
+        match room_bytes / (sizes_bytes.sum::<u64>() + limits::PENDING_BYTES_MAX as u64) {
             0 => Self::Nothing,
             1 => Self::Names,
             _ => Self::NamesAndTexts,
@@ -33,17 +26,25 @@ impl IndexRoom {
     }
 }
 
+/// Returns the bytes of one index.
+pub(super) async fn size_of_folder(folder: PathBuf) -> u64 {
+    // A merge may delete files while they are listed.
+    let add_up = move || {
+        let files = std::fs::read_dir(folder).into_iter().flatten().flatten();
+        files.filter_map(|file| Some(file.metadata().ok()?.len())).sum::<u64>()
+    };
+    tokio::task::spawn_blocking(add_up).await.unwrap_or(0)
+}
+
 #[cfg(test)]
 mod tests {
     use super::IndexRoom;
 
-    #[tokio::test]
-    async fn texts_stop_before_names() {
-        let folder = tempfile::tempdir().unwrap();
-        std::fs::File::create(folder.path().join("segment")).unwrap().set_len(100 << 20).unwrap();
-        let with_room = |mib: u64| IndexRoom::measure(folder.path(), mib << 20);
-        assert_eq!(with_room(250).await, IndexRoom::NamesAndTexts);
-        assert_eq!(with_room(200).await, IndexRoom::Names);
-        assert_eq!(with_room(100).await, IndexRoom::Nothing);
+    #[test]
+    fn texts_stop_before_names() {
+        let with_room = |mib: u64| IndexRoom::of([60 << 20, 40 << 20].into_iter(), mib << 20);
+        assert_eq!(with_room(250), IndexRoom::NamesAndTexts);
+        assert_eq!(with_room(200), IndexRoom::Names);
+        assert_eq!(with_room(100), IndexRoom::Nothing);
     }
 }

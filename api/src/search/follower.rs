@@ -1,4 +1,4 @@
-//! Brings the search index up to date with each datasource's tree.
+//! Brings a search index up to date with its datasource's tree.
 //!
 //! A change in the feed only says which entry to look at. The entry is then indexed as it is now,
 //! so handling a change twice does no harm.
@@ -10,9 +10,8 @@
 //! queued rescans for all changes up to it. A page leaves its queue only after its updates are
 //! pending. A crash therefore never skips a change.
 
-use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::future::{join_all, try_join_all};
 use serde::{Deserialize, Serialize};
@@ -20,16 +19,18 @@ use skep_metadata::state::namespace::TAGS;
 use skep_metadata::wire::meta::v1::{
     ChangeKind, ChangeRecord, ChangesPage, ChangesQuery, EntryKind,
 };
-use skep_placement::ids::{DatasourceId, EntryId};
-use skep_raft::workers::{WorkerHandle, WorkerName};
+use skep_placement::ids::EntryId;
+use skep_raft::workers::{QueuePart, WorkerHandle, WorkerName};
 use tantivy::TantivyError;
+use tokio::sync::OwnedSemaphorePermit;
+use tokio::time::Instant;
 
 use super::disk_room::IndexRoom;
 use super::index::{IndexUpdate, SearchIndex};
+use super::index_task::IndexTask;
 use super::rescan_queue::RescanQueue;
 use super::tree_reader::{FetchedText, TreeReader, descendants_of};
 use super::{IndexingError, limits, on_blocking_thread};
-use crate::service::Service;
 use crate::service::files::tree::entry_id;
 
 /// The point up to which one datasource is indexed.
@@ -78,97 +79,93 @@ impl IndexedUntil {
 
 /// The only writer of the index.
 pub(super) struct FeedFollower {
-    service: Service,
+    task: IndexTask,
     index: Arc<SearchIndex>,
-    folder: PathBuf,
-    positions: BTreeMap<u64, IndexedUntil>,
+    position: Option<IndexedUntil>,
     pending: Vec<IndexUpdate>,
     pending_bytes: usize,
+    /// The turn among the node's indexes, which is held while updates are pending.
+    turn: Option<OwnedSemaphorePermit>,
+    /// The time of the last commit, or `None` while the index's writer is closed.
+    committed_at: Option<Instant>,
     worker: WorkerHandle,
+    queued: QueuePart,
 }
 
 impl FeedFollower {
-    /// Continues from the positions that the index has stored.
-    pub(super) fn new(
-        service: Service,
-        index: Arc<SearchIndex>,
-        folder: &Path,
-    ) -> tantivy::Result<Self> {
-        let positions = serde_json::from_str(index.positions()?.as_deref().unwrap_or("{}"))?;
-        let worker = service.metadata().worker(WorkerName::Search);
+    /// Continues from the position that the index has stored.
+    pub(super) fn new(task: IndexTask, index: Arc<SearchIndex>) -> tantivy::Result<Self> {
+        let position = serde_json::from_str(index.positions()?.as_deref().unwrap_or("null"))?;
+        let worker = task.service.metadata().worker(WorkerName::Search);
         Ok(Self {
+            queued: worker.queue_part(0),
             worker,
-            service,
+            task,
             index,
-            folder: folder.to_owned(),
-            positions,
+            position,
             pending: Vec::new(),
             pending_bytes: 0,
+            turn: None,
+            committed_at: None,
         })
-    }
-
-    pub(super) async fn room(&self) -> IndexRoom {
-        IndexRoom::measure(&self.folder, self.service.metadata().room_bytes()).await
     }
 
     /// Returns the number of folders that are queued for a rescan.
     pub(super) fn rescans(&self) -> usize {
-        self.positions.values().map(|until| until.small.len() + until.large.len()).sum()
+        self.position.as_ref().map_or(0, |until| until.small.len() + until.large.len())
     }
 
-    /// Indexes all changes so far, and a slice of the rescans. An unavailable datasource does not
-    /// stop the others. Returns true if it had to change the index.
-    pub(super) async fn catch_up(&mut self) -> Result<bool, IndexingError> {
-        let (trees, mut result) = (self.trees()?, Ok(()));
-        // The rescans of a deleted datasource would never finish.
-        self.positions.retain(|id, until| {
-            until.small.len() + until.large.len() == 0
-                || trees.iter().any(|tree| tree.datasource.0 == *id)
-        });
-        for tree in trees {
-            let round = async {
-                self.follow(&tree).await?;
-                self.rescan_slice(&tree, RescanSize::Small).await?;
-                self.rescan_slice(&tree, RescanSize::Large).await
-            };
-            match round.await {
-                Err(IndexingError::Files(error)) => return Err(error.into()),
-                followed => result = result.and(followed),
+    /// Returns the time until the next catch-up, unless somebody searches.
+    pub(super) fn pause(&self) -> Duration {
+        match self.committed_at {
+            _ if self.rescans() > 0 => Duration::ZERO,
+            Some(_) => limits::BUSY_FOLLOW_INTERVAL,
+            None => limits::FOLLOW_INTERVAL,
+        }
+    }
+
+    /// Closes the index's writer if it has been idle for a while. Returns true if it is closed.
+    pub(super) async fn rest(&mut self) -> tantivy::Result<bool> {
+        if self.committed_at.is_some_and(|at| at.elapsed() > limits::WRITER_IDLE) {
+            let index = Arc::clone(&self.index);
+            if on_blocking_thread(move || index.close_writer()).await? {
+                self.committed_at = None;
+                self.task.room().await;
             }
         }
-        self.worker.set_queue(self.rescans() as u64);
-        let has_changes = !self.pending.is_empty();
+        Ok(self.committed_at.is_none())
+    }
+
+    /// Indexes the fetched texts, all changes so far, and a slice of the rescans.
+    pub(super) async fn catch_up(&mut self, texts: Vec<FetchedText>) -> Result<(), IndexingError> {
+        let tree = self.tree();
+        let round = async {
+            for text in texts {
+                let update = tree.update_with(text).await?;
+                self.push(update).await?;
+            }
+            self.follow(&tree).await?;
+            self.rescan_slice(&tree, RescanSize::Small).await?;
+            self.rescan_slice(&tree, RescanSize::Large).await
+        };
+        let result = round.await;
+        self.queued.set(self.rescans());
         self.commit().await?;
-        result.map(|()| has_changes)
+        result
     }
 
-    /// Adds each fetched text to its entry, unless the file has changed since. The next catch-up
-    /// commits them.
-    pub(super) async fn add_texts(&mut self, texts: Vec<FetchedText>) -> Result<(), IndexingError> {
-        for text in texts {
-            let tree =
-                TreeReader { service: self.service.clone(), datasource: text.key.datasource };
-            let update = tree.update_with(text).await?;
-            self.push(update).await?;
-        }
-        Ok(())
+    fn tree(&self) -> TreeReader {
+        TreeReader { service: self.task.service.clone(), datasource: self.task.datasource }
     }
 
-    fn trees(&self) -> Result<Vec<TreeReader>, IndexingError> {
-        let datasources = self.service.metadata().system_stale().datasources();
-        let datasources = datasources.map_err(|error| IndexingError::Cluster(error.into()))?;
-        let tree = |id| TreeReader { service: self.service.clone(), datasource: DatasourceId(id) };
-        Ok(datasources.into_iter().map(|datasource| tree(datasource.id)).collect())
-    }
-
-    fn position(&mut self, tree: &TreeReader) -> &mut IndexedUntil {
-        self.positions.get_mut(&tree.datasource.0).expect("a tree without a position is rebuilt")
+    fn position(&mut self) -> &mut IndexedUntil {
+        self.position.as_mut().expect("a tree without a position is rebuilt")
     }
 
     async fn follow(&mut self, tree: &TreeReader) -> Result<(), IndexingError> {
         let mut end_index = None;
         loop {
-            let known = self.positions.get(&tree.datasource.0);
+            let known = self.position.as_ref();
             let (after_index, after_sub) = known.map_or((0, 0), |known| (known.index, known.sub));
             let page =
                 tree.changes(ChangesQuery { after_index, after_sub, ..Default::default() }).await?;
@@ -179,22 +176,22 @@ impl FeedFollower {
             let changes =
                 changes.filter(|(_, change)| affects_search(change) && !is_staged(change));
             let changes: Vec<(u64, ChangeRecord)> = changes.collect();
-            self.worker.set_queue((changes.len() + self.rescans()) as u64);
+            self.queued.set(changes.len() + self.rescans());
             for some in changes.chunks(limits::READS_AT_ONCE) {
                 let updates =
                     try_join_all(some.iter().map(|(_, change)| tree.update(change))).await?;
                 for ((index, change), update) in some.iter().zip(updates) {
                     if let IndexUpdate::Put(folder) = &update
-                        && self.position(tree).needs_rescan(*index, change)
+                        && self.position().needs_rescan(*index, change)
                     {
-                        self.position(tree).small.add(&folder.hit.chain);
+                        self.position().small.add(&folder.hit.chain);
                     }
                     self.push(update).await?;
                 }
             }
-            let until = self.position(tree);
+            let until = self.position();
             (until.index, until.sub) = (page.last_index, page.last_sub);
-            // Later changes wait for the next round, so that a busy datasource starves no other.
+            // Later changes wait for the next round, so that searches and rescans do not starve.
             if !page.more || until.index > *end_index.get_or_insert(page.end_index) {
                 return Ok(());
             }
@@ -207,7 +204,7 @@ impl FeedFollower {
         tree: &TreeReader,
         page: &ChangesPage,
     ) -> Result<(), IndexingError> {
-        self.positions.remove(&tree.datasource.0);
+        self.position = None;
         self.push(IndexUpdate::Remove(tree.key(EntryId::ROOT))).await?;
         let mut until = IndexedUntil {
             generation: page.generation,
@@ -216,7 +213,7 @@ impl FeedFollower {
             ..IndexedUntil::default()
         };
         until.small.add(&[EntryId::ROOT]);
-        self.positions.insert(tree.datasource.0, until);
+        self.position = Some(until);
         Ok(())
     }
 
@@ -227,7 +224,7 @@ impl FeedFollower {
     ) -> Result<(), IndexingError> {
         let mut cost = 0;
         while cost < limits::RESCAN_SLICE_COST
-            && let Some((folder, after)) = self.position(tree).queue(size).next_page()
+            && let Some((folder, after)) = self.position().queue(size).next_page()
         {
             cost += limits::RESCAN_PAGE_COST;
             // The folder is located for each page. An older chain could undo a move that the feed
@@ -236,7 +233,7 @@ impl FeedFollower {
                 self.drop_deleted(tree, size, folder).await?;
                 continue;
             };
-            let (until, chain) = (self.position(tree), [ancestors.as_slice(), &[folder]].concat());
+            let (until, chain) = (self.position(), [ancestors.as_slice(), &[folder]].concat());
             if size == RescanSize::Small
                 && descendants_of(&entry) > limits::SMALL_FOLDER_ENTRIES_MAX
             {
@@ -271,7 +268,7 @@ impl FeedFollower {
             page.entries.last().filter(|_| page.more).map(|last| (folder, last.name.clone()));
         let below = page.entries.iter().filter(|entry| descendants_of(entry) > 0);
         let below = below.map(|entry| (entry_id(entry), String::new()));
-        let until = self.position(tree);
+        let until = self.position();
         until.queue(size).finish_page(rest.into_iter().chain(below).collect());
         if !after.is_empty() {
             until.listed_at = listed_at;
@@ -288,13 +285,17 @@ impl FeedFollower {
         folder: EntryId,
     ) -> Result<(), TantivyError> {
         self.push(IndexUpdate::Remove(tree.key(folder))).await?;
-        self.position(tree).queue(size).finish_page(Vec::new());
+        self.position().queue(size).finish_page(Vec::new());
         Ok(())
     }
 
     async fn push(&mut self, update: IndexUpdate) -> Result<(), TantivyError> {
         self.worker.admit(1).await;
         self.worker.done(1);
+        if self.turn.is_none() {
+            self.wait_for_room().await?;
+            self.turn = Arc::clone(&self.task.search.writers).acquire_owned().await.ok();
+        }
         self.pending_bytes += update.size_bytes();
         self.pending.push(update);
         if self.pending_bytes < limits::PENDING_BYTES_MAX { Ok(()) } else { self.commit().await }
@@ -304,8 +305,16 @@ impl FeedFollower {
         if std::mem::take(&mut self.pending_bytes) == 0 {
             return Ok(());
         }
-        // Searches do not wait for this, and report that their results are incomplete.
-        while self.room().await == IndexRoom::Nothing {
+        let (index, updates) = (Arc::clone(&self.index), std::mem::take(&mut self.pending));
+        let (position, _turn) = (serde_json::to_string(&self.position)?, self.turn.take());
+        on_blocking_thread(move || index.commit(&updates, &position)).await?;
+        self.committed_at = Some(Instant::now());
+        Ok(())
+    }
+
+    /// Searches do not wait for this, and report that their results are incomplete.
+    async fn wait_for_room(&self) -> Result<(), TantivyError> {
+        while self.task.room().await == IndexRoom::Nothing {
             if matches!(self.rebuild_makes_room().await, Ok(true)) {
                 let why = "the index has no room, and most of its entries are deleted";
                 return Err(std::io::Error::new(std::io::ErrorKind::StorageFull, why).into());
@@ -313,9 +322,7 @@ impl FeedFollower {
             self.worker.failed("the data folder has no room for the search index");
             tokio::time::sleep(limits::FOLLOW_INTERVAL).await;
         }
-        let (index, updates) = (Arc::clone(&self.index), std::mem::take(&mut self.pending));
-        let positions = serde_json::to_string(&self.positions)?;
-        on_blocking_thread(move || index.commit(&updates, &positions)).await
+        Ok(())
     }
 
     /// Returns true if a new index would have less than half as many documents, so that it and its
@@ -323,14 +330,11 @@ impl FeedFollower {
     /// it needs room itself, whereas a rebuild deletes the old files first.
     async fn rebuild_makes_room(&self) -> Result<bool, IndexingError> {
         // A stale index is better than a new one that has no room for its commits.
-        if self.service.metadata().room_bytes() < limits::PENDING_BYTES_MAX as u64 {
+        if self.task.service.metadata().room_bytes() < limits::PENDING_BYTES_MAX as u64 {
             return Ok(false);
         }
-        let mut entries = 0;
-        for tree in self.trees()? {
-            entries +=
-                tree.locate(EntryId::ROOT).await?.map_or(0, |(root, _)| descendants_of(&root));
-        }
+        let root = self.tree().locate(EntryId::ROOT).await?;
+        let entries = root.map_or(0, |(root, _)| descendants_of(&root));
         Ok(2 * entries < self.index.stored_documents())
     }
 }

@@ -6,10 +6,12 @@ use std::path::Path;
 use std::sync::Mutex;
 
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 use skep_metadata::wire::meta::v1::EntryKind;
 use skep_placement::ids::{DatasourceId, EntryId};
 use tantivy::collector::DocSetCollector;
 use tantivy::directory::MmapDirectory;
+use tantivy::indexer::IndexWriterOptions;
 use tantivy::query::TermQuery;
 use tantivy::schema::IndexRecordOption::{Basic, WithFreqsAndPositions};
 use tantivy::schema::{
@@ -49,9 +51,11 @@ const SPLITTERS: [(&str, TermSplitter); 4] = [
 ];
 
 /// An entry together with everything below it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
 pub(crate) struct SubtreeKey {
+    #[serde(with = "super::as_text")]
     pub(crate) datasource: DatasourceId,
+    #[serde(with = "super::as_text")]
     pub(crate) entry: EntryId,
 }
 
@@ -68,16 +72,25 @@ impl SubtreeKey {
 }
 
 /// An entry that matched when it was indexed.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Deserialize, Serialize)]
 pub(crate) struct SearchHit {
     pub(crate) key: SubtreeKey,
     /// The version that was indexed. It is empty for a folder.
-    pub(crate) version: Bytes,
-    /// The ids from the root of the tree to the entry itself.
+    pub(crate) version: Vec<u8>,
+    /// The ids from the root of the tree to the entry itself. A search returns only those that it
+    /// has named as scopes.
+    #[serde(with = "super::as_text::each")]
     pub(crate) chain: Vec<EntryId>,
-    /// True if only a phrase or a part of a word in the text matched. Repeating such searches
-    /// spells out the text.
-    pub(crate) reveals_text: bool,
+    /// The class of the match and the time of modification. Greater is better.
+    pub(super) rank: (u8, u64),
+}
+
+impl SearchHit {
+    /// Returns true if only a phrase or a part of a word in the text matched. Repeating such
+    /// searches spells out the text.
+    pub(crate) fn reveals_text(&self) -> bool {
+        self.rank.0 == MatchClass::TextDetail as u8
+    }
 }
 
 /// The searchable parts of an entry.
@@ -119,7 +132,8 @@ impl IndexUpdate {
 pub(super) struct SearchIndex {
     index: Index,
     reader: IndexReader,
-    writer: Mutex<IndexWriter>,
+    /// The writer with its threads, or `None` while the index is idle.
+    writer: Mutex<Option<IndexWriter>>,
     key: Field,
     version: Field,
     /// The keys of the entry and of all folders above it.
@@ -178,7 +192,7 @@ impl SearchIndex {
         for (name, splitter) in SPLITTERS {
             index.tokenizers().register(name, splitter);
         }
-        let writer = Mutex::new(index.writer_with_num_threads(1, limits::WRITER_BYTES)?);
+        let writer = Mutex::new(None);
         let reader = index.reader_builder().reload_policy(ReloadPolicy::Manual);
         let reader = reader.doc_store_cache_num_blocks(limits::CACHED_BLOCKS).try_into()?;
         Ok(Self {
@@ -217,7 +231,9 @@ impl SearchIndex {
 
     /// Applies the updates and stores the feed positions, atomically.
     pub(super) fn commit(&self, updates: &[IndexUpdate], positions: &str) -> tantivy::Result<()> {
-        let mut writer = self.writer.lock()?;
+        let mut open = self.writer.lock()?;
+        let writer = open.take().map_or_else(|| self.open_writer(), Ok)?;
+        let writer = open.insert(writer);
         for update in updates {
             match update {
                 IndexUpdate::Remove(key) => writer.delete_term(term_of(self.within, *key)),
@@ -231,6 +247,27 @@ impl SearchIndex {
         commit.set_payload(positions);
         commit.commit()?;
         self.reader.reload()
+    }
+
+    fn open_writer(&self) -> tantivy::Result<IndexWriter> {
+        let options = IndexWriterOptions::builder().memory_budget_per_thread(limits::WRITER_BYTES);
+        self.index.writer_with_options(options.num_merge_threads(limits::MERGE_THREADS).build())
+    }
+
+    /// Ends the writer's threads. Returns false if they have segments to merge, because waiting for
+    /// that would delay the next commit.
+    pub(super) fn close_writer(&self) -> tantivy::Result<bool> {
+        let (mut open, segments) = (self.writer.lock()?, self.index.searchable_segment_metas()?);
+        let is_done = |writer: &mut IndexWriter| {
+            writer.get_merge_policy().compute_merge_candidates(&segments).is_empty()
+        };
+        if let Some(writer) = open.take_if(is_done) {
+            // The reader keeps the segments that were merged since the last commit.
+            self.reader.reload()?;
+            writer.garbage_collect_files().wait()?;
+            writer.wait_merging_threads()?;
+        }
+        Ok(open.is_none())
     }
 
     fn document(&self, indexed: &IndexedEntry) -> TantivyDocument {
@@ -273,7 +310,12 @@ impl SearchIndex {
         scopes: &[SearchScope],
         count: usize,
     ) -> tantivy::Result<Vec<SearchHit>> {
-        self.best(count, |segment, best| segment.offer_matches(terms, scopes, best))
+        let mut hits = self.best(count, |segment, best| segment.offer_matches(terms, scopes, best))?;
+        let tops: BTreeSet<EntryId> = scopes.iter().map(|scope| scope.top.entry).collect();
+        for hit in &mut hits {
+            hit.chain.retain(|id| tops.contains(id));
+        }
+        Ok(hits)
     }
 
     /// Returns the text of a file, or `None` if the index has another version.
@@ -334,19 +376,19 @@ impl SearchIndex {
             offer(&SegmentSearch { fields: self, segment, number }, &mut best)?;
         }
         best.into_ranks()
-            .map(|(class, _, address)| self.hit(&searcher.doc(address)?, class))
+            .map(|(class, key, address)| self.hit(&searcher.doc(address)?, (class, key)))
             .collect()
     }
 
-    fn hit(&self, document: &TantivyDocument, class: u8) -> tantivy::Result<SearchHit> {
+    fn hit(&self, document: &TantivyDocument, rank: (u8, u64)) -> tantivy::Result<SearchHit> {
         let values = |field| document.get_all(field).filter_map(|value| value.as_bytes());
         let keys = |field| values(field).filter_map(SubtreeKey::from_bytes);
         let damaged = || TantivyError::InternalError("a document has no key".to_owned());
         Ok(SearchHit {
             key: keys(self.key).next().ok_or_else(damaged)?,
-            version: Bytes::copy_from_slice(values(self.version).next().unwrap_or_default()),
+            version: values(self.version).next().unwrap_or_default().to_vec(),
             chain: keys(self.within).map(|key| key.entry).collect(),
-            reveals_text: class == MatchClass::TextDetail as u8,
+            rank,
         })
     }
 }
@@ -379,7 +421,7 @@ mod tests {
     fn the_size_of_an_update_covers_its_document() {
         let key = SubtreeKey { datasource: DatasourceId(1), entry: EntryId::ROOT };
         let entry = IndexedEntry {
-            hit: SearchHit { key, version: Bytes::new(), chain: Vec::new(), reveals_text: false },
+            hit: SearchHit { key, version: Vec::new(), chain: Vec::new(), rank: (0, 0) },
             kind: EntryKind::File,
             size: 0,
             mtime: 0,

@@ -54,6 +54,37 @@ pub(super) const FOLLOW_INTERVAL: Duration = Duration::from_secs(10);
 /// The same interval while entries keep changing, so that a search finds little left to index.
 pub(super) const BUSY_FOLLOW_INTERVAL: Duration = Duration::from_secs(1);
 
+/// The further time after which the index of an unchanged group looks for texts to try again.
+pub(super) const IDLE_FOLLOW_INTERVAL: Duration = Duration::from_secs(60);
+
+/// The time without changes after which an index closes its writer, and so ends its threads.
+pub(super) const WRITER_IDLE: Duration = Duration::from_secs(5);
+
+/// The number of a node's indexes that collect and commit updates at once.
+pub(super) const WRITERS_AT_ONCE: usize = 3;
+
+/// The number of threads with which a writer merges. Small merges need not wait for a large one.
+pub(super) const MERGE_THREADS: usize = 2;
+
+/// The number of a group's voters that hold its index.
+pub(super) const INDEX_COPIES: usize = 2;
+
+/// The number of parts that a datasource counts as when the indexes are divided among the nodes.
+pub(super) const WHOLE_DATASOURCE_WEIGHT: usize = 2;
+
+/// A node may exceed the mean number of indexes by that mean divided by this number. With less
+/// slack, one moved replica would displace more indexes.
+pub(super) const HOLDER_SLACK_DIVISOR: usize = 6;
+
+/// The time after which a search passes over a node that does not report the state of its index.
+pub(super) const HOLDER_WAIT: Duration = Duration::from_secs(1);
+
+/// The number of indexes that one search asks for candidates at once.
+pub(super) const INDEXES_ASKED_AT_ONCE: usize = 8;
+
+/// The interval at which a node compares its indexes with those that it should hold.
+pub(super) const REVIEW_INTERVAL: Duration = Duration::from_secs(10);
+
 /// The pause before the first rebuild. It doubles with each further one.
 pub(super) const REBUILD_PAUSE_MIN: Duration = Duration::from_millis(100);
 

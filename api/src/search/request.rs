@@ -2,16 +2,17 @@
 
 use std::ops::RangeInclusive;
 
+use serde::{Deserialize, Serialize};
 use skep_metadata::state::namespace::TAGS;
-use skep_metadata::wire::meta::v1::{Entry, EntryKind};
-use skep_placement::ids::{EntryId, RecordId};
+use skep_metadata::wire::meta::v1::Entry;
+use skep_placement::ids::EntryId;
 
 use super::SubtreeKey;
 use super::pattern::SearchPattern;
 use super::words::joined;
 
 /// The conditions that every result meets.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Deserialize, Serialize)]
 pub(crate) struct SearchTerms {
     pub(crate) in_name: String,
     pub(crate) in_tags: String,
@@ -22,10 +23,11 @@ pub(crate) struct SearchTerms {
     /// True if a word may also match with one typo.
     pub(crate) with_typos: bool,
     /// The user who wrote the current version. This selects only files.
-    pub(crate) author: Option<RecordId>,
+    pub(crate) author: Option<[u8; 16]>,
     /// The allowed extensions in lower case, or none to allow all.
     pub(crate) extensions: Vec<String>,
-    pub(crate) kind: Option<EntryKind>,
+    /// The number of the allowed `EntryKind`.
+    pub(crate) kind: Option<i32>,
     /// The allowed sizes in bytes. Folders count as empty.
     pub(crate) sizes: RangeInclusive<u64>,
     /// The allowed modification times in microseconds.
@@ -60,7 +62,7 @@ impl SearchTerms {
         move |entry: &Entry| {
             let name = joined(&entry.name);
             self.admit(entry)
-                && self.kind.is_none_or(|kind| kind == entry.kind())
+                && self.kind.is_none_or(|kind| kind == entry.kind)
                 && self.sizes.contains(&entry.size)
                 && wanted.iter().all(|part| name.contains(part.trim()))
         }
@@ -69,16 +71,18 @@ impl SearchTerms {
 
 /// A subtree to search. The parts that are hidden from the caller are left out, so that their
 /// matches do not crowd out the visible ones.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Deserialize, Serialize)]
 pub(crate) struct SearchScope {
     pub(crate) top: SubtreeKey,
     pub(crate) left_out: Vec<HiddenSubtrees>,
 }
 
 /// Subtrees that are not searched, apart from some subtrees within them.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub(crate) struct HiddenSubtrees {
+    #[serde(with = "super::as_text::each")]
     pub(crate) hidden: Vec<EntryId>,
+    #[serde(with = "super::as_text::each")]
     pub(crate) except: Vec<EntryId>,
 }
 

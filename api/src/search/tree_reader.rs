@@ -160,9 +160,9 @@ impl TreeReader {
             None => TextAccount::of(&self.service.metadata().system_stale(), &entry.author),
         };
         let (id, tags) = (entry_id(entry), tags_of(entry));
-        let (version, chain) = (entry.version.clone(), [ancestors, &[id]].concat());
+        let (version, chain) = (entry.version.to_vec(), [ancestors, &[id]].concat());
         Box::new(IndexedEntry {
-            hit: SearchHit { key: self.key(id), version, chain, reveals_text: false },
+            hit: SearchHit { key: self.key(id), version, chain, rank: (0, 0) },
             kind: entry.kind(),
             size: if entry.kind() == EntryKind::File { entry.size } else { 0 },
             mtime: entry.mtime,

@@ -20,6 +20,7 @@ impl App {
                 Ok(self.chat_presence().on_this_node(RecordId(cell)))
             }
             PeerRequest::Thumbnail(job) => self.thumbnails().make(&job).await,
+            PeerRequest::Search(call) => self.search().answer_peer(&call).await,
             PeerRequest::Applied { group, after } => {
                 let waiting = applied::wait_here(self.service(), GroupId(group), after);
                 Ok(self.draining().run_until_cancelled(waiting).await.flatten().unwrap_or_default())

@@ -143,13 +143,16 @@ async fn a_thousand_hidden_matches_do_not_displace_a_visible_one() {
 async fn the_index_resumes_after_a_restart_and_is_rebuilt_after_damage() {
     let (node, folder) = (Node::start().await, TempDir::new().unwrap());
     let admin = node.token().await;
+    let undivided = folder.path().join("meta.json");
+    std::fs::write(&undivided, "{}").unwrap();
     for files in 1..=3 {
         node.write(&format!("common-files/{files}.txt"), "nectar").await;
         if files == 3 {
-            std::fs::write(folder.path().join("meta.json"), "damaged").unwrap();
+            std::fs::write(folder.path().join("1/meta.json"), "damaged").unwrap();
         }
         while_indexing(&node, folder.path(), async {
             assert_eq!(find(&node, &admin, json!({"Content": "nectar"})).await.len(), files);
+            assert!(!undivided.exists(), "the index of release 0.1.0 is deleted");
         })
         .await;
     }

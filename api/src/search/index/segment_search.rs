@@ -6,6 +6,7 @@
 
 use std::cmp::Reverse;
 
+use skep_metadata::wire::meta::v1::EntryKind;
 use skep_placement::ids::EntryId;
 use tantivy::schema::Field;
 use tantivy::schema::IndexRecordOption::Basic;
@@ -108,12 +109,12 @@ impl SegmentSearch<'_> {
 
     /// Applies the conditions that do not affect the order of the results.
     fn keep_required(&self, terms: &SearchTerms, found: &mut DocumentSet) -> Result<()> {
-        if let Some(kind) = terms.kind {
+        if let Some(kind) = terms.kind.and_then(|kind| EntryKind::try_from(kind).ok()) {
             found.intersect(&self.with_word(self.fields.marks, kind.as_str_name())?);
         }
         if let Some(author) = terms.author {
             found.intersect(
-                &self.with_any([Term::from_field_bytes(self.fields.author, &author.0)])?,
+                &self.with_any([Term::from_field_bytes(self.fields.author, &author)])?,
             );
         }
         if !terms.extensions.is_empty() {

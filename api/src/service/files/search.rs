@@ -14,7 +14,7 @@ use crate::app::Caller;
 use crate::auth::rights::{Authorized, ReadContent, ReadTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::ports::Random;
-use crate::search::{Passage, SearchHit, SearchTerms, SubtreeKey, limits};
+use crate::search::{ChosenIndexes, Passage, SearchHit, SearchTerms, SubtreeKey, limits};
 use crate::service::collected_size::CollectedSize;
 use crate::service::files::tree::entry_id;
 use crate::service::paths::place::Place;
@@ -36,6 +36,8 @@ pub(crate) struct SearchOutcome {
     pub(crate) is_approximate: bool,
     /// The datasources that did not answer, with the slugs of the workspaces that lack results.
     pub(crate) silent: BTreeMap<DatasourceId, BTreeSet<String>>,
+    /// The indexes that were asked, which also have the passages.
+    pub(crate) indexes: ChosenIndexes,
 }
 
 impl SearchOutcome {
@@ -65,30 +67,33 @@ pub(crate) async fn search(
     count: usize,
     memory: &mut CollectedSize,
 ) -> Result<SearchOutcome, Failure> {
-    let index = caller.app().search();
     let places: Vec<Place> = proofs.iter().map(|proof| proof.subject().clone()).collect();
-    let (is_current, located) = tokio::join!(index.catch_up(&terms), locate_all(caller, proofs));
-    let mut outcome = SearchOutcome { is_incomplete: !is_current, ..SearchOutcome::default() };
+    let datasources = places.iter().map(Place::datasource).collect();
+    let catching_up = ChosenIndexes::catch_up(caller, datasources, &terms);
+    let (indexes, located) = tokio::join!(catching_up, locate_all(caller, proofs));
+    let (mut indexes, mut outcome) = (indexes?, SearchOutcome::default());
     let mut folders = Vec::new();
     for (place, folder) in places.into_iter().zip(located) {
         folders.extend(outcome.tolerate(&place, folder)?.flatten());
     }
-    outcome.found = visible_matches(caller, &mut folders, &terms, count, memory).await?;
+    outcome.found = visible_matches(caller, &mut indexes, &mut folders, &terms, count, memory).await?;
     // Only visible results decide this, or it would tell that a hidden file matches.
     if outcome.found.is_empty() && terms.may_have_typos() {
         let terms = SearchTerms { with_typos: true, ..terms };
-        outcome.found = visible_matches(caller, &mut folders, &terms, count, memory).await?;
+        outcome.found = visible_matches(caller, &mut indexes, &mut folders, &terms, count, memory).await?;
         outcome.is_approximate = !outcome.found.is_empty();
     }
-    Ok(outcome)
+    outcome.is_incomplete |= indexes.is_incomplete;
+    Ok(SearchOutcome { indexes, ..outcome })
 }
 
 /// Returns a passage for each result. It is empty unless the caller may download the file.
 pub(crate) async fn passages(
     caller: &Caller,
+    indexes: &ChosenIndexes,
     terms: &SearchTerms,
     results: &[(Entry, Place)],
-) -> Result<Vec<Passage>, Failure> {
+) -> Vec<Passage> {
     let key = |(entry, place): &(Entry, Place)| SubtreeKey {
         datasource: place.datasource(),
         entry: entry_id(entry),
@@ -96,11 +101,11 @@ pub(crate) async fn passages(
     let mut versions = Vec::new();
     for result in results {
         if terms.need_texts() && may_read_text(caller, result) {
-            versions.push((key(result), result.0.version.clone()));
+            versions.push((key(result), result.0.version.to_vec()));
         }
     }
-    let mut found = BTreeMap::from_iter(caller.app().search().passages(terms, versions).await?);
-    Ok(results.iter().map(|result| found.remove(&key(result)).unwrap_or_default()).collect())
+    let mut found = indexes.passages(caller.app(), terms, versions).await;
+    results.iter().map(|result| found.remove(&key(result)).unwrap_or_default()).collect()
 }
 
 /// The visitors of a link get no text here, because their downloads are counted.
@@ -114,16 +119,17 @@ fn may_read_text(caller: &Caller, (entry, place): &(Entry, Place)) -> bool {
 
 async fn visible_matches(
     caller: &Caller,
+    indexes: &mut ChosenIndexes,
     folders: &mut [SearchedFolder],
     terms: &SearchTerms,
     count: usize,
     memory: &mut CollectedSize,
 ) -> Result<Vec<(Entry, Place)>, Failure> {
-    let (index, mut examined, mut found) = (caller.app().search(), BTreeSet::new(), Vec::new());
+    let (mut examined, mut found) = (BTreeSet::new(), Vec::new());
     // The first, small round is enough unless security policies hide many of the candidates.
     for wanted in [2 * count, count + draw_hidden_max(caller.app().random())] {
         let scopes = folders.iter().map(SearchedFolder::scope).collect();
-        let mut hits = index.candidates(terms.clone(), scopes, wanted).await?;
+        let mut hits = indexes.candidates(caller.app(), terms, scopes, wanted).await;
         let are_all = hits.len() < wanted;
         hits.retain(|hit| examined.insert(hit.key));
         for some in hits.chunks(limits::LOCATED_AT_ONCE) {
@@ -190,7 +196,7 @@ async fn verify(
             for hit in open {
                 let result = read.remove(&hit.key);
                 let result =
-                    result.filter(|found| !hit.reveals_text || may_read_text(caller, found));
+                    result.filter(|found| !hit.reveals_text() || may_read_text(caller, found));
                 seen.extend(result.map(|result| (hit.key, result)));
             }
         }

@@ -78,12 +78,12 @@ async fn an_index_without_room_is_rebuilt_once_most_entries_are_deleted() {
         let bee = json!({"FileName": "bee"});
         assert!(find(&node, &admin.token, bee.clone()).await.is_empty());
         // A sparse file makes the index seem larger than the room that is left.
-        let ballast = std::fs::File::create(folder.path().join("ballast")).unwrap();
+        let ballast = std::fs::File::create(folder.path().join("1/ballast")).unwrap();
         ballast.set_len(2 * node.metadata.room_bytes()).unwrap();
         let purge = json!({"Nodes": [{"Path": "common-files/big"}], "RemovePermanently": true});
         node.call_as(&admin, "POST", "/a/tree/delete", purge).await;
         node.write("common-files/bee", "").await;
-        node.eventually("a rebuild", async || !folder.path().join("ballast").exists()).await;
+        node.eventually("a rebuild", async || !folder.path().join("1/ballast").exists()).await;
         assert_eq!(find(&node, &admin.token, bee).await, ["common-files/bee"]);
     })
     .await;
