@@ -31,9 +31,18 @@ pub(super) enum IndexQuestion {
     State,
     /// Asks the same, and makes the node build the index if it has none.
     Build,
-    CatchUp { with_texts: bool },
-    Find { terms: Box<SearchTerms>, scopes: Vec<SearchScope>, count: usize },
-    Passages { terms: Box<SearchTerms>, versions: Vec<(SubtreeKey, Vec<u8>)> },
+    CatchUp {
+        with_texts: bool,
+    },
+    Find {
+        terms: Box<SearchTerms>,
+        scopes: Vec<SearchScope>,
+        count: usize,
+    },
+    Passages {
+        terms: Box<SearchTerms>,
+        versions: Vec<(SubtreeKey, Vec<u8>)>,
+    },
 }
 
 impl IndexQuestion {
@@ -103,9 +112,10 @@ impl Search {
         match question {
             IndexQuestion::State | IndexQuestion::Build => {}
             IndexQuestion::CatchUp { with_texts } => {
-                answer.is_current = group.catch_up().await.is_some_and(|done| {
-                    done.has_all_names && (done.has_all_texts || !with_texts)
-                });
+                answer.is_current = group
+                    .catch_up()
+                    .await
+                    .is_some_and(|done| done.has_all_names && (done.has_all_texts || !with_texts));
             }
             IndexQuestion::Find { terms, scopes, count } => {
                 let find = move |index: &SearchIndex| index.find(&terms, &scopes, count);

@@ -29,7 +29,8 @@ impl IndexHolders {
     pub(super) fn read(view: &SystemView) -> Result<Self, StateError> {
         let mut holders = Self::default();
         for node in view.nodes()? {
-            if node.state() != NodeState::Removed && Level::announced_in(&node.version) > Level::ONE {
+            if node.state() != NodeState::Removed && Level::announced_in(&node.version) > Level::ONE
+            {
                 holders.loads.insert(NodeId(node.id), 0);
             }
         }

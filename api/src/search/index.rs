@@ -310,7 +310,8 @@ impl SearchIndex {
         scopes: &[SearchScope],
         count: usize,
     ) -> tantivy::Result<Vec<SearchHit>> {
-        let mut hits = self.best(count, |segment, best| segment.offer_matches(terms, scopes, best))?;
+        let mut hits =
+            self.best(count, |segment, best| segment.offer_matches(terms, scopes, best))?;
         let tops: BTreeSet<EntryId> = scopes.iter().map(|scope| scope.top.entry).collect();
         for hit in &mut hits {
             hit.chain.retain(|id| tops.contains(id));
@@ -416,6 +417,19 @@ fn term_of(field: Field, key: SubtreeKey) -> Term {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_index_has_a_writer_only_from_a_commit_until_it_rests() {
+        let folder = tempfile::TempDir::new().unwrap();
+        let index = SearchIndex::open(folder.path()).unwrap();
+        for position in ["1", "2"] {
+            assert!(index.open_writer().is_ok(), "no other writer holds the lock");
+            index.commit(&[], position).unwrap();
+            assert!(index.open_writer().is_err());
+            assert!(index.close_writer().unwrap());
+            assert_eq!(index.positions().unwrap().as_deref(), Some(position));
+        }
+    }
 
     #[test]
     fn the_size_of_an_update_covers_its_document() {

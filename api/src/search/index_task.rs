@@ -90,7 +90,8 @@ impl IndexTask {
             let applied = self.service.metadata().watch_applied(self.datasource.into());
             let known = applied.as_ref().map_or(0, |applied| *applied.borrow());
             self.group.progress.send_modify(|progress| progress.busy_since = Some(Instant::now()));
-            let has_read_feed = match Box::pin(follower.catch_up(std::mem::take(&mut texts))).await {
+            let has_read_feed = match Box::pin(follower.catch_up(std::mem::take(&mut texts))).await
+            {
                 Ok(()) => true,
                 Err(IndexingError::Files(error)) => return Err(error),
                 Err(error) => {

@@ -123,7 +123,8 @@ impl IndexKeeper<'_> {
         let mut worst = IndexState::Complete;
         for &node in nodes {
             let address = IndexAddress { node, datasource };
-            worst = worst.min(self.search.ask(self.service, address, IndexQuestion::Build).await.state);
+            worst =
+                worst.min(self.search.ask(self.service, address, IndexQuestion::Build).await.state);
         }
         worst == IndexState::Complete
     }

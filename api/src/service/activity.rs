@@ -165,7 +165,10 @@ pub(crate) async fn watched_entries(
     Ok(entries)
 }
 
-async fn ask_concerned(caller: &Caller, what: people_query::What) -> Result<PeopleAnswers, Failure> {
+async fn ask_concerned(
+    caller: &Caller,
+    what: people_query::What,
+) -> Result<PeopleAnswers, Failure> {
     let _has_account = caller.own::<ReadAccount>()?;
     let datasources = concerned::groups_of(caller)?;
     let ask = |datasource: DatasourceId| caller.service().query_people(datasource, what.clone());

@@ -16,6 +16,7 @@ async fn three_nodes_serve_files_conditional_writes_locks_and_webdav() {
     let pause = async || cluster.skep(0, &["worker", "pause", "leaders"]).into_stdout();
     wait_for("the worker to pause", Duration::from_secs(60), pause).await;
     basics::every_node_reads_what_one_node_wrote(&cluster).await;
+    crate::divided_search::every_node_merges_the_indexes_of_two_groups(&cluster).await;
     history::racing_conditional_writes_are_decided_in_one_order(&cluster).await;
     locks::the_late_write_of_a_holder_that_was_paused_is_refused(&cluster).await;
     crate::clients::webdav_programs_transfer_files(&cluster).await;

@@ -15,6 +15,7 @@ mod clients;
 mod collection;
 mod deployment;
 mod devices;
+mod divided_search;
 mod documents;
 mod drain;
 mod failpoints;

@@ -113,7 +113,7 @@ impl Socket {
     async fn serve(&mut self) -> Result<CloseReason, Failure> {
         let draining = self.app.draining().clone();
         let mut tick =
- interval_at(Instant::now() + aligned(Duration::ZERO), limits::FEED_HEARTBEAT);
+            interval_at(Instant::now() + aligned(Duration::ZERO), limits::FEED_HEARTBEAT);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             fair_share::pause().await;

@@ -43,8 +43,8 @@ pub(super) enum SubscriptionEvent {
 pub(super) struct Subscription {
     caller: Caller,
     tasks: JoinSet<()>,
-    /// The tasks by workspace and root entry.
-    followed: BTreeMap<(RecordId, Bytes), FollowedRoot>,
+    /// The tasks by workspace, group and root entry.
+    followed: BTreeMap<(RecordId, DatasourceId, Bytes), FollowedRoot>,
     inboxes: BTreeSet<DatasourceId>,
     /// The index of the system group at which `inboxes` was last completed.
     inboxes_found_at: u64,
@@ -183,7 +183,12 @@ impl Subscription {
         for id in groups {
             if self.inboxes.insert(id) {
                 let to = self.to_events.clone();
-                self.tasks.spawn(inherit(forward_inbox(caller.clone(), id, self.subscribed_at, to)));
+                self.tasks.spawn(inherit(forward_inbox(
+                    caller.clone(),
+                    id,
+                    self.subscribed_at,
+                    to,
+                )));
             }
         }
         Ok(())
@@ -211,8 +216,8 @@ impl Subscription {
     }
 }
 
-fn key_of(root: &Place) -> (RecordId, Bytes) {
-    (root.id(), root.root().base)
+fn key_of(root: &Place) -> (RecordId, DatasourceId, Bytes) {
+    (root.id(), root.datasource(), root.root().base)
 }
 
 /// Forwards a workspace's changes until the user loses access or the follower is stopped.

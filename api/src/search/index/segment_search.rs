@@ -113,9 +113,7 @@ impl SegmentSearch<'_> {
             found.intersect(&self.with_word(self.fields.marks, kind.as_str_name())?);
         }
         if let Some(author) = terms.author {
-            found.intersect(
-                &self.with_any([Term::from_field_bytes(self.fields.author, &author)])?,
-            );
+            found.intersect(&self.with_any([Term::from_field_bytes(self.fields.author, &author)])?);
         }
         if !terms.extensions.is_empty() {
             let term = |extension: &String| Term::from_field_text(self.fields.extension, extension);

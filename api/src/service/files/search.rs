@@ -76,11 +76,13 @@ pub(crate) async fn search(
     for (place, folder) in places.into_iter().zip(located) {
         folders.extend(outcome.tolerate(&place, folder)?.flatten());
     }
-    outcome.found = visible_matches(caller, &mut indexes, &mut folders, &terms, count, memory).await?;
+    outcome.found =
+        visible_matches(caller, &mut indexes, &mut folders, &terms, count, memory).await?;
     // Only visible results decide this, or it would tell that a hidden file matches.
     if outcome.found.is_empty() && terms.may_have_typos() {
         let terms = SearchTerms { with_typos: true, ..terms };
-        outcome.found = visible_matches(caller, &mut indexes, &mut folders, &terms, count, memory).await?;
+        outcome.found =
+            visible_matches(caller, &mut indexes, &mut folders, &terms, count, memory).await?;
         outcome.is_approximate = !outcome.found.is_empty();
     }
     outcome.is_incomplete |= indexes.is_incomplete;

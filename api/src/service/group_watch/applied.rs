@@ -18,8 +18,8 @@ use crate::service::Service;
 /// The answer of a node that has waited. Any other answer makes the asking node poll.
 const WAITED: &[u8] = b"waited";
 
-/// Waits until the group may have passed the log index `after`. Returns the minimum interval between
-/// two queries of the group.
+/// Waits until the group may have passed the log index `after`. Returns the minimum interval
+/// between two queries of the group.
 pub(super) async fn wait(service: &Service, group: GroupId, after: u64) -> Duration {
     // A replica that is behind is still being built.
     let local = service.metadata().watch_applied(group);

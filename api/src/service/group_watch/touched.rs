@@ -59,7 +59,8 @@ impl TouchedEntries {
 
     /// Adds the answer to [`Self::next_query`]. Returns true if the followers must look again.
     pub(super) fn record(&mut self, page: &ChangesPage) -> bool {
-        let (generation, had_failed) = (Some(page.generation), std::mem::take(&mut self.has_failed));
+        let (generation, had_failed) =
+            (Some(page.generation), std::mem::take(&mut self.has_failed));
         if page.too_old || self.generation != generation || !self.add_changes(page) {
             *self = Self { generation, since: page.end_index, ..Self::default() };
             return true;
@@ -88,9 +89,8 @@ impl TouchedEntries {
 
     /// Returns the news for a follower that has read all changes up to the log index `read_until`.
     pub(in crate::service) fn news_for(&self, root: &LocatedRoot, read_until: u64) -> RootNews {
-        let latest = |all: &BTreeMap<EntryId, u64>, id: &EntryId| {
-            all.get(id).copied().unwrap_or(self.since)
-        };
+        let latest =
+            |all: &BTreeMap<EntryId, u64>, id: &EntryId| all.get(id).copied().unwrap_or(self.since);
         let Some(top) = root.chain.last() else { return RootNews::Unknown };
         if self.has_failed || self.generation.is_some_and(|known| known != root.generation) {
             RootNews::Unknown
