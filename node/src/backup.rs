@@ -5,6 +5,7 @@
 //! those inventories and becomes the first replica of every group (`restore`). No node runs
 //! meanwhile, so no worker can ever act on a record that is out of date.
 
+mod added_devices;
 pub(crate) mod folder;
 mod inventory;
 pub(crate) mod message_file;

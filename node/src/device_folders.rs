@@ -5,6 +5,8 @@
 //!   or replaced disk, and can only become a device with a new id.
 //! - A device's nonce is durable before it is registered, so that a retry gets the same id.
 
+mod moves;
+
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
@@ -199,6 +201,11 @@ impl DeviceFolders {
         mount_point: Option<PathBuf>,
     ) -> Result<(), DeviceFoldersError> {
         self.change(path, |folder| (folder.made, folder.mount_point) = (true, mount_point))
+    }
+
+    /// Records that a folder is used without being configured.
+    pub(crate) fn set_added(&mut self, path: &Path) -> Result<(), DeviceFoldersError> {
+        self.change(path, |folder| folder.added = true)
     }
 
     fn change(

@@ -29,7 +29,7 @@ use tokio::sync::mpsc;
 use crate::admin_rpc::wire::{OfferFolderReply, OfferFolderRequest};
 use crate::config::{Config, DeviceConfig};
 use crate::device_folders::{DeviceFolder, DeviceFolders, DeviceFoldersError, weigh};
-use crate::device_store::{DeviceEvent, DeviceIdentity, DeviceOptions, DeviceStore, RocksIndexes};
+use crate::device_store::{DeviceEvent, DeviceIdentity, DeviceOptions, DeviceStore, RocksIndexes, original_identity};
 use crate::identity::StoredIdentity;
 use crate::node::NodeStartError;
 use folder::FolderRefusal;
@@ -56,6 +56,10 @@ impl Disks {
         events: mpsc::Sender<DeviceEvent>,
     ) -> Result<Self, DeviceFoldersError> {
         let mut list = DeviceFolders::load(&config.node.data_dir)?;
+        list.follow_moves(&config.devices, |path| {
+            let found = original_identity(path)?;
+            ((found.cluster, found.node) == (identity.cluster, identity.node)).then_some(found.device)
+        })?;
         list.of(&config.devices)?;
         let indexes = Arc::new(RocksIndexes::new(Cache::new_lru_cache(INDEX_CACHE_BYTES), None));
         Ok(Self { config, identity, metadata, list: Mutex::new(list), indexes, events })

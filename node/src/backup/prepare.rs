@@ -61,6 +61,8 @@ pub(crate) async fn prepare(config: &Config, backup: &Backup) -> Result<PathBuf,
     }
     let view = cluster_map(backup)?;
     let authority = open_authority(&view, &master)?;
+    let added = super::added_devices::find(config, &view)?;
+    let config = &Config { devices: [&config.devices[..], &added[..]].concat(), ..config.clone() };
     let devices = find_devices(config, cluster)?;
     let node = devices.first().ok_or(BackupError::NoDevice)?.1.node;
     let known = view.node(node)?;
@@ -97,6 +99,9 @@ pub(crate) async fn prepare(config: &Config, backup: &Backup) -> Result<PathBuf,
         boot: BootNumber(head.node.boot),
     };
     write_data_folder(&folder, identity, &authority, &devices)?;
+    for device in &added {
+        DeviceFolders::load(folder.path())?.set_added(&device.path)?;
+    }
     folder.write_at(identity, backup.level())?;
     let path = inventories.join(format!("node-{node}.{EXTENSION}"));
     fs::rename(&unfinished, &path)

@@ -25,8 +25,9 @@ pub(crate) enum FolderRefusal {
     Overlaps { folder: PathBuf, taken: PathBuf },
     #[error(
         "the folder {} holds {found} or a copy of it, and a disk cannot serve twice; choose \
-         another folder. A copy that replaces its original needs that original's path and `skep \
-         device adopt`. A disk that a restore left out needs a new restore, or must be emptied",
+         another folder. A copy that replaces its original needs `skep device adopt`, and its \
+         path in the configuration in place of the original's. A disk that a restore left out needs \
+         a new restore, or must be emptied",
         .folder.display()
     )]
     Copied { folder: PathBuf, found: DeviceIdentity },
