@@ -11,7 +11,9 @@
 //!
 //! The functions here block on the file system.
 
+pub(crate) mod file_system;
 pub(crate) mod folder;
+pub(crate) mod report;
 pub(crate) mod watch;
 
 use std::os::unix::fs::MetadataExt;
@@ -33,6 +35,7 @@ use crate::device_store::{DeviceEvent, DeviceIdentity, DeviceOptions, DeviceStor
 use crate::identity::StoredIdentity;
 use crate::node::NodeStartError;
 use folder::FolderRefusal;
+use report::FolderReport;
 
 /// The size of the block cache that the devices' indexes share.
 const INDEX_CACHE_BYTES: usize = 64 << 20;
@@ -45,6 +48,7 @@ pub(crate) struct Disks {
     list: Mutex<DeviceFolders>,
     indexes: Arc<RocksIndexes>,
     events: mpsc::Sender<DeviceEvent>,
+    pub(crate) report: tokio::sync::watch::Sender<FolderReport>,
 }
 
 impl Disks {
@@ -62,7 +66,8 @@ impl Disks {
         })?;
         list.of(&config.devices)?;
         let indexes = Arc::new(RocksIndexes::new(Cache::new_lru_cache(INDEX_CACHE_BYTES), None));
-        Ok(Self { config, identity, metadata, list: Mutex::new(list), indexes, events })
+        let report = tokio::sync::watch::Sender::new(FolderReport::default());
+        Ok(Self { config, identity, metadata, list: Mutex::new(list), indexes, events, report })
     }
 
     /// Runs `work` on a thread that may block.

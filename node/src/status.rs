@@ -5,6 +5,7 @@
 mod deleted;
 mod details;
 mod divergence;
+mod expiry;
 mod growth;
 mod margin;
 mod overlaps;
@@ -149,6 +150,7 @@ impl StatusSource {
         status.growth = *self.growth.borrow();
         status.removed_nodes = rows::removed_nodes(&system);
         reports.into_iter().for_each(|report| report.add_to(&mut status));
+        expiry::add_to(&mut status, crate::clock::System.now_micros() / 1_000_000);
         workers::sum_up(&mut status, &map, &counted);
         voters::check(&mut status, &current, &VoterTargets::read(&system).unwrap_or_default());
         // Report full redundancy only if the view and the map are up to date. Otherwise, just after

@@ -51,6 +51,8 @@ pub struct NodeSetup {
     pub connections_max: usize,
     /// The memory for file data and request bodies in flight.
     pub memory_budget_bytes: u64,
+    /// The bytes that its data folder can take before it counts as full, if the node reports them.
+    pub data_folder_room_bytes: Option<u64>,
 }
 
 /// The devices that repairs and moves have worked on within the last minute.

@@ -4,6 +4,8 @@ use clap::{Args, Subcommand};
 
 use super::errors::CliError;
 use super::{ConfigSource, output};
+use crate::config::Config;
+use crate::disks::file_system::configured_warnings;
 
 const AFTER_HELP: &str = "\
 Examples:
@@ -36,6 +38,7 @@ pub(super) fn run(arguments: &ConfigArguments) -> Result<(), CliError> {
                 crate::tls::api::server_config(&tls.certificate_file, &tls.key_file)
                     .map_err(|error| CliError::usage(error.to_string()))?;
             }
+            note_file_systems(&config);
             output::line(format!(
                 "{} is valid: node {}, zone {}",
                 config.file.display(),
@@ -45,4 +48,9 @@ pub(super) fn run(arguments: &ConfigArguments) -> Result<(), CliError> {
         }
     }
     Ok(())
+}
+
+/// Prints the warnings about the file systems of the configured folders.
+pub(super) fn note_file_systems(config: &Config) {
+    configured_warnings(config).iter().for_each(|warning| output::note(warning));
 }

@@ -94,6 +94,7 @@ pub(super) fn run(arguments: &InitArguments) -> Result<(), CliError> {
     })?;
     print_summary(&formed, &config.file, generated.then_some(admin_password.as_str()));
     output::note(&config.lone_node_warning());
+    super::config_file::note_file_systems(&config);
     Ok(())
 }
 

@@ -86,6 +86,7 @@ pub(super) fn run(arguments: &JoinArguments) -> Result<(), CliError> {
             error => CliError::failed(error.to_string()),
         })
     })?;
+    super::config_file::note_file_systems(&config);
     output::line(format!("joined as {identity}"));
     output::line(format!("start the node with: skep node --config {}", config.file.display()));
     Ok(())

@@ -212,6 +212,7 @@ fn survey(disks: &Disks) -> Vec<(DeviceFolder, bool)> {
     if let Err(error) = disks.list().accept_offers(id_of) {
         tracing::error!(%error, "cannot record a new device");
     }
+    disks.update_report();
     let inspect = |entry: DeviceFolder| {
         let has_vanished = matches!(std::fs::exists(entry.path.join(IDENTITY_FILE)), Ok(false));
         (entry, has_vanished)

@@ -76,6 +76,7 @@ pub(super) async fn open(
             Err(error) => return Err(error),
         }
     }
+    disks.run(Disks::update_report).await;
     Ok(OpenedDevices { stores, failed, disks, events })
 }
 

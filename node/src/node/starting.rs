@@ -213,6 +213,7 @@ impl StartingNode {
                 &base.config,
                 base.tls.clone(),
                 base.https.clone(),
+                disks.report.subscribe(),
             ),
         };
         let data_dir = base.config.node.data_dir.clone();

@@ -10,8 +10,10 @@ use skep_placement::ids::NodeId;
 use skep_raft::handle::Metadata;
 use skep_raft::workers::WorkerName;
 use time::OffsetDateTime;
+use tokio::sync::watch;
 
 use crate::config::Config;
+use crate::disks::report::FolderReport;
 use crate::tls::api::ServedCertificate;
 use crate::tls::{NodeTls, renewal};
 
@@ -22,6 +24,7 @@ pub struct DetailsSource {
     tls: Arc<NodeTls>,
     served: Option<Arc<ServedCertificate>>,
     pub(crate) protocols: ProtocolMeters,
+    folders: watch::Receiver<FolderReport>,
 }
 
 /// The facts of one node, as it sends them to another.
@@ -31,6 +34,8 @@ pub(crate) struct NodeDetails {
     certificate_expires_at: Option<u64>,
     protocols: Vec<ProtocolStatus>,
     transfers: TransferStatus,
+    #[serde(default)]
+    folders: FolderReport,
 }
 
 impl DetailsSource {
@@ -40,6 +45,7 @@ impl DetailsSource {
         config: &Config,
         tls: Arc<NodeTls>,
         served: Option<Arc<ServedCertificate>>,
+        folders: watch::Receiver<FolderReport>,
     ) -> Self {
         let https = config.api.tls.as_ref().map(|tls| tls.certificate_file.as_path());
         let setup = NodeSetup {
@@ -53,8 +59,9 @@ impl DetailsSource {
             https_certificate_expires_at: None,
             connections_max: config.limits.connections_max,
             memory_budget_bytes: config.memory.budget_bytes,
+            data_folder_room_bytes: None,
         };
-        Self { setup, tls, served, protocols: ProtocolMeters::default() }
+        Self { setup, tls, served, folders, protocols: ProtocolMeters::default() }
     }
 
     /// Returns the current facts.
@@ -73,11 +80,13 @@ impl DetailsSource {
                     .as_ref()
                     .and_then(|it| it.ends_at())
                     .and_then(seconds),
+                data_folder_room_bytes: Some(metadata.room_bytes()),
                 ..self.setup.clone()
             }),
             certificate_expires_at: expiry.ok().and_then(seconds),
             protocols: self.protocols.report(self.setup.node),
             transfers,
+            folders: self.folders.borrow().clone(),
         }
     }
 }
@@ -90,6 +99,7 @@ impl NodeDetails {
             certificate_expires_at: None,
             protocols: ProtocolMeters::silent(node.0),
             transfers: TransferStatus::default(),
+            folders: FolderReport::default(),
         }
     }
 
@@ -98,6 +108,7 @@ impl NodeDetails {
         if let Some(row) = status.nodes.iter_mut().find(|row| row.id == node.0) {
             row.certificate_expires_at = self.certificate_expires_at;
         }
+        self.folders.add_to(status, node);
         status.setups.extend(self.setup);
         status.protocols.extend(self.protocols);
         status.transfers.sources.extend(self.transfers.sources);
