@@ -157,8 +157,12 @@ pub fn run() -> ExitCode {
             return ExitCode::from(code);
         }
     };
-    match dispatch(cli.command) {
-        Ok(()) => ExitCode::SUCCESS,
+    let result = match cli.command {
+        Command::Status(arguments) if arguments.check => status::run_check(&arguments),
+        command => dispatch(command).map(|()| ExitCode::SUCCESS),
+    };
+    match result {
+        Ok(code) => code,
         Err(error) => {
             output::error(&error.to_string());
             ExitCode::from(error.exit_code())

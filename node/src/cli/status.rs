@@ -1,5 +1,8 @@
 //! `skep status`: prints the state of the cluster as tables or as JSON.
 
+mod check;
+
+use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
@@ -24,8 +27,11 @@ Columns:
                        shards count as LIVE until they expire or `skep purge` frees them.
   AWAITING COLLECTION  Condemned data: no version refers to it. It is freed after the grace period.
 
+Exit codes with --check: 0 healthy; 1 warning; 2 critical; 3 the status could not be read.
+
 Examples:
   skep status --config /etc/skep/skep.toml
+  skep status --config /etc/skep/skep.toml --check
   skep status --config /etc/skep/skep.toml --watch
   skep status --config /etc/skep/skep.toml --json | jq .full_redundancy";
 
@@ -41,6 +47,23 @@ pub(super) struct StatusArguments {
     /// Refreshes every two seconds until you press Ctrl-C.
     #[arg(long)]
     watch: bool,
+    /// Prints only the faults, and reports the worst in the exit code.
+    #[arg(long, conflicts_with = "watch")]
+    pub(super) check: bool,
+}
+
+/// Runs the command with `--check`.
+pub(super) fn run_check(arguments: &StatusArguments) -> Result<ExitCode, CliError> {
+    let found = arguments.target.with_admin(async |admin| parse(&status(&admin).await?));
+    // The other exit codes are verdicts here.
+    let found = found.map_err(|error| CliError::unreachable(error.to_string()))?;
+    let verdict = check::StatusVerdict::of(&found, crate::clock::System.now_micros() / 1_000_000);
+    if arguments.json {
+        verdict.print_json();
+    } else {
+        verdict.print();
+    }
+    Ok(verdict.exit_code())
 }
 
 pub(super) fn run(arguments: &StatusArguments) -> Result<(), CliError> {
