@@ -35,6 +35,8 @@ pub struct Config {
     pub api: ApiConfig,
     /// The port for traffic between nodes.
     pub rpc: RpcConfig,
+    /// The address of a port that serves only the metrics.
+    pub metrics_listen: Option<SocketAddr>,
     /// The data directories, at least one.
     pub devices: Vec<DeviceConfig>,
     /// Timing of consensus and the size of its log.

@@ -34,6 +34,7 @@ pub mod failpoints;
 mod first_format;
 mod folder_format;
 pub mod form;
+mod health;
 pub mod identity;
 pub mod join;
 pub mod known_nodes;

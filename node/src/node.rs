@@ -199,6 +199,10 @@ impl Node {
         let api_tls = base.https.clone().map(ServedCertificate::server_config).transpose()?;
         let rpc_listener = listen("rpc.listen", base.config.rpc.listen).await?;
         let api_listener = listen("api.listen", base.config.api.listen).await?;
+        let metrics_listener = match base.config.metrics_listen {
+            Some(address) => Some(listen("metrics.listen", address).await?),
+            None => None,
+        };
         let bound = |listener: &TcpListener, key, address| {
             listener.local_addr().map_err(|source| NodeStartError::Listen { key, address, source })
         };
@@ -210,11 +214,15 @@ impl Node {
         let starting = StartingNode::begin(&base, &metadata, addresses, rpc_listener);
         match starting.finish(&base).await {
             Ok(services) => {
-                let https = base.https.clone();
+                let (https, port) = (base.https.clone(), Arc::clone(&services.port));
                 let node = starting.serve(base, services, addresses, api_listener, api_tls);
                 if let Some(https) = https {
                     node.tasks
                         .spawn("HTTPS reload", reload::run(https, hangup, node.tasks.stopping()));
+                }
+                if let Some(listener) = metrics_listener {
+                    let serving = crate::health::listener::serve(listener, port, node.tasks.stopping());
+                    node.tasks.spawn("metrics port", serving);
                 }
                 Ok(node)
             }

@@ -13,7 +13,7 @@ mod quotas;
 mod rows;
 mod scrub;
 mod stop_check;
-mod voters;
+pub(crate) mod voters;
 pub(crate) mod workers;
 
 use std::collections::BTreeMap;

@@ -39,6 +39,8 @@ const SECONDS_BUCKETS: [f64; 14] =
 /// Upper bounds of the buckets of every histogram whose name ends in `_bytes`.
 const BYTES_BUCKETS: [f64; 7] =
     [4096.0, 65_536.0, 131_072.0, 1_048_576.0, 4_194_304.0, 67_108_864.0, 1_073_741_824.0];
+/// Upper bounds of the buckets of every histogram whose name ends in `_size`.
+const SIZE_BUCKETS: [f64; 6] = [1.0, 2.0, 8.0, 32.0, 128.0, 512.0];
 /// The interval for draining histograms, which would otherwise grow between scrapes.
 pub const UPKEEP_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -149,7 +151,8 @@ impl Metrics {
                         Matcher::Suffix("_bytes".to_owned()),
                         &BYTES_BUCKETS,
                     )
-                });
+                })
+.and_then(|builder| builder.set_buckets_for_metric(Matcher::Suffix("_size".to_owned()), &SIZE_BUCKETS));
             let recorder = builder.expect("the lists of buckets are not empty").build_recorder();
             let handle = recorder.handle();
             if metrics::set_global_recorder(recorder).is_err() {
@@ -195,6 +198,7 @@ pub fn describe_all() {
     skep_api::metrics::describe();
     crate::chunk_io::metrics::describe();
     crate::device_store::metrics::describe();
+    crate::health::names::describe();
 }
 
 /// Sets the gauges that are constant for the life of the process.
@@ -215,7 +219,7 @@ pub fn record_process(uptime: Duration, certificate_left: time::Duration) {
     }
 }
 
-fn resident_bytes() -> Option<u64> {
+pub(crate) fn resident_bytes() -> Option<u64> {
     let status = fs::read_to_string("/proc/self/status").ok()?;
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
     line.trim().strip_suffix(" kB")?.trim().parse::<u64>().ok()?.checked_mul(1024)
@@ -223,7 +227,7 @@ fn resident_bytes() -> Option<u64> {
 
 /// Converts a number for a gauge. The result is exact up to 2^53.
 #[expect(clippy::cast_precision_loss, reason = "gauges are floating-point numbers")]
-fn number(value: u64) -> f64 {
+pub(crate) fn number(value: u64) -> f64 {
     value as f64
 }
 

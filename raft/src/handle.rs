@@ -6,11 +6,13 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
+use skep_metadata::keys::TotalsKey;
 use skep_metadata::level::Level;
+use skep_metadata::state::read;
 use skep_metadata::store::ReadState;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
-    Answer, ClusterCommand, Command, CreateFolder, Done, EntryPath, InitCluster, Outcome, Query,
+    Answer, ClusterCommand, Command, CreateFolder, Done, EntryPath, GroupTotals, InitCluster, Outcome, Query,
     RootOf, ScrubRecord, TreeCommand, cluster_command, command, outcome, tree_command,
 };
 use skep_placement::ids::{DatasourceId, EntryId, GroupId, NodeId, Stamp};
@@ -326,6 +328,19 @@ impl Metadata {
     /// Waits for a limited time until a datasource that this node has created is replicated.
     pub async fn wait_for_first_voters(&self, datasource: DatasourceId) {
         first_voters::wait(&self.context, datasource.into()).await;
+    }
+
+    /// Returns the same as [`Self::replicas`], for callers that cannot wait.
+    #[must_use]
+    pub fn local_replicas(&self) -> Vec<ReplicaStatus> {
+        status::of_all(&self.context)
+    }
+
+    /// Returns the possibly stale totals of a group's local replica, if there is a readable one.
+    #[must_use]
+    pub fn totals_stale(&self, group: GroupId) -> Option<GroupTotals> {
+        let state = self.context.replica(group)?.watched_state();
+        read::get(state.as_ref(), &TotalsKey {}).ok().map(Option::unwrap_or_default)
     }
 
     /// Returns the possibly stale scrub record of a group's local replica, if there is one.

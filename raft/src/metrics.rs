@@ -14,6 +14,9 @@ pub const COMMAND_SECONDS: &str = "skep_raft_command_seconds";
 /// Commands per log entry built by a local leader, by `group`.
 pub const ENTRY_COMMANDS: &str = "skep_raft_entry_commands";
 
+/// The same for all groups, in buckets that can be added up across nodes.
+pub const ENTRY_BATCH_SIZE: &str = "skep_raft_entry_batch_size";
+
 /// Commands per call forwarded to a remote leader.
 pub const FORWARDED_COMMANDS: &str = "skep_raft_forwarded_commands";
 
@@ -77,6 +80,7 @@ pub fn describe() {
         Unit::Count,
         "Commands per call forwarded to a remote leader."
     );
+    describe_histogram!(ENTRY_BATCH_SIZE, "Commands per log entry built by a local leader.");
     describe_gauge!(WAITING_COMMANDS, Unit::Count, "Commands queued at a local leader, by group.");
     describe_counter!(
         READ_IDS_TOTAL,

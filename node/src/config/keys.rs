@@ -121,7 +121,8 @@ pub(super) const SECTIONS: &[Section] = &[
             optional(
                 "metrics_public",
                 "true",
-                "Serve /metrics without authentication. If false, only administrators can read it.",
+                "Serve /metrics without authentication. If false, only administrators can read it.\n\
+                 The default is false if metrics.listen is set.",
             ),
         ],
     },
@@ -286,6 +287,18 @@ pub(super) const SECTIONS: &[Section] = &[
                  store.",
             ),
         ],
+    },
+    Section {
+        name: "metrics",
+        repeated: false,
+        comment: "A separate port for Prometheus.",
+        keys: &[optional(
+            "listen",
+            "\"\"",
+            "Address and port that serve only /metrics, such as \"10.0.0.1:7200\", over plain HTTP \
+             and\n\
+             without authentication. If empty, there is no such port.",
+        )],
     },
     Section {
         name: "log",

@@ -22,7 +22,8 @@ pub(super) fn load(file: &Path, overrides: &Overrides) -> Result<Config, Faults>
     let mut source = Source::gather(file, overrides);
     let unreadable = !source.faults.is_empty() && source.values.is_empty();
     let node = node(&mut source);
-    let api = api(&mut source);
+    let metrics_listen = source.parsed("metrics.listen", socket);
+    let api = api(&mut source, metrics_listen);
     let rpc = rpc(&mut source);
     let devices = devices(&mut source);
     let raft = raft(&mut source);
@@ -48,6 +49,7 @@ pub(super) fn load(file: &Path, overrides: &Overrides) -> Result<Config, Faults>
             node,
             api,
             rpc,
+            metrics_listen,
             devices,
             raft,
             memory,
@@ -74,7 +76,7 @@ fn node(source: &mut Source) -> Option<NodeConfig> {
     })
 }
 
-fn api(source: &mut Source) -> Option<ApiConfig> {
+fn api(source: &mut Source, metrics_listen: Option<SocketAddr>) -> Option<ApiConfig> {
     let listen = source.required("api.listen", socket);
     let advertise = source.parsed("api.advertise", host_port);
     let certificate_file = source.path("api.tls_certificate_file");
@@ -83,7 +85,7 @@ fn api(source: &mut Source) -> Option<ApiConfig> {
     let public_url = source.parsed("api.public_url", web_url);
     let trusted_proxies = source.list("api.trusted_proxies", network);
     let cors_origins = source.list("api.cors_origins", web_origin);
-    let metrics_public = source.flag("api.metrics_public", true);
+    let metrics_public = source.flag("api.metrics_public", metrics_listen.is_none());
     for (key, file) in
         [("api.tls_certificate_file", &certificate_file), ("api.tls_key_file", &key_file)]
     {

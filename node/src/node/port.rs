@@ -19,7 +19,7 @@ use crate::cluster_actions::ClusterActions;
 use crate::master_key::MasterKey;
 use crate::status::{DetailsSource, StatusSource};
 use crate::tasks::Tasks;
-use crate::telemetry::Metrics;
+use crate::health::MetricsSource;
 
 /// How long a successful up-to-date read of the system group keeps the node ready.
 const FRESH_FOR: Duration = Duration::from_secs(6);
@@ -115,7 +115,7 @@ impl ReadinessTracker {
 #[derive(Debug)]
 pub(super) struct Port {
     readiness: ReadinessTracker,
-    metrics: Metrics,
+    metrics: MetricsSource,
     pub(super) status: StatusSource,
     /// The latest status. The lock is held while a new one is being collected, so that concurrent
     /// callers wait and share the result.
@@ -128,7 +128,7 @@ pub(super) struct Port {
 impl Port {
     pub(super) fn new(
         readiness: ReadinessTracker,
-        metrics: Metrics,
+        metrics: MetricsSource,
         status: StatusSource,
         actions: ClusterActions,
         tasks: &Arc<Tasks>,
@@ -172,8 +172,7 @@ impl NodePort for Port {
     }
 
     fn metrics_text(&self) -> String {
-        self.status.metadata.workers().export_metrics();
-        self.metrics.render()
+        self.metrics.render(&self.status, &self.ready())
     }
 
     fn status<'a>(&'a self) -> BoxFuture<'a, ClusterStatus> {

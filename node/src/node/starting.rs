@@ -27,6 +27,7 @@ use crate::clock::{ClusterClock, System};
 use crate::cluster_actions::ClusterActions;
 use crate::disks::Disks;
 use crate::disks::watch::DiskWatcher;
+use crate::health::MetricsSource;
 use crate::join::service::JoinService;
 use crate::rpc_server::{RpcRouter, RpcServer};
 use crate::status::{DetailsSource, StatusSource};
@@ -52,6 +53,7 @@ pub(super) struct StartingNode {
 pub(super) struct NodeServices {
     storage: Storage,
     app: App,
+    pub(super) port: Arc<Port>,
 }
 
 impl StartingNode {
@@ -189,12 +191,12 @@ impl StartingNode {
             details: port.details().clone(),
             status: port.status.clone(),
             upgrade,
-            port,
+            port: port.clone(),
             maps: storage.maps.clone(),
             transport: storage.transport.clone(),
             log_folder: super::metadata::log_folder(&base.config),
         });
-        Ok(NodeServices { storage, app })
+        Ok(NodeServices { storage, app, port })
     }
 
     fn start_port(&self, base: &NodeBase, storage: &Storage, disks: Arc<Disks>) -> Port {
@@ -233,9 +235,10 @@ impl StartingNode {
         let watcher = DiskWatcher::new(actions.clone(), storage.local.clone());
         self.tasks.spawn("disks", watcher.run(self.tasks.stopping()));
         self.tasks.spawn("removal", RemovalWorker::new(actions.clone()).run(self.tasks.stopping()));
+        let metrics = MetricsSource { recorded: base.metrics.clone(), https: base.https.clone(), scrub_period: base.config.scrub_period };
         Port::new(
             self.readiness.clone(),
-            base.metrics.clone(),
+            metrics,
             status,
             actions,
             &self.tasks,

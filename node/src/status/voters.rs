@@ -15,7 +15,7 @@ use skep_raft::wire::raft::v1::ReplicaStatus;
 /// Returns the reports of the replicas that are current members of their group. A node may still
 /// run a replica that was removed from its group, or that dates from before a recovery of the
 /// group. The state of such a replica no longer changes, so it is left out.
-pub(super) fn current_replicas(
+pub(crate) fn current_replicas(
     groups: &[GroupRecord],
     replicas: &[ReplicaStatus],
 ) -> Vec<ReplicaStatus> {

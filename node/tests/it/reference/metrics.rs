@@ -76,8 +76,9 @@ impl Descriptions {
     fn add(&self, kind: &str, name: &KeyName, help: &str) {
         let name = name.as_str();
         let unit = name.split('_').find(|word| ["bytes", "seconds"].contains(word));
-        // The exporter has buckets only for these units.
-        let kind = if kind == "histogram" && unit.is_none() { "summary" } else { kind };
+        // The exporter has buckets only for these units, and for sizes.
+        let has_buckets = unit.is_some() || name.ends_with("_size");
+        let kind = if kind == "histogram" && !has_buckets { "summary" } else { kind };
         let help = format!("{}{}.", help[..1].to_uppercase(), help[1..].trim_end_matches('.'));
         let row = [kind.to_owned(), unit.unwrap_or_default().to_owned(), help];
         self.0.borrow_mut().insert(name.to_owned(), row);

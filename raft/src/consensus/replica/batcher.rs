@@ -199,8 +199,9 @@ impl Packer {
             callers.push((next.answer, next.room));
         }
         let label = self.label.to_string();
-        metrics::histogram!(names::ENTRY_COMMANDS, "group" => label.clone())
-            .record(f64::from(u32::try_from(callers.len()).unwrap_or(u32::MAX)));
+        let size = f64::from(u32::try_from(callers.len()).unwrap_or(u32::MAX));
+        metrics::histogram!(names::ENTRY_COMMANDS, "group" => label.clone()).record(size);
+        metrics::histogram!(names::ENTRY_BATCH_SIZE).record(size);
         let waiting = u32::try_from(self.queue.len() + pending.len()).unwrap_or(u32::MAX);
         metrics::gauge!(names::WAITING_COMMANDS, "group" => label).set(f64::from(waiting));
         (batch, callers)
