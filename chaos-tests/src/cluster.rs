@@ -305,12 +305,13 @@ impl Cluster {
         found.is_none_or(|(_, child)| child.try_wait().is_ok_and(|status| status.is_some()))
     }
 
-    /// Waits until a node reports that it is ready.
+    /// Waits until a node reports that it is ready, or that it lacks only its devices.
     pub async fn wait_node_ready(&self, index: usize) {
         let client = self.client(index);
         wait_for("the node to be ready", READY_LIMIT, async || {
             match client.open("/readyz").await? {
                 (status, _) if status.is_success() => Ok(()),
+                (_, text) if text.contains(r#"["all devices of this node have failed"]"#) => Ok(()),
                 (status, text) => Err(format!("{status}: {text}")),
             }
         })

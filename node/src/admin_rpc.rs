@@ -306,6 +306,7 @@ calls! {
         debug_chunk: DebugChunkRequest -> DebugChunkReply;
     }
     without_quorum {
+        greet: GreetRequest -> GreetReply;
         status: StatusRequest -> StatusReply;
         offer_folder: OfferFolderRequest -> OfferFolderReply;
         debug_segment: DebugSegmentRequest -> DebugSegmentReply;

@@ -185,6 +185,8 @@ pub struct LimitsConfig {
     pub connections_max: usize,
     /// How long requests may take to finish during shutdown.
     pub drain: Duration,
+    /// How long a stopping node reports not ready before it stops accepting connections.
+    pub drain_notice: Duration,
     /// The free space below which a device accepts no new shards.
     pub device_reserve_bytes: u64,
 }

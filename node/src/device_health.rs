@@ -17,7 +17,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::chunk_rpc::wire::{DeviceCondition, DeviceUsage};
 use crate::chunk_rpc::{ShardTransport, TransportError};
-use crate::cluster_map::ClusterMaps;
+use crate::cluster_map::{ClusterMap, ClusterMaps};
 
 /// The interval between pings of a node.
 const PING_INTERVAL: Duration = Duration::from_secs(1);
@@ -167,19 +167,17 @@ impl DeviceHealth {
     /// Pings every node once and records the state of its devices.
     pub async fn ping_all(&self, maps: &ClusterMaps, transport: &dyn ShardTransport) {
         let map = maps.current();
-        let asked = map.nodes.keys().map(|node| {
-            let devices: Vec<DeviceId> = map
-                .view
-                .devices()
-                .filter(|device| device.node == *node)
-                .map(|device| device.id)
-                .collect();
-            async move {
-                let report = transport.ping(*node).await;
-                self.record_ping(*node, &devices, report.map(|report| report.devices));
-            }
-        });
-        join_all(asked).await;
+        join_all(map.nodes.keys().map(|node| self.ping(*node, &map, transport))).await;
+    }
+
+    /// Pings a node and records the state of its devices. Returns true if it has answered.
+    pub(crate) async fn ping(&self, node: NodeId, map: &ClusterMap, transport: &dyn ShardTransport) -> bool {
+        let report = transport.ping(node).await;
+        let has_answered = report.is_ok();
+        let own = map.view.devices().filter(|device| device.node == node);
+        let devices: Vec<DeviceId> = own.map(|device| device.id).collect();
+        self.record_ping(node, &devices, report.map(|report| report.devices));
+        has_answered
     }
 
     /// Pings every node and clears the penalties for slowness. Returns true if a device became

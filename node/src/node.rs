@@ -14,6 +14,7 @@
 //! Invariants: nothing is served before the boot number is durable; no chunk is written before the
 //! cluster has granted that number to this process; nothing keeps running after [`Node::stop`].
 
+mod arrival;
 mod certificate;
 mod copy_check;
 pub(crate) mod device_records;
@@ -26,6 +27,7 @@ mod port;
 mod reload;
 mod shards;
 mod starting;
+mod systemd;
 mod upkeep;
 
 use std::net::SocketAddr;
@@ -50,6 +52,7 @@ use crate::tls::api::ServedCertificate;
 use crate::tls::{NodeCredentials, NodeTls, PeerName};
 pub use errors::{NodeStartError, RunError};
 use metadata::metadata_options;
+pub(crate) use port::DEVICES_FAILED;
 use port::ReadinessTracker;
 use starting::StartingNode;
 
@@ -57,8 +60,6 @@ use starting::StartingNode;
 const TASKS_STOP_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long calls from other nodes may take to finish at shutdown.
 const RPC_STOP_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long the node reports not ready before it stops accepting connections.
-const DRAIN_NOTICE: Duration = Duration::from_millis(500);
 
 /// A running node.
 #[derive(Debug)]
@@ -265,12 +266,17 @@ impl Node {
     pub async fn run_until_signal(self) -> Result<(), RunError> {
         let mut terminate = signal(SignalKind::terminate()).map_err(RunError::Signals)?;
         let mut interrupt = signal(SignalKind::interrupt()).map_err(RunError::Signals)?;
+        self.tasks.spawn("systemd", systemd::report_start(self.readiness.clone(), self.tasks.stopping()));
         let ended = tokio::select! {
             _signal = terminate.recv() => Ok(()),
             _signal = interrupt.recv() => Ok(()),
             name = self.tasks.failed() => Err(RunError::Task(name)),
             () = self.superseded.cancelled() => Err(RunError::Superseded),
         };
+        // A superseded node starts again within this process.
+        if !matches!(ended, Err(RunError::Superseded)) {
+            systemd::notify("STOPPING=1");
+        }
         let hurry = tokio::spawn(async move {
             tokio::select! {
                 _signal = terminate.recv() => {}

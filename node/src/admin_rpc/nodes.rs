@@ -1,16 +1,21 @@
 //! Admin calls for the cluster status, join tokens and new device folders.
 
 use skep_metadata::wire::meta::v1 as meta;
-use skep_placement::ids::GroupId;
+use skep_placement::ids::{GroupId, NodeId};
 use tonic::Status;
 
 use super::wire::{
-    CreateJoinTokenReply, CreateJoinTokenRequest, OfferFolderReply, OfferFolderRequest,
+    CreateJoinTokenReply, CreateJoinTokenRequest, GreetReply, GreetRequest, OfferFolderReply, OfferFolderRequest,
     StatusReply, StatusRequest,
 };
 use super::{AdminCall, AdminParts, status};
 
 impl AdminParts {
+    pub(super) async fn greet(&self, request: GreetRequest) -> Result<GreetReply, Status> {
+        let (node, map) = (NodeId(request.node), self.maps.current());
+        Ok(GreetReply { reached: self.status.health.ping(node, &map, &*self.transport).await })
+    }
+
     pub(super) async fn status(&self, _request: StatusRequest) -> Result<StatusReply, Status> {
         let found = self.port.status().await;
         let json =

@@ -331,6 +331,13 @@ pub(super) const SECTIONS: &[Section] = &[
                  3600).",
             ),
             optional(
+                "drain_notice_ms",
+                "500",
+                "How long a stopping node still accepts connections while /readyz fails, in \
+                 milliseconds\n\
+                 (0 to 60000). Set it to the time that your load balancer needs to notice that.",
+            ),
+            optional(
                 "device_reserve_mib",
                 "16384",
                 "A device accepts no new data once its free space falls below this many MiB, or \

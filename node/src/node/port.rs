@@ -13,6 +13,7 @@ use skep_api::ports::{
 };
 use skep_api::protocols::ProtocolMeters;
 use skep_metadata::system_view::SystemView;
+use skep_placement::cluster_view::DeviceState;
 use skep_placement::ids::NodeId;
 
 use crate::cluster_actions::ClusterActions;
@@ -25,6 +26,8 @@ use crate::health::MetricsSource;
 const FRESH_FOR: Duration = Duration::from_secs(6);
 /// The time for which callers share one collected status.
 const STATUS_SHARED_FOR: Duration = Duration::from_millis(900);
+/// The reason why a node without a working device is not ready.
+pub(crate) const DEVICES_FAILED: &str = "all devices of this node have failed";
 
 /// The node's readiness for requests, shared by the tasks that affect it.
 #[derive(Clone, Debug, Default)]
@@ -38,6 +41,7 @@ struct ReadinessState {
     is_stopping: bool,
     boot_registered: bool,
     is_rejoining: bool,
+    is_arriving: bool,
     fresh_at: Option<Instant>,
     why_not_fresh: String,
     clock_off: Option<Duration>,
@@ -68,6 +72,11 @@ impl ReadinessTracker {
         self.facts().is_rejoining = is_rejoining;
     }
 
+    /// Records whether the node is still catching up after its start.
+    pub(super) fn arriving(&self, is_arriving: bool) {
+        self.facts().is_arriving = is_arriving;
+    }
+
     /// Records the result of reading the system group.
     pub(super) fn read(&self, result: Result<(), String>) {
         let mut facts = self.facts();
@@ -95,6 +104,9 @@ impl ReadinessTracker {
         }
         if !facts.boot_registered {
             reasons.push("this process is not registered with the cluster yet".to_owned());
+        }
+        if facts.is_arriving {
+            reasons.push("this node is catching up with the others".to_owned());
         }
         if facts.is_rejoining {
             reasons.push("this node has lost its log, and does not vote again yet".to_owned());
@@ -138,6 +150,15 @@ impl Port {
         Self { readiness, metrics, status, recent, actions, tasks, master }
     }
 
+    /// Returns true if the node should store shards but cannot.
+    fn have_all_devices_failed(&self) -> bool {
+        let map = self.status.maps.current();
+        let own = map.view.devices().filter(|device| device.node == self.status.node);
+        let present = own.filter(|device| device.state != DeviceState::Lost);
+        let failed: Vec<_> = present.map(|it| self.status.health.is_unwritable(it.id)).collect();
+        !failed.is_empty() && !failed.contains(&false)
+    }
+
     pub(super) fn details(&self) -> &DetailsSource {
         &self.status.details
     }
@@ -145,7 +166,10 @@ impl Port {
 
 impl NodePort for Port {
     fn ready(&self) -> skep_api::ports::Readiness {
-        let reasons = self.readiness.reasons();
+        let mut reasons = self.readiness.reasons();
+        if self.have_all_devices_failed() {
+            reasons.push(DEVICES_FAILED.to_owned());
+        }
         skep_api::ports::Readiness { ready: reasons.is_empty(), reasons }
     }
 

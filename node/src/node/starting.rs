@@ -18,8 +18,8 @@ use super::port::{Port, ReadinessTracker};
 use super::shards::DeferredShardHandler;
 use super::upkeep::Registration;
 use super::{
-    Addresses, DRAIN_NOTICE, Node, NodeBase, NodeStartError, RpcTask, Servers, TASKS_STOP_TIMEOUT,
-    devices, upkeep,
+    Addresses, Node, NodeBase, NodeStartError, RpcTask, Servers, TASKS_STOP_TIMEOUT,
+    arrival, devices, upkeep,
 };
 use crate::admin_rpc::wire::admin_server::AdminServer;
 use crate::admin_rpc::{AdminParts, AdminService};
@@ -281,7 +281,7 @@ impl StartingNode {
         let api_stop = CancellationToken::new();
         let options = ServerOptions {
             connections: base.config.limits.connections_max,
-            drain_notice: DRAIN_NOTICE,
+            drain_notice: base.config.limits.drain_notice,
             drain_wait: base.config.limits.drain,
             ..ServerOptions::default()
         };
@@ -292,6 +292,9 @@ impl StartingNode {
             services.app,
             api_stop.clone(),
         ));
+        self.readiness.arriving(true);
+        let arriving = arrival::run(services.port, self.readiness.clone(), self.tasks.stopping());
+        self.tasks.spawn("arrival", arriving);
         self.readiness.opened();
         tracing::info!(
             identity = %base.identity,
