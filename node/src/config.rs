@@ -105,6 +105,8 @@ pub struct RpcConfig {
     pub advertise: Option<String>,
     /// RPC addresses of other nodes, for starting without a cluster map.
     pub peers: Vec<(NodeId, String)>,
+    /// The file with the secret that lets nodes join without a token.
+    pub join_secret_file: Option<PathBuf>,
 }
 
 /// One data directory.

@@ -2,11 +2,12 @@
 //! authority (CA), the client on the joining node, and the service on existing nodes.
 //!
 //! Invariants:
-//! - The joining node talks only to nodes whose certificates the pinned CA signed.
-//! - The cluster reveals its secrets only to the holder of an unused token.
+//! - The joining node sends its request only to nodes whose certificates the pinned CA signed.
+//! - The cluster reveals its secrets only to the holder of an unused token or of the join secret.
 //! - Retrying an interrupted join with the same token and key yields the same node id.
 
 pub mod client;
+pub(crate) mod secret;
 pub mod service;
 pub mod token;
 

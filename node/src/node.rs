@@ -42,6 +42,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::config::Config;
 use crate::identity::{DataFolder, MembershipStage, StoredIdentity, require_member};
+use crate::join::secret::JoinSecret;
 use crate::known_nodes;
 use crate::master_key::MasterKey;
 use crate::peers::{AddressBook, NodePeers};
@@ -109,6 +110,7 @@ struct NodeBase {
     identity: StoredIdentity,
     folder: Arc<DataFolder>,
     master: MasterKey,
+    join_secret: Option<JoinSecret>,
     credentials: NodeCredentials,
     tls: Arc<NodeTls>,
     https: Option<Arc<ServedCertificate>>,
@@ -123,6 +125,7 @@ impl NodeBase {
         // Check this first, so that an uninitialised node is not reported as missing its key.
         let member = require_member(&config.node.data_dir)?;
         let master = MasterKey::load(&config.node.master_key_file)?;
+        let join_secret = JoinSecret::load(config.rpc.join_secret_file.as_deref()).map_err(|error| NodeStartError::Refused(error.to_string()))?;
         make_room(&config);
         let folder = Arc::new(DataFolder::lock(&config.node.data_dir)?);
         let records = device_records::folders(&config, member)();
@@ -154,7 +157,7 @@ impl NodeBase {
         let metrics = Metrics::begin();
         telemetry::describe_all();
         telemetry::record_start(identity.boot);
-        Ok(Self { config, identity, folder, master, credentials, tls, https, book, peers, metrics })
+        Ok(Self { config, identity, folder, master, join_secret, credentials, tls, https, book, peers, metrics })
     }
 
     async fn start_metadata(&mut self) -> Result<Metadata, NodeStartError> {

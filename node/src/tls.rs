@@ -16,6 +16,7 @@ pub mod peer_name;
 pub mod renewal;
 pub mod session;
 pub mod socket;
+pub(crate) mod unverified;
 pub mod verify;
 
 #[cfg(test)]

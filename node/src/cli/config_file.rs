@@ -38,6 +38,7 @@ pub(super) fn run(arguments: &ConfigArguments) -> Result<(), CliError> {
                 crate::tls::api::server_config(&tls.certificate_file, &tls.key_file)
                     .map_err(|error| CliError::usage(error.to_string()))?;
             }
+            super::join::load_secret(&config)?;
             note_file_systems(&config);
             output::line(format!(
                 "{} is valid: node {}, zone {}",

@@ -12,7 +12,9 @@ use super::{ConfigSource, block_on, output};
 use crate::admin_rpc::wire::CreateJoinTokenRequest;
 use crate::disks::folder::check_unused;
 use crate::join::JoinToken;
-use crate::join::client::{JoinError, join};
+use crate::join::client::{JoinError, join, token_from};
+use crate::join::secret::JoinSecret;
+use crate::config::Config;
 
 const AFTER_HELP: &str = "\
 The token contains the cluster's addresses and the fingerprint of its certificate authority, so
@@ -21,7 +23,8 @@ same token.
 
 Examples:
   skep join --config /etc/skep/skep.toml --token skep1.eyJhZGR…
-  skep join --config /etc/skep/skep.toml --token-file /run/secrets/join";
+  skep join --config /etc/skep/skep.toml --token-file /run/secrets/join
+  skep join --config /etc/skep/skep.toml --seed n1:7100,n2:7100";
 
 const TOKEN_AFTER_HELP: &str = "\
 Examples:
@@ -39,12 +42,15 @@ pub(super) struct JoinArguments {
         long,
         value_name = "TOKEN",
         conflicts_with = "token_file",
-        required_unless_present = "token_file"
+        required_unless_present_any = ["token_file", "seed"]
     )]
     token: Option<String>,
     /// Reads the token from the first line of this file, which keeps it out of the process list.
     #[arg(long, value_name = "FILE")]
     token_file: Option<PathBuf>,
+    /// Joins with rpc.join_secret_file instead of a token, through these RPC addresses.
+    #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', conflicts_with_all = ["token", "token_file"])]
+    seed: Vec<String>,
 }
 
 /// Creates a single-use token that lets one node join the cluster.
@@ -68,7 +74,7 @@ pub(super) fn run(arguments: &JoinArguments) -> Result<(), CliError> {
     let text = match (&arguments.token, &arguments.token_file) {
         (Some(token), _) => token.clone().into(),
         (None, Some(path)) => read_secret(path)?,
-        (None, None) => return Err(CliError::usage("pass a token with --token or --token-file")),
+        (None, None) => derive_token(&config, &arguments.seed)?.to_text(),
     };
     let token: JoinToken = text
         .parse()
@@ -80,16 +86,28 @@ pub(super) fn run(arguments: &JoinArguments) -> Result<(), CliError> {
             check_unused(&device.path).map_err(|refusal| CliError::failed(refusal.to_string()))?;
         }
     }
-    let identity = block_on(async {
-        join(&config, &token).await.map_err(|error| match error {
-            JoinError::NoneAnswered(_) => CliError::unreachable(error.to_string()),
-            error => CliError::failed(error.to_string()),
-        })
-    })?;
+    let identity = block_on(async { join(&config, &token).await.map_err(failure) })?;
     super::config_file::note_file_systems(&config);
     output::line(format!("joined as {identity}"));
     output::line(format!("start the node with: skep node --config {}", config.file.display()));
     Ok(())
+}
+
+pub(super) fn load_secret(config: &Config) -> Result<Option<JoinSecret>, CliError> {
+    JoinSecret::load(config.rpc.join_secret_file.as_deref()).map_err(|error| CliError::usage(error.to_string()))
+}
+
+fn derive_token(config: &Config, seeds: &[String]) -> Result<JoinToken, CliError> {
+    let secret = load_secret(config)?;
+    let secret = secret.ok_or_else(|| CliError::usage("--seed needs rpc.join_secret_file"))?;
+    block_on(async { token_from(&secret, seeds).await.map_err(failure) })
+}
+
+fn failure(error: JoinError) -> CliError {
+    match error {
+        JoinError::NoneAnswered(_) => CliError::unreachable(error.to_string()),
+        error => CliError::failed(error.to_string()),
+    }
 }
 
 pub(super) fn run_token(arguments: &JoinTokenArguments) -> Result<(), CliError> {

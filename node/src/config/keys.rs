@@ -145,6 +145,13 @@ pub(super) const SECTIONS: &[Section] = &[
                 "RPC addresses of other nodes, as \"id@host:port\".\n\
                  Only needed if all addresses in this node's cluster map are out of date.",
             ),
+            optional(
+                "join_secret_file",
+                "\"\"",
+                "File with at least 32 random characters, for `skep join --seed`. Any machine \
+                 that has them\n\
+                 can join and gets the master key. If empty, each new node needs a token.",
+            ),
         ],
     },
     Section {

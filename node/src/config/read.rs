@@ -128,9 +128,10 @@ fn rpc(source: &mut Source) -> Option<RpcConfig> {
     let listen = source.required("rpc.listen", socket);
     let advertise = source.parsed("rpc.advertise", host_port);
     let peers = source.list("rpc.peers", peer);
+    let join_secret_file = source.path("rpc.join_secret_file");
     let listen = listen?;
     check_advertised(source, "rpc", listen, advertise.is_some());
-    Some(RpcConfig { listen, advertise, peers })
+    Some(RpcConfig { listen, advertise, peers, join_secret_file })
 }
 
 fn peer(text: &str) -> Result<(NodeId, String), String> {

@@ -13,9 +13,10 @@ use tonic::transport::Channel;
 use tonic::{Code, Status};
 use zeroize::Zeroizing;
 
+use super::secret::JoinSecret;
 use super::token::JoinToken;
 use super::wire::join_client::JoinClient;
-use super::wire::{JoinReply, JoinRequest};
+use super::wire::{IntroduceRequest, JoinReply, JoinRequest};
 use crate::config::Config;
 use crate::durable_file::FileError;
 use crate::identity::{DataFolder, IdentityError, MembershipStage, StoredIdentity};
@@ -25,7 +26,7 @@ use crate::peers::{connect, endpoint};
 use crate::tls::authority::{certificate_request, fingerprint};
 use crate::tls::credentials::load_or_create_key;
 use crate::tls::session::joining_client_config;
-use crate::tls::{NodeCredentials, PeerName, TlsError};
+use crate::tls::{NodeCredentials, PeerName, TlsError, unverified};
 
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -90,6 +91,26 @@ pub async fn join(config: &Config, token: &JoinToken) -> Result<StoredIdentity, 
     store_reply(config, &folder, token, &reply, Zeroizing::new(key.serialize_der()))
 }
 
+/// Derives a token from the join secret, with the help of the first seed that has the same one.
+pub(crate) async fn token_from(secret: &JoinSecret, seeds: &[String]) -> Result<JoinToken, JoinError> {
+    let (mut reasons, mut refusal) = (Vec::new(), None);
+    for seed in seeds {
+        let mut client = JoinClient::new(channel(unverified::client_config()?, seed));
+        match tokio::time::timeout(CALL_TIMEOUT, client.introduce(IntroduceRequest {})).await {
+            Ok(Ok(reply)) => match secret.token(reply.get_ref(), std::slice::from_ref(seed)) {
+                Some(token) => return Ok(token),
+                None => refusal = Some(format!("{seed} has another join secret")),
+            },
+            Ok(Err(status)) if is_refusal(&status) || status.code() == Code::Unimplemented => {
+                refusal = Some(format!("{seed} was started without rpc.join_secret_file"));
+            }
+            Ok(Err(status)) => reasons.push(format!("{seed}: {}", root_cause(&status))),
+            Err(_elapsed) => reasons.push(format!("{seed}: no answer within {CALL_TIMEOUT:?}")),
+        }
+    }
+    Err(refusal.map_or(JoinError::NoneAnswered(reasons), JoinError::Refused))
+}
+
 /// Returns the configured advertised address, or else the listen address.
 pub fn advertised(configured: Option<&String>, listen: std::net::SocketAddr) -> String {
     configured.cloned().unwrap_or_else(|| listen.to_string())
@@ -98,7 +119,8 @@ pub fn advertised(configured: Option<&String>, listen: std::net::SocketAddr) -> 
 async fn ask(token: &JoinToken, request: &JoinRequest) -> Result<JoinReply, JoinError> {
     let mut reasons = Vec::new();
     for address in &token.addresses {
-        let mut client = JoinClient::new(channel(token, address)?);
+        let tls = joining_client_config(token.authority_sha256, token.cluster)?;
+        let mut client = JoinClient::new(channel(tls, address));
         match tokio::time::timeout(CALL_TIMEOUT, client.join(request.clone())).await {
             Ok(Ok(reply)) => return Ok(reply.into_inner()),
             Ok(Err(status)) if is_refusal(&status) => {
@@ -133,8 +155,7 @@ pub(crate) fn root_cause(status: &Status) -> String {
     text
 }
 
-fn channel(token: &JoinToken, address: &str) -> Result<Channel, TlsError> {
-    let tls = joining_client_config(token.authority_sha256, token.cluster)?;
+fn channel(tls: Arc<rustls::ClientConfig>, address: &str) -> Channel {
     let address = address.to_owned();
     let connector = tower::service_fn(move |_uri: http::Uri| {
         let (tls, address) = (Arc::clone(&tls), address.clone());
@@ -144,7 +165,7 @@ fn channel(token: &JoinToken, address: &str) -> Result<Channel, TlsError> {
                 .map(TokioIo::new)
         }
     });
-    Ok(endpoint().connect_with_connector_lazy(connector))
+    endpoint().connect_with_connector_lazy(connector)
 }
 
 /// Verifies the reply against the token and stores it.

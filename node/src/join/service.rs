@@ -17,12 +17,13 @@ use time::OffsetDateTime;
 use tokio::time::Instant;
 use tonic::{Request, Response, Status};
 
-use super::token::hash;
+use super::secret::JoinSecret;
+use super::token::{LIFETIME_SECONDS, hash};
 use super::wire::join_server::{Join, JoinServer};
-use super::wire::{JoinReply, JoinRequest, KnownNode};
+use super::wire::{IntroduceRequest, Introduction, JoinReply, JoinRequest, KnownNode};
 use crate::clock::System;
 use crate::master_key::{MasterKey, SealPurpose};
-use crate::tls::authority::PublicKeyInfo;
+use crate::tls::authority::{PublicKeyInfo, sha256};
 use crate::tls::{Authority, PeerName, TlsError};
 
 const DEADLINE: Duration = Duration::from_secs(20);
@@ -37,6 +38,7 @@ const WITHDRAWN: u64 = u64::MAX;
 pub struct JoinService {
     metadata: Metadata,
     master: MasterKey,
+    secret: Option<JoinSecret>,
 }
 
 impl fmt::Debug for JoinService {
@@ -75,7 +77,12 @@ pub enum AuthorityError {
 impl JoinService {
     /// Creates the service. It sends `master` to every node that it admits.
     pub fn new(metadata: Metadata, master: MasterKey) -> Self {
-        Self { metadata, master }
+        Self { metadata, master, secret: None }
+    }
+
+    /// Also admits the nodes that have this secret.
+    pub(crate) fn with_secret(self, secret: Option<JoinSecret>) -> Self {
+        Self { secret, ..self }
     }
 
     /// Wraps the service in a gRPC server that limits the request size.
@@ -88,7 +95,7 @@ impl JoinService {
         check(request)?;
         let public_key = PublicKeyInfo::of_request(&request.certificate_request)
             .map_err(|error| Status::invalid_argument(error.to_string()))?;
-        let token_hash = hash(&request.secret);
+        let token_hash = self.token_hash(request, &public_key, deadline).await?;
         let view = self.metadata.system(deadline).await.map_err(from_query)?;
         let added = self.check_token(&view, token_hash, &public_key)?;
         let admitted = view.level().map_err(from_state)?.admit(&request.version);
@@ -128,6 +135,24 @@ impl JoinService {
             nodes: known(&view, node)?,
             level: view.level().map_err(from_state)?.to_wire(),
         })
+    }
+
+    /// Returns the hash of the request's token. A holder of the join secret first gets a token for
+    /// its key, so that a repeated request finds the same one.
+    async fn token_hash(&self, request: &JoinRequest, public_key: &PublicKeyInfo, deadline: Instant) -> Result<[u8; 32], Status> {
+        let sent = hash(&request.secret);
+        let shared = self.secret.as_ref().map(|it| it.token_secret(self.master.cluster()));
+        if shared.is_none_or(|shared| hash(shared.as_slice()) != sent) {
+            return Ok(sent);
+        }
+        let own = hash(&[&request.secret[..], &public_key.sha256()[..]].concat());
+        let view = self.metadata.system(deadline).await.map_err(from_query)?;
+        if view.join_token(&own).map_err(from_state)?.is_none() {
+            refuse_known_name(&view, &request.name)?;
+            let put = meta::PutJoinToken { hash: Bytes::copy_from_slice(&own), lifetime_seconds: LIFETIME_SECONDS };
+            self.propose(meta::cluster_command::What::PutJoinToken(put), deadline).await?;
+        }
+        Ok(own)
     }
 
     /// Validates the token, rejecting one that is unknown, revoked, expired or used by another
@@ -217,6 +242,14 @@ impl JoinService {
 
 #[tonic::async_trait]
 impl Join for JoinService {
+    async fn introduce(&self, _request: Request<IntroduceRequest>) -> Result<Response<Introduction>, Status> {
+        let secret = self.secret.as_ref();
+        let secret = secret.ok_or_else(|| Status::permission_denied("there is no join secret"))?;
+        let cluster = self.metadata.system_stale().cluster().map_err(from_state)?;
+        let cluster = cluster.ok_or_else(|| Status::unavailable("the node is starting"))?;
+        Ok(Response::new(secret.introduce(self.master.cluster(), sha256(&cluster.ca_certificate))))
+    }
+
     async fn join(&self, request: Request<JoinRequest>) -> Result<Response<JoinReply>, Status> {
         static ALLOWANCE: LazyLock<LogAllowance> = LazyLock::new(LogAllowance::default);
         let request = request.into_inner();

@@ -72,7 +72,7 @@ impl StartingNode {
             .with(LevelGuard::new(metadata.metadata_service(), metadata))
             .with(AdminServer::new(admin.clone()))
             .with_open_to_joiners(
-                JoinService::new(metadata.clone(), base.master.clone()).into_server(),
+                JoinService::new(metadata.clone(), base.master.clone()).with_secret(base.join_secret.clone()).into_server(),
             );
         let nodes = metadata.system_stale().nodes().unwrap_or_default();
         let numeric = nodes.iter().filter_map(|node| node.rpc_address.parse::<SocketAddr>().ok());

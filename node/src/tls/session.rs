@@ -158,7 +158,7 @@ pub fn handshake_name() -> ServerName<'static> {
     ServerName::try_from("node.skep.internal").expect("a constant DNS name")
 }
 
-fn client(mut config: ClientConfig, alpn: Alpn) -> Arc<ClientConfig> {
+pub(super) fn client(mut config: ClientConfig, alpn: Alpn) -> Arc<ClientConfig> {
     config.alpn_protocols = vec![alpn.protocol().to_vec()];
     config.resumption = Resumption::disabled();
     config.enable_sni = false;
