@@ -24,6 +24,7 @@ pub mod error_code;
 mod exchange;
 pub mod limits;
 pub mod metrics;
+mod outside_tls;
 pub mod pages;
 pub mod ports;
 mod qr;

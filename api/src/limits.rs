@@ -399,6 +399,8 @@ pub const MAIL_TEXT_BYTES: usize = 8_000;
 pub const SMTP_WAIT: Duration = Duration::from_secs(25);
 /// The number of attempts after which a mail is given up. They take about two days.
 pub const MAIL_ATTEMPTS: u32 = 50;
+/// The length at which the answer with an access token for SMTP is cut.
+pub(crate) const MAIL_TOKEN_ANSWER_BYTES: usize = 64 << 10;
 /// The interval at which each node looks for mail that is due.
 pub const MAIL_SEARCH: Duration = Duration::from_millis(500);
 /// The maximum size of the answer to a REST call from the command line.

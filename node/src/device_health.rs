@@ -171,7 +171,12 @@ impl DeviceHealth {
     }
 
     /// Pings a node and records the state of its devices. Returns true if it has answered.
-    pub(crate) async fn ping(&self, node: NodeId, map: &ClusterMap, transport: &dyn ShardTransport) -> bool {
+    pub(crate) async fn ping(
+        &self,
+        node: NodeId,
+        map: &ClusterMap,
+        transport: &dyn ShardTransport,
+    ) -> bool {
         let report = transport.ping(node).await;
         let has_answered = report.is_ok();
         let own = map.view.devices().filter(|device| device.node == node);

@@ -31,7 +31,9 @@ use tokio::sync::mpsc;
 use crate::admin_rpc::wire::{OfferFolderReply, OfferFolderRequest};
 use crate::config::{Config, DeviceConfig};
 use crate::device_folders::{DeviceFolder, DeviceFolders, DeviceFoldersError, weigh};
-use crate::device_store::{DeviceEvent, DeviceIdentity, DeviceOptions, DeviceStore, RocksIndexes, original_identity};
+use crate::device_store::{
+    DeviceEvent, DeviceIdentity, DeviceOptions, DeviceStore, RocksIndexes, original_identity,
+};
 use crate::identity::StoredIdentity;
 use crate::node::NodeStartError;
 use folder::FolderRefusal;
@@ -62,7 +64,8 @@ impl Disks {
         let mut list = DeviceFolders::load(&config.node.data_dir)?;
         list.follow_moves(&config.devices, |path| {
             let found = original_identity(path)?;
-            ((found.cluster, found.node) == (identity.cluster, identity.node)).then_some(found.device)
+            ((found.cluster, found.node) == (identity.cluster, identity.node))
+                .then_some(found.device)
         })?;
         list.of(&config.devices)?;
         let indexes = Arc::new(RocksIndexes::new(Cache::new_lru_cache(INDEX_CACHE_BYTES), None));

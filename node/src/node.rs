@@ -125,7 +125,8 @@ impl NodeBase {
         // Check this first, so that an uninitialised node is not reported as missing its key.
         let member = require_member(&config.node.data_dir)?;
         let master = MasterKey::load(&config.node.master_key_file)?;
-        let join_secret = JoinSecret::load(config.rpc.join_secret_file.as_deref()).map_err(|error| NodeStartError::Refused(error.to_string()))?;
+        let join_secret = JoinSecret::load(config.rpc.join_secret_file.as_deref())
+            .map_err(|error| NodeStartError::Refused(error.to_string()))?;
         make_room(&config);
         let folder = Arc::new(DataFolder::lock(&config.node.data_dir)?);
         let records = device_records::folders(&config, member)();
@@ -157,7 +158,19 @@ impl NodeBase {
         let metrics = Metrics::begin();
         telemetry::describe_all();
         telemetry::record_start(identity.boot);
-        Ok(Self { config, identity, folder, master, join_secret, credentials, tls, https, book, peers, metrics })
+        Ok(Self {
+            config,
+            identity,
+            folder,
+            master,
+            join_secret,
+            credentials,
+            tls,
+            https,
+            book,
+            peers,
+            metrics,
+        })
     }
 
     async fn start_metadata(&mut self) -> Result<Metadata, NodeStartError> {
@@ -225,7 +238,8 @@ impl Node {
                         .spawn("HTTPS reload", reload::run(https, hangup, node.tasks.stopping()));
                 }
                 if let Some(listener) = metrics_listener {
-                    let serving = crate::health::listener::serve(listener, port, node.tasks.stopping());
+                    let serving =
+                        crate::health::listener::serve(listener, port, node.tasks.stopping());
                     node.tasks.spawn("metrics port", serving);
                 }
                 Ok(node)
@@ -269,7 +283,8 @@ impl Node {
     pub async fn run_until_signal(self) -> Result<(), RunError> {
         let mut terminate = signal(SignalKind::terminate()).map_err(RunError::Signals)?;
         let mut interrupt = signal(SignalKind::interrupt()).map_err(RunError::Signals)?;
-        self.tasks.spawn("systemd", systemd::report_start(self.readiness.clone(), self.tasks.stopping()));
+        self.tasks
+            .spawn("systemd", systemd::report_start(self.readiness.clone(), self.tasks.stopping()));
         let ended = tokio::select! {
             _signal = terminate.recv() => Ok(()),
             _signal = interrupt.recv() => Ok(()),

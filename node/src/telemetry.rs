@@ -152,7 +152,10 @@ impl Metrics {
                         &BYTES_BUCKETS,
                     )
                 })
-.and_then(|builder| builder.set_buckets_for_metric(Matcher::Suffix("_size".to_owned()), &SIZE_BUCKETS));
+                .and_then(|builder| {
+                    builder
+                        .set_buckets_for_metric(Matcher::Suffix("_size".to_owned()), &SIZE_BUCKETS)
+                });
             let recorder = builder.expect("the lists of buckets are not empty").build_recorder();
             let handle = recorder.handle();
             if metrics::set_global_recorder(recorder).is_err() {

@@ -12,8 +12,9 @@ use skep_metadata::state::read;
 use skep_metadata::store::ReadState;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
-    Answer, ClusterCommand, Command, CreateFolder, Done, EntryPath, GroupTotals, InitCluster, Outcome, Query,
-    RootOf, ScrubRecord, TreeCommand, cluster_command, command, outcome, tree_command,
+    Answer, ClusterCommand, Command, CreateFolder, Done, EntryPath, GroupTotals, InitCluster,
+    Outcome, Query, RootOf, ScrubRecord, TreeCommand, cluster_command, command, outcome,
+    tree_command,
 };
 use skep_placement::ids::{DatasourceId, EntryId, GroupId, NodeId, Stamp};
 use tokio::sync::watch;

@@ -3,7 +3,9 @@
 //! Invariants: a mail is encoded once, so every attempt has the same `Message-ID`. Its link starts
 //! with the configured URL, never with a `Host` header that an attacker could have chosen.
 
+mod access_token;
 mod delivery;
+mod refusal;
 pub(crate) mod share_mail;
 
 use lettre::message::Mailbox;
@@ -26,6 +28,13 @@ use crate::secret::Secret;
 
 const MESSAGE_PURPOSE: &str = "mail";
 const PASSWORD_PURPOSE: &str = "SMTP password";
+const REFRESH_TOKEN_PURPOSE: &str = "SMTP refresh token";
+
+/// The secrets of the mail settings. `None` keeps the stored one.
+pub(crate) struct MailSecrets {
+    pub(crate) password: Option<Secret>,
+    pub(crate) refresh_token: Option<Secret>,
+}
 
 /// A mail in plain text, for one recipient.
 #[derive(Clone)]
@@ -66,13 +75,13 @@ impl Service {
         Ok(true)
     }
 
-    /// Replaces the settings. Without `password`, the stored one is kept for the same server.
+    /// Replaces the settings. Stored secrets are kept only for the same servers.
     pub(crate) async fn put_mail_settings(
         &self,
         proof: Authorized<Administer, Cluster>,
         view: &SystemView,
         mut settings: MailSettings,
-        password: Option<Secret>,
+        secrets: MailSecrets,
         context: &RequestContext,
     ) -> Result<(), Failure> {
         if settings.host.is_empty() {
@@ -84,8 +93,17 @@ impl Service {
             let stored = view
                 .mail_settings()?
                 .filter(|was| was.host == settings.host && was.user == settings.user)
-                .filter(|was| was.authority_pem == settings.authority_pem);
-            settings.password_sealed = password
+                .filter(|was| was.authority_pem == settings.authority_pem)
+                .filter(|was| token_url(was) == token_url(&settings));
+            if let Some(oauth) = &mut settings.oauth {
+                let was = stored.as_ref().and_then(|was| was.oauth.clone()).unwrap_or_default();
+                oauth.refresh_token_sealed = match secrets.refresh_token {
+                    Some(token) => self.seal(REFRESH_TOKEN_PURPOSE, token.expose().as_bytes()),
+                    None => was.refresh_token_sealed,
+                };
+            }
+            settings.password_sealed = secrets
+                .password
                 .map(|password| self.seal(PASSWORD_PURPOSE, password.expose().as_bytes()))
                 .or_else(|| stored.map(|was| was.password_sealed))
                 .ok_or_else(|| bad_request("Password: enter it for this host and user"))?;
@@ -167,13 +185,22 @@ fn check(settings: &MailSettings) -> Result<(), Failure> {
             && !pem.contains("PRIVATE KEY")
             && delivery::tls_of(settings).is_ok()
     };
+    let is_https = |url: &str| url.parse::<http::Uri>().is_ok() && url.starts_with("https://");
+    let oauth = settings.oauth.as_ref();
     let faults = [
+        (!token_url(settings).is_none_or(is_https), "TokenUrl: it must start with https://"),
+        (oauth.is_some_and(|oauth| oauth.client_id.is_empty()), "ClientId: OAuth needs it"),
+        (oauth.is_some() && settings.user.is_empty(), "User: OAuth needs the mailbox's name"),
         (!pem.is_empty() && !is_certificate(), "Authority: send certificates in the PEM format"),
         (settings.from.parse::<Mailbox>().is_err(), "From: this is not an email address"),
         (!is_site, "SiteUrl: give the URL at which people reach Skep, starting with https://"),
         (is_exposed && !settings.user.is_empty(), "Security: a password needs tls or starttls"),
     ];
     faults.into_iter().find(|fault| fault.0).map_or(Ok(()), |(_, why)| Err(bad_request(why)))
+}
+
+fn token_url(settings: &MailSettings) -> Option<&str> {
+    settings.oauth.as_ref().map(|oauth| oauth.token_url.as_str())
 }
 
 fn bad_request(why: impl Into<String>) -> Failure {

@@ -3,6 +3,7 @@
 mod creators;
 mod factors;
 mod mail;
+mod mail_relays;
 mod oidc;
 mod sessions;
 mod smtp;

@@ -5,8 +5,8 @@ use skep_placement::ids::{GroupId, NodeId};
 use tonic::Status;
 
 use super::wire::{
-    CreateJoinTokenReply, CreateJoinTokenRequest, GreetReply, GreetRequest, OfferFolderReply, OfferFolderRequest,
-    StatusReply, StatusRequest,
+    CreateJoinTokenReply, CreateJoinTokenRequest, GreetReply, GreetRequest, OfferFolderReply,
+    OfferFolderRequest, StatusReply, StatusRequest,
 };
 use super::{AdminCall, AdminParts, status};
 

@@ -21,7 +21,8 @@ pub(super) fn find(config: &Config, view: &SystemView) -> Result<Vec<DeviceConfi
         let device = DeviceConfig { path: record.label.clone().into(), weight: None };
         if Some(record.node) == own
             && record.state() != DeviceState::Lost
-            && identity_in(&device).is_some_and(|it| it.device.0 == record.id && !configured.contains(&it))
+            && identity_in(&device)
+                .is_some_and(|it| it.device.0 == record.id && !configured.contains(&it))
         {
             added.push(device);
         }

@@ -10,11 +10,11 @@ use super::errors::CliError;
 use super::init::read_secret;
 use super::{ConfigSource, block_on, output};
 use crate::admin_rpc::wire::CreateJoinTokenRequest;
+use crate::config::Config;
 use crate::disks::folder::check_unused;
 use crate::join::JoinToken;
 use crate::join::client::{JoinError, join, token_from};
 use crate::join::secret::JoinSecret;
-use crate::config::Config;
 
 const AFTER_HELP: &str = "\
 The token contains the cluster's addresses and the fingerprint of its certificate authority, so
@@ -94,7 +94,8 @@ pub(super) fn run(arguments: &JoinArguments) -> Result<(), CliError> {
 }
 
 pub(super) fn load_secret(config: &Config) -> Result<Option<JoinSecret>, CliError> {
-    JoinSecret::load(config.rpc.join_secret_file.as_deref()).map_err(|error| CliError::usage(error.to_string()))
+    JoinSecret::load(config.rpc.join_secret_file.as_deref())
+        .map_err(|error| CliError::usage(error.to_string()))
 }
 
 fn derive_token(config: &Config, seeds: &[String]) -> Result<JoinToken, CliError> {

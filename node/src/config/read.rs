@@ -260,7 +260,11 @@ fn limits(source: &mut Source) -> LimitsConfig {
     LimitsConfig {
         connections_max: usize::try_from(connections).expect("a million fits"),
         drain: Duration::from_secs(source.number("limits.drain_seconds", 1..=3600, 20)),
-        drain_notice: Duration::from_millis(source.number("limits.drain_notice_ms", 0..=60_000, 500)),
+        drain_notice: Duration::from_millis(source.number(
+            "limits.drain_notice_ms",
+            0..=60_000,
+            500,
+        )),
         device_reserve_bytes: MIB * source.number("limits.device_reserve_mib", 0..=1 << 30, 16_384),
     }
 }

@@ -28,7 +28,9 @@ pub(super) async fn ready(port: u16) -> Result<(), String> {
     let text = String::from_utf8_lossy(&answer);
     // A node that lacks only its devices has started, and the operator needs it to mend them.
     let lacks_only_devices = text.contains(&format!("[\"{}\"]", crate::node::DEVICES_FAILED));
-    if lacks_only_devices || text.lines().next().and_then(|line| line.split(' ').nth(1)) == Some("200") {
+    if lacks_only_devices
+        || text.lines().next().and_then(|line| line.split(' ').nth(1)) == Some("200")
+    {
         return Ok(());
     }
     Err(text.lines().last().unwrap_or("an empty answer").to_owned())

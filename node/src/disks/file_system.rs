@@ -15,7 +15,10 @@ pub(crate) fn configured_warnings(config: &Config) -> Vec<String> {
 }
 
 /// Returns the warnings about a node's folders, which need not exist yet.
-pub(super) fn warnings<'a>(data_folder: &'a Path, devices: impl Iterator<Item = &'a Path>) -> Vec<String> {
+pub(super) fn warnings<'a>(
+    data_folder: &'a Path,
+    devices: impl Iterator<Item = &'a Path>,
+) -> Vec<String> {
     let mut warnings = Vec::new();
     if type_of(data_folder) == Some(ZFS) {
         warnings.push(format!(

@@ -35,12 +35,15 @@ impl FolderReport {
 impl Disks {
     /// Looks at the folders again, and logs the warnings that are new.
     pub(crate) fn update_report(&self) {
-        let (lost, used): (Vec<_>, Vec<_>) = self.folders().into_iter().partition(|entry| self.is_lost(entry));
+        let (lost, used): (Vec<_>, Vec<_>) =
+            self.folders().into_iter().partition(|entry| self.is_lost(entry));
         let paths: BTreeMap<u64, String> = used
             .iter()
             .filter_map(|entry| Some((entry.device()?.0, entry.path.display().to_string())))
             .collect();
-        let outdated = self.config.devices.iter().filter(|device| !paths.is_empty() && lost.iter().any(|entry| entry.path == device.path));
+        let outdated = self.config.devices.iter().filter(|device| {
+            !paths.is_empty() && lost.iter().any(|entry| entry.path == device.path)
+        });
         let advice = outdated
             .map(|device| {
                 format!(
@@ -53,7 +56,8 @@ impl Disks {
             .collect();
         let devices = used.iter().map(|entry| entry.path.as_path());
         let warnings = file_system::warnings(&self.config.node.data_dir, devices);
-        let former = self.report.send_replace(FolderReport { paths, warnings: warnings.clone(), advice });
+        let former =
+            self.report.send_replace(FolderReport { paths, warnings: warnings.clone(), advice });
         for warning in warnings.iter().filter(|warning| !former.warnings.contains(warning)) {
             tracing::warn!("{warning}");
         }

@@ -77,7 +77,8 @@ impl<'a> LocalGroups<'a> {
             && let Some(totals) = self.status.metadata.totals_stale(group)
         {
             is_redundant &= self.has_all_shards(&totals);
-            let (queued, unreadable) = (totals.repair_queue + totals.silent_chunks, totals.unreadable_chunks);
+            let (queued, unreadable) =
+                (totals.repair_queue + totals.silent_chunks, totals.unreadable_chunks);
             gauge!(names::GROUP_REPAIR_QUEUE, "group" => id.clone()).set(number(queued));
             gauge!(names::GROUP_UNREADABLE, "group" => id.clone()).set(number(unreadable));
         }

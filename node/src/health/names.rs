@@ -22,17 +22,32 @@ pub(super) const SCRUB_PERIOD: &str = "skep_scrub_period_seconds";
 pub(crate) fn describe() {
     describe_gauge!(NODE_READY, "1 if `/readyz` succeeds, else 0.");
     describe_gauge!(MEMBER_UP, "1 if a member of the cluster answers this node's pings, else 0.");
-    describe_gauge!(UPGRADE_UNFINISHED, "1 while the cluster runs below this binary's level, else 0.");
-    describe_gauge!(DATA_FOLDER_ROOM, "Bytes that the data folder can take before it counts as full.");
+    describe_gauge!(
+        UPGRADE_UNFINISHED,
+        "1 while the cluster runs below this binary's level, else 0."
+    );
+    describe_gauge!(
+        DATA_FOLDER_ROOM,
+        "Bytes that the data folder can take before it counts as full."
+    );
     describe_gauge!(HTTPS_REMAINING, "Seconds until the served HTTPS certificate expires.");
     describe_gauge!(DEVICE_UP, "1 if a device of this node works, even if it is full, else 0.");
     describe_gauge!(DEVICE_SIZE, "Size of a working device's file system.");
     describe_gauge!(DEVICE_ROOM, "Free space of a working device, without its reserve.");
     describe_gauge!(DEVICE_STORED, "Bytes of the shards on a working device.");
-    describe_gauge!(GROUP_HAS_LEADER, "1 if this node reaches a group's leader and a majority of its voters, else 0.");
-    describe_gauge!(GROUP_REDUNDANT, "1 if this replica misses none of the group's voters and shards, else 0.");
+    describe_gauge!(
+        GROUP_HAS_LEADER,
+        "1 if this node reaches a group's leader and a majority of its voters, else 0."
+    );
+    describe_gauge!(
+        GROUP_REDUNDANT,
+        "1 if this replica misses none of the group's voters and shards, else 0."
+    );
     describe_gauge!(GROUP_REPAIR_QUEUE, "Chunks that wait for repair or a move.");
     describe_gauge!(GROUP_UNREADABLE, "Chunks that have too few shards to be read.");
-    describe_gauge!(SCRUB_AGE, "Seconds since the last pass of the scrub began, or else the cluster.");
+    describe_gauge!(
+        SCRUB_AGE,
+        "Seconds since the last pass of the scrub began, or else the cluster."
+    );
     describe_gauge!(SCRUB_PERIOD, "The configured time between two passes of the scrub.");
 }

@@ -92,7 +92,10 @@ pub async fn join(config: &Config, token: &JoinToken) -> Result<StoredIdentity, 
 }
 
 /// Derives a token from the join secret, with the help of the first seed that has the same one.
-pub(crate) async fn token_from(secret: &JoinSecret, seeds: &[String]) -> Result<JoinToken, JoinError> {
+pub(crate) async fn token_from(
+    secret: &JoinSecret,
+    seeds: &[String],
+) -> Result<JoinToken, JoinError> {
     let (mut reasons, mut refusal) = (Vec::new(), None);
     for seed in seeds {
         let mut client = JoinClient::new(channel(unverified::client_config()?, seed));

@@ -139,7 +139,12 @@ impl JoinService {
 
     /// Returns the hash of the request's token. A holder of the join secret first gets a token for
     /// its key, so that a repeated request finds the same one.
-    async fn token_hash(&self, request: &JoinRequest, public_key: &PublicKeyInfo, deadline: Instant) -> Result<[u8; 32], Status> {
+    async fn token_hash(
+        &self,
+        request: &JoinRequest,
+        public_key: &PublicKeyInfo,
+        deadline: Instant,
+    ) -> Result<[u8; 32], Status> {
         let sent = hash(&request.secret);
         let shared = self.secret.as_ref().map(|it| it.token_secret(self.master.cluster()));
         if shared.is_none_or(|shared| hash(shared.as_slice()) != sent) {
@@ -149,7 +154,10 @@ impl JoinService {
         let view = self.metadata.system(deadline).await.map_err(from_query)?;
         if view.join_token(&own).map_err(from_state)?.is_none() {
             refuse_known_name(&view, &request.name)?;
-            let put = meta::PutJoinToken { hash: Bytes::copy_from_slice(&own), lifetime_seconds: LIFETIME_SECONDS };
+            let put = meta::PutJoinToken {
+                hash: Bytes::copy_from_slice(&own),
+                lifetime_seconds: LIFETIME_SECONDS,
+            };
             self.propose(meta::cluster_command::What::PutJoinToken(put), deadline).await?;
         }
         Ok(own)
@@ -242,7 +250,10 @@ impl JoinService {
 
 #[tonic::async_trait]
 impl Join for JoinService {
-    async fn introduce(&self, _request: Request<IntroduceRequest>) -> Result<Response<Introduction>, Status> {
+    async fn introduce(
+        &self,
+        _request: Request<IntroduceRequest>,
+    ) -> Result<Response<Introduction>, Status> {
         let secret = self.secret.as_ref();
         let secret = secret.ok_or_else(|| Status::permission_denied("there is no join secret"))?;
         let cluster = self.metadata.system_stale().cluster().map_err(from_state)?;

@@ -17,10 +17,10 @@ use skep_placement::cluster_view::DeviceState;
 use skep_placement::ids::NodeId;
 
 use crate::cluster_actions::ClusterActions;
+use crate::health::MetricsSource;
 use crate::master_key::MasterKey;
 use crate::status::{DetailsSource, StatusSource};
 use crate::tasks::Tasks;
-use crate::health::MetricsSource;
 
 /// How long a successful up-to-date read of the system group keeps the node ready.
 const FRESH_FOR: Duration = Duration::from_secs(6);

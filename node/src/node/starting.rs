@@ -18,8 +18,8 @@ use super::port::{Port, ReadinessTracker};
 use super::shards::DeferredShardHandler;
 use super::upkeep::Registration;
 use super::{
-    Addresses, Node, NodeBase, NodeStartError, RpcTask, Servers, TASKS_STOP_TIMEOUT,
-    arrival, devices, upkeep,
+    Addresses, Node, NodeBase, NodeStartError, RpcTask, Servers, TASKS_STOP_TIMEOUT, arrival,
+    devices, upkeep,
 };
 use crate::admin_rpc::wire::admin_server::AdminServer;
 use crate::admin_rpc::{AdminParts, AdminService};
@@ -72,7 +72,9 @@ impl StartingNode {
             .with(LevelGuard::new(metadata.metadata_service(), metadata))
             .with(AdminServer::new(admin.clone()))
             .with_open_to_joiners(
-                JoinService::new(metadata.clone(), base.master.clone()).with_secret(base.join_secret.clone()).into_server(),
+                JoinService::new(metadata.clone(), base.master.clone())
+                    .with_secret(base.join_secret.clone())
+                    .into_server(),
             );
         let nodes = metadata.system_stale().nodes().unwrap_or_default();
         let numeric = nodes.iter().filter_map(|node| node.rpc_address.parse::<SocketAddr>().ok());
@@ -235,7 +237,11 @@ impl StartingNode {
         let watcher = DiskWatcher::new(actions.clone(), storage.local.clone());
         self.tasks.spawn("disks", watcher.run(self.tasks.stopping()));
         self.tasks.spawn("removal", RemovalWorker::new(actions.clone()).run(self.tasks.stopping()));
-        let metrics = MetricsSource { recorded: base.metrics.clone(), https: base.https.clone(), scrub_period: base.config.scrub_period };
+        let metrics = MetricsSource {
+            recorded: base.metrics.clone(),
+            https: base.https.clone(),
+            scrub_period: base.config.scrub_period,
+        };
         Port::new(
             self.readiness.clone(),
             metrics,

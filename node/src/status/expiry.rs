@@ -10,8 +10,11 @@ const WARNING_DAYS: u64 = 14;
 pub(super) fn add_to(status: &mut ClusterStatus, now_seconds: u64) {
     for setup in &status.setups {
         if let Some(end) = ending(setup.https_certificate_expires_at, now_seconds) {
-            let (node, file) = (setup.node, setup.https_certificate_file.as_deref().unwrap_or("it"));
-            status.warnings.push(format!("the HTTPS certificate of node {node} {end}: renew {file}"));
+            let (node, file) =
+                (setup.node, setup.https_certificate_file.as_deref().unwrap_or("it"));
+            status
+                .warnings
+                .push(format!("the HTTPS certificate of node {node} {end}: renew {file}"));
         }
     }
     for node in &status.nodes {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use skep_metadata::wire::meta::v1::{MailSecurity, MailSettings};
+use skep_metadata::wire::meta::v1::{MailOauth, MailSecurity, MailSettings};
 use utoipa::ToSchema;
 
 use super::done;
@@ -14,6 +14,7 @@ use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::rest::messages::DoneResponse;
 use crate::secret::Secret;
+use crate::service::mail::MailSecrets;
 use crate::service::mail::share_mail::{Recipient, ShareMail};
 
 /// The protection of the connection to the SMTP server.
@@ -42,6 +43,15 @@ struct MailSettingsMessage {
     /// The SMTP password. It is never returned. If absent, the stored one is kept.
     #[serde(skip_serializing_if = "Option::is_none")]
     password: Option<String>,
+    /// The OAuth token endpoint for XOAUTH2, or empty. `Password` is then the client's secret.
+    token_url: String,
+    /// The id of the OAuth client.
+    client_id: String,
+    /// The scope of the access token, or empty.
+    scope: String,
+    /// The refresh token, or empty for client credentials. It is treated like `Password`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    refresh_token: Option<String>,
     /// The sender, such as `Skep <files@example.org>`.
     from: String,
     /// The start of the links in mails.
@@ -56,6 +66,7 @@ fn current_settings(caller: &Caller) -> Result<MailSettingsMessage, Failure> {
         site_url: caller.app().options().public_url.clone().unwrap_or_default(),
         ..MailSettings::default()
     });
+    let oauth = stored.oauth.clone().unwrap_or_default();
     Ok(MailSettingsMessage {
         security: match stored.security() {
             MailSecurity::Unspecified => SmtpSecurity::StartTls,
@@ -67,6 +78,10 @@ fn current_settings(caller: &Caller) -> Result<MailSettingsMessage, Failure> {
         user: stored.user,
         authority: stored.authority_pem,
         password: None,
+        token_url: oauth.token_url,
+        client_id: oauth.client_id,
+        scope: oauth.scope,
+        refresh_token: None,
         from: stored.from,
         site_url: stored.site_url,
         queued: caller.view().mails_queued()?,
@@ -97,6 +112,12 @@ pub(super) async fn put_settings(request: RestRequest) -> RestResult {
         SmtpSecurity::Tls => MailSecurity::Tls,
         SmtpSecurity::None => MailSecurity::None,
     };
+    let oauth = MailOauth {
+        token_url: sent.token_url,
+        client_id: sent.client_id,
+        scope: sent.scope,
+        refresh_token_sealed: Bytes::new(),
+    };
     let settings = MailSettings {
         host: sent.host,
         port: sent.port.into(),
@@ -104,11 +125,16 @@ pub(super) async fn put_settings(request: RestRequest) -> RestResult {
         user: sent.user,
         authority_pem: sent.authority,
         password_sealed: Bytes::new(),
+        oauth: Some(oauth).filter(|oauth| !oauth.token_url.is_empty()),
         from: sent.from,
         site_url: sent.site_url.trim_end_matches('/').to_owned(),
     };
-    let (password, context) = (sent.password.map(Secret::new), caller.context());
-    caller.service().put_mail_settings(proof, caller.view(), settings, password, context).await?;
+    let secrets = MailSecrets {
+        password: sent.password.map(Secret::new),
+        refresh_token: sent.refresh_token.map(Secret::new),
+    };
+    let context = caller.context();
+    caller.service().put_mail_settings(proof, caller.view(), settings, secrets, context).await?;
     Ok(answer(current_settings(&caller.refreshed(context).await?)?))
 }
 

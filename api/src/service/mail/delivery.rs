@@ -4,23 +4,26 @@
 //! Invariant: a mail leaves the queue only after the server has accepted it, or when we give up on
 //! it. A node that dies in between causes a duplicate, never a loss.
 
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 
 use lettre::address::{AddressError, Envelope};
 use lettre::message::Mailbox;
 use lettre::transport::smtp;
-use lettre::transport::smtp::authentication::Credentials;
+use lettre::transport::smtp::authentication::{Credentials, Mechanism};
 use lettre::transport::smtp::client::{Certificate, Tls, TlsParameters};
+use lettre::transport::smtp::extension::ClientId;
 use lettre::{AsyncSmtpTransport, AsyncTransport, Tokio1Executor};
 use skep_metadata::wire::meta::v1::sign_in_command::What;
 use skep_metadata::wire::meta::v1::{MailRecord, MailSecurity, MailSettings, QueuedMail};
 use skep_raft::workers::WorkerName;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout_at};
 use tokio_util::sync::CancellationToken;
 
-use super::{MESSAGE_PURPOSE, PASSWORD_PURPOSE};
+use super::access_token::{MailTokenError, MailTokenRequest};
+use super::{MESSAGE_PURPOSE, PASSWORD_PURPOSE, REFRESH_TOKEN_PURPOSE, refusal};
 use crate::error_code::Failure;
 use crate::limits;
+use crate::outside_tls::system_roots;
 use crate::request::context::RequestContext;
 use crate::service::Service;
 
@@ -35,17 +38,17 @@ pub(super) enum DeliveryError {
     Address(#[from] AddressError),
     #[error(transparent)]
     Sealed(#[from] Failure),
-    #[error("the SMTP server did not answer in time")]
+    #[error(transparent)]
+    Token(#[from] MailTokenError),
+    #[error("the SMTP server or TokenUrl did not answer in time")]
     TimedOut(#[from] tokio::time::error::Elapsed),
 }
 
 impl DeliveryError {
-    /// Returns true if the server refuses this mail for good (codes 550 to 559). Other permanent
-    /// errors, such as a wrong password, are retried, because an administrator can fix them in the
-    /// settings.
+    /// Returns true if the server refuses this mail for good.
     fn is_final(&self) -> bool {
         let Self::Smtp(error) = self else { return false };
-        error.status().is_some_and(|code| code.to_string().starts_with("55"))
+        error.status().is_some_and(|code| refusal::is_final(&code.to_string(), &error.to_string()))
     }
 }
 
@@ -115,27 +118,68 @@ impl Service {
             MailSecurity::Tls => (Tls::Wrapper(tls_of(settings)?), smtp::SUBMISSIONS_PORT),
             MailSecurity::None => (Tls::None, smtp::SMTP_PORT),
         };
-        let mut server = Smtp::builder_dangerous(&settings.host).tls(tls).port(usual_port);
+        let mut server = Smtp::builder_dangerous(&settings.host)
+            .tls(tls)
+            .port(usual_port)
+            .hello_name(hello_name(&settings.site_url).unwrap_or_default());
+        let deadline = Instant::now() + limits::SMTP_WAIT;
         if let Ok(port @ 1..) = u16::try_from(settings.port) {
             server = server.port(port);
         }
         if !settings.user.is_empty() {
-            let password = self.unseal_stored(PASSWORD_PURPOSE, &settings.password_sealed)?;
-            let password = String::from_utf8_lossy(&password).into_owned();
-            server = server.credentials(Credentials::new(settings.user.clone(), password));
+            let secret = timeout_at(deadline, self.smtp_secret(settings)).await??;
+            server = server.credentials(Credentials::new(settings.user.clone(), secret));
+        }
+        if settings.oauth.is_some() {
+            server = server.authentication(vec![Mechanism::Xoauth2]);
         }
         let from = settings.from.parse::<Mailbox>()?.email;
         let envelope =
             Envelope::new(Some(from), vec![mail.to.parse()?]).expect("there is a recipient");
         let message = self.unseal_stored(MESSAGE_PURPOSE, &mail.message_sealed)?;
         let server: Smtp = server.build();
-        timeout(limits::SMTP_WAIT, server.send_raw(&envelope, &message)).await??;
+        timeout_at(deadline, server.send_raw(&envelope, &message)).await??;
         Ok(())
     }
+
+    /// Returns the password for the SMTP server, or a new access token.
+    async fn smtp_secret(&self, settings: &MailSettings) -> Result<String, DeliveryError> {
+        let unseal = |purpose: &str, sealed: &[u8]| -> Result<String, Failure> {
+            if sealed.is_empty() {
+                return Ok(String::new());
+            }
+            let secret = self.unseal_stored(purpose, sealed)?;
+            Ok(String::from_utf8_lossy(&secret).into_owned())
+        };
+        let password = unseal(PASSWORD_PURPOSE, &settings.password_sealed)?;
+        let Some(client) = &settings.oauth else { return Ok(password) };
+        let request = MailTokenRequest {
+            client,
+            client_secret: password,
+            refresh_token: unseal(REFRESH_TOKEN_PURPOSE, &client.refresh_token_sealed)?,
+            authority_pem: &settings.authority_pem,
+        };
+        Ok(request.send().await?)
+    }
+}
+
+/// Returns the name for `EHLO`. Some relays hang up on a client that calls itself `[127.0.0.1]`.
+fn hello_name(site_url: &str) -> Option<ClientId> {
+    let url: http::Uri = site_url.parse().ok()?;
+    let host = url.host()?.trim_matches(['[', ']']);
+    Some(match host.parse::<IpAddr>() {
+        Ok(IpAddr::V4(address)) => ClientId::Ipv4(address),
+        Ok(IpAddr::V6(address)) => ClientId::Ipv6(address),
+        Err(_name) => ClientId::Domain(host.to_owned()),
+    })
 }
 
 /// Returns the parameters that verify the SMTP server's name and certificate.
 pub(super) fn tls_of(settings: &MailSettings) -> Result<TlsParameters, smtp::Error> {
     let authority = Certificate::from_pem(settings.authority_pem.as_bytes())?;
-    TlsParameters::builder(settings.host.clone()).add_root_certificate(authority).build()
+    let mut builder = TlsParameters::builder(settings.host.clone());
+    for root in system_roots() {
+        builder = builder.add_root_certificate(Certificate::from_der(root.to_vec())?);
+    }
+    builder.add_root_certificate(authority).build()
 }

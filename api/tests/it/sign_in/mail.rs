@@ -13,7 +13,7 @@ use crate::socket::{Server, receive, send};
 
 pub(super) const NEW: (&str, &str) = ("password", "chosen by mail");
 
-async fn with_mailbox(node: &Node, login: &str) -> Person {
+pub(super) async fn with_mailbox(node: &Node, login: &str) -> Person {
     let email = format!("{login}@example.org");
     node.person_with(login, json!({"Password": PASSWORD, "Attributes": {"email": email}})).await
 }

@@ -15,6 +15,7 @@ pub(super) struct SmtpServer {
     process: Child,
     log: NamedTempFile,
     pub(super) settings: Value,
+    pub(super) token_url: String,
 }
 
 impl SmtpServer {
@@ -48,15 +49,17 @@ impl SmtpServer {
         let mut port = String::new();
         let mut output = BufReader::new(process.stdout.take().expect("a pipe"));
         output.read_line(&mut port).expect("the server prints its port");
+        let (port, token_port) = port.trim().split_once(' ').expect("two ports");
+        let token_url = format!("https://127.0.0.1:{token_port}/token");
         let settings = json!({
-            "Host": "127.0.0.1", "Port": port.trim().parse::<u16>().expect("a port"),
+            "Host": "127.0.0.1", "Port": port.parse::<u16>().expect("a port"),
             "Security": security, "Authority": made.cert.pem(),
             "User": "skep", "Password": "smtp secret",
             "From": "Skep <files@example.org>", "SiteUrl": "https://files.example.org/",
         });
         let node = Node::start().await;
         node.call_as(&node.admin().await, "PUT", "/a/skep/mail", settings.clone()).await;
-        Some((Self { process, log, settings }, node))
+        Some((Self { process, log, settings, token_url }, node))
     }
 
     /// Returns true if a mail with this text has arrived.

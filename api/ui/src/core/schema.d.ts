@@ -487,13 +487,17 @@ export interface components {
         };
         MailSettingsMessage: {
             Authority: string;
+            ClientId: string;
             From: string;
             Host: string;
             Password: string | null;
             Port: number;
             Queued: number;
+            RefreshToken: string | null;
+            Scope: string;
             Security: components["schemas"]["SmtpSecurity"];
             SiteUrl: string;
+            TokenUrl: string;
             User: string;
         };
         MergedRole: {

@@ -6,7 +6,17 @@ use crate::source_text::{code_of, line_of};
 
 /// The modules of each layer, from the lowest up.
 const LAYERS: [&[&str]; 6] = [
-    &["byte_cache", "error_code", "limits", "metrics", "ports", "qr", "request", "secret"],
+    &[
+        "byte_cache",
+        "error_code",
+        "limits",
+        "metrics",
+        "outside_tls",
+        "ports",
+        "qr",
+        "request",
+        "secret",
+    ],
     &["app", "auth", "search", "service", "thumbnails"],
     &["exchange"],
     PROTOCOLS,

@@ -59,7 +59,9 @@ impl StatusVerdict {
 
     pub(super) fn print_json(&self) {
         let (state, Self { critical, warnings }) = (self.state().0, self);
-        output::line(json!({"state": state, "critical": critical, "warnings": warnings}).to_string());
+        output::line(
+            json!({"state": state, "critical": critical, "warnings": warnings}).to_string(),
+        );
     }
 
     /// Prints a line for each fault, worst first.

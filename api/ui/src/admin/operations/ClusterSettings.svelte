@@ -150,6 +150,27 @@
       <Field label={t`Certificate of a private authority (PEM)`}>
         <textarea class="input mono" rows="2" bind:value={mail.Authority}></textarea>
       </Field>
+      <Fold label={t`OAuth instead of a password`}>
+        <TextField
+          label={t`Token endpoint`}
+          type="url"
+          hint={t`Enter the client’s secret in place of the password.`}
+          bind:value={mail.TokenUrl}
+        />
+        <div class="three">
+          <TextField label={t`OAuth client`} bind:value={mail.ClientId} />
+          <TextField label={t`OAuth scope`} bind:value={mail.Scope} />
+          <TextField
+            label={t`Refresh token`}
+            type="password"
+            autocomplete="new-password"
+            placeholder={t`Unchanged`}
+            bind:value={
+              () => mail.RefreshToken ?? '', (typed) => (mail.RefreshToken = typed || null)
+            }
+          />
+        </div>
+      </Fold>
       <Fold label={t`Test the saved settings`}>
         <TextField label={t`Recipient`} bind:value={recipient} />
         <div>

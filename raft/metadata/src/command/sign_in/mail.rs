@@ -29,6 +29,14 @@ pub(super) fn put_settings(
     if settings.password_sealed.len() > limits::TEXT_BYTES_MAX {
         return Err(invalid("the SMTP password is too long"));
     }
+    if let Some(oauth) = &settings.oauth {
+        for value in [&oauth.token_url, &oauth.client_id, &oauth.scope] {
+            text(value, "mail setting", limits::TEXT_BYTES_MAX)?;
+        }
+        if oauth.refresh_token_sealed.len() > limits::TEXT_BYTES_MAX {
+            return Err(invalid("the refresh token is too long"));
+        }
+    }
     transaction.put(&MailSettingsKey {}, settings);
     let waiting = read::rows::<MailKey>(transaction.state(), &[], Direction::Backward)
         .take(limits::PAGE_MAX)
