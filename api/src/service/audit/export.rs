@@ -3,6 +3,8 @@
 //! Invariants: the export is in the audit log before its first byte is sent. A failure aborts the
 //! download, so that a partial export never looks complete.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt, stream};
 use rust_xlsxwriter::{Format, Workbook, XlsxError};
@@ -16,8 +18,8 @@ use time::format_description::well_known::Rfc3339;
 use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 
-use super::reader::{AuditCursor, AuditReader, FoundLine};
-use super::{queue, syntax};
+use super::reader::{AuditCursor, AuditReader};
+use super::{names, queue, syntax};
 use crate::auth::rights::{Administer, Authorized, Cluster};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
@@ -26,7 +28,7 @@ use crate::service::Service;
 
 const HEADER: &str = "Time,MsgId,UserName,Action,NodePath,Outcome,Detail,Rule,Count,TransferSize,\
     RemoteAddress,UserAgent,RequestMethod,RequestURI,Profile,UserUuid,NodeUuid,WsUuid,\
-    SpanUuid,Node,Protocol";
+    SpanUuid,Node,Protocol,Person,Item,Workspace";
 /// The number of rows that fit below the header of a sheet.
 const SHEET_ROWS: u32 = 1_048_575;
 /// The columns that hold numbers.
@@ -36,6 +38,13 @@ const UNIX_EPOCH_DAY: f64 = 25_569.0;
 const MICROS_PER_DAY: f64 = 86_400e6;
 /// The width of a column in characters. A date that does not fit is shown as `###`.
 const COLUMN_WIDTH: u8 = 24;
+
+/// An audit line as it is exported.
+struct ExportRow {
+    stamp: u64,
+    /// The texts in the order of [`HEADER`].
+    cells: [String; 24],
+}
 
 impl Service {
     /// Records the export itself in the audit log, and returns a reader for the lines that were
@@ -69,13 +78,13 @@ pub(crate) fn as_csv(reader: AuditReader) -> impl Stream<Item = Result<Bytes, Fa
 }
 
 async fn next_csv(mut reader: AuditReader) -> Result<Option<(Bytes, AuditReader)>, Failure> {
-    let lines = reader.next_lines(limits::AUDIT_PAGE_LINES, u64::MAX).await?;
+    let lines = next_rows(&mut reader).await?;
     if lines.is_empty() {
         return Ok(None);
     }
     let mut writer = csv::Writer::from_writer(Vec::new());
     for line in lines {
-        writer.write_record(cells_of(line.record).map(harmless)).map_err(failed)?;
+        writer.write_record(line.cells.map(harmless)).map_err(failed)?;
     }
     Ok(Some((writer.into_inner().map_err(failed)?.into(), reader)))
 }
@@ -94,7 +103,7 @@ pub(crate) async fn as_xlsx(mut reader: AuditReader) -> Result<Vec<u8>, Failure>
     let mut sheets = spawn_blocking(Sheets::new).await.map_err(failed)?.map_err(failed)?;
     let mut rows = 0;
     while !reader.is_finished() {
-        let lines = reader.next_lines(limits::AUDIT_PAGE_LINES, u64::MAX).await?;
+        let lines = next_rows(&mut reader).await?;
         rows += lines.len();
         if rows > limits::AUDIT_WORKBOOK_ROWS {
             let why = "there are too many lines for XLSX; choose CSV or a shorter period";
@@ -130,7 +139,7 @@ impl Sheets {
         Ok(())
     }
 
-    fn with(mut self, lines: Vec<FoundLine>) -> Result<Self, XlsxError> {
+    fn with(mut self, lines: Vec<ExportRow>) -> Result<Self, XlsxError> {
         let date = Format::new().set_num_format("yyyy-mm-dd hh:mm:ss \"UTC\"");
         for line in lines {
             if self.last_row == SHEET_ROWS {
@@ -138,9 +147,9 @@ impl Sheets {
             }
             self.last_row += 1;
             let sheet = self.workbook.worksheet_from_index(self.count - 1)?;
-            let day = UNIX_EPOCH_DAY + line.record.stamp as f64 / MICROS_PER_DAY;
+            let day = UNIX_EPOCH_DAY + line.stamp as f64 / MICROS_PER_DAY;
             sheet.write_number_with_format(self.last_row, 0, day, &date)?;
-            let cells = HEADER.split(',').zip(cells_of(line.record));
+            let cells = HEADER.split(',').zip(line.cells);
             for (column, (heading, text)) in (0..).zip(cells).skip(1) {
                 match text.parse::<f64>().ok().filter(|_| NUMBERS.contains(&heading)) {
                     Some(number) => sheet.write_number(self.last_row, column, number)?,
@@ -152,12 +161,33 @@ impl Sheets {
     }
 }
 
-/// Returns the cells of a line in the order of [`HEADER`].
-fn cells_of(record: AuditRecord) -> [String; 21] {
+async fn next_rows(reader: &mut AuditReader) -> Result<Vec<ExportRow>, Failure> {
+    let lines = reader.next_lines(limits::AUDIT_PAGE_LINES, u64::MAX).await?;
+    let texts: Vec<String> = lines.iter().flat_map(|line| texts_with_ids(&line.record)).collect();
+    let known = reader.names_in(&texts)?;
+    let row_of =
+        |record: AuditRecord| ExportRow { stamp: record.stamp, cells: cells_of(record, &known) };
+    Ok(lines.into_iter().map(|line| row_of(line.record)).collect())
+}
+
+fn texts_with_ids(record: &AuditRecord) -> [String; 4] {
+    let (actor, origin) = (record.actor.as_ref(), record.origin.as_ref());
+    [
+        actor.map(|actor| actor.login.clone()).unwrap_or_default(),
+        actor.map(|actor| uuid_text(&actor.user)).unwrap_or_default(),
+        origin.map(|origin| uuid_text(&origin.workspace)).unwrap_or_default(),
+        record.subject.clone(),
+    ]
+}
+
+/// Returns the recorded facts of a line, followed by the present names for its ids.
+fn cells_of(record: AuditRecord, known: &BTreeMap<String, String>) -> [String; 24] {
+    let item = names::item_of(&record, known);
     let (message_id, protocol) = (event::message_id(&record), event::protocol(&record));
     let (actor, origin) = (record.actor.unwrap_or_default(), record.origin.unwrap_or_default());
     let facts = origin.facts.unwrap_or_default();
     let time = OffsetDateTime::from_unix_timestamp_nanos(i128::from(record.stamp) * 1_000);
+    let person = names::person_of(&actor.login, &uuid_text(&actor.user), known);
     [
         time.ok().and_then(|time| time.format(&Rfc3339).ok()).unwrap_or_default(),
         message_id.map(|id| id.to_string()).unwrap_or_default(),
@@ -180,6 +210,9 @@ fn cells_of(record: AuditRecord) -> [String; 21] {
         record.request_id,
         origin.node.to_string(),
         protocol.to_owned(),
+        person,
+        item,
+        known.get(&uuid_text(&origin.workspace)).cloned().unwrap_or_default(),
     ]
 }
 

@@ -10,7 +10,7 @@ use std::str::FromStr;
 use skep_metadata::wire::meta::v1::{AuditLine, AuditRecord, AuditSearch};
 use skep_placement::ids::GroupId;
 
-use super::LinePosition;
+use super::{LinePosition, names};
 use crate::auth::rights::{Administer, Authorized, Cluster};
 use crate::error_code::{ErrorCode, Failure};
 use crate::request::context::RequestContext;
@@ -123,6 +123,11 @@ impl AuditReader {
             }
         }
         Ok(lines)
+    }
+
+    /// Returns the names of the ids in some texts. They decide no rights, so they may be stale.
+    pub(super) fn names_in(&self, texts: &[String]) -> Result<BTreeMap<String, String>, Failure> {
+        names::names_in(&self.service.metadata().system_stale(), texts.iter().map(String::as_str))
     }
 
     pub(crate) fn is_finished(&self) -> bool {

@@ -204,6 +204,20 @@ async fn exports_are_complete_harmless_and_audited() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn exports_name_people_items_and_workspaces() {
+    let office = Office::start().await;
+    office.expect(&office.bob, &[("PUT /dav/personal-files/Notes", 201)]).await;
+    office.call("PUT /a/user/bob", &json!({"Attributes": {"displayName": "=Bob Köhler"}})).await;
+    let asked = json!({"Query": "+Ts:>1 +MsgId:22", "Format": "CSV"});
+    let file = office.attempt("POST /a/log/audit/export", &asked).await.body;
+    let row = csv::Reader::from_reader(&file[..]).records().next().unwrap().unwrap();
+    let names: Vec<&str> = row.iter().skip(21).collect();
+    assert_eq!(names, ["'=Bob Köhler", "Files of =Bob Köhler/Notes", "Personal Files"]);
+    assert_eq!(&row[2], "bob");
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn each_day_is_archived_once_and_a_failed_one_is_tried_again() {
     let mut office = Office::start().await;
     // A session would not last for two days.
