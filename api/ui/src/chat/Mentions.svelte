@@ -2,9 +2,8 @@
 <script lang="ts">
   import { on } from 'svelte/events';
   import { resource } from '../core/resource.svelte';
-  import { t } from '../language/language';
   import type { Party } from '../people/contacts';
-  import PartyName from '../people/PartyName.svelte';
+  import PartyOptions from '../people/PartyOptions.svelte';
   import { mentionable, type CellMember } from './mentionable';
 
   let { field, members }: { field: HTMLTextAreaElement; members?: CellMember[] } = $props();
@@ -55,28 +54,14 @@
   });
 </script>
 
-<div {id} class="suggestions" role="listbox" aria-label={t`Suggestions`} hidden={!options.length}>
-  {#each options as party, index (party.Uuid)}
-    <button
-      class="line"
-      type="button"
-      role="option"
-      tabindex="-1"
-      id="{id}-{index}"
-      aria-selected={index === active}
-      onmousedown={(event) => event.preventDefault()}
-      onclick={() => pick(party)}
-    >
-      <PartyName {party} /><span class="small soft clip">@{party.Login}</span>
-    </button>
-  {/each}
-</div>
+<div><PartyOptions {id} {options} {active} loginPrefix="@" onpick={pick} /></div>
 
 <style>
   div {
     position: absolute;
     inset: auto 0 calc(100% + 6px);
     z-index: 3;
+    border-radius: var(--radius-3);
     background: var(--float);
   }
 </style>

@@ -7,7 +7,7 @@
   import Icon from '../ui/Icon.svelte';
   import Problem from '../ui/Problem.svelte';
   import { isPerson, type Party } from './contacts';
-  import PartyName from './PartyName.svelte';
+  import PartyOptions from './PartyOptions.svelte';
 
   const SHOWN_MAX = 6;
   interface Props {
@@ -78,22 +78,7 @@
       {onkeydown}
     />
   </div>
-  <div {id} class="suggestions" role="listbox" aria-label={t`Suggestions`} hidden={!options.length}>
-    {#each options as party, index (party.Uuid)}
-      <button
-        class="line"
-        type="button"
-        role="option"
-        tabindex="-1"
-        id="{id}-{index}"
-        aria-selected={index === active}
-        onmousedown={(event) => event.preventDefault()}
-        onclick={() => pick(party)}
-      >
-        <PartyName {party} /><span class="small soft clip">{party.Login}</span>
-      </button>
-    {/each}
-  </div>
+  <PartyOptions {id} {options} {active} onpick={pick} />
   <Problem error={found.error} retry={found.refresh} />
   {#if text && !found.loading && !found.error && !options.length}<p
       class="small soft"

@@ -62,7 +62,7 @@
 />
 
 <dialog
-  class="dialog"
+  class="dialog dialog-document"
   aria-label={t`Edit ${draft.item.name}`}
   onclose={close}
   bind:this={dialog}
@@ -138,13 +138,6 @@
 </dialog>
 
 <style>
-  dialog {
-    block-size: 100dvh;
-  }
-  .dialog > header {
-    gap: var(--s2);
-    padding-block: var(--s3);
-  }
   footer {
     justify-content: end;
   }
@@ -169,9 +162,6 @@
     background: var(--sheet);
   }
   @media (width >= 640px) {
-    dialog {
-      inline-size: min(1200px, 100vw - 48px);
-    }
     .panes {
       flex-direction: row;
     }

@@ -60,7 +60,7 @@
 </script>
 
 <dialog
-  class="dialog"
+  class="dialog dialog-document"
   aria-label={t`Preview of ${item.name}`}
   {onclose}
   {onkeydown}
@@ -109,12 +109,7 @@
 </dialog>
 
 <style>
-  dialog {
-    block-size: 100dvh;
-  }
-  .dialog > header {
-    gap: var(--s2);
-    padding-block: var(--s3);
+  header {
     border-block-end: 1px solid var(--line-edge);
   }
   .stage {
@@ -126,10 +121,5 @@
     background: var(--well);
     border-radius: 0;
     box-shadow: none;
-  }
-  @media (width >= 640px) {
-    dialog {
-      inline-size: min(1200px, 100vw - 48px);
-    }
   }
 </style>
