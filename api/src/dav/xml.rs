@@ -23,9 +23,10 @@ pub(super) async fn read<T: Send + 'static>(
     xml: Bytes,
     read: impl FnOnce(Node<'_, '_>) -> Result<T, Failure> + Send + 'static,
 ) -> Result<T, Failure> {
+    let xml = from_utf16(&xml).map_or(xml, Bytes::from);
     refuse_costly(&xml)?;
     let reading = skep_admission::fair_share::run_blocking(move || {
-        let text = std::str::from_utf8(&xml).map_err(|_not_utf8| bad("it is not in UTF-8"))?;
+        let text = std::str::from_utf8(&xml).map_err(|_not_utf8| bad("use UTF-8 or UTF-16"))?;
         let document = Document::parse(text).map_err(|error| bad(&error.to_string()))?;
         if document.descendants().any(undeclares_prefix) {
             return Err(bad("a prefix is bound to an empty namespace"));
@@ -39,6 +40,19 @@ pub(super) async fn read<T: Send + 'static>(
             format!("the XML of the request could not be read: {error}"),
         )
     })?
+}
+
+/// Decodes a body if it is valid UTF-16 with a byte order mark. Source: RFC 4918, section 19.
+fn from_utf16(xml: &[u8]) -> Option<String> {
+    let (mark, text) = xml.split_first_chunk::<2>()?;
+    let unit: fn([u8; 2]) -> u16 = match mark {
+        [0xff, 0xfe] => u16::from_le_bytes,
+        [0xfe, 0xff] => u16::from_be_bytes,
+        _ => return None,
+    };
+    let units: Option<Vec<u16>> =
+        text.chunks(2).map(|pair| <[u8; 2]>::try_from(pair).ok().map(unit)).collect();
+    String::from_utf16(&units?).ok()
 }
 
 pub(super) fn bad(why: &str) -> Failure {
@@ -305,7 +319,7 @@ mod tests {
         for bad in [
             &b"<a>"[..],
             b"",
-            b"\xff\xfe<\0a\0/\0>\0",
+            b"\xff\xfe<\0a\0/\0>",
             b"<a>\0</a>",
             b"<x:a/>",
             b"<a xmlns:x=\"\"/>",

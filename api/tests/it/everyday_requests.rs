@@ -99,3 +99,16 @@ async fn only_listed_origins_read_answers_and_never_with_cookies() {
     }
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_xml_body_may_be_in_utf_16() {
+    let node = Node::start().await;
+    let xml = "\u{feff}<?xml version='1.0' encoding='UTF-16'?>\
+               <propfind xmlns='DAV:'><prop><größe xmlns='urn:x'/></prop></propfind>";
+    for bytes_of in [u16::to_le_bytes, u16::to_be_bytes] {
+        let body: Vec<u8> = xml.encode_utf16().flat_map(bytes_of).collect();
+        let answer = node.dav("PROPFIND", "/dav/common-files", &[], body).await;
+        assert!(answer.status == 207 && answer.text().contains("größe"), "{}", answer.text());
+    }
+    node.stop().await;
+}
