@@ -114,7 +114,7 @@ fn sentence_of(code: RejectionCode) -> (ErrorCode, &'static str) {
         R::AlreadyExists => (ErrorCode::AlreadyExists, "this name is already in use"),
         R::NameInvalid => (
             ErrorCode::NameInvalid,
-            "a name must be 1 to 255 bytes of UTF-8, contain no slash or NUL, and not be . or ..",
+            "a name has 1 to 255 characters, no slash or control character, and is not . or ..",
         ),
         R::PreconditionFailed => (
             ErrorCode::PreconditionFailed,
