@@ -168,10 +168,15 @@ fn json(done: &RestoreReply, dry_run: bool) -> serde_json::Value {
 }
 
 fn message(path: &str, done: &RestoreReply, dry_run: bool) -> String {
+    // The count is withheld from a user who may not see everything.
+    let compared = match done.looked_at {
+        0 => String::new(),
+        count => format!(" ({count} names compared)"),
+    };
     if done.made + done.reverted + done.moved + done.removed + done.skipped == 0 {
         return format!(
-            "{path} already matches its state at {}: nothing to do ({} names compared)",
-            done.at, done.looked_at
+            "{path} already matches its state at {}: nothing to do{compared}",
+            done.at
         );
     }
     let skipped = match done.skipped {
@@ -181,8 +186,8 @@ fn message(path: &str, done: &RestoreReply, dry_run: bool) -> String {
     let verb = if dry_run { "would be" } else { "was" };
     format!(
         "{path} {verb} restored to {}: {} undeleted, {} reverted to an older version, {} moved \
-         back, {} removed{skipped} ({} names compared)",
-        done.at, done.made, done.reverted, done.moved, done.removed, done.looked_at
+         back, {} removed{skipped}{compared}",
+        done.at, done.made, done.reverted, done.moved, done.removed
     )
 }
 
@@ -199,6 +204,7 @@ mod tests {
         };
         assert!(message("ws/a", &done, true).contains("would be"));
         assert!(!message("ws/a", &done, false).contains("would"));
+        assert!(!message("ws/a", &done, false).contains("compared"));
         assert!(message("ws/a", &RestoreReply::default(), false).contains("nothing to do"));
     }
 }
