@@ -316,14 +316,9 @@ mod tests {
 
     #[tokio::test]
     async fn malformed_xml_is_rejected() {
-        for bad in [
-            &b"<a>"[..],
-            b"",
-            b"\xff\xfe<\0a\0/\0>",
-            b"<a>\0</a>",
-            b"<x:a/>",
-            b"<a xmlns:x=\"\"/>",
-        ] {
+        for bad in
+            [&b"<a>"[..], b"", b"\xff\xfe<\0a\0/\0>", b"<a>\0</a>", b"<x:a/>", b"<a xmlns:x=\"\"/>"]
+        {
             assert!(read(Bytes::copy_from_slice(bad), |_root| Ok(())).await.is_err(), "{bad:?}");
         }
     }

@@ -174,10 +174,7 @@ fn message(path: &str, done: &RestoreReply, dry_run: bool) -> String {
         count => format!(" ({count} names compared)"),
     };
     if done.made + done.reverted + done.moved + done.removed + done.skipped == 0 {
-        return format!(
-            "{path} already matches its state at {}: nothing to do{compared}",
-            done.at
-        );
+        return format!("{path} already matches its state at {}: nothing to do{compared}", done.at);
     }
     let skipped = match done.skipped {
         0 => String::new(),
