@@ -152,6 +152,24 @@ pub const RETRY_PAUSE: Duration = Duration::from_millis(50);
 /// The maximum number of times that the read id fetcher yields to let more readers join.
 pub const READERS_TURNS_MAX: usize = 8;
 
+/// The time after which a leader that waits for a confirmation also asks its other voters.
+pub const CONFIRMATION_HEDGE_AFTER: Duration = Duration::from_millis(50);
+
+/// The interval at which a leader asks all voters for a confirmation, to find the fastest.
+pub const CONFIRMERS_KEPT: Duration = Duration::from_secs(1);
+
+/// The number of voters up to which the leader and one other voter are a quorum.
+pub const WITNESSED_VOTERS_MAX: usize = 3;
+
+/// The number of readers and nodes in one confirmation from which a larger group pauses after it.
+pub const PACED_READERS_MIN: usize = 3;
+
+/// The ratio of that pause to the time that the confirmation took.
+pub const CONFIRMATION_PAUSE_FACTOR: u32 = 3;
+
+/// The longest such pause.
+pub const CONFIRMATION_PAUSE_MAX: Duration = Duration::from_millis(6);
+
 /// The timeout of one read id call, after which the leader is looked up again.
 pub const READ_ID_ATTEMPT: Duration = Duration::from_millis(1_000);
 

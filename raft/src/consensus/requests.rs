@@ -5,6 +5,7 @@
 //! both for other nodes.
 
 mod brief_state;
+pub(crate) mod confirmation;
 pub(crate) mod forward;
 pub(crate) mod forwarder;
 pub(crate) mod gateway_calls;

@@ -15,6 +15,7 @@ use skep_placement::ids::{Generation, GroupId, NodeId, RaftId, RecordId};
 use tokio::time::Instant;
 use tonic::{Request, Response};
 
+use super::confirmation;
 use crate::consensus::context::Context;
 use crate::consensus::integrity::rejoin;
 use crate::consensus::integrity::state_copy::{self, StateParts};
@@ -39,7 +40,7 @@ use crate::wire::raft::v1::{
     AdoptSystemReply, AdoptSystemRequest, ChangeMemberReply, ChangeMemberRequest, ClockReply,
     ClockRequest, CopyStateRequest, Envelope, GroupStatusReply, GroupStatusRequest, HandOverReply,
     HandOverRequest, ProposalReply, ProposeReply, ProposeRequest, QueryReply, QueryRequest,
-    ReadIdReply, ReadIdRequest, RecoverSystemReply, RecoverSystemRequest, RejoinReply,
+    ReadIdReply, ReadIdRequest, ReadWitness, RecoverSystemReply, RecoverSystemRequest, RejoinReply,
     RejoinRequest, Status, SurveyReply, SurveyRequest,
 };
 
@@ -150,6 +151,7 @@ pub(crate) async fn read_id(
     context: &Context,
     identity: Option<PeerIdentity>,
     request: &ReadIdRequest,
+    witness: Option<ReadWitness>,
 ) -> Result<ReadIdReply, tonic::Status> {
     let caller = admit(context, identity, request.envelope.as_ref())?;
     let reply = |status: Status, index, leader| ReadIdReply {
@@ -166,7 +168,13 @@ pub(crate) async fn read_id(
     if !replica.leads() {
         return Ok(reply(Status::NotLeader, 0, leader_node(context, caller.group)));
     }
-    Ok(match replica.read_ids.get(deadline(request.timeout_ms)).await {
+    let until = deadline(request.timeout_ms);
+    let witnessed = confirmation::witnessed(context, &replica, caller.node, witness);
+    let confirmed = match tokio::time::timeout_at(until, witnessed).await {
+        Ok(Some(index)) => Ok(index),
+        Ok(None) | Err(_) => replica.read_ids.get(until).await,
+    };
+    Ok(match confirmed {
         Ok(index) => reply(Status::Ok, index, None),
         Err(_why) if !replica.leads() => {
             reply(Status::NotLeader, 0, leader_node(context, caller.group))
@@ -191,7 +199,7 @@ impl MetadataCalls for MetadataService {
         &self,
         request: Request<ReadIdRequest>,
     ) -> Result<Response<ReadIdReply>, tonic::Status> {
-        read_id(&self.context, identity_of(&request), request.get_ref()).await.map(Response::new)
+        read_id(&self.context, identity_of(&request), request.get_ref(), None).await.map(Response::new)
     }
 
     async fn query(

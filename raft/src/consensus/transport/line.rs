@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use bytes::Bytes;
 use skep_placement::ids::NodeId;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
@@ -22,8 +23,8 @@ use super::progress::ProgressLedger;
 use crate::consensus::limits;
 use crate::wire::raft::v1::raft_client::RaftClient;
 use crate::wire::raft::v1::{
-    AppendReply, AppendRequest, Call, CallReply, ProposeReply, ProposeRequest, ReadIdReply,
-    ReadIdRequest, call, call_reply,
+    AppendReply, AppendRequest, Call, CallReply, Envelope, ProposeReply, ProposeRequest, ReadIdReply,
+    ReadIdRequest, ReadWitness, call, call_reply,
 };
 
 /// The open lines to other nodes, and the queue of lines to open.
@@ -65,7 +66,7 @@ impl Lines {
         channel: Channel,
         request: AppendRequest,
     ) -> Result<AppendReply, Status> {
-        match self.call(node, channel, call::What::Append(request)).await? {
+        match self.call(node, channel, call::What::Append(request), None).await? {
             call_reply::What::Append(reply) => Ok(reply),
             _ => Err(unexpected_reply()),
         }
@@ -78,7 +79,7 @@ impl Lines {
         channel: Channel,
         request: ProposeRequest,
     ) -> Result<ProposeReply, Status> {
-        match self.call(node, channel, call::What::Propose(request)).await? {
+        match self.call(node, channel, call::What::Propose(request), None).await? {
             call_reply::What::Propose(reply) => Ok(reply),
             _ => Err(unexpected_reply()),
         }
@@ -90,9 +91,23 @@ impl Lines {
         node: NodeId,
         channel: Channel,
         request: ReadIdRequest,
+        witness: Option<ReadWitness>,
     ) -> Result<ReadIdReply, Status> {
-        match self.call(node, channel, call::What::ReadId(request)).await? {
+        match self.call(node, channel, call::What::ReadId(request), witness).await? {
             call_reply::What::ReadId(reply) => Ok(reply),
+            _ => Err(unexpected_reply()),
+        }
+    }
+
+    /// Asks a member for its encoded vote. Release 0.1.0 refuses the call.
+    pub(crate) async fn current_vote(
+        &self,
+        node: NodeId,
+        channel: Channel,
+        envelope: Envelope,
+    ) -> Result<Bytes, Status> {
+        match self.call(node, channel, call::What::CurrentVote(envelope), None).await? {
+            call_reply::What::CurrentVote(vote) => Ok(vote),
             _ => Err(unexpected_reply()),
         }
     }
@@ -106,10 +121,11 @@ impl Lines {
         node: NodeId,
         channel: Channel,
         what: call::What,
+        witness: Option<ReadWitness>,
     ) -> Result<call_reply::What, Status> {
         let (line, number, reply) = self.register(node, channel)?;
         let _registered = CallGuard { line: &line, number };
-        let call = Call { number, what: Some(what), progress: Some(self.progress.own()) };
+        let call = Call { number, what: Some(what), progress: Some(self.progress.own()), witness };
         // Sending fails if the line closes, but closing also answers this call.
         let _ended = line.calls.send(call).await;
         match reply.await.unwrap_or_else(|_dropped| {

@@ -51,6 +51,16 @@ impl ProgressLedger {
         known.replies
     }
 
+    /// Returns the highest progress that a peer has sent.
+    pub(crate) fn seen_of(&self, node: NodeId) -> Option<Progress> {
+        self.peers.lock().unwrap_or_else(PoisonError::into_inner).get(&node).copied()
+    }
+
+    /// Returns true if `seen` lies in the past of this process.
+    pub(crate) fn has_reached(&self, seen: Progress) -> bool {
+        seen.process == self.process && seen.replies <= self.replies.load(Ordering::Acquire)
+    }
+
     /// Counts a reply, or ends the process if the peer has seen a later state of it.
     pub(crate) fn accept_reply(&self, replies_seen: u64) -> Result<(), Status> {
         if replies_seen > self.replies.load(Ordering::Acquire) {

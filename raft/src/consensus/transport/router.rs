@@ -19,7 +19,7 @@ use crate::consensus::integrity::{contradiction, rollback};
 use crate::consensus::limits;
 use crate::consensus::replica::state_machine::Snapshot;
 use crate::consensus::replica::{FlagGuard, Replica, snapshot_receiver};
-use crate::consensus::requests::gateway_calls;
+use crate::consensus::requests::{confirmation, gateway_calls};
 use crate::format::raft_types::{FormatError, decode_snapshot_meta, decode_vote, encode_vote};
 use crate::options::PeerIdentity;
 use crate::types::TypeConfig;
@@ -96,6 +96,18 @@ async fn append(
     contradiction::check_append(&replica, &rpc).await?;
     let response = replica.raft.append_entries(rpc).await.map_err(stopped)?;
     Ok(codec::append_reply(&response))
+}
+
+/// Returns the vote of the replica that a call addresses.
+async fn current_vote(
+    context: &Context,
+    identity: Option<PeerIdentity>,
+    envelope: &Envelope,
+) -> Result<call_reply::What, Status> {
+    let replica = member_call(context, identity, Some(envelope)).await?;
+    let vote = confirmation::current_vote(context, &replica);
+    let vote = vote.ok_or_else(|| Status::unavailable("the replica has stopped or never voted"))?;
+    Ok(call_reply::What::CurrentVote(encode_vote(&vote)))
 }
 
 /// The gRPC service that replicas on other nodes call.
@@ -228,8 +240,9 @@ async fn serve_call(
             gateway_calls::propose(&context, identity, request).await.map(call_reply::What::Propose)
         }
         Some(call::What::ReadId(request)) => {
-            gateway_calls::read_id(&context, identity, &request).await.map(call_reply::What::ReadId)
+            gateway_calls::read_id(&context, identity, &request, call.witness).await.map(call_reply::What::ReadId)
         }
+        Some(call::What::CurrentVote(envelope)) => current_vote(&context, identity, &envelope).await,
         None => Err(Status::invalid_argument("the call is empty or comes from a newer release")),
     };
     let what = what.unwrap_or_else(|status| {
