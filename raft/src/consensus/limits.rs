@@ -170,6 +170,9 @@ pub const CONFIRMATION_PAUSE_FACTOR: u32 = 3;
 /// The longest such pause.
 pub const CONFIRMATION_PAUSE_MAX: Duration = Duration::from_millis(6);
 
+/// The longest time for which a follower without readers is not told of a datasource's commit.
+pub const COMMIT_NOTICE_DELAY: Duration = Duration::from_millis(20);
+
 /// The timeout of one read id call, after which the leader is looked up again.
 pub const READ_ID_ATTEMPT: Duration = Duration::from_millis(1_000);
 

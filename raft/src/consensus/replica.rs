@@ -48,6 +48,7 @@ use self::timeline::ReplicaTimeline;
 use super::integrity::damage::DamageAlarm;
 use super::limits;
 use super::requests::read_id::ReadIds;
+use super::transport::commit_notices::CommitNotices;
 use crate::types::{MemberNode, Raft};
 use crate::wire::raft::v1::StateHash;
 
@@ -62,6 +63,7 @@ pub(crate) struct Replica {
     pub(crate) latest: Arc<LatestSnapshot>,
     pub(crate) batcher: Batcher,
     pub(crate) read_ids: ReadIds,
+    pub(crate) commit_notices: CommitNotices,
     pub(crate) alarm: DamageAlarm,
     pub(crate) timeline: ReplicaTimeline,
     pub(crate) spare: SpareProgress,

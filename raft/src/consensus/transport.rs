@@ -6,6 +6,7 @@
 
 pub(crate) mod admission;
 pub(crate) mod codec;
+pub(crate) mod commit_notices;
 pub(crate) mod line;
 pub(crate) mod network;
 pub(crate) mod progress;

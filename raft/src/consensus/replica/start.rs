@@ -25,6 +25,7 @@ use crate::consensus::integrity::{comparison, log_alignment};
 use crate::consensus::limits;
 use crate::consensus::requests::read::wait_until_fresh;
 use crate::consensus::requests::read_id_fetcher::read_ids;
+use crate::consensus::transport::commit_notices::CommitNotices;
 use crate::consensus::transport::network::Network;
 use crate::errors::StartError;
 use crate::metrics as names;
@@ -79,6 +80,7 @@ pub(crate) async fn start_replica(
         latest,
         batcher,
         read_ids,
+        commit_notices: CommitNotices::default(),
         alarm: context.alarm(group, id),
         timeline: ReplicaTimeline::default(),
         spare: SpareProgress::default(),

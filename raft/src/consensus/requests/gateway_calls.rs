@@ -175,7 +175,10 @@ pub(crate) async fn read_id(
         Ok(None) | Err(_) => replica.read_ids.get(until).await,
     };
     Ok(match confirmed {
-        Ok(index) => reply(Status::Ok, index, None),
+        Ok(index) => {
+replica.commit_notices.demand(caller.node, index);
+reply(Status::Ok, index, None)
+}
         Err(_why) if !replica.leads() => {
             reply(Status::NotLeader, 0, leader_node(context, caller.group))
         }

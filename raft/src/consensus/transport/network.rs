@@ -8,12 +8,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use futures_util::stream::{BoxStream, Stream};
 use openraft::errors::{
     NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable,
 };
-use openraft::network::RPCOption;
+use openraft::network::{RPCOption, stream_append_sequential};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest,
+    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{OptionalSend, RPCTypes, RaftNetworkFactory, RaftNetworkV2};
@@ -33,6 +35,7 @@ use crate::wire::raft::v1::Envelope;
 use crate::wire::raft::v1::raft_client::RaftClient;
 
 type RpcError = RPCError<TypeConfig>;
+type AppendReplies<'a> = BoxStream<'a, Result<StreamAppendResult<TypeConfig>, RpcError>>;
 
 /// The factory of connections for one local replica.
 pub(crate) struct Network {
@@ -152,6 +155,23 @@ impl RaftNetworkV2<TypeConfig> for MemberClient {
             reversion::report(&self.context.warnings, self.node);
         }
         Ok(response)
+    }
+
+    fn stream_append<'s, S>(
+        &'s mut self,
+        input: S,
+        option: RPCOption,
+    ) -> BoxFuture<'s, Result<AppendReplies<'s>, RpcError>>
+    where
+        S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
+    {
+        // Nodes act on the system group's changes without reading, so they hear of them at once.
+        let replica = self.context.replica(self.group).filter(|it| it.group != GroupId::SYSTEM);
+        let appends: BoxStream<'static, AppendEntriesRequest<TypeConfig>> = match replica {
+            Some(replica) => replica.commit_notices.thin_out(self.node, input),
+            None => Box::pin(input),
+        };
+        stream_append_sequential::<TypeConfig, _, _>(self, appends, option)
     }
 
     async fn vote(
