@@ -23,6 +23,7 @@ use super::placement::directory::Directory;
 use super::recovery::order::RecoveryOrder;
 use super::replica::Replica;
 use super::requests::forward::Forwards;
+use super::requests::remote_reads::RemoteReads;
 use super::requests::sessions::Sessions;
 use super::transport::line::Lines;
 use super::transport::progress::ProgressLedger;
@@ -92,8 +93,7 @@ pub(crate) struct Context {
     leadership: Mutex<BTreeMap<GroupId, watch::Sender<Leadership>>>,
     /// The last known leader of each group, for groups without a local replica.
     leaders: Mutex<BTreeMap<GroupId, NodeId>>,
-    /// The node that answered the last query for each group without a local replica.
-    pub(crate) answered_by: Mutex<BTreeMap<GroupId, NodeId>>,
+    pub(crate) remote_reads: RemoteReads,
     /// The highest boot number seen in calls from each node.
     boots: Mutex<BTreeMap<NodeId, BootNumber>>,
 }
@@ -147,7 +147,7 @@ impl Context {
             replicas: RwLock::default(),
             leadership: Mutex::default(),
             leaders: Mutex::default(),
-            answered_by: Mutex::default(),
+            remote_reads: RemoteReads::default(),
             boots: Mutex::default(),
         }
     }

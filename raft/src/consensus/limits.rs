@@ -173,6 +173,12 @@ pub const CONFIRMATION_PAUSE_MAX: Duration = Duration::from_millis(6);
 /// The longest time for which a follower without readers is not told of a datasource's commit.
 pub const COMMIT_NOTICE_DELAY: Duration = Duration::from_millis(20);
 
+/// The number of a node's concurrent queries to one group up to which lookups go to the leader.
+pub const LEADER_LOOKUPS_MAX: usize = 2;
+
+/// The time for which a node that has left a query unanswered is asked last.
+pub const SLOW_HOLDER_AVOIDED: Duration = Duration::from_secs(20);
+
 /// The timeout of one read id call, after which the leader is looked up again.
 pub const READ_ID_ATTEMPT: Duration = Duration::from_millis(1_000);
 

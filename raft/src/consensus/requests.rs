@@ -15,4 +15,6 @@ pub(crate) mod queue_room;
 pub(crate) mod read;
 pub(crate) mod read_id;
 pub(crate) mod read_id_fetcher;
+mod remote_query;
+pub(crate) mod remote_reads;
 pub(crate) mod sessions;

@@ -121,6 +121,11 @@ impl Clocks {
         self.fresh().into_iter().filter_map(|(node, read)| Some((node, read.room_bytes?))).collect()
     }
 
+    /// Returns true if a peer has answered recently.
+    pub(crate) fn has_heard(&self, node: NodeId) -> bool {
+        self.lock().get(&node).is_some_and(|it| it.at.elapsed() <= limits::CLOCK_READING_KEPT)
+    }
+
     /// Discards stale readings and returns the rest.
     fn fresh(&self) -> BTreeMap<NodeId, ClockReading> {
         let mut readings = self.lock();

@@ -4,6 +4,7 @@
 //! stale map, such as creating or removing a replica, use a linearizable read instead.
 
 use std::collections::BTreeMap;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
 use skep_metadata::level::Level;
 use skep_metadata::store::StateError;
@@ -121,14 +122,16 @@ impl Directory {
     }
 
     /// Returns the nodes with a replica of a group: those in the zone of `near` first, and then
-    /// voters before learners.
+    /// voters before learners. Among equals, each `near` has its own order, which spreads reads.
     pub(crate) fn holders(&self, group: GroupId, near: NodeId) -> Vec<NodeId> {
         let zone = |node: NodeId| self.nodes.get(&node).map(|node| node.zone.as_str());
         let Some(entry) = self.groups.get(&group) else { return Vec::new() };
         let mut holders: Vec<_> =
             entry.members.iter().filter(|member| member.role != MemberRole::Leaving).collect();
-        holders.sort_by_key(|member| {
-            (zone(member.node) != zone(near), member.role != MemberRole::Voter, member.node)
+        let hasher = BuildHasherDefault::<DefaultHasher>::default();
+ holders.sort_by_cached_key(|member| {
+let rank = hasher.hash_one((near.0, group.0, member.node.0));
+            (zone(member.node) != zone(near), member.role != MemberRole::Voter, rank)
         });
         holders.iter().map(|member| member.node).collect()
     }

@@ -186,6 +186,57 @@ reply(Status::Ok, index, None)
     })
 }
 
+/// Answers a query from the local replica.
+async fn query(
+    context: &Context,
+    identity: Option<PeerIdentity>,
+    request: QueryRequest,
+) -> Result<QueryReply, tonic::Status> {
+    let caller = admit(context, identity, request.envelope.as_ref())?;
+    let reply = |status: Status| QueryReply {
+        status: status.into(),
+        leader_node: number(leader_node(context, caller.group)),
+        ..QueryReply::default()
+    };
+    if views_differ(context, caller) {
+        return Ok(reply(Status::WrongGeneration));
+    }
+    let Some(replica) = context.replica(caller.group) else { return Ok(reply(Status::NoReplica)) };
+    let query = request
+        .query
+        .filter(|query| query.what.is_some())
+        .ok_or_else(|| tonic::Status::invalid_argument("the request has no known query"))?;
+    if !context.serves_reads(&replica) {
+        return Ok(reply(Status::Unavailable));
+    }
+    let shares = &context.shares;
+    let meter = RecordId::try_from(&request.account[..])
+        .map_or_else(|_no_account| Meter::new(shares), |id| Meter::of_account(shares, id));
+    let until = deadline(request.timeout_ms);
+    let answering = Box::pin(context.query_local(&replica, Arc::new(query), until));
+    Ok(match meter.run(answering).await {
+        Ok(answer) => QueryReply { answer: answer.encode_to_vec().into(), ..reply(Status::Ok) },
+        Err(QueryError::Unavailable { .. }) => reply(Status::Unavailable),
+        Err(QueryError::NoSuchGroup(_)) => reply(Status::NoReplica),
+        Err(QueryError::TooLarge) => reply(Status::TooLarge),
+    })
+}
+
+/// Answers an encoded query that came on a line, unless the answer would hold up the line.
+pub(crate) async fn lookup(
+    context: &Context,
+    identity: Option<PeerIdentity>,
+    request: &[u8],
+) -> Result<QueryReply, tonic::Status> {
+    let request = QueryRequest::decode(request)
+        .map_err(|error| tonic::Status::invalid_argument(error.to_string()))?;
+    let reply = query(context, identity, request).await?;
+    if reply.answer.len() > limits::LINE_CALL_BYTES_MAX {
+        return Err(tonic::Status::out_of_range("the answer needs a call of its own"));
+    }
+    Ok(reply)
+}
+
 #[tonic::async_trait]
 impl MetadataCalls for MetadataService {
     type CopyStateStream = StateParts;
@@ -209,31 +260,8 @@ impl MetadataCalls for MetadataService {
         &self,
         request: Request<QueryRequest>,
     ) -> Result<Response<QueryReply>, tonic::Status> {
-        let caller = self.admit(&request, request.get_ref().envelope.as_ref())?;
-        let reply = |status: Status| QueryReply { status: status.into(), ..QueryReply::default() };
-        if views_differ(&self.context, caller) {
-            return Ok(Response::new(reply(Status::WrongGeneration)));
-        }
-        let Some(replica) = self.context.replica(caller.group) else {
-            return Ok(Response::new(reply(Status::NoReplica)));
-        };
-        let request = request.into_inner();
-        let query = request
-            .query
-            .filter(|query| query.what.is_some())
-            .ok_or_else(|| tonic::Status::invalid_argument("the request has no known query"))?;
-        let shares = &self.context.shares;
-        let meter = RecordId::try_from(&request.account[..])
-            .map_or_else(|_no_account| Meter::new(shares), |id| Meter::of_account(shares, id));
-        let until = deadline(request.timeout_ms);
-        let answering = Box::pin(self.context.query_local(&replica, Arc::new(query), until));
-        let reply = match meter.run(answering).await {
-            Ok(answer) => QueryReply { answer: answer.encode_to_vec().into(), ..reply(Status::Ok) },
-            Err(QueryError::Unavailable { .. }) => reply(Status::Unavailable),
-            Err(QueryError::NoSuchGroup(_)) => reply(Status::NoReplica),
-            Err(QueryError::TooLarge) => reply(Status::TooLarge),
-        };
-        Ok(Response::new(reply))
+        let identity = identity_of(&request);
+        query(&self.context, identity, request.into_inner()).await.map(Response::new)
     }
 
     async fn change_member(

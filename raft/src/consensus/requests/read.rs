@@ -4,12 +4,8 @@
 //! If this node has no replica, the query is sent to a node that has one. A timeout is an error,
 //! and never falls back to stale data.
 
-use std::fmt::Display;
 use std::sync::{Arc, PoisonError};
 
-use futures_util::StreamExt;
-use futures_util::stream::FuturesUnordered;
-use prost::Message;
 use skep_heap::ThreadGrowth;
 use skep_metadata::query;
 use skep_metadata::state::GroupKind;
@@ -18,9 +14,8 @@ use skep_metadata::store::checked::{CheckedState, abandonable};
 use skep_metadata::store::{ReadState, StateError};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::query::What;
-use skep_metadata::wire::meta::v1::{Answer, Query, answer};
-use skep_placement::ids::{GroupId, NodeId, RaftId};
-use tokio::task::JoinSet;
+use skep_metadata::wire::meta::v1::{Answer, MemberRole, Query, answer};
+use skep_placement::ids::GroupId;
 use tokio::time::Instant;
 
 use super::brief_state::BriefState;
@@ -30,9 +25,7 @@ use crate::consensus::limits;
 use crate::consensus::placement::directory::Directory;
 use crate::consensus::replica::Replica;
 use crate::errors::QueryError;
-use crate::fair_share::{self, PeerCall};
-use crate::wire::raft::v1::metadata_client::MetadataClient;
-use crate::wire::raft::v1::{QueryRequest, Status};
+use crate::fair_share;
 
 impl Context {
     /// Returns a linearizable view of the system group.
@@ -65,6 +58,15 @@ impl Context {
     fn is_in_service(&self, replica: &Arc<Replica>) -> bool {
         replica.alarm.damage().is_none()
             && self.replica(replica.group).is_some_and(|running| Arc::ptr_eq(&running, replica))
+    }
+
+    /// Returns false if other replicas should answer instead. A new one may take long to catch up,
+    /// and a departing one stops getting entries without notice.
+    pub(super) fn serves_reads(&self, replica: &Replica) -> bool {
+        let directory = self.directory();
+        let member = directory.groups.get(&replica.group).and_then(|it| it.member(replica.id));
+        let stays = member.is_some_and(|member| member.role != MemberRole::Leaving);
+        (stays && replica.is_ready()) || replica.leads()
     }
 
     /// Returns a view of the system replica's current state. Requests share one view and its row
@@ -130,9 +132,8 @@ impl Context {
         while Instant::now() < deadline {
             let mut holders = self.directory().holders(group, self.options.node);
             holders.retain(|node| *node != self.options.node);
-            // A new local replica may take long to catch up. Use other replicas until it has.
             if let Some(replica) =
-                self.replica(group).filter(|replica| replica.is_ready() || holders.is_empty())
+                self.replica(group).filter(|replica| self.serves_reads(replica) || holders.is_empty())
             {
                 match self.query_local(&replica, Arc::clone(&query), deadline).await {
                     Err(QueryError::Unavailable { why: failed, .. })
@@ -204,97 +205,6 @@ impl Context {
         Ok(found)
     }
 
-    /// Asks other nodes once it is the account's turn. This runs in a task of its own, so that a
-    /// response that a slow client has stopped reading does not keep the turn.
-    async fn query_in_turn(
-        self: &Arc<Self>,
-        nodes: Vec<NodeId>,
-        group: GroupId,
-        query: &Arc<Query>,
-        deadline: Instant,
-    ) -> Result<Answer, QueryError> {
-        let call =
-            if is_cheap_query(query) { PeerCall::Lookup(group) } else { PeerCall::Scan(group) };
-        let (context, query, mut task) = (Arc::clone(self), Arc::clone(query), JoinSet::new());
-        task.spawn(fair_share::inherit(async move {
-            let _turn =
-                tokio::time::timeout_at(deadline, call.turn()).await.map_err(|_elapsed| {
-                    QueryError::unavailable("the account's earlier queries are running")
-                })?;
-            context.query_any(nodes, group, &query, deadline).await
-        }));
-        let answered = task.join_next().await.and_then(Result::ok);
-        answered.ok_or_else(|| QueryError::unavailable("the query was interrupted"))?
-    }
-
-    /// Asks the nodes in turn, beginning with the one that answered last, and returns the first
-    /// answer. A silent node may be dead or only slow, so the call to it keeps running while the
-    /// next node is asked.
-    async fn query_any(
-        &self,
-        mut nodes: Vec<NodeId>,
-        group: GroupId,
-        query: &Query,
-        deadline: Instant,
-    ) -> Result<Answer, QueryError> {
-        let answered_by = || self.answered_by.lock().unwrap_or_else(PoisonError::into_inner);
-        let last = answered_by().get(&group).copied();
-        nodes.sort_by_key(|node| Some(*node) != last);
-        let (mut nodes, mut calls) = (nodes.into_iter(), FuturesUnordered::new());
-        let mut why = String::new();
-        loop {
-            if let Some(node) = nodes.next() {
-                let call = self.query_remote(node, group, query.clone(), deadline);
-                calls.push(async move { (node, call.await) });
-            }
-            match tokio::time::timeout(limits::QUERY_HEDGE_AFTER, calls.next()).await {
-                Ok(Some((node, Ok(answer)))) => {
-                    answered_by().insert(group, node);
-                    return Ok(answer);
-                }
-                Ok(Some((_, Err(QueryError::Unavailable { why: failed, .. })))) => why = failed,
-                Ok(Some((_, Err(lasting)))) => return Err(lasting),
-                Ok(None) => return Err(QueryError::unavailable(why)),
-                Err(_elapsed) => {}
-            }
-        }
-    }
-
-    async fn query_remote(
-        &self,
-        node: NodeId,
-        group: GroupId,
-        query: Query,
-        deadline: Instant,
-    ) -> Result<Answer, QueryError> {
-        let failed = |why: &dyn Display| QueryError::unavailable(format!("node {node}: {why}"));
-        let channel = self.peers.channel_for_clients(node).map_err(|error| failed(&error))?;
-        let left = deadline.saturating_duration_since(Instant::now());
-        let request = QueryRequest {
-            envelope: Some(self.envelope(group, RaftId(0), RaftId(0))),
-            query: Some(query),
-            timeout_ms: u64::try_from(left.as_millis()).unwrap_or(u64::MAX),
-            hops: 1,
-            account: fair_share::current_account()
-                .map(|id| id.0.to_vec())
-                .unwrap_or_default()
-                .into(),
-        };
-        let mut client =
-            MetadataClient::new(channel).max_decoding_message_size(limits::MESSAGE_BYTES_MAX);
-        let reply = match tokio::time::timeout_at(deadline, client.query(request)).await {
-            Ok(Ok(reply)) => reply.into_inner(),
-            Ok(Err(status)) => return Err(failed(&status.message())),
-            Err(_elapsed) => return Err(failed(&"no answer in time")),
-        };
-        match reply.status() {
-            // Decoding from a slice copies each field. Otherwise an id that somebody keeps, such as
-            // in a cache, would keep the whole reply alive.
-            Status::Ok => Answer::decode(&reply.answer[..]).map_err(|error| failed(&error)),
-            Status::TooLarge => Err(QueryError::TooLarge),
-            status => Err(failed(&status.as_str_name())),
-        }
-    }
 }
 
 /// Returns a snapshot whose reads fail once this thread's memory has grown by `bytes_max`.
@@ -307,7 +217,7 @@ fn within_memory(state: Arc<dyn ReadState>, bytes_max: usize) -> impl ReadState 
 
 /// Returns true if a query reads very few rows. If those rows are cached, answering the query costs
 /// less than switching threads.
-fn is_cheap_query(query: &Query) -> bool {
+pub(super) fn is_cheap_query(query: &Query) -> bool {
     matches!(
         query.what,
         Some(What::Stat(_) | What::Content(_) | What::Locate(_) | What::Totals(_) | What::Chunk(_))

@@ -1,5 +1,6 @@
 //! Lines: one long-lived stream to each peer that multiplexes small appends, proposals and read id
-//! calls. A separate RPC would cost several times as much as these payloads.
+//! calls. A separate RPC would cost several times as much as these payloads. Lookups for clients
+//! have a second line, so that they do not delay heartbeats.
 //!
 //! This is the calling side; [`super::router`] serves incoming lines.
 //!
@@ -23,21 +24,28 @@ use super::progress::ProgressLedger;
 use crate::consensus::limits;
 use crate::wire::raft::v1::raft_client::RaftClient;
 use crate::wire::raft::v1::{
-    AppendReply, AppendRequest, Call, CallReply, Envelope, ProposeReply, ProposeRequest, ReadIdReply,
+    AppendReply, AppendRequest, Call, CallReply, Envelope, ProposeReply, ProposeRequest, QueryReply, ReadIdReply,
     ReadIdRequest, ReadWitness, call, call_reply,
 };
 
 /// The open lines to other nodes, and the queue of lines to open.
 pub(crate) struct Lines {
     pub(crate) progress: ProgressLedger,
-    open: Mutex<BTreeMap<NodeId, Arc<Line>>>,
+    open: Mutex<BTreeMap<LineKey, Arc<Line>>>,
     opening: mpsc::Sender<PendingLine>,
     taken: Mutex<Option<mpsc::Receiver<PendingLine>>>,
 }
 
+/// The peer and the purpose of a line.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct LineKey {
+    node: NodeId,
+    is_for_lookups: bool,
+}
+
 /// A request to open a line.
 struct PendingLine {
-    node: NodeId,
+    key: LineKey,
     channel: Channel,
     line: Arc<Line>,
     calls: mpsc::Receiver<Call>,
@@ -112,6 +120,19 @@ impl Lines {
         }
     }
 
+    /// Sends an encoded query for a few rows. Release 0.1.0 refuses the call.
+    pub(crate) async fn lookup(
+        &self,
+        node: NodeId,
+        channel: Channel,
+        request: Bytes,
+    ) -> Result<QueryReply, Status> {
+        match self.call(node, channel, call::What::Lookup(request), None).await? {
+            call_reply::What::Lookup(reply) => Ok(reply),
+            _ => Err(unexpected_reply()),
+        }
+    }
+
     /// Sends a call and waits for its reply.
     ///
     /// # Cancel safety
@@ -123,7 +144,8 @@ impl Lines {
         what: call::What,
         witness: Option<ReadWitness>,
     ) -> Result<call_reply::What, Status> {
-        let (line, number, reply) = self.register(node, channel)?;
+        let key = LineKey { node, is_for_lookups: matches!(what, call::What::Lookup(_)) };
+        let (line, number, reply) = self.register(key, channel)?;
         let _registered = CallGuard { line: &line, number };
         let call = Call { number, what: Some(what), progress: Some(self.progress.own()), witness };
         // Sending fails if the line closes, but closing also answers this call.
@@ -143,11 +165,11 @@ impl Lines {
     #[expect(clippy::type_complexity, reason = "the only caller destructures the tuple")]
     fn register(
         &self,
-        node: NodeId,
+        key: LineKey,
         channel: Channel,
     ) -> Result<(Arc<Line>, u64, oneshot::Receiver<Result<call_reply::What, Status>>), Status> {
         let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(line) = open.get(&node)
+        if let Some(line) = open.get(&key)
             && let Some((number, reply)) = line.register()
         {
             return Ok((Arc::clone(line), number, reply));
@@ -159,11 +181,11 @@ impl Lines {
             waiting: Mutex::new(Some(BTreeMap::new())),
         });
         let (number, reply) = line.register().ok_or_else(unexpected_reply)?;
-        let opening = PendingLine { node, channel, line: Arc::clone(&line), calls };
+        let opening = PendingLine { key, channel, line: Arc::clone(&line), calls };
         self.opening.try_send(opening).map_err(|_full_or_closed| {
             Status::unavailable("this node is shutting down or opening too many streams")
         })?;
-        open.insert(node, Arc::clone(&line));
+        open.insert(key, Arc::clone(&line));
         Ok((line, number, reply))
     }
 
@@ -241,13 +263,13 @@ pub(crate) async fn run(lines: Arc<Lines>, mut stop: watch::Receiver<bool>) {
 }
 
 /// Drives one line until it breaks.
-async fn drive(lines: Arc<Lines>, PendingLine { node, channel, line, calls }: PendingLine) {
+async fn drive(lines: Arc<Lines>, PendingLine { key, channel, line, calls }: PendingLine) {
     let guard = LineGuard(line);
     let ended = listen(channel, calls, &guard.0, &lines.progress).await;
-    tracing::debug!(%node, %ended, "the stream to a node was closed");
+    tracing::debug!(node = %key.node, %ended, "the stream to a node was closed");
     let mut open = lines.open.lock().unwrap_or_else(PoisonError::into_inner);
-    if open.get(&node).is_some_and(|line| Arc::ptr_eq(line, &guard.0)) {
-        open.remove(&node);
+    if open.get(&key).is_some_and(|line| Arc::ptr_eq(line, &guard.0)) {
+        open.remove(&key);
     }
     drop(open);
     guard.0.end(&ended);

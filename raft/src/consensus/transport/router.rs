@@ -243,6 +243,10 @@ async fn serve_call(
             gateway_calls::read_id(&context, identity, &request, call.witness).await.map(call_reply::What::ReadId)
         }
         Some(call::What::CurrentVote(envelope)) => current_vote(&context, identity, &envelope).await,
+        Some(call::What::Lookup(request)) => {
+            let reply = Box::pin(gateway_calls::lookup(&context, identity, &request)).await;
+            reply.map(call_reply::What::Lookup)
+        }
         None => Err(Status::invalid_argument("the call is empty or comes from a newer release")),
     };
     let what = what.unwrap_or_else(|status| {
