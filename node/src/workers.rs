@@ -19,3 +19,4 @@ pub mod sweep;
 /// The failpoints before and after the copying of shards, in the order of a move.
 pub const FAILPOINTS: &[&str] =
     &["move-before-placement", "move-scan-begun", "move-scanned", "move-before-free", "move-freed"];
+mod totals_cache;

@@ -27,7 +27,7 @@ use crate::consensus::integrity::{
     device_marks, diverged, rebuild, rejoin, rollback, spare_keeper,
 };
 use crate::consensus::leadership::hand_over::{HandOver, hand_over};
-use crate::consensus::leadership::{clock_monitor, full_leader};
+use crate::consensus::leadership::{clock_monitor, full_leader, pulse};
 use crate::consensus::placement::{first_voters, groups, reconciler, system_placement};
 use crate::consensus::replica::{recount, replicated, status};
 use crate::consensus::requests::forwarder;
@@ -105,6 +105,7 @@ impl Metadata {
         let mut tasks = self.tasks.lock().unwrap_or_else(PoisonError::into_inner);
         tasks.spawn(forwarder::run(Arc::clone(&self.context)));
         tasks.spawn(line::run(Arc::clone(&self.context.lines), self.context.stop.subscribe()));
+        tasks.spawn(pulse::run(Arc::clone(&self.context)));
         tasks.spawn(groups::run(Arc::clone(&self.context)));
         tasks.spawn(rebuild::run(Arc::clone(&self.context)));
         tasks.spawn(rejoin::run(Arc::clone(&self.context)));

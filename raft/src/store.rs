@@ -37,6 +37,14 @@ pub trait ReplicaStore: Send + Sync {
 
     /// Returns the error of a failed background operation, if any. The replica must then stop.
     fn background_failure(&self) -> Option<String>;
+
+    /// Starts to write buffered changes out, if other stores need the memory.
+    fn release_memory(&self) {}
+
+    /// Estimates the bytes that a copy of the state takes on disk.
+    fn size_bytes(&self) -> u64 {
+        0
+    }
 }
 
 /// A factory that opens replica stores.

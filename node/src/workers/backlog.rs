@@ -2,8 +2,8 @@
 //! and moves.
 //!
 //! The totals are a datasource's counters, such as the bytes that await repair. The storage workers
-//! check them instead of each polling its own queue, so an idle datasource gets only one query per
-//! second. The counters are replicated, so progress survives a change of leader.
+//! check them instead of each polling its own queue, so an idle datasource gets no queries at all.
+//! The counters are replicated, so progress survives a change of leader.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,8 +14,8 @@ use skep_raft::handle::Metadata;
 use skep_raft::workers::Progress;
 use tokio::sync::watch;
 
-use super::calls::GroupCalls;
 use super::repair::Lane;
+use super::totals_cache::TotalsCache;
 use crate::cluster_map::ClusterMaps;
 
 /// The polling interval.
@@ -27,13 +27,14 @@ pub type Backlog = BTreeMap<DatasourceId, GroupTotals>;
 /// Publishes the backlog at every interval, until the future is dropped.
 pub async fn follow(metadata: Metadata, maps: ClusterMaps, published: watch::Sender<Backlog>) {
     let mut lanes = [(Lane::Repair, 0), (Lane::Move, 0)];
+    let mut cache = TotalsCache::default();
     while !published.is_closed() {
         tokio::time::sleep(INTERVAL).await;
         let (map, mut backlog) = (maps.current(), Backlog::new());
         for datasource in map.datasources.keys().copied() {
             // A leader that cannot read its group has lost its quorum, and can do no work.
             if metadata.is_leader(datasource.into()).await
-                && let Ok(totals) = GroupCalls::new(&metadata, datasource).totals().await
+                && let Ok(totals) = cache.get(&metadata, datasource.into()).await
             {
                 backlog.insert(datasource, totals);
             }

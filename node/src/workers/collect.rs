@@ -25,6 +25,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::calls::GroupCalls;
+use super::totals_cache::TotalsCache;
 use crate::chunk_io::{Chunks, Groups, clock_stamp, instance_id, instance_record};
 use crate::chunk_rpc::ShardTransport;
 use crate::cluster_map::ClusterMaps;
@@ -67,6 +68,7 @@ impl CollectWorker {
     /// Runs until `stop` is cancelled, for the groups that `raft` leads.
     pub async fn run(mut self, raft: Metadata, stop: CancellationToken) {
         self.worker = raft.worker(WorkerName::Collection);
+        let mut cache = TotalsCache::default();
         while stop.run_until_cancelled(tokio::time::sleep(INTERVAL)).await.is_some() {
             let datasources: Vec<DatasourceId> =
                 self.maps.current().datasources.keys().copied().collect();
@@ -75,7 +77,7 @@ impl CollectWorker {
                 let group = GroupId::from(datasource);
                 let work = async {
                     let Some(replicated) = raft.replicated_index(group).await else { return Ok(0) };
-                    let totals = GroupCalls::new(&*self.metadata, group).totals().await;
+                    let totals = cache.get(&raft, group).await;
                     let totals = totals.map_err(|error| error.to_string())?;
                     let listed = totals.delete_list + totals.surplus_copies;
                     queue += listed;

@@ -8,6 +8,7 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::time::Duration;
 
 use skep_metadata::system_view::SystemView;
 use skep_placement::ids::{BootNumber, Generation, GroupId, NodeId, RaftId};
@@ -88,6 +89,7 @@ pub(crate) struct Context {
     pub(crate) removal: std::sync::OnceLock<String>,
     /// Becomes true when the node shuts down.
     pub(crate) stop: watch::Sender<bool>,
+    started_at: Instant,
     directory: RwLock<Arc<Directory>>,
     replicas: RwLock<BTreeMap<GroupId, Arc<Replica>>>,
     leadership: Mutex<BTreeMap<GroupId, watch::Sender<Leadership>>>,
@@ -143,6 +145,7 @@ impl Context {
             system_last: Mutex::default(),
             removal: std::sync::OnceLock::new(),
             stop: watch::Sender::new(false),
+            started_at: Instant::now(),
             directory: RwLock::default(),
             replicas: RwLock::default(),
             leadership: Mutex::default(),
@@ -316,6 +319,14 @@ impl Context {
     /// Returns true if the node is shutting down.
     pub(crate) fn is_stopping(&self) -> bool {
         *self.stop.borrow()
+    }
+
+    /// Returns the next moment that lies a whole number of intervals after the node's start. Tasks
+    /// that sleep until then share one wake-up.
+    pub(crate) fn next_multiple_of(&self, interval: Duration) -> Instant {
+        let now = Instant::now();
+        let passed = (now - self.started_at).as_nanos() % interval.as_nanos();
+        now + interval - Duration::from_nanos(u64::try_from(passed).unwrap_or(0))
     }
 
     /// Sleeps until `moment` and returns true, or returns false as soon as the node shuts down.

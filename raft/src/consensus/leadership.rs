@@ -11,3 +11,4 @@ pub(crate) mod hand_over;
 pub(crate) mod recent_writes;
 pub(crate) mod space;
 pub(crate) mod spread;
+pub(crate) mod pulse;

@@ -179,6 +179,12 @@ pub const LEADER_LOOKUPS_MAX: usize = 2;
 /// The time for which a node that has left a query unanswered is asked last.
 pub const SLOW_HOLDER_AVOIDED: Duration = Duration::from_secs(20);
 
+/// The number of heartbeats that a follower may miss before its election timer is checked again.
+pub const QUIET_PULSES_MAX: u64 = 2;
+
+/// The number of upkeep intervals after which an idle replica frees files and memory.
+pub const IDLE_UPKEEP_ROUNDS: u64 = 10;
+
 /// The timeout of one read id call, after which the leader is looked up again.
 pub const READ_ID_ATTEMPT: Duration = Duration::from_millis(1_000);
 

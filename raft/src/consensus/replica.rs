@@ -71,6 +71,8 @@ pub(crate) struct Replica {
     pub(crate) hash: Mutex<Option<StateHash>>,
     /// The free space above the floor that each voter of some quorum has.
     pub(crate) quorum_room_bytes: AtomicU64,
+    /// The number of pulses since a leader was last heard.
+    pub(crate) quiet_pulses: AtomicU64,
     /// Set while a snapshot is being received.
     pub(crate) receiving: AtomicBool,
     /// Set while this replica is changing the membership.

@@ -6,6 +6,7 @@
 //! entry is therefore never half applied**: a crash leaves the state after some complete entry,
 //! together with that entry's log id.
 
+mod footprint;
 mod gaps;
 mod owned_snapshot;
 mod read;
@@ -42,8 +43,12 @@ const PREFIX_BYTES: usize = 17;
 const INSERT_HINTS: &str = "memtable_insert_with_hint_prefix_extractor=fixed:1";
 /// The write buffer size per column family. A node-wide limit bounds their total.
 const WRITE_BUFFER_BYTES: usize = 32 << 20;
-/// The fraction of a write buffer used for its Bloom filter, about 20 bits per key.
-const MEMTABLE_FILTER_RATIO: f64 = 0.01;
+/// The fraction of a write buffer used for its Bloom filter. Even an empty buffer has the whole
+/// filter, so it is sized for one that shares the node's limit with several others.
+const MEMTABLE_FILTER_RATIO: f64 = 0.002;
+/// The step by which a write buffer grows. With RocksDB's default of 1 MiB, a dozen nearly empty
+/// stores would reach the node's limit.
+const ARENA_BLOCK_BYTES: usize = 32 << 10;
 /// The number of consecutive rows in a table of which at most half may be tombstones.
 const TOMBSTONE_RUN: usize = 1 << 16;
 /// The minimum size of a block cache shard.
@@ -147,6 +152,7 @@ impl RocksShared {
             Options::default().get_options_from_string(INSERT_HINTS).map_err(failed)?;
         options.set_block_based_table_factory(&blocks);
         options.set_write_buffer_size(WRITE_BUFFER_BYTES);
+        options.set_arena_block_size(ARENA_BLOCK_BYTES);
         options.set_level_compaction_dynamic_level_bytes(true);
         // Use LZ4 on all levels. The data is mostly ids and hashes, which stronger compression does
         // not shrink.

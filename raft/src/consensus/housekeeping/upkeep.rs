@@ -22,10 +22,12 @@ use crate::workers::{QueuePart, WorkerName};
 /// Runs until the replica stops.
 pub(crate) async fn run(context: Arc<Context>, replica: Arc<Replica>) {
     let mut pressure = context.log.pressure();
-    let mut sweeps = Sweeps::new(&context);
+    let mut sweeps = Sweeps::new(&context, &replica);
     let mut compaction = LogCompaction::default();
-    loop {
-        let wake = Instant::now() + limits::UPKEEP_INTERVAL;
+    let mut last_applied = None;
+    // Groups take turns with their blocking work, so that they do not need a thread each.
+    for round in replica.group.0.. {
+        let wake = context.next_multiple_of(limits::UPKEEP_INTERVAL);
         tokio::select! {
             woken = context.sleep_until(wake) => if !woken { return },
             changed = pressure.changed() => if changed.is_err() { return },
@@ -46,19 +48,28 @@ pub(crate) async fn run(context: Arc<Context>, replica: Arc<Replica>) {
         if pinned || replica.alarm.damage().is_none() {
             compaction.step(&context, &replica, pinned).await;
         }
-        let (state, latest) = (Arc::clone(&replica.state), Arc::clone(&replica.latest));
-        let removed = tokio::task::spawn_blocking(move || {
-            latest.expire();
-            state.remove_replaced();
-        });
-        if removed.await.is_err() {
-            return;
+        let is_idle = last_applied == replica.state.last_applied();
+        last_applied = replica.state.last_applied();
+        if !is_idle || round % limits::IDLE_UPKEEP_ROUNDS == 0 {
+            let replica = Arc::clone(&replica);
+            if tokio::task::spawn_blocking(move || free_unused(&replica, is_idle)).await.is_err() {
+                return;
+            }
         }
         if replica.leads() {
             sweeps.run(&context, &replica).await;
         } else {
             sweeps.queue.set(0);
         }
+    }
+}
+
+/// Removes unused snapshots and states, and lets an idle store give up its write buffers. Blocks.
+fn free_unused(replica: &Replica, is_idle: bool) {
+    replica.latest.expire();
+    replica.state.remove_replaced();
+    if is_idle {
+        replica.state.store().release_memory();
     }
 }
 
@@ -99,8 +110,11 @@ struct Sweeps {
 }
 
 impl Sweeps {
-    fn new(context: &Context) -> Self {
-        let now = Instant::now();
+    fn new(context: &Context, replica: &Replica) -> Self {
+        // Replicas that start together must not all sweep at once.
+        let turn = u32::try_from(replica.group.0 % limits::IDLE_UPKEEP_ROUNDS).unwrap_or(0);
+        let offset = (limits::UPKEEP_INTERVAL * turn).min(context.options.prune_sweep_interval / 2);
+        let now = Instant::now() + offset;
         Self {
             sessions: now + context.options.session_sweep_interval,
             uploads: now + context.options.upload_sweep_interval,

@@ -23,7 +23,7 @@ impl RocksStores {
 
 impl StoreFactory for RocksStores {
     fn open(&self, folder: &Path) -> Result<Arc<dyn ReplicaStore>, StateError> {
-        Ok(Arc::new(RocksReplica(RocksStore::open(folder, &self.shared)?)))
+        Ok(Arc::new(RocksReplica(RocksStore::open(folder, &self.shared)?, self.shared.clone())))
     }
 
     fn peek(&self, folder: &Path) -> Result<Box<dyn ReadState>, StateError> {
@@ -31,7 +31,7 @@ impl StoreFactory for RocksStores {
     }
 }
 
-struct RocksReplica(RocksStore);
+struct RocksReplica(RocksStore, RocksShared);
 
 impl ReplicaStore for RocksReplica {
     fn snapshot(&self) -> Box<dyn ReadState> {
@@ -44,6 +44,17 @@ impl ReplicaStore for RocksReplica {
 
     fn checkpoint(&self, folder: &Path) -> Result<(), StateError> {
         self.0.checkpoint(folder)
+    }
+
+    fn release_memory(&self) {
+        // A lasting failure is reported by `background_failure`.
+        if let Err(error) = self.0.release_memory(&self.1) {
+            tracing::debug!(%error, "an idle store cannot be flushed");
+        }
+    }
+
+    fn size_bytes(&self) -> u64 {
+        self.0.size_bytes()
     }
 
     fn background_failure(&self) -> Option<String> {

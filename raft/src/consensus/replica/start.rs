@@ -12,7 +12,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::Replica;
-use super::batcher::{Stamps, batcher};
+use super::batcher::{Packer, Stamps, batcher};
 use super::config::config;
 use super::replica_state::ReplicaState;
 use super::spare_progress::SpareProgress;
@@ -24,7 +24,7 @@ use crate::consensus::integrity::damage::Severity;
 use crate::consensus::integrity::{comparison, log_alignment};
 use crate::consensus::limits;
 use crate::consensus::requests::read::wait_until_fresh;
-use crate::consensus::requests::read_id_fetcher::read_ids;
+use crate::consensus::requests::read_id_fetcher::{ReadIdFetcher, read_ids};
 use crate::consensus::transport::commit_notices::CommitNotices;
 use crate::consensus::transport::network::Network;
 use crate::errors::StartError;
@@ -86,26 +86,29 @@ pub(crate) async fn start_replica(
         spare: SpareProgress::default(),
         hash: Mutex::new(None),
         quorum_room_bytes: u64::MAX.into(),
+        quiet_pulses: limits::QUIET_PULSES_MAX.into(),
         receiving: AtomicBool::new(false),
         changing: AtomicBool::new(false),
         ready: AtomicBool::new(false),
         led: Mutex::new(None),
         tasks: Mutex::new(JoinSet::new()),
     });
-    {
-        let mut tasks = replica.tasks.lock().unwrap_or_else(PoisonError::into_inner);
-        tasks.spawn(packer.run(context.stop.subscribe()));
-        tasks.spawn(fetcher.run());
-        tasks.spawn(follow_leadership(Arc::clone(context), Arc::clone(&replica)));
-        tasks.spawn(mark_ready_when_caught_up(Arc::clone(&replica)));
-        tasks.spawn(comparison::run(Arc::clone(context), Arc::clone(&replica)));
-        tasks.spawn(upkeep::run(Arc::clone(context), Arc::clone(&replica)));
-    }
+    spawn_tasks(context, &replica, packer, fetcher);
     replica.latest.run();
     replica.raft.run();
     replica.elect_alone().await;
     tracing::info!(%group, %id, "started a replica");
     Ok(replica)
+}
+
+fn spawn_tasks(context: &Arc<Context>, replica: &Arc<Replica>, packer: Packer, fetcher: ReadIdFetcher) {
+    let mut tasks = replica.tasks.lock().unwrap_or_else(PoisonError::into_inner);
+    tasks.spawn(packer.run(context.stop.subscribe()));
+    tasks.spawn(fetcher.run());
+    tasks.spawn(follow_leadership(Arc::clone(context), Arc::clone(replica)));
+    tasks.spawn(mark_ready_when_caught_up(Arc::clone(replica)));
+    tasks.spawn(comparison::run(Arc::clone(context), Arc::clone(replica)));
+    tasks.spawn(upkeep::run(Arc::clone(context), Arc::clone(replica)));
 }
 
 /// Publishes changes of leadership, and reports failures of Raft. A panic stops the process.

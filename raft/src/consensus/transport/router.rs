@@ -6,9 +6,11 @@
 
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use futures_util::{Stream, StreamExt};
 use openraft::errors::Fatal;
+use openraft::raft::AppendEntriesResponse;
 use skep_placement::ids::{NodeId, RaftId};
 use tonic::{Request, Response, Status, Streaming};
 
@@ -95,6 +97,9 @@ async fn append(
     let rpc = codec::read_append_request(request).map_err(malformed)?;
     contradiction::check_append(&replica, &rpc).await?;
     let response = replica.raft.append_entries(rpc).await.map_err(stopped)?;
+    if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
+        replica.quiet_pulses.store(0, Ordering::Relaxed);
+    }
     Ok(codec::append_reply(&response))
 }
 
