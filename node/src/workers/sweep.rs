@@ -1,11 +1,12 @@
 //! The orphan sweep deletes shards that no record references, for example after a gateway crashed
-//! during an upload.
+//! during an upload. Each node lists its own devices once, however many groups there are.
 //!
 //! Invariant: the group first commits a new collection horizon, which is a point in time. From then
 //! on it rejects every command that refers to an instance (an encoding of a chunk) started before
 //! the horizon. *Only then* does the sweep list the devices and ask the group which instances are
 //! unreferenced. So no command in flight can add a reference to a shard that the sweep deletes.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,7 +14,7 @@ use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{DatasourceId, DeviceId, GroupId, Stamp};
 use skep_raft::handle::Metadata;
 use skep_raft::workers::{WorkerHandle, WorkerName};
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 use super::calls::GroupCalls;
@@ -25,6 +26,10 @@ use crate::device_store::{ShardHeader, ShardKey};
 
 /// The number of shards listed per request.
 const PAGE: u32 = 1_000;
+/// The pause between pages, which leaves the device and the groups time for requests.
+const PAGE_PAUSE: Duration = Duration::from_millis(50);
+/// The number of shards that are gathered before their groups are asked.
+const GATHERED_MAX: usize = 16_000;
 /// Deadline of a command or a query.
 const DEADLINE: Duration = Duration::from_secs(4);
 
@@ -37,6 +42,8 @@ pub struct SweepWorker {
     /// The age at which an unreferenced instance is an orphan. Also the interval between sweeps.
     orphan_after: Duration,
     worker: WorkerHandle,
+    /// The cluster time at the start of the sweep, in microseconds.
+    began_at: Option<u64>,
 }
 
 impl SweepWorker {
@@ -48,114 +55,141 @@ impl SweepWorker {
         orphan_after: Duration,
     ) -> Self {
         let worker = WorkerHandle::unregistered(WorkerName::Sweep);
-        Self { metadata, maps, transport, orphan_after, worker }
+        Self { metadata, maps, transport, orphan_after, worker, began_at: None }
     }
 
-    /// Sweeps periodically until `stop` is cancelled, for the groups that `raft` leads.
+    /// Sweeps this node's devices periodically, until `stop` is cancelled.
     pub async fn run(mut self, raft: Metadata, stop: CancellationToken) {
         self.worker = raft.worker(WorkerName::Sweep);
-        while stop.run_until_cancelled(tokio::time::sleep(self.orphan_after)).await.is_some() {
-            let mut datasources: Vec<DatasourceId> =
-                self.maps.current().datasources.keys().copied().collect();
-            datasources.retain(|id| raft.watch_leader(GroupId::from(*id)).borrow().leads);
-            let mut left = datasources.len() as u64;
-            self.worker.set_queue(left);
-            for datasource in datasources {
-                if self.worker.is_paused() {
-                    break;
-                }
-                let work = async {
-                    if raft.is_leader(GroupId::from(datasource)).await {
-                        let _busy = self.worker.busy();
-                        self.sweep(datasource).await
-                    } else {
-                        Ok(0)
-                    }
-                };
-                match stop.run_until_cancelled(work).await {
-                    Some(Ok(0)) => {}
-                    Some(Ok(deleted)) => {
-                        tracing::info!(%datasource, deleted, "deleted orphaned shards");
-                    }
-                    Some(Err(error)) => {
-                        tracing::info!(
-                            %datasource,
-                            %error,
-                            "the orphan sweep failed; the next one starts over"
-                        );
-                        self.worker.failed(error);
-                    }
-                    None => return,
-                }
-                left -= 1;
-                self.worker.set_queue(left);
+        while stop.run_until_cancelled(sleep(self.orphan_after)).await.is_some() {
+            let map = self.maps.current();
+            let own = map.view.devices().filter(|it| it.node == raft.node() && !it.state.is_gone());
+            let devices: Vec<DeviceId> = own.map(|device| device.id).collect();
+            let datasources: Vec<DatasourceId> = map.datasources.keys().copied().collect();
+            self.worker.set_queue(devices.len() as u64);
+            self.began_at = raft.cluster_time();
+            if devices.is_empty() || self.began_at.is_none() || self.worker.is_paused() {
+                continue;
+            }
+            let _busy = self.worker.busy();
+            match stop.run_until_cancelled(self.sweep(&devices, &datasources)).await {
+                Some(0) => {}
+                Some(deleted) => tracing::info!(deleted, "deleted orphaned shards"),
+                None => return,
             }
         }
     }
 
-    /// Deletes the orphans of one datasource. Returns the number of deleted shards.
-    pub(crate) async fn sweep(&self, datasource: DatasourceId) -> Result<u64, String> {
-        let horizon = self.advance_horizon(GroupId::from(datasource)).await?;
-        let map = self.maps.current();
-        let mut deleted = 0;
-        let present = map.view.devices().filter(|device| !device.state.is_gone());
-        for device in present.map(|device| device.id).collect::<Vec<_>>() {
-            match self.sweep_device(datasource, device, horizon).await {
-                Ok(orphans) => deleted += orphans,
-                // A later sweep cleans up this device.
-                Err(SweepError::Device(error)) => {
-                    tracing::debug!(%device, %error, "a device was not swept");
+    /// Deletes the orphans of these datasources, and returns their number. A device or a group that
+    /// fails is left to the next sweep.
+    pub(crate) async fn sweep(&self, devices: &[DeviceId], datasources: &[DatasourceId]) -> u64 {
+        let mut pass = SweepPass::default();
+        for datasource in datasources {
+            match self.advance_horizon(GroupId::from(*datasource)).await {
+                Ok(horizon) => {
+                    pass.horizons.insert(*datasource, horizon);
                 }
-                Err(SweepError::Group(error)) => return Err(error),
+                Err(error) => self.report(*datasource, &error),
             }
         }
-        Ok(deleted)
+        for (index, device) in devices.iter().enumerate() {
+            if let Err(error) = self.sweep_device(*device, &mut pass).await {
+                tracing::debug!(%device, %error, "a device was not swept");
+            }
+            self.worker.set_queue((devices.len() - index - 1) as u64);
+        }
+        pass.deleted
     }
 
+    fn report(&self, datasource: DatasourceId, error: &str) {
+        tracing::info!(%datasource, %error, "the orphan sweep failed; the next one starts over");
+        self.worker.failed(error);
+    }
+
+    /// Lists a device once, and sorts its old shards by the datasource in their headers.
     async fn sweep_device(
+        &self,
+        device: DeviceId,
+        pass: &mut SweepPass,
+    ) -> Result<(), TransportError> {
+        let (mut after, mut old) = (None, BTreeMap::<DatasourceId, Vec<ShardHeader>>::new());
+        loop {
+            let page = self.transport.list(device, after, PAGE).await?;
+            after = page.last().map(ShardHeader::key);
+            let is_last = page.len() < PAGE as usize;
+            for shard in page {
+                let owner = shard.datasource;
+                if pass.horizons.get(&owner).is_some_and(|horizon| shard.began < *horizon) {
+                    old.entry(owner).or_default().push(shard);
+                }
+            }
+            let gathered: usize = old.values().map(Vec::len).sum();
+            if is_last || gathered >= GATHERED_MAX {
+                for (datasource, shards) in std::mem::take(&mut old) {
+                    self.sweep_shards(datasource, device, &shards, pass).await?;
+                }
+            }
+            if is_last {
+                return Ok(());
+            }
+            sleep(PAGE_PAUSE).await;
+        }
+    }
+
+    async fn sweep_shards(
         &self,
         datasource: DatasourceId,
         device: DeviceId,
-        horizon: Stamp,
-    ) -> Result<u64, SweepError> {
-        let (mut after, mut deleted) = (None, 0);
-        loop {
-            let page =
-                self.transport.list(device, after, PAGE).await.map_err(SweepError::Device)?;
-            after = page.last().map(ShardHeader::key);
-            let is_last = page.len() < usize::try_from(PAGE).unwrap_or(usize::MAX);
-            let old: Vec<ShardHeader> = page
-                .into_iter()
-                .filter(|shard| shard.datasource == datasource && shard.began < horizon)
-                .collect();
-            self.worker.admit(old.len() as u64).await;
-            self.worker.done(old.len() as u64);
-            let answer = self.orphans(datasource.into(), device, &old).await;
-            let meta::OrphansAnswer { places, strays } = answer.map_err(SweepError::Group)?;
-            let at = |place: u32| old.get(usize::try_from(place).ok()?);
-            for stray in strays {
-                let Some(shard) = at(stray.place) else { continue };
-                let calls = GroupCalls::new(&*self.metadata, datasource);
-                let released = release_stray(calls, &*self.transport, device, shard, stray).await;
-                released.map_err(|error| SweepError::Group(error.to_string()))?;
-            }
-            for place in places {
-                let Some(shard) = at(place) else { continue };
-                if self.may_be_last_instance(shard).await.map_err(SweepError::Group)? {
-                    tracing::warn!(
-                        chunk = %shard.chunk,
-                        %device,
-                        "an orphan is kept, because its chunk's recorded shards were not found"
-                    );
-                    continue;
+        shards: &[ShardHeader],
+        pass: &mut SweepPass,
+    ) -> Result<(), TransportError> {
+        for page in shards.chunks(PAGE as usize) {
+            match self.delete_orphans(datasource, device, page).await {
+                Ok(deleted) => pass.deleted += deleted,
+                Err(SweepError::Device(error)) => return Err(error),
+                Err(SweepError::Group(error)) => {
+                    self.report(datasource, &error);
+                    pass.horizons.remove(&datasource);
+                    break;
                 }
-                self.transport.delete(device, shard.key()).await.map_err(SweepError::Device)?;
-                deleted += 1;
-            }
-            if is_last {
-                return Ok(deleted);
             }
         }
+        Ok(())
+    }
+
+    /// Asks a group about a page of its shards, and returns the number that were deleted.
+    async fn delete_orphans(
+        &self,
+        datasource: DatasourceId,
+        device: DeviceId,
+        old: &[ShardHeader],
+    ) -> Result<u64, SweepError> {
+        self.worker.admit(old.len() as u64).await;
+        self.worker.done(old.len() as u64);
+        let answer = self.orphans(datasource.into(), device, old).await;
+        let meta::OrphansAnswer { places, strays } = answer.map_err(SweepError::Group)?;
+        let at = |place: u32| old.get(usize::try_from(place).ok()?);
+        for stray in strays {
+            let Some(shard) = at(stray.place) else { continue };
+            let calls = GroupCalls::new(&*self.metadata, datasource);
+            let released = release_stray(calls, &*self.transport, device, shard, stray).await;
+            released.map_err(|error| SweepError::Group(error.to_string()))?;
+        }
+        let mut deleted = 0;
+        for place in places {
+            let Some(shard) = at(place) else { continue };
+            if self.may_be_last_instance(shard).await.map_err(SweepError::Group)? {
+                tracing::warn!(
+                    chunk = %shard.chunk,
+                    %device,
+                    "an orphan is kept, because its chunk's recorded shards were not found"
+                );
+                continue;
+            }
+            self.transport.delete(device, shard.key()).await.map_err(SweepError::Device)?;
+            deleted += 1;
+        }
+        Ok(deleted)
     }
 
     /// Returns true if an orphan's chunk is in use, but too few of the shards in the chunk's record
@@ -179,7 +213,8 @@ impl SweepWorker {
     /// Commits and returns a new horizon. The group then rejects instances started before it.
     async fn advance_horizon(&self, group: GroupId) -> Result<Stamp, String> {
         let age = u64::try_from(self.orphan_after.as_micros()).unwrap_or(u64::MAX);
-        let collection = clock_stamp().0.saturating_sub(age);
+        // Every node sweeps, and one whose clock is ahead must not fail the uploads of the others.
+        let collection = self.began_at.unwrap_or_else(|| clock_stamp().0).saturating_sub(age);
         let what = meta::content_command::What::AdvanceHorizon(meta::AdvanceHorizon { collection });
         let content = meta::ContentCommand { what: Some(what) };
         let command = meta::Command {
@@ -197,9 +232,6 @@ impl SweepWorker {
         device: DeviceId,
         shards: &[ShardHeader],
     ) -> Result<meta::OrphansAnswer, String> {
-        if shards.is_empty() {
-            return Ok(meta::OrphansAnswer::default());
-        }
         let found = |shard: &ShardHeader| meta::FoundInstance {
             chunk: Some(instance_record(shard.chunk.0)),
             instance: Some(instance_record(shard.instance)),
@@ -215,6 +247,14 @@ impl SweepWorker {
             _other => Err("the group returned an unexpected reply type".into()),
         }
     }
+}
+
+/// The state of one sweep.
+#[derive(Default)]
+struct SweepPass {
+    /// The committed horizon of each datasource that is being swept.
+    horizons: BTreeMap<DatasourceId, Stamp>,
+    deleted: u64,
 }
 
 /// An error from sweeping one device.

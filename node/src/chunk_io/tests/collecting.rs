@@ -36,7 +36,10 @@ pub(super) fn gateway(rig: &Rig, group: &Arc<LocalGroup>) -> Chunks {
 pub(super) async fn sweep(rig: &Rig, group: &Arc<LocalGroup>, datasource: DatasourceId) -> u64 {
     let worker =
         SweepWorker::new(group.clone(), rig.maps.clone(), rig.devices.clone(), Duration::ZERO);
-    worker.sweep(datasource).await.unwrap()
+    let map = rig.maps.current();
+    let present = map.view.devices().filter(|device| !device.state.is_gone());
+    let devices: Vec<_> = present.map(|device| device.id).collect();
+    worker.sweep(&devices, &[datasource]).await
 }
 
 pub(super) async fn collect(rig: &Rig, group: &Arc<LocalGroup>, replicated: u64) -> usize {
