@@ -24,6 +24,12 @@ pub(super) fn first_unsettled(status: &[u8], nodes: usize, devices: usize) -> Op
             shown(&group["name"])
         ));
     }
+    let moves_replicas = |worker: &Value| {
+        worker["name"] == "membership" && worker["state"] != "paused" && worker["queue"] != 0
+    };
+    if rows("workers").any(moves_replicas) {
+        return Some("its replicas are still moving".to_owned());
+    }
     let wanted = Profile::auto(nodes, devices);
     let follows = |pool: &Value| {
         pool["code"] == wanted.code.to_string() && pool["domain"] == wanted.domain.to_string()

@@ -90,7 +90,10 @@ pub(super) fn sum_up(
         && map.datasources.keys().all(|id| counted.get(&id.0).is_some_and(is_whole))
         && status.below_profile == 0
         && !status.devices.iter().any(is_missed);
+    let moves_replicas =
+        |worker: &WorkerStatus| worker.name == WorkerName::Membership.as_str() && worker.queue > 0;
     status.settled = status.full_redundancy
+        && !status.workers.iter().any(moves_replicas)
         && status.repair_queue == 0
         && status.nodes.iter().all(|node| node.state != LEAVING)
         && status.devices.iter().all(|device| device.state != LEAVING);

@@ -56,6 +56,8 @@ pub(crate) struct Context {
     pub(crate) warnings: Warnings,
     /// Set while the groups still lack the votes that this node lost with its log.
     pub(crate) is_rejoining: AtomicBool,
+    /// Set while the snapshot of a datasource is being received.
+    pub(crate) is_receiving: AtomicBool,
     /// Held by the task that is starting, stopping or removing replicas. Requests never take it.
     pub(crate) lifecycle: tokio::sync::Mutex<()>,
     /// Wakes the task that starts replicas, after a damaged one was stopped.
@@ -127,6 +129,7 @@ impl Context {
             damaged: DamagedReplicas::default(),
             warnings: Warnings::default(),
             is_rejoining: AtomicBool::new(raft_id_floor.is_some()),
+            is_receiving: AtomicBool::new(false),
             lifecycle: tokio::sync::Mutex::default(),
             replicas_changed: tokio::sync::Notify::new(),
             sessions: Sessions::default(),

@@ -230,6 +230,18 @@ pub const CHANGE_DEADLINE: Duration = Duration::from_secs(8);
 /// The pause between the reconciler's rounds while it is making progress.
 pub const RECONCILER_STEP_PAUSE: Duration = Duration::from_millis(100);
 
+/// The number of groups in which the reconciler takes a step at the same time.
+pub const RECONCILED_GROUPS_MAX: usize = 16;
+
+/// The time that the reconciler waits for further nodes once every group's leader has answered.
+pub const LEADER_SURVEY_LINGER: Duration = Duration::from_millis(100);
+
+/// The free space that a node needs to take over a replica, as a multiple of the replica's size.
+pub const MOVED_REPLICA_ROOM_FACTOR: u64 = 2;
+
+/// The number of nodes for which leading the system group counts as leading one more group.
+pub const NODES_PER_SYSTEM_WEIGHT: usize = 5;
+
 /// How long the creation of a datasource waits for its group to get all its voters.
 pub const FIRST_VOTERS_WAIT: Duration = Duration::from_secs(15);
 

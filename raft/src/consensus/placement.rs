@@ -4,11 +4,14 @@
 //! leader to change its [`membership`]. On every node, [`groups`] starts and removes replicas to
 //! match the [`directory`].
 
+mod balance;
 pub(crate) mod directory;
 pub(crate) mod first_voters;
 pub(crate) mod groups;
+mod leader_survey;
 pub(crate) mod membership;
 pub(crate) mod plan;
 pub(crate) mod reconciler;
+mod steps;
 pub(crate) mod system_placement;
 pub(crate) mod voter_count;

@@ -117,7 +117,7 @@ impl Clocks {
     }
 
     /// Returns the free space above the floor of each peer that has answered recently.
-    pub(super) fn peer_rooms(&self) -> BTreeMap<NodeId, u64> {
+    pub(crate) fn peer_rooms(&self) -> BTreeMap<NodeId, u64> {
         self.fresh().into_iter().filter_map(|(node, read)| Some((node, read.room_bytes?))).collect()
     }
 

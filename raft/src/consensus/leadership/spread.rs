@@ -3,7 +3,8 @@
 //!
 //! A group's leadership moves only to a node that leads at least two fewer groups than the current
 //! leader's node. Every move therefore makes the distribution more even, and moves cannot form a
-//! cycle. The system group counts towards a node's load, but its leader is not moved.
+//! cycle. The system group counts towards a node's load, the more the larger the cluster is, but
+//! its leader is not moved.
 //!
 //! If an operator prefers a node that is fit to lead, the group moves there and nowhere else.
 
@@ -42,8 +43,8 @@ pub(crate) struct LeaderSpread {
 }
 
 impl LeaderSpread {
-    /// Makes at most one move, given the status of every group's leader.
-    pub(crate) async fn step(&mut self, context: &Arc<Context>, leaders: &[ReplicaStatus]) {
+    /// Makes at most one move, given the status of every group's leader. Returns true if it did.
+    pub(crate) async fn step(&mut self, context: &Arc<Context>, leaders: &[ReplicaStatus]) -> bool {
         let worker = context.workers.get(WorkerName::Leaders);
         let now = Instant::now();
         self.moved_at.retain(|_, at| at.elapsed() < limits::LEADER_MOVE_PAUSE);
@@ -55,7 +56,11 @@ impl LeaderSpread {
             since.elapsed() >= context.options.spread_leaders_after
                 && !self.moved_at.contains_key(&one.group)
         });
-        let leading: Vec<NodeId> = leaders.iter().map(|leader| NodeId(leader.node)).collect();
+        let mut leading: Vec<NodeId> = leaders.iter().map(|leader| NodeId(leader.node)).collect();
+        // This node leads the system group, and so gives read ids to all others.
+        let system = leaders.iter().find(|leader| leader.group == GroupId::SYSTEM.0);
+        let weight = system.map_or(0, |it| it.nodes.len() / limits::NODES_PER_SYSTEM_WEIGHT);
+        leading.extend(std::iter::repeat_n(context.options.node, weight));
         let (ordered, others): (Vec<LeaderMove>, Vec<LeaderMove>) = self
             .possible_since
             .keys()
@@ -64,19 +69,21 @@ impl LeaderSpread {
         let steady: Vec<LeaderMove> = steady.map(|(one, _)| *one).collect();
         let wanted = steady.iter().find(|one| preferred(context, one.group) == Some(one.to));
         let Some(chosen) = wanted.copied().or_else(|| best(steady.into_iter(), &leading)) else {
-            return;
+            return false;
         };
         if !worker.try_admit(1) {
-            return;
+            return false;
         }
         self.moved_at.insert(chosen.group, now);
         let LeaderMove { group, from, to } = chosen;
-        if request(context, chosen).await == Some(true) {
+        let has_moved = request(context, chosen).await == Some(true);
+        if has_moved {
             tracing::info!(%group, %from, %to, "moved a leader");
             worker.done(1);
         } else {
             worker.failed(format!("node {to} did not take group {group} over from node {from}"));
         }
+        has_moved
     }
 }
 
@@ -115,7 +122,11 @@ fn preferred(context: &Context, group: GroupId) -> Option<NodeId> {
 
 /// Returns the move that evens the load most. `leading` names a node once per group that it leads.
 fn best(moves: impl Iterator<Item = LeaderMove>, leading: &[NodeId]) -> Option<LeaderMove> {
-    let load = |node: NodeId| leading.iter().filter(|leader| **leader == node).count();
+    let mut loads = BTreeMap::<NodeId, usize>::new();
+    for leader in leading {
+        *loads.entry(*leader).or_default() += 1;
+    }
+    let load = |node: NodeId| loads.get(&node).copied().unwrap_or(0);
     let gain = |one: &LeaderMove| load(one.from).saturating_sub(load(one.to));
     moves.filter(|one| gain(one) >= 2).max_by_key(gain)
 }

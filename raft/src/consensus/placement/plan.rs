@@ -19,7 +19,7 @@ pub(crate) struct ObservedNode {
     pub(crate) state: NodeState,
     /// True if the node answered recently, so that it may be assigned a replica.
     pub(crate) alive: bool,
-    /// The number of datasources' groups that have a replica on the node.
+    /// The number of datasources' groups that have a replica on the node and will keep it.
     pub(crate) replicas: usize,
 }
 
@@ -54,6 +54,24 @@ pub(crate) enum ReconcileAction {
     FinishRecovery,
 }
 
+impl ReconcileAction {
+    /// Updates the nodes' numbers of replicas as this action in a datasource's group will.
+    pub(super) fn count_replicas(
+        self,
+        entry: &GroupEntry,
+        nodes: &mut BTreeMap<NodeId, ObservedNode>,
+    ) {
+        let (node, change) = match self {
+            Self::Place(node, _) => (Some(node), 1),
+            Self::SetRole(raft, MemberRole::Leaving) => (entry.member(raft).map(|it| it.node), -1),
+            _ => return,
+        };
+        if let Some(node) = node.and_then(|node| nodes.get_mut(&node)) {
+            node.replicas = node.replicas.saturating_add_signed(change);
+        }
+    }
+}
+
 /// Decides the next action for a group.
 pub(crate) fn plan(
     group: GroupId,
@@ -82,17 +100,38 @@ pub(crate) fn plan(
         ReconcileAction::Nothing if entry.recovery.is_some() && seen.waiting.is_empty() => {
             ReconcileAction::FinishRecovery
         }
+        // A working voter stays until its successor has started, which may never happen.
+        ReconcileAction::SetRole(raft, MemberRole::Leaving)
+            if group != GroupId::SYSTEM && awaits_successor(raft, entry, seen, nodes) =>
+        {
+            ReconcileAction::Change
+        }
         action => action,
     }
 }
 
-/// Returns true if a node has failed to start its placement in time. Learners of the system group
-/// are exempt: they were promised to joining nodes and block nothing.
+/// Returns true if `voter` could go on voting, and another placement has not started yet.
+fn awaits_successor(
+    voter: RaftId,
+    entry: &GroupEntry,
+    seen: &ObservedGroup,
+    nodes: &BTreeMap<NodeId, ObservedNode>,
+) -> bool {
+    let node = entry.member(voter).and_then(|member| nodes.get(&member.node));
+    !seen.waiting.is_empty()
+        && seen.voters.contains(&voter)
+        && node.is_some_and(|node| node.alive && node.state == NodeState::Active)
+}
+
+/// Returns true if a node has failed to start its placement in time, or fell silent before it had
+/// caught up with a datasource. Learners of the system group are exempt: they were promised to
+/// joining nodes and block nothing.
 fn is_lost(group: GroupId, member: &MemberEntry, entry: &GroupEntry, seen: &ObservedGroup) -> bool {
     let promised = group == GroupId::SYSTEM && member.role == MemberRole::Learner;
+    let catches_up = group != GroupId::SYSTEM && seen.learners.contains(&member.raft);
     member.role != MemberRole::Leaving
         && !promised
-        && seen.waiting.contains(&member.raft)
+        && (seen.waiting.contains(&member.raft) || catches_up)
         && seen.silent.contains(&member.raft)
         && entry
             .members
@@ -139,7 +178,7 @@ fn choose_voters(
     while chosen.len() > count {
         // A smaller group that kept its unresponsive voters could be left without a quorum.
         let unresponsive = chosen.iter().copied().find(|node| !nodes[node].alive);
-        let surplus = unresponsive.or_else(|| most_crowded(&chosen, &active, entry.avoided_voter));
+        let surplus = unresponsive.or_else(|| surplus_voter(group, entry, &chosen, &active));
         let Some(surplus) = surplus else { break };
         chosen.remove(&surplus);
     }
@@ -168,7 +207,9 @@ fn choose_voters(
         }
     }
     let before = chosen.clone();
-    spread(&mut chosen, &active, may_join);
+    if let Some(crowded) = surplus_voter(group, entry, &chosen, &active) {
+spread(crowded, &mut chosen, &active, may_join);
+}
     // Replace the voter that an operator wants to avoid only if no other change is needed.
     let is_steady = chosen == before && entry.members.iter().filter(voting).count() == count;
     if let Some(avoided) = entry.avoided_voter.filter(|_| is_steady) {
@@ -195,11 +236,11 @@ fn replace(
 
 /// Moves one voter from a crowded zone to an emptier one, if that strictly improves the balance.
 fn spread(
+    crowded: NodeId,
     chosen: &mut BTreeSet<NodeId>,
     active: &BTreeMap<NodeId, &ObservedNode>,
     may_join: impl Fn(&NodeId, &ObservedNode) -> bool,
 ) {
-    let Some(crowded) = most_crowded(chosen, active, None) else { return };
     let here = chosen_in_zone(chosen, active, crowded);
     let candidates = active.iter().filter(|(id, node)| !chosen.contains(id) && may_join(id, node));
     let best = candidates.map(|(id, _)| (chosen_in_zone(chosen, active, *id), *id)).min();
@@ -221,14 +262,19 @@ fn chosen_in_zone(
     chosen.iter().filter(|other| zone(**other) == zone(node)).count()
 }
 
-/// Returns a node from the zone with the most chosen nodes: `avoided` if possible, else the newest.
-fn most_crowded(
+/// Returns the voter that a group can best do without. It is in the zone with the most voters.
+/// Within that, an operator's wishes count first, then the most replicas, then the highest id.
+pub(super) fn surplus_voter(
+    group: GroupId,
+    entry: &GroupEntry,
     chosen: &BTreeSet<NodeId>,
     active: &BTreeMap<NodeId, &ObservedNode>,
-    avoided: Option<NodeId>,
 ) -> Option<NodeId> {
-    let rank = |node| (chosen_in_zone(chosen, active, node), Some(node) == avoided, node);
-    chosen.iter().copied().max_by_key(|node| rank(*node))
+    chosen.iter().copied().max_by_key(|node| {
+        let wishes = (Some(*node) == entry.avoided_voter, Some(*node) != entry.preferred_leader);
+        let replicas = if group == GroupId::SYSTEM { 0 } else { active[node].replicas };
+        (chosen_in_zone(chosen, active, *node), wishes, replicas, *node)
+    })
 }
 
 /// Returns the first change that the record needs. Additions come before removals.

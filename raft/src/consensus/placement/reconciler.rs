@@ -1,34 +1,31 @@
 //! Moves every group towards its intended replicas, while this node leads the system group.
 //!
-//! Each round inspects all groups and takes at most one step. The state machine validates each
-//! command against the current record, and every step is safe to repeat, so it is harmless if two
-//! reconcilers briefly overlap.
+//! Each round inspects all groups and takes at most one step in each. The state machine validates
+//! each command against the current record, and every step is safe to repeat, so it is harmless if
+//! two reconcilers briefly overlap.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use skep_metadata::wire::meta::v1::{
-    ClusterCommand, Command, DropMember, FinishRecovery, MemberRole, Outcome, PlaceMember,
-    SetMemberRole, cluster_command, command, outcome,
-};
+use skep_metadata::level::Level;
+use skep_metadata::wire::meta::v1::MemberRole;
 use skep_placement::ids::{GroupId, NodeId, RaftId};
 use tokio::time::Instant;
 
 use super::directory::{Directory, GroupEntry};
-use super::membership;
 use super::plan::{ObservedGroup, ObservedNode, ReconcileAction, plan};
+use super::steps::{self, GroupStep, StepResult};
+use super::{balance, leader_survey, membership};
 use crate::consensus::context::Context;
 use crate::consensus::leadership::spread::LeaderSpread;
 use crate::consensus::limits;
 use crate::consensus::recovery::adoption::AdoptedPlacement;
 use crate::consensus::replica::status;
-use crate::consensus::transport::codec::optional_node;
-use crate::metrics as names;
 use crate::wire::raft::v1::metadata_client::MetadataClient;
 use crate::wire::raft::v1::{
-    AdoptSystemRequest, ChangeMemberRequest, GroupStatusRequest, MemberNode, ReplicaStatus, Status,
+    AdoptSystemRequest, GroupStatusRequest, ReplicaStatus,
 };
 use crate::workers::WorkerName;
 
@@ -37,8 +34,6 @@ use crate::workers::WorkerName;
 #[derive(Default)]
 struct LastContact {
     at: BTreeMap<(GroupId, RaftId), Instant>,
-    /// The last known leader of each group.
-    leaders: BTreeMap<GroupId, NodeId>,
     /// The time of the last step that changed something.
     stepped_at: Option<Instant>,
     /// The action that each group needed when it was last inspected.
@@ -86,77 +81,110 @@ pub(crate) async fn run(context: Arc<Context>) {
     }
 }
 
-/// Inspects all groups once and takes at most one step.
+/// Inspects all groups once and takes at most one step in each.
 async fn round(
     context: &Arc<Context>,
     contacts: &mut LastContact,
     spread: &mut LeaderSpread,
 ) -> Result<(), String> {
     let Some((directory, silent_limit)) = read_cluster(context).await? else { return Ok(()) };
-    let (mut nodes, mut system_recovered, mut leaders) = (None, None, Vec::new());
-    let mut is_held_back = false;
-    // The system group comes first, because node liveness is derived from it.
-    for (group, entry) in &directory.groups {
-        let Some(found) = leader_status(context, contacts, *group, entry).await else { continue };
-        record_contacts(contacts, *group, entry, &found);
-        let nodes = match &mut nodes {
-            Some(nodes) => nodes,
-            unknown => unknown.insert(observe_nodes(context, contacts, &directory).await),
-        };
-        let mut seen = observe_group(contacts, *group, entry, &found, silent_limit);
-        seen.waiting = waiting(context, *group, entry, &seen).await;
-        let mut action = plan(*group, entry, &seen, nodes);
-        // A node may have died since it last answered. Check again before placing a replica on it.
-        while let ReconcileAction::Place(node, _) = action
-            && let Some(chosen) = nodes.get_mut(&node)
-            && status_of(context, node, GroupId::SYSTEM).await.is_none()
-        {
-            chosen.alive = false;
-            action = plan(*group, entry, &seen, nodes);
-        }
-        contacts.actions.insert(*group, action);
-        // Finishing the system group's recovery allows replicas to be removed. Its records may be
-        // out of date, so first wait until every group matches its record.
-        if *group == GroupId::SYSTEM && action == ReconcileAction::FinishRecovery {
-            system_recovered = Some(ReconcileAction::FinishRecovery);
-            continue;
-        }
-        let target = ActionTarget {
-            group: *group,
-            entry,
-            leader: NodeId(found.node),
-            waiting: &seen.waiting,
-        };
-        let worker = context.workers.get(WorkerName::Membership);
-        if action != ReconcileAction::Nothing && !worker.try_admit(0) {
-            is_held_back = true;
-            continue;
-        }
-        if act(context, &target, action).await? {
-            // End the round only after a step that changed something. Otherwise a stuck group would
-            // end every round, and the groups after it would never get a turn.
-            let _counted = worker.try_admit(1);
-            worker.done(1);
-            contacts.stepped_at = Some(Instant::now());
-            return Ok(());
-        }
-        leaders.push(found);
+    let leaders = leader_survey::leaders(context, &directory).await;
+    for (group, found) in &leaders {
+        record_contacts(contacts, *group, &directory.groups[group], found);
     }
-    if is_held_back {
-        return Ok(());
+    let mut nodes = observe_nodes(context, contacts, &directory).await;
+    let mut planned = Vec::new();
+    for (group, found) in &leaders {
+        let (group, entry) = (*group, directory.groups[group].clone());
+        let mut seen = observe_group(contacts, group, &entry, found, silent_limit);
+        seen.waiting = waiting(context, group, &entry, &seen, &nodes).await;
+        let action = next_action(context, group, &entry, &seen, &mut nodes).await;
+        let (leader, waiting) = (NodeId(found.node), seen.waiting);
+        planned.push(GroupStep { group, action, entry, leader, waiting });
     }
-    spread.step(context, &leaders).await;
-    if let (Some(action), Some(entry)) = (system_recovered, directory.groups.get(&GroupId::SYSTEM))
-    {
-        let target = ActionTarget {
-            group: GroupId::SYSTEM,
-            entry,
-            leader: context.options.node,
-            waiting: &BTreeSet::new(),
-        };
-        act(context, &target, action).await?;
+    // Release 0.1.0 would undo a move whenever it led the system group.
+    if directory.level >= Level::TWO && planned.iter().all(is_at_rest) {
+        plan_moves(context, &mut planned, &leaders, nodes).await;
+    }
+    contacts.actions.extend(planned.iter().map(|step| (step.group, step.action)));
+    planned.retain(|step| step.action != ReconcileAction::Nothing);
+    // Finishing the system group's recovery allows replicas to be removed. Its records may be out
+    // of date, so first wait until every group matches its record.
+    let (last, planned): (Vec<_>, Vec<_>) = planned.into_iter().partition(|step| {
+        step.group == GroupId::SYSTEM && step.action == ReconcileAction::FinishRecovery
+    });
+    match steps::take_all(context, planned).await {
+        StepResult::Changed => contacts.stepped_at = Some(Instant::now()),
+        StepResult::Postponed => {}
+        StepResult::Unchanged => {
+            let leaders: Vec<ReplicaStatus> = leaders.into_values().collect();
+            if spread.step(context, &leaders).await {
+                contacts.stepped_at = Some(Instant::now());
+            }
+            if let Some(step) = last.first() {
+                steps::act(context, step).await?;
+            }
+        }
     }
     Ok(())
+}
+
+/// Plans a group's next action, and updates `nodes` for the groups that are planned after it.
+async fn next_action(
+    context: &Arc<Context>,
+    group: GroupId,
+    entry: &GroupEntry,
+    seen: &ObservedGroup,
+    nodes: &mut BTreeMap<NodeId, ObservedNode>,
+) -> ReconcileAction {
+    let mut action = plan(group, entry, seen, nodes);
+    // A node may have died since it last answered. Check again before placing a replica on it.
+    while let ReconcileAction::Place(node, _) = action
+        && let Some(chosen) = nodes.get_mut(&node)
+        && status_of(context, node, GroupId::SYSTEM).await.is_none()
+    {
+        chosen.alive = false;
+        action = plan(group, entry, seen, nodes);
+    }
+    if group != GroupId::SYSTEM {
+        action.count_replicas(entry, nodes);
+    }
+    action
+}
+
+/// Returns true if a group has nothing under way. A node that has joined may never start its
+/// replica of the system group, so that does not count.
+fn is_at_rest(step: &GroupStep) -> bool {
+    step.action == ReconcileAction::Nothing
+        && step.entry.recovery.is_none()
+        && (step.waiting.is_empty() || step.group == GroupId::SYSTEM)
+}
+
+/// Gives groups that are at rest the steps that even out the nodes' replicas.
+async fn plan_moves(
+    context: &Arc<Context>,
+    planned: &mut [GroupStep],
+    leaders: &BTreeMap<GroupId, ReplicaStatus>,
+    nodes: BTreeMap<NodeId, ObservedNode>,
+) {
+    let mut rooms = context.clocks.peer_rooms();
+    rooms.insert(context.options.node, context.space.room_bytes());
+    let groups: BTreeMap<GroupId, GroupEntry> =
+        planned.iter().map(|step| (step.group, step.entry.clone())).collect();
+    let moves = balance::moves(&groups, nodes, |group, node| {
+        let needed = leaders[&group].state_bytes.saturating_mul(limits::MOVED_REPLICA_ROOM_FACTOR);
+        rooms.get(&node).is_none_or(|room| *room > needed)
+    });
+    for step in planned {
+        let Some(node) = moves.get(&step.group).copied() else { continue };
+        let answers =
+            rooms.contains_key(&node) && status_of(context, node, GroupId::SYSTEM).await.is_some();
+        // Until a new node has reported its room, a step without effect keeps the move in the queue.
+        step.action = match answers {
+            true => ReconcileAction::Place(node, MemberRole::Voter),
+            false => ReconcileAction::Change,
+        };
+    }
 }
 
 /// Returns the current cluster map, and the time after which an unresponsive voter is replaced.
@@ -175,14 +203,6 @@ async fn read_cluster(context: &Context) -> Result<Option<(Directory, Duration)>
         None => return Ok(None),
     };
     Ok(Some((directory, silent_limit)))
-}
-
-/// The group that an action applies to.
-struct ActionTarget<'a> {
-    group: GroupId,
-    entry: &'a GroupEntry,
-    leader: NodeId,
-    waiting: &'a BTreeSet<RaftId>,
 }
 
 /// Records when each member last answered its leader. A new member counts as having just answered.
@@ -235,7 +255,8 @@ async fn observe_nodes(
         .map(|(id, node)| {
             let datasources =
                 directory.groups.iter().filter(|(group, _)| **group != GroupId::SYSTEM);
-            let replicas = datasources.filter(|(_, entry)| entry.on(*id).is_some()).count();
+            let placed = datasources.filter_map(|(_, entry)| entry.on(*id));
+let replicas = placed.filter(|member| member.role != MemberRole::Leaving).count();
             (
                 *id,
                 ObservedNode {
@@ -273,6 +294,7 @@ async fn waiting(
     group: GroupId,
     entry: &GroupEntry,
     seen: &ObservedGroup,
+    nodes: &BTreeMap<NodeId, ObservedNode>,
 ) -> BTreeSet<RaftId> {
     let mut waiting = BTreeSet::new();
     for member in &entry.members {
@@ -280,7 +302,11 @@ async fn waiting(
         if known || member.role == MemberRole::Leaving {
             continue;
         }
-        let status = status_of(context, member.node, group).await;
+        // Waiting for a hung node once for each group would make the round very long.
+        let is_asked = group == GroupId::SYSTEM
+            || nodes.get(&member.node).is_some_and(|node| node.alive)
+            || context.clocks.has_heard(member.node);
+        let status = if is_asked { status_of(context, member.node, group).await } else { None };
         let begun = status.as_ref().is_some_and(|status| status.raft_id == member.raft.0);
         if !begun {
             if group == GroupId::SYSTEM && status.is_some() {
@@ -295,33 +321,6 @@ async fn waiting(
         }
     }
     waiting
-}
-
-/// Returns the status of a group's leader, or `None` if no leader is found.
-async fn leader_status(
-    context: &Arc<Context>,
-    contacts: &mut LastContact,
-    group: GroupId,
-    entry: &GroupEntry,
-) -> Option<ReplicaStatus> {
-    let mut asked = Vec::new();
-    let mut next = contacts.leaders.get(&group).copied();
-    let mut others = entry
-        .members
-        .iter()
-        .filter(|member| member.role != MemberRole::Leaving)
-        .map(|member| member.node);
-    while let Some(node) = next.take().or_else(|| others.find(|node| !asked.contains(node))) {
-        asked.push(node);
-        let Some(found) = status_of(context, node, group).await else { continue };
-        if found.leader == found.raft_id && found.state == "leader" {
-            contacts.leaders.insert(group, node);
-            return Some(found);
-        }
-        next = optional_node(found.leader_node).filter(|leader| !asked.contains(leader));
-    }
-    contacts.leaders.remove(&group);
-    None
 }
 
 /// Fetches the status of a node's replica of a group.
@@ -364,97 +363,7 @@ async fn announce_placement(context: &Context, node: NodeId, adopted: AdoptedPla
     }
 }
 
-/// Executes an action. Returns false if nothing changed, so that the round can try the next group.
-async fn act(
-    context: &Arc<Context>,
-    target: &ActionTarget<'_>,
-    action: ReconcileAction,
-) -> Result<bool, String> {
-    let group = target.group;
-    let (name, what) = match action {
-        ReconcileAction::Nothing => return Ok(false),
-        ReconcileAction::Change => return change(context, target).await,
-        ReconcileAction::Place(node, role) => {
-            let place = PlaceMember { group: group.0, node: node.0, role: role.into() };
-            ("place", cluster_command::What::PlaceMember(place))
-        }
-        ReconcileAction::SetRole(raft, role) => {
-            let set = SetMemberRole { group: group.0, raft_id: raft.0, role: role.into() };
-            ("set-role", cluster_command::What::SetMemberRole(set))
-        }
-        ReconcileAction::FinishRecovery => {
-            let finish = FinishRecovery { group: group.0, generation: target.entry.generation.0 };
-            ("finish-recovery", cluster_command::What::FinishRecovery(finish))
-        }
-        ReconcileAction::Forget(raft) => (
-            "forget",
-            cluster_command::What::DropMember(DropMember { group: group.0, raft_id: raft.0 }),
-        ),
-    };
-    tracing::info!(%group, ?action, "the reconciler takes a step");
-    metrics::counter!(names::RECONCILER_STEPS_TOTAL, "step" => name).increment(1);
-    let cluster = ClusterCommand { what: Some(what) };
-    let command = Command { what: Some(command::What::Cluster(cluster)), ..Command::default() };
-    let deadline = Instant::now() + limits::DEFAULT_DEADLINE;
-    let outcome = context
-        .propose(GroupId::SYSTEM, command, deadline)
-        .await
-        .map_err(|error| error.to_string())?;
-    match outcome {
-        Outcome { what: Some(outcome::What::Rejection(rejection)), .. } => {
-            Err(format!("a step in group {group} was refused: {rejection:?}"))
-        }
-        _ => Ok(true),
-    }
-}
-
-/// Asks the leader to take one step towards the record. Placements that have not started are sent
-/// without a node, which makes the leader wait for them.
-async fn change(context: &Arc<Context>, target: &ActionTarget<'_>) -> Result<bool, String> {
-    let group = target.group;
-    let mut request = ChangeMemberRequest {
-        envelope: Some(context.envelope(group, RaftId(0), RaftId(0))),
-        ..ChangeMemberRequest::default()
-    };
-    for member in &target.entry.members {
-        match member.role {
-            MemberRole::Voter => request.voters.push(member.raft.0),
-            MemberRole::Learner => request.learners.push(member.raft.0),
-            MemberRole::Leaving | MemberRole::Unspecified => continue,
-        }
-        if !target.waiting.contains(&member.raft) {
-            request.nodes.push(MemberNode { raft_id: member.raft.0, node: member.node.0 });
-        }
-    }
-    if target.leader == context.options.node {
-        let replica =
-            context.replica(group).ok_or_else(|| "the local replica has stopped".to_owned())?;
-        let wanted = membership::TargetMembership::of(&request);
-        let stepped =
-            tokio::time::timeout(limits::CHANGE_DEADLINE, membership::step(&replica, &wanted))
-                .await;
-        let step = stepped.map_err(|_elapsed| "the membership change timed out".to_owned())??;
-        return Ok(made_progress(&step));
-    }
-    let channel = context.peers.channel(target.leader).map_err(|error| error.to_string())?;
-    let asked = tokio::time::timeout(
-        limits::CHANGE_DEADLINE,
-        MetadataClient::new(channel).change_member(request),
-    )
-    .await;
-    let reply = asked
-        .map_err(|_elapsed| "the membership change timed out".to_owned())?
-        .map_err(|status| status.to_string())?
-        .into_inner();
-    match reply.status() {
-        Status::Ok => Ok(reply.moved),
-        status => {
-            Err(format!("group {group} was not changed: {} {}", status.as_str_name(), reply.detail))
-        }
-    }
-}
-
-/// Returns true if a step changed something, which ends the round.
+/// Returns true if a step changed something.
 pub(crate) fn made_progress(step: &membership::MembershipStep) -> bool {
     !matches!(
         step,

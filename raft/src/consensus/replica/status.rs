@@ -33,6 +33,18 @@ pub(crate) fn of_all(context: &Context) -> Vec<ReplicaStatus> {
     all
 }
 
+/// Returns the status of the local replicas that lead, as the reconciler needs it.
+pub(crate) fn of_leaders(context: &Context) -> Vec<ReplicaStatus> {
+    let leaders = context.replicas().into_iter().filter(|replica| replica.leads());
+    leaders
+        .map(|replica| ReplicaStatus {
+            marks: Vec::new(),
+            state_bytes: replica.state.store().size_bytes(),
+            ..of(context, &replica)
+        })
+        .collect()
+}
+
 /// Returns the status of a local replica.
 pub(crate) fn of(context: &Context, replica: &Replica) -> ReplicaStatus {
     let metrics = replica.raft.metrics().borrow_watched().clone();
@@ -95,6 +107,7 @@ pub(crate) fn of(context: &Context, replica: &Replica) -> ReplicaStatus {
         state_hash: replica.hash.lock().unwrap_or_else(PoisonError::into_inner).clone(),
         damage: replica.alarm.damage().map(|damage| damage.cause).unwrap_or_default(),
         scrub: None,
+        state_bytes: 0,
         warnings: Vec::new(),
         unsettled: metrics.membership_config != metrics.committed_membership_config,
         commit_index: index(metrics.cluster_committed),

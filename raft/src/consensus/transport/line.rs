@@ -24,7 +24,7 @@ use super::progress::ProgressLedger;
 use crate::consensus::limits;
 use crate::wire::raft::v1::raft_client::RaftClient;
 use crate::wire::raft::v1::{
-    AppendReply, AppendRequest, Call, CallReply, Envelope, ProposeReply, ProposeRequest, QueryReply, ReadIdReply,
+    AppendReply, AppendRequest, Call, CallReply, Envelope, GroupStatusReply, ProposeReply, ProposeRequest, QueryReply, ReadIdReply,
     ReadIdRequest, ReadWitness, call, call_reply,
 };
 
@@ -129,6 +129,19 @@ impl Lines {
     ) -> Result<QueryReply, Status> {
         match self.call(node, channel, call::What::Lookup(request), None).await? {
             call_reply::What::Lookup(reply) => Ok(reply),
+            _ => Err(unexpected_reply()),
+        }
+    }
+
+    /// Asks for the status of the groups that a node leads. Release 0.1.0 refuses the call.
+    pub(crate) async fn led_groups(
+        &self,
+        node: NodeId,
+        channel: Channel,
+        envelope: Envelope,
+    ) -> Result<GroupStatusReply, Status> {
+        match self.call(node, channel, call::What::LedGroups(envelope), None).await? {
+            call_reply::What::LedGroups(reply) => Ok(reply),
             _ => Err(unexpected_reply()),
         }
     }

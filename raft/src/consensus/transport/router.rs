@@ -11,7 +11,7 @@ use std::sync::atomic::Ordering;
 use futures_util::{Stream, StreamExt};
 use openraft::errors::Fatal;
 use openraft::raft::AppendEntriesResponse;
-use skep_placement::ids::{NodeId, RaftId};
+use skep_placement::ids::{GroupId, NodeId, RaftId};
 use tonic::{Request, Response, Status, Streaming};
 
 use super::admission::{admit, identity_of, refused};
@@ -20,14 +20,14 @@ use crate::consensus::context::Context;
 use crate::consensus::integrity::{contradiction, rollback};
 use crate::consensus::limits;
 use crate::consensus::replica::state_machine::Snapshot;
-use crate::consensus::replica::{FlagGuard, Replica, snapshot_receiver};
+use crate::consensus::replica::{FlagGuard, Replica, snapshot_receiver, status};
 use crate::consensus::requests::{confirmation, gateway_calls};
 use crate::format::raft_types::{FormatError, decode_snapshot_meta, decode_vote, encode_vote};
 use crate::options::PeerIdentity;
 use crate::types::TypeConfig;
 use crate::wire::raft::v1::raft_server::Raft as RaftCalls;
 use crate::wire::raft::v1::{
-    AppendReply, AppendRequest, Call, CallReply, Envelope, Refusal, SnapshotPart, SnapshotReply,
+    AppendReply, AppendRequest, Call, CallReply, Envelope, GroupStatusReply, Refusal, SnapshotPart, SnapshotReply,
     TransferReply, TransferRequest, VoteReply, VoteRequest, call, call_reply,
 };
 
@@ -193,6 +193,11 @@ impl RaftCalls for RaftService {
         let Some(_claim) = FlagGuard::take(&replica.receiving) else {
             return Err(Status::resource_exhausted("a snapshot is being received already"));
         };
+        // The node serves nobody without the system group, so that one does not wait its turn.
+        let busy = || Status::resource_exhausted("another group's snapshot is being received");
+        let _turn = (replica.group != GroupId::SYSTEM)
+            .then(|| FlagGuard::take(&self.context.is_receiving).ok_or_else(busy))
+            .transpose()?;
         let stores = Arc::clone(&self.context.options.stores);
         let snapshot = snapshot_receiver::receive(
             replica.state.new_incoming(),
@@ -252,6 +257,9 @@ async fn serve_call(
             let reply = Box::pin(gateway_calls::lookup(&context, identity, &request)).await;
             reply.map(call_reply::What::Lookup)
         }
+        Some(call::What::LedGroups(envelope)) => admit(&context, identity, Some(&envelope))
+            .map(|_caller| GroupStatusReply { replicas: status::of_leaders(&context) })
+            .map(call_reply::What::LedGroups),
         None => Err(Status::invalid_argument("the call is empty or comes from a newer release")),
     };
     let what = what.unwrap_or_else(|status| {

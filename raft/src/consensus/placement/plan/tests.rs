@@ -1,5 +1,7 @@
 //! Runs plans to completion, and checks where the replicas end up.
 
+mod balancing;
+
 use super::*;
 use crate::consensus::placement::directory::RecoveryEntry;
 use skep_placement::ids::Generation;
