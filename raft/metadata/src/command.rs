@@ -15,6 +15,7 @@ mod collect;
 mod compare_and_set;
 mod copy_entry;
 mod datasource;
+mod group_limit;
 mod delete_entry;
 mod described;
 mod device;

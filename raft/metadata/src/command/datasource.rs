@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use skep_placement::ids::{DatasourceId, GroupId, NodeId, PoolId, RecordId};
 
+use super::group_limit::groups_max;
 use super::operator::capacity;
 use super::{node, placement, policy};
 use crate::keys::{DatasourceByNameKey, DatasourceKey, GroupKey, LimitsKey, TrailingName};
@@ -174,7 +175,7 @@ pub(super) fn create_group(
 ) -> Result<u64, Stop> {
     let groups = read::rows::<GroupKey>(transaction.state(), &[], Direction::Forward)
         .collect::<Result<Vec<_>, StateError>>()?;
-    if u64::try_from(groups.len()).unwrap_or(u64::MAX) >= limits::GROUPS_MAX {
+    if u64::try_from(groups.len()).unwrap_or(u64::MAX) >= groups_max(transaction)? {
         return Err(refuse(
             RejectionCode::LimitReached,
             format!("the cluster already has the maximum of {} groups", groups.len()),

@@ -158,7 +158,12 @@ pub(crate) const SESSION_WINDOW: u64 = 4_096;
 /// working on.
 pub(crate) const ROWS_DELETED_MAX: u64 = 8_192;
 /// The maximum number of groups in a cluster.
-pub(crate) const GROUPS_MAX: u64 = 64;
+pub(crate) const GROUPS_MAX: u64 = 4_096;
+/// The maximum number of groups in a cluster for each of its active nodes. With seven voters each,
+/// their replicas still fit into the nodes' logs.
+pub(crate) const GROUPS_PER_NODE_MAX: u64 = 128;
+/// The maximum number of groups in a cluster at level 1.
+pub(crate) const LEVEL_1_GROUPS_MAX: u64 = 64;
 /// The maximum number of placement groups that a pool can be split into.
 pub(crate) const PLACEMENT_GROUPS_MAX: u32 = 16_384;
 /// The maximum number of roots per workspace.
