@@ -29,6 +29,12 @@ pub const JOB_READ_WAIT: Duration = Duration::from_secs(600);
 pub const JOB_STEP_WAIT: Duration = Duration::from_secs(10);
 /// The wait for a small body, after which its upload notes the entries on its path.
 pub const PROMPT_BODY_WAIT: Duration = Duration::from_millis(50);
+
+/// The time for which the authentication of a small upload waits for its body.
+pub const EARLY_BODY_WAIT: Duration = Duration::from_millis(2);
+
+/// The number of pairs of credentials and folder whose datasource a node remembers.
+pub const GROUP_GUESSES_MAX: usize = 50_000;
 /// The idle timeout while receiving a body.
 pub const BODY_SILENCE: Duration = Duration::from_secs(60);
 /// The timeout for receiving a small body, or the start of any buffered body.

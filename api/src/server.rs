@@ -33,6 +33,7 @@ use crate::{dav, limits};
 
 mod activity;
 mod connection;
+mod early_body;
 pub mod health;
 mod http2;
 mod long_location;

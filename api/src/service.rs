@@ -23,6 +23,7 @@ use self::files::page_hints;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits::{SIGN_INS, SIGN_INS_PERIOD, USER_CREATIONS, USER_CREATIONS_PERIOD};
 use crate::ports::{ChunkIo, Clock, NodePort, Random};
+use crate::request::read_ahead::GroupGuesses;
 use crate::request::context::RequestContext;
 use crate::service::collected_size::CollectedSize;
 
@@ -92,6 +93,7 @@ pub struct Service {
     /// The home folders that are known to exist, by user and workspace. Each is valid for one
     /// revision of its user, because a hand-over moves the folder away.
     homes: Arc<Mutex<BTreeMap<(RecordId, RecordId), u64>>>,
+    pub(crate) group_guesses: Arc<GroupGuesses>,
     page_hints: Arc<page_hints::PageHints>,
     creations: Arc<Rate<RecordId>>,
     sign_ins: Arc<Rate<(RecordId, IpAddr)>>,
@@ -114,6 +116,7 @@ impl Service {
             recent_reads: Arc::default(),
             parts: Arc::new(parts),
             homes: Arc::default(),
+            group_guesses: Arc::default(),
             page_hints: Arc::default(),
             creations: Arc::new(Rate::new(
                 Limit::UserCreations,

@@ -34,6 +34,7 @@ pub(crate) mod transport;
 
 pub use context::Leadership;
 pub use placement::voter_count::{VoterTargets, voters_wanted};
+pub use requests::early_read::EarlyRead;
 pub use requests::gateway_calls::MetadataService;
 pub use transport::router::RaftService;
 

@@ -33,7 +33,7 @@ use crate::consensus::replica::{recount, replicated, status};
 use crate::consensus::requests::forwarder;
 use crate::consensus::requests::read::wait_until_fresh;
 use crate::consensus::transport::line;
-use crate::consensus::{Leadership, MetadataService, RaftService, limits};
+use crate::consensus::{EarlyRead, Leadership, MetadataService, RaftService, limits};
 use crate::errors::{ProposeError, QueryError, StartError};
 use crate::fair_share::FairShares;
 use crate::options::{MetadataOptions, Peers};
@@ -249,6 +249,13 @@ impl Metadata {
         deadline: Instant,
     ) -> Result<Answer, QueryError> {
         self.context.query(group, query, deadline).await
+    }
+
+    /// Begins a linearizable read whose query is not known yet. Returns `None` unless this node has
+    /// a replica that can serve it.
+    #[must_use]
+    pub fn begin_read(&self, group: GroupId) -> Option<EarlyRead> {
+        EarlyRead::begin(&self.context, group)
     }
 
     /// Returns an immutable view of the system group that includes every command acknowledged

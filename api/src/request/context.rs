@@ -18,6 +18,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::ports::Random;
 use crate::request::conditions::RequestConditions;
+use crate::request::read_ahead::ReadAhead;
 
 /// The header that lets a client retry a request without having it executed twice.
 ///
@@ -55,6 +56,10 @@ pub struct RequestContext {
     pub even_if_frozen: bool,
     /// The start of the request, if it may be a step of a save in several steps.
     pub(crate) save_step_at: Option<Instant>,
+    /// Present if the request only reads.
+    pub(crate) read_ahead: Option<Arc<ReadAhead>>,
+    /// True if the whole body had arrived before the caller was authenticated.
+    pub(crate) has_early_body: bool,
     asker: Arc<ClientIdentity>,
     /// The time from a fresh start to the deadline.
     wait: Duration,
@@ -185,6 +190,8 @@ impl RequestContext {
             connection: None,
             even_if_frozen: false,
             save_step_at: None,
+            read_ahead: None,
+            has_early_body: false,
             asker: Arc::default(),
             wait: limits::METADATA_WAIT,
             deadline: Instant::now() + limits::METADATA_WAIT,

@@ -16,7 +16,7 @@ use skep_admission::log_allowance::LogAllowance;
 use tokio::time::Instant;
 use tracing::Instrument;
 
-use super::{health, long_location, response_budget};
+use super::{early_body, health, long_location, response_budget};
 use crate::app::refusals::Refused;
 use crate::app::{App, remote_or_unspecified};
 use crate::auth::gate::admit_stranger;
@@ -32,6 +32,7 @@ use crate::request::context::{
     IdempotentRequest, REQUEST_ID_HEADER, RequestContext, Transport, request_id,
 };
 use crate::request::facts::{facts_of, path_fact, path_without_secrets};
+use crate::request::read_ahead::ReadAhead;
 use crate::{limits, metrics, s3};
 
 /// The middleware of all routes. There is only one, because each clones those inside it for every
@@ -81,6 +82,9 @@ async fn with_context(
     };
     context.operator = request.extensions_mut().remove();
     context.connection = request.extensions_mut().remove();
+    let service = app.service();
+    context.read_ahead = ReadAhead::begin(&service.group_guesses, service.metadata(), &request);
+    context.has_early_body = early_body::receive(&mut request).await;
     request.extensions_mut().insert(context.clone());
     let shown = path_without_secrets(uri.path());
     let shown = &shown[..shown.floor_char_boundary(limits::PATH_LOGGED_BYTES)];

@@ -151,7 +151,12 @@ impl Service {
         self.add_device_room(&mut command, proof.subject());
         Box::pin(self.prepare_save(&proof, &mut command, context)).await?;
         let deadline = context.deadline();
-        self.authorize(&proof, &mut command, deadline).await?;
+        // The view behind the proof was read after an early body, so it is fresh enough.
+        let local = context.has_early_body.then(|| self.metadata().system_stale());
+        match local.filter(|view| view.index().is_ok_and(|index| index >= proof.index())) {
+            Some(view) => self.authorize_in(view, &proof, &mut command, deadline).await?,
+            None => self.authorize(&proof, &mut command, deadline).await?,
+        };
         let proof = Arc::new(proof);
         let owned = (self.clone(), Arc::clone(&proof));
         let proposal = Proposal::renewable(command, move |mut command| {
@@ -207,6 +212,16 @@ impl Service {
         } else {
             self.metadata().system(deadline).await?
         };
+        self.authorize_in(view, proof, command, deadline).await
+    }
+
+    async fn authorize_in<A: Action, S: Subject>(
+        &self,
+        view: SystemView,
+        proof: &Authorized<A, S>,
+        command: &mut Command,
+        deadline: Instant,
+    ) -> Result<SystemView, Failure> {
         proof.authorize_command(&view, self.now_micros(), command)?;
         gate::refuse_lock_out(&view, proof.who(), command)?;
         if let Some(session) = proof.who().link_session().filter(|_| is_write(A::ACTION))

@@ -26,8 +26,18 @@ impl Service {
     ) -> Result<Answer, Failure> {
         proof.subject().refuse_top_level()?;
         let (group, deadline) = (proof.subject().group(), context.deadline());
+        let mut early = context.read_ahead.as_ref().and_then(|it| it.take(group, proof.index()));
+        let is_lookup = matches!(what, query::What::Stat(_) | query::What::Content(_));
         loop {
-            let answer = self.metadata().query(group, proof.query(what.clone()), deadline).await?;
+            let found = match early.take().filter(|_| is_lookup) {
+                Some(read) => Box::pin(read.finish(proof.query(what.clone()), deadline)).await,
+                None => None,
+            };
+            // The request itself may have created a home folder since its early read began.
+            let answer = match found.filter(|it| !matches!(it.what, Some(answer::What::Absence(_)))) {
+                Some(answer) => answer,
+                None => self.metadata().query(group, proof.query(what.clone()), deadline).await?,
+            };
             if answer.rights_index <= proof.index() {
                 return Ok(answer);
             }

@@ -6,6 +6,7 @@
 
 mod brief_state;
 pub(crate) mod confirmation;
+pub(crate) mod early_read;
 pub(crate) mod forward;
 pub(crate) mod forwarder;
 pub(crate) mod gateway_calls;

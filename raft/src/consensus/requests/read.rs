@@ -15,7 +15,7 @@ use skep_metadata::store::{ReadState, StateError};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::query::What;
 use skep_metadata::wire::meta::v1::{Answer, MemberRole, Query, answer};
-use skep_placement::ids::GroupId;
+use skep_placement::ids::{Generation, GroupId};
 use tokio::time::Instant;
 
 use super::brief_state::BriefState;
@@ -164,6 +164,17 @@ impl Context {
     ) -> Result<Answer, QueryError> {
         let generation = self.generation(replica.group);
         wait_until_fresh(replica, deadline).await?;
+        self.answer(replica, query, generation, deadline).await
+    }
+
+    /// Answers from a replica that has applied a read id. `generation` is from before that read id.
+    pub(super) async fn answer(
+        &self,
+        replica: &Replica,
+        query: Arc<Query>,
+        generation: Option<Generation>,
+        deadline: Instant,
+    ) -> Result<Answer, QueryError> {
         fair_share::pause_within(Some(deadline)).await;
         let little = is_cheap_query(&query);
         let state: Arc<dyn ReadState> =
@@ -251,6 +262,15 @@ pub(crate) async fn wait_until_fresh(
 
 async fn catch_up(replica: &Replica, deadline: Instant) -> Result<(), QueryError> {
     let index = replica.read_ids.get(deadline).await.map_err(QueryError::unavailable)?;
+    wait_for_index(replica, index, deadline).await
+}
+
+/// Waits until a replica has applied the entry at `index`.
+pub(super) async fn wait_for_index(
+    replica: &Replica,
+    index: u64,
+    deadline: Instant,
+) -> Result<(), QueryError> {
     let mut applied = replica.state.applied();
     match tokio::time::timeout_at(deadline, applied.wait_for(|applied| *applied >= index)).await {
         Ok(Ok(_)) => Ok(()),
