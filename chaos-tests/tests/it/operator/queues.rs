@@ -22,7 +22,7 @@ async fn queues_fill_during_a_pause_and_empty_after_it() {
     for name in names {
         run(&cluster, 0, &format!("worker pause {name}")).await;
     }
-    run(&cluster, 0, "node drain n3").await;
+    run(&cluster, 0, "node drain n2").await;
     run(&cluster, 0, "scrub").await;
     let lock = cluster.client(0).request("LOCK".parse().unwrap(), "/dav/common-files/0");
     let body = "<lockinfo xmlns='DAV:'><lockscope><exclusive/></lockscope>\

@@ -9,7 +9,7 @@ use super::{node, placement, policy};
 use crate::keys::{DatasourceByNameKey, DatasourceKey, GroupKey, LimitsKey, TrailingName};
 use crate::state::rejection::{Stop, id, invalid, refuse, required};
 use crate::state::transaction::Transaction;
-use crate::state::{cluster, limits, read};
+use crate::state::{cluster, read};
 use crate::store::{Direction, StateError};
 use crate::wire::meta::v1::{
     ChangeDatasource, CreateDatasource, DatasourceLimits, DatasourceRecord, Done, GroupMember,

@@ -50,7 +50,7 @@ pub(crate) async fn run(context: Arc<Context>, replica: Arc<Replica>) {
         }
         let is_idle = last_applied == replica.state.last_applied();
         last_applied = replica.state.last_applied();
-        if !is_idle || round % limits::IDLE_UPKEEP_ROUNDS == 0 {
+        if !is_idle || round.is_multiple_of(limits::IDLE_UPKEEP_ROUNDS) {
             let replica = Arc::clone(&replica);
             if tokio::task::spawn_blocking(move || free_unused(&replica, is_idle)).await.is_err() {
                 return;

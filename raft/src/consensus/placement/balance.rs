@@ -24,7 +24,7 @@ pub(super) fn moves(
     nodes.retain(|_, node| node.alive && node.state == NodeState::Active);
     let mut targets: Vec<NodeId> = nodes.keys().copied().collect();
     targets.sort_by_key(|node| nodes[node].replicas);
-    let mut moves = BTreeMap::new();
+    let mut moves = BTreeMap::<GroupId, NodeId>::new();
     for to in targets {
         let usable: BTreeMap<_, _> = nodes.iter().map(|(id, node)| (*id, node)).collect();
         // Of equal moves, that of the newest group is made, because it is likely to be smallest.

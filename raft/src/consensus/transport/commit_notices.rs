@@ -85,16 +85,17 @@ impl<S: Stream<Item = Append> + Unpin> AppendQueue<S> {
 #[cfg(test)]
 mod tests {
     use futures_util::FutureExt;
+    use openraft::EntryPayload;
 
     use super::*;
     use crate::log::LogPosition;
-    use crate::types::{Entry, LogId, Payload, Vote};
+    use crate::types::{Entry, LogId, Vote};
 
     const NODE: NodeId = NodeId(2);
 
     fn append(committed: u64, entries: u64) -> Append {
         let id = |index| LogId::from(LogPosition { term: 1, leader: 1, index });
-        let entry = |offset| Entry { log_id: id(committed + offset), payload: Payload::Blank };
+        let entry = |offset| Entry { log_id: id(committed + offset), payload: EntryPayload::Blank };
         Append {
             vote: Vote::new_committed(1, 1),
             prev_log_id: Some(id(committed)),
