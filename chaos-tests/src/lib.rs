@@ -19,6 +19,7 @@ pub mod memory;
 pub mod oracle;
 pub mod power;
 pub mod processes;
+pub mod replica_counts;
 pub mod skipped;
 pub mod timed;
 pub mod wait;

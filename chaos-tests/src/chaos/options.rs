@@ -5,9 +5,9 @@ use std::time::{Duration, Instant};
 
 use clap::{Parser, ValueEnum};
 
-use super::plan::FaultKind;
+use super::plan::{FaultKind, FaultLayer};
 use super::results::RunRecord;
-use super::testbed::{NODES, NODES_MAX};
+use super::testbed::{GROWTH, NODES, NODES_MAX};
 
 /// The number of runs on one cluster, unless the options name another.
 const SERIES_RUNS: u64 = 20;
@@ -33,6 +33,9 @@ pub struct ChaosOptions {
     /// The nodes of a new cluster; the default is 4, or 6 with the fault kill-two
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(4..=6))]
     pub nodes: Option<u8>,
+    /// Spread the homes, begin with three nodes, and add one in each run up to seven
+    #[arg(long, conflicts_with_all = ["nodes", "campaign"])]
+    pub grow: bool,
     /// Run a fixed campaign
     #[arg(long, conflicts_with_all = ["fault", "runs", "series"])]
     pub campaign: Option<Campaign>,
@@ -87,6 +90,9 @@ impl ChaosOptions {
     }
 
     pub(super) fn node_count(&self) -> usize {
+        if self.grow {
+return *GROWTH.start();
+}
         let default = if self.fault.contains(&FaultKind::KillTwo) { NODES_MAX } else { NODES };
         self.nodes.map_or(default, usize::from)
     }
@@ -94,6 +100,7 @@ impl ChaosOptions {
     /// Returns what a fault needs and these options do not give it.
     pub(super) fn obstacle(&self, fault: FaultKind) -> Option<&'static str> {
         match (fault, self.node_count() == NODES_MAX) {
+            _ if self.grow && fault.layer() == FaultLayer::Topology => Some("a series without --grow"),
             (FaultKind::KillTwo, false) => Some("six nodes"),
             (FaultKind::Join, true) => Some("fewer than six nodes"),
             // The other profiles survive the loss of fewer nodes.
@@ -118,6 +125,7 @@ impl ChaosOptions {
             (Some(Campaign::BitFlips), _) => Goal { bit_flips: CAMPAIGN_BIT_FLIPS, ..open },
             (None, Some(runs)) => Goal { runs, ..open },
             (None, None) if until.is_some() => open,
+            (None, None) if self.grow => Goal { runs: self.fault.len().max(GROWTH.count()) as u64, ..open },
             (None, None) => Goal { runs: self.fault.len() as u64, ..open },
         }
     }
@@ -128,6 +136,9 @@ impl ChaosOptions {
             "cargo xtask chaos --seed {seed} --runs {runs} --series {runs} --operations {}",
             self.operations
         );
+        if self.grow {
+command += " --grow";
+}
         if let Some(nodes) = self.nodes {
             command += &format!(" --nodes {nodes}");
         }

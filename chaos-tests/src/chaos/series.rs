@@ -16,8 +16,8 @@ use super::plan::{self, FaultKind, RunPlan};
 use super::results::RunVerdict::{self, Failed, Invalid, Passed};
 use super::results::{RunRecord, SeriesRecord};
 use super::sandbox::Sandbox;
-use super::testbed::{DATASOURCE, NODES_MAX, Testbed};
-use super::workload::{self, Workload};
+use super::testbed::{DATASOURCE, GROWTH, NODES_MAX, Testbed};
+use super::workload::{self, SiteOwner, Workload};
 use super::{eventually, require, say, verdict};
 use crate::client::Outcome;
 
@@ -30,7 +30,7 @@ const SURVIVOR_FILE_BYTES: usize = 300_000;
 struct Series<'a> {
     options: &'a ChaosOptions,
     testbed: Testbed,
-    admin_token: String,
+    owners: Vec<SiteOwner>,
     workloads: Vec<Arc<Workload>>,
 }
 
@@ -49,7 +49,7 @@ pub(super) async fn run(
         Err(why) => Err(Invalid(why)),
         Ok(testbed) => {
             let mut series =
-                Series { options, testbed, admin_token: String::new(), workloads: Vec::new() };
+                Series { options, testbed, owners: Vec::new(), workloads: Vec::new() };
             let result = series.run_all(seed, goal, &mut runs).await;
             result.inspect_err(|_verdict| match series.save_evidence(seed) {
                 Ok(folder) => say(&format!("logs and histories are in {}", folder.display())),
@@ -78,15 +78,23 @@ impl Series<'_> {
         runs: &mut Vec<RunRecord>,
     ) -> Result<(), RunVerdict> {
         let options = self.options;
+        self.testbed.is_spread = options.grow;
         self.testbed.form(options.node_count()).await.map_err(Invalid)?;
         let client = &self.testbed.hosts[0].client;
-        self.admin_token = workload::prepare_series(client).await.map_err(Invalid)?;
+        self.owners.push(workload::prepare_series(client).await.map_err(Invalid)?);
+        if options.grow {
+            self.owners.extend(SiteOwner::with_homes(client).await.map_err(Invalid)?);
+        }
         for (number, plan) in (1..=options.series_runs()).zip(plan::runs(seed, &options.fault)) {
             let is_full = self.testbed.hosts.len() == NODES_MAX;
             if goal.is_reached() || (is_full && plan.faults.contains(&FaultKind::Join)) {
                 break;
             }
-            let (began, mut record) = (Instant::now(), RunRecord::new(&plan.faults));
+            let mut faults = plan.faults.clone();
+            if self.grows() {
+                faults.insert(0, FaultKind::Join);
+            }
+            let (began, mut record) = (Instant::now(), RunRecord::new(&faults));
             let result = self.run_one(&plan, &mut record).await;
             goal.count(&record);
             if result.is_ok() {
@@ -100,7 +108,7 @@ impl Series<'_> {
         for workload in &self.workloads {
             verdict::clients_saw_one_order(workload, &self.testbed.clients()[..1]).await?;
         }
-        verdict::no_garbage_remains(&self.testbed).await.map_err(Failed)?;
+        verdict::no_garbage_remains(&self.testbed, &self.owners).await.map_err(Failed)?;
         say(&format!("all files were intact, and left no garbage ({:.1?})", began.elapsed()));
         Ok(())
     }
@@ -108,7 +116,7 @@ impl Series<'_> {
     async fn run_one(&mut self, plan: &RunPlan, record: &mut RunRecord) -> Result<(), RunVerdict> {
         let mut random = StdRng::seed_from_u64(plan.seed);
         let clients = self.testbed.clients();
-        let workload = Workload::prepare(&clients[0], &self.admin_token, self.workloads.len() + 1);
+        let workload = Workload::prepare(&clients[0], &self.owners, self.workloads.len() + 1);
         let workload = Arc::new(workload.await.map_err(Failed)?);
         self.workloads.push(Arc::clone(&workload));
         let refused_logs = self.refused_logs();
@@ -141,6 +149,11 @@ impl Series<'_> {
             "a sound log was taken for damaged",
         )
         .map_err(Failed)
+    }
+
+    /// Returns true if a node joins in the next run, in addition to its faults.
+    fn grows(&self) -> bool {
+        self.options.grow && self.testbed.hosts.len() < *GROWTH.end()
     }
 
     fn refused_logs(&self) -> usize {
@@ -181,7 +194,12 @@ impl Series<'_> {
         let before = self.testbed.status().await.map_err(Failed)?;
         let hold = Duration::from_millis(random.random_range(HOLD_MILLISECONDS));
         let mut faults = Vec::new();
-        for (kind, victim) in plan.faults.iter().zip(self.victims(plan, &before, random)) {
+        let victims = self.victims(plan, &before, random);
+        // The faults then hit while replicas and shards are moving to the new node.
+        if self.grows() {
+            self.testbed.add_node().await.map_err(Failed)?;
+        }
+        for (kind, victim) in plan.faults.iter().zip(victims) {
             let fault = InjectedFault::begin(*kind, victim, &mut self.testbed, &before, random);
             let fault = fault.await.map_err(Invalid)?;
             if !fault.bites_late() {

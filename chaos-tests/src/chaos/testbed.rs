@@ -2,6 +2,8 @@
 
 mod host;
 
+use std::ops::RangeInclusive;
+
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -17,6 +19,8 @@ pub(super) use host::Host;
 pub(super) const NODES: usize = 4;
 /// The size beyond which a cluster does not grow. At this size, the profile `auto` becomes 4+2.
 pub(super) const NODES_MAX: usize = 6;
+/// The sizes through which a spread cluster grows.
+pub(super) const GROWTH: RangeInclusive<usize> = 3..=7;
 /// The datasource that the workloads use.
 pub(super) const DATASOURCE: &str = "pydiods1";
 
@@ -24,6 +28,8 @@ pub(super) const DATASOURCE: &str = "pydiods1";
 #[derive(Debug)]
 pub(super) struct Testbed {
     pub(super) hosts: Vec<Host>,
+    /// True if the homes are spread over Raft groups, and the workloads use them too.
+    pub(super) is_spread: bool,
     bridge: Option<Bridge>,
     sandbox: Sandbox,
     _folder: TempDir,
@@ -35,7 +41,7 @@ impl Testbed {
         let folder = TempDir::new_in(&sandbox.folder).map_err(text)?;
         folder.path().clone_into(&mut sandbox.folder);
         let bridge = sandbox.has_network.then(Bridge::create).transpose()?;
-        Ok(Self { hosts: Vec::new(), bridge, sandbox, _folder: folder })
+        Ok(Self { hosts: Vec::new(), is_spread: false, bridge, sandbox, _folder: folder })
     }
 
     /// Starts the nodes, and makes the cluster forget deleted files at once.
@@ -46,6 +52,10 @@ impl Testbed {
         self.wait_until_settled().await?;
         self.operate(&format!("datasource set {DATASOURCE} --history 1s --policy none")).await?;
         self.operate("workspace set common-files --skip-recycle true").await?;
+        if self.is_spread {
+            self.operate("datasource set personal --history 1s --policy none").await?;
+            self.operate("workspace set personal-files --skip-recycle true").await?;
+        }
         self.operate("workspace create guarded").await?;
         self.operate("workspace grant guarded --user admin --permission rw").await.map(drop)
     }
@@ -54,7 +64,8 @@ impl Testbed {
         let mut host = Host::create(&self.sandbox, self.bridge.as_ref(), self.hosts.len() + 1)?;
         if self.hosts.is_empty() {
             host.write("password", PASSWORD)?;
-            host.skep("init --admin-password-file password").await?;
+            let spread = if self.is_spread { " --spread" } else { "" };
+            host.skep(&format!("init --admin-password-file password{spread}")).await?;
         } else {
             host.write("token", &self.operate("join-token").await?)?;
             eventually("a join", async || host.skep("join --token-file token").await).await?;

@@ -2,9 +2,10 @@
 
 use super::results::RunVerdict;
 use super::testbed::{DATASOURCE, Testbed, named, rows};
-use super::workload::{ROOT, Workload};
+use super::workload::{SiteOwner, Workload};
 use super::{eventually, history, require};
 use crate::client::{Client, Outcome};
+use crate::replica_counts::check_level;
 
 /// Words that no node may ever log. A diverged replica is rebuilt automatically, so only the node's
 /// log reveals the divergence.
@@ -32,12 +33,13 @@ pub(super) fn is_linearizable(workload: &Workload) -> Result<(), RunVerdict> {
     Ok(())
 }
 
-/// Checks for full redundancy, equal replicas, and reference counts that match a recount.
+/// Checks for full redundancy, level and equal replicas, and counts that match a recount.
 ///
 /// The status only says what the cluster believes, so a scrub then reads every shard and every row.
 pub(super) async fn cluster_is_whole(testbed: &Testbed) -> Result<(), String> {
     let status = eventually("a scrub that reaches every shard and replica", async || {
         testbed.wait_until_settled().await?;
+        check_level(&testbed.status().await?)?;
         testbed.operate("scrub --wait").await?;
         let status = testbed.status().await?;
         for group in rows(&status, "groups") {
@@ -52,9 +54,12 @@ pub(super) async fn cluster_is_whole(testbed: &Testbed) -> Result<(), String> {
         Ok(Ok(status))
     })
     .await??;
-    // The replicas are equal, so it is enough to recount on one of them.
-    testbed.hosts[testbed.leader(&status, DATASOURCE).unwrap_or(0)].skep("debug check").await?;
-    for host in &testbed.hosts {
+    // The replicas are equal, so it is enough to recount on one of each group.
+    let leader = testbed.leader(&status, DATASOURCE).unwrap_or(0);
+    for (index, host) in testbed.hosts.iter().enumerate() {
+        if index == leader || testbed.is_spread {
+            host.skep("debug check").await?;
+        }
         let log = host.log();
         if let Some(line) = log.lines().find(|line| ALARMS.iter().any(|word| line.contains(word))) {
             return Err(format!("{} logged: {line}", host.name));
@@ -64,14 +69,17 @@ pub(super) async fn cluster_is_whole(testbed: &Testbed) -> Result<(), String> {
 }
 
 /// Deletes all files. Whatever chunk or shard then remains is garbage.
-pub(super) async fn no_garbage_remains(testbed: &Testbed) -> Result<(), String> {
-    eventually("all files to be deleted", async || {
-        match testbed.hosts[0].client.delete(&format!("/{ROOT}")).await {
-            Outcome::Acknowledged | Outcome::Refused(reqwest::StatusCode::NOT_FOUND, _) => Ok(()),
-            other => Err(format!("{other:?}")),
-        }
-    })
-    .await?;
+pub(super) async fn no_garbage_remains(testbed: &Testbed, owners: &[SiteOwner]) -> Result<(), String> {
+    for owner in owners {
+        let client = owner.at(&testbed.hosts[0].client);
+        eventually("all files to be deleted", async || {
+            match client.delete(&format!("/{}", owner.root)).await {
+                Outcome::Acknowledged | Outcome::Refused(reqwest::StatusCode::NOT_FOUND, _) => Ok(()),
+                other => Err(format!("{other:?}")),
+            }
+        })
+        .await?;
+    }
     eventually("all garbage to be collected", async || {
         let status = testbed.status().await?;
         let datasource = named(&status, "datasources", DATASOURCE);

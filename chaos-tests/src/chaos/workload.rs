@@ -5,6 +5,7 @@
 mod files;
 mod list;
 mod s3;
+mod site;
 mod visit;
 
 use std::collections::BTreeSet;
@@ -25,6 +26,8 @@ use super::{eventually, require, text};
 use crate::client::Client;
 use crate::content::random_bytes;
 use crate::wait::INTERVAL;
+use site::KeySite;
+pub(super) use site::SiteOwner;
 use visit::Visit;
 
 /// The folder of all files that have shards.
@@ -63,6 +66,8 @@ pub(super) struct WorkloadKey {
     pub(super) name: String,
     kind: KeyKind,
     weight: u32,
+    /// The index of the site in which the key lies.
+    site: usize,
     history: Mutex<Vec<KeyOperation>>,
 }
 
@@ -71,11 +76,9 @@ pub(super) struct WorkloadKey {
 pub(super) struct Workload {
     pub(super) keys: Vec<WorkloadKey>,
     pub(super) folder: String,
-    folder_id: String,
-    link: String,
+    sites: Vec<KeySite>,
     guest: String,
     guest_token: String,
-    admin_token: String,
     began: Instant,
     next_number: AtomicU64,
     is_ending: AtomicBool,
@@ -86,12 +89,12 @@ pub(super) struct Workload {
 struct Observations {
     wrong_bytes: Option<String>,
     unreachable_nodes: BTreeSet<usize>,
-    /// The addresses of resumable uploads that may still be open.
-    open_uploads: BTreeSet<String>,
+    /// The sites and addresses of resumable uploads that may still be open.
+    open_uploads: BTreeSet<(usize, String)>,
 }
 
-/// Stores the files that all runs of a series share, and returns a token of the administrator.
-pub(super) async fn prepare_series(client: &Client) -> Result<String, String> {
+/// Stores the files that all runs of a series share, and returns the administrator.
+pub(super) async fn prepare_series(client: &Client) -> Result<SiteOwner, String> {
     for (path, length) in [(WITNESS, 300_000), (GUARDED, 10)] {
         eventually("a first file", async || {
             let request = client.request(Method::PUT, &format!("/a/skep/files/{path}"));
@@ -100,14 +103,14 @@ pub(super) async fn prepare_series(client: &Client) -> Result<String, String> {
         })
         .await?;
     }
-    token_of(client, "admin").await
+    SiteOwner::administrator(client).await
 }
 
 impl Workload {
     /// Creates the folders, the public link and the guest of a run.
     pub(super) async fn prepare(
         client: &Client,
-        admin_token: &str,
+        owners: &[SiteOwner],
         run: usize,
     ) -> Result<Self, String> {
         let (folder, guest) = (format!("{ROOT}/run-{run}"), format!("guest-{run}"));
@@ -118,29 +121,27 @@ impl Workload {
                 name,
                 kind,
                 weight,
+                site: 0,
                 history: Mutex::default(),
             }));
         }
-        let sets = keys.iter().filter(|key| key.kind == KeyKind::Set);
-        let paths =
-            [folder.clone()].into_iter().chain(sets.map(|key| format!("{folder}/{}", key.name)));
-        let nodes: Vec<Value> =
-            paths.map(|path| json!({"Path": path, "Type": "COLLECTION"})).collect();
-        let folders = json!({"Nodes": nodes, "Recursive": true});
-        call(client, Method::POST, "/a/tree/create", &folders).await?;
-        let found =
-            call(client, Method::POST, "/a/tree/stats", &json!({"NodePaths": [folder]})).await?;
-        let link = json!({"RootNodes": [{"Path": folder}], "Permissions": ["Download"]});
-        let link = call(client, Method::PUT, "/a/share/link", &json!({"ShareLink": link})).await?;
+        // Only the administrator, who is the first owner, can change the grant.
+        for (index, key) in keys.iter_mut().enumerate() {
+            key.site = if key.kind == KeyKind::Grant { 0 } else { (index + run) % owners.len() };
+        }
+        let mut sites = Vec::new();
+        for (site, owner) in owners.iter().enumerate() {
+            let sets = keys.iter().filter(|key| key.kind == KeyKind::Set && key.site == site);
+            let sets: Vec<&str> = sets.map(|key| key.name.as_str()).collect();
+            sites.push(KeySite::prepare(client, owner, run, &sets).await?);
+        }
         call(client, Method::PUT, &format!("/a/user/{guest}"), &json!({"GroupPath": "/"})).await?;
         Ok(Self {
             keys,
             folder,
-            folder_id: field(&found["Nodes"][0], "Uuid")?,
-            link: field(&link, "LinkHash")?,
+            sites,
             guest_token: token_of(client, &guest).await?,
             guest,
-            admin_token: admin_token.to_owned(),
             began: Instant::now(),
             next_number: AtomicU64::new((run as u64) * 1_000_000_000),
             is_ending: AtomicBool::new(false),
@@ -196,7 +197,8 @@ impl Workload {
     /// for a day.
     pub(super) async fn abort_uploads(&self, client: &Client) -> Result<(), String> {
         let uploads = std::mem::take(&mut self.observed().open_uploads);
-        for upload in uploads {
+        for (site, upload) in uploads {
+let client = self.sites[site].owner.at(client);
             eventually("an upload to be aborted", async || {
                 let answer = client.request(Method::DELETE, &upload).send().await;
                 let status = answer.map_err(text)?.status();

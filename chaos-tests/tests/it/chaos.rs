@@ -46,6 +46,16 @@ async fn six_nodes_serve_while_two_are_dead() {
 }
 
 #[tokio::test]
+async fn a_spread_cluster_grows_from_three_nodes_to_seven_under_faults() {
+    if is_short_run("a_spread_cluster_grows_from_three_nodes_to_seven_under_faults") {
+        return;
+    }
+    let line = "--grow --seed 1 --fault kill,pause,power-cut,partition,partial-partition";
+    let (has_passed, report) = run_chaos(line, &[]).await;
+    assert!(has_passed && report.contains("5 of 5 runs passed"), "{report}");
+}
+
+#[tokio::test]
 async fn a_run_fails_if_nodes_skip_their_syncs() {
     let name = "a_run_fails_if_nodes_skip_their_syncs";
     if is_short_run(name) || is_skipped(name) {

@@ -27,7 +27,7 @@ const PART_BYTES: usize = 256 << 10;
 
 impl Visit<'_> {
     pub(super) async fn read_file(&self, protocol: Protocol) -> Result<SeenValue, String> {
-        let public = format!("/public/{}/download/{}", self.workload.link, self.key.name);
+        let public = format!("/public/{}/download/{}", self.site().link, self.key.name);
         let request = match protocol {
             Protocol::WebDav => self.request("GET", &format!("/dav/{}", self.path())),
             Protocol::Rest => self.client.anonymous(Method::GET, &public),
@@ -94,7 +94,8 @@ impl Visit<'_> {
                 let (path, sent) =
                     (format!("/{}", self.path()), random.random_range(0..content.len()));
                 let delay = Duration::from_millis(random.random_range(0..10));
-                let attempt = broken_off(self.client, &path, content.clone(), sent, delay);
+                let client = self.site().owner.at(self.client);
+let attempt = broken_off(&client, &path, content.clone(), sent, delay);
                 tokio::time::timeout(REQUEST_LIMIT, attempt).await.map_err(text)?;
                 if choice == 2 {
                     return Ok(());
@@ -112,7 +113,7 @@ impl Visit<'_> {
         let opened = self.send(self.request("POST", "/a/skep/uploads").json(&wanted)).await;
         let id = field(&opened.map_err(text)?.json().await.map_err(text)?, "Id")?;
         let upload = format!("/a/skep/uploads/{id}/{}", self.path());
-        self.workload.observed().open_uploads.insert(upload.clone());
+        self.workload.observed().open_uploads.insert((self.key.site, upload.clone()));
         let mut chain = vec![0; 32];
         for (index, part) in content.chunks(PART_BYTES).enumerate() {
             chain.extend_from_slice(digest(&SHA256, part).as_ref());
@@ -126,7 +127,7 @@ impl Visit<'_> {
             }
         }
         self.change(KeyAction::Write(number), self.request("POST", &upload)).await?;
-        self.workload.observed().open_uploads.remove(&upload);
+        self.workload.observed().open_uploads.remove(&(self.key.site, upload));
         Ok(())
     }
 

@@ -38,7 +38,7 @@ impl Visit<'_> {
         let mut socket = self.ask_room("JOIN").await?;
         require(socket.receive().await?["@type"] == "ROOM_UPDATE", "the room is closed")?;
         let (number, called) = (self.workload.fresh_number(), self.workload.now());
-        let (room, comment) = (&self.workload.folder_id, number.to_string());
+        let (room, comment) = (&self.site().folder_id, number.to_string());
         let message = json!({"RoomUuid": room, "Message": comment, "Info": {"ClientId": comment}});
         let posted = async {
             socket.send(json!({"@type": "POST", "Message": message})).await?;
@@ -70,8 +70,8 @@ impl Visit<'_> {
             client_async(format!("ws://{address}/ws/chat"), stream).await.map_err(text)
         };
         let mut socket = CommentSocket(timeout(REQUEST_LIMIT, opening).await.map_err(text)??.0);
-        socket.send(json!({"@type": "subscribe", "jwt": self.workload.admin_token})).await?;
-        let room = json!({"Type": "NODE", "RoomTypeObject": self.workload.folder_id});
+        socket.send(json!({"@type": "subscribe", "jwt": self.site().owner.token})).await?;
+        let room = json!({"Type": "NODE", "RoomTypeObject": self.site().folder_id});
         socket.send(json!({"@type": request, "Room": room})).await?;
         Ok(socket)
     }

@@ -29,7 +29,7 @@ impl Visit<'_> {
         }
         let authorization = format!(
             "AWS4-HMAC-SHA256 Credential={}/{scope}, SignedHeaders={SIGNED}, Signature={}",
-            self.workload.admin_token,
+            self.site().owner.token,
             hex(&signature)
         );
         self.client

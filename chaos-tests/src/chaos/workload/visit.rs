@@ -12,6 +12,7 @@ use rand::seq::IndexedRandom;
 use reqwest::{Method, RequestBuilder, Response, StatusCode};
 use serde_json::json;
 
+use super::site::KeySite;
 use super::{GUARDED, KeyKind, Workload, WorkloadKey};
 use crate::chaos::history::{KeyAction, KeyOperation};
 use crate::chaos::text;
@@ -150,13 +151,17 @@ impl Visit<'_> {
         self.change(action, self.request("PUT", "/a/skep/grant").json(&grant)).await
     }
 
+    pub(super) fn site(&self) -> &KeySite {
+&self.workload.sites[self.key.site]
+}
+
     pub(super) fn path(&self) -> String {
-        format!("{}/{}", self.workload.folder, self.key.name)
+        format!("{}/{}", self.site().folder, self.key.name)
     }
 
     pub(super) fn request(&self, method: &str, path: &str) -> RequestBuilder {
         let method = Method::from_bytes(method.as_bytes()).expect("the methods are constants");
-        self.client.anonymous(method, path).bearer_auth(&self.workload.admin_token)
+        self.client.anonymous(method, path).bearer_auth(&self.site().owner.token)
     }
 
     pub(super) fn put(&self, protocol: Protocol, path: &str) -> RequestBuilder {
