@@ -23,8 +23,8 @@ use self::files::page_hints;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits::{SIGN_INS, SIGN_INS_PERIOD, USER_CREATIONS, USER_CREATIONS_PERIOD};
 use crate::ports::{ChunkIo, Clock, NodePort, Random};
-use crate::request::read_ahead::GroupGuesses;
 use crate::request::context::RequestContext;
+use crate::request::read_ahead::GroupGuesses;
 use crate::service::collected_size::CollectedSize;
 
 pub(crate) mod access;

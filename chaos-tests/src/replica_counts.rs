@@ -10,7 +10,8 @@ pub fn check_level(status: &Value) -> Result<(), String> {
     let (mut active, mut others) = (Vec::new(), Vec::new());
     for node in items(&status["nodes"]) {
         let groups = items(&status["groups"]).iter().filter(|group| group["name"] != "system");
-        let members = groups.flat_map(|it| items(&it["voters"]).iter().chain(items(&it["learners"])));
+        let members =
+            groups.flat_map(|it| items(&it["voters"]).iter().chain(items(&it["learners"])));
         let count = members.filter(|member| **member == node["id"]).count();
         let counts = if node["state"] == "active" { &mut active } else { &mut others };
         counts.push(count);

@@ -14,6 +14,8 @@ mod hand_over;
 mod harness;
 #[path = "consensus/levels.rs"]
 mod levels;
+#[path = "consensus/read_ids.rs"]
+mod read_ids;
 #[path = "consensus/recovery.rs"]
 mod recovery;
 #[path = "../metadata/tests/state_machine/replayed.rs"]

@@ -54,7 +54,8 @@ impl ReadAhead {
         let credentials = sent.map(HeaderValue::as_bytes)?.split(|byte| *byte == b',').next();
         let (folder, _name) = request.uri().path().rsplit_once('/')?;
         let key = guesses.hasher.hash_one((credentials, folder));
-        let group = guesses.groups.lock().unwrap_or_else(PoisonError::into_inner).get(&key).copied();
+        let group =
+            guesses.groups.lock().unwrap_or_else(PoisonError::into_inner).get(&key).copied();
         let read = group.and_then(|group| metadata.begin_read(group));
         let guessed = GuessedRead { guesses: Arc::clone(guesses), key, read };
         Some(Arc::new(Self(Mutex::new(Some(guessed)))))

@@ -57,7 +57,10 @@ impl HttpBody for PeekedBody {
     type Data = Bytes;
     type Error = axum::Error;
 
-    fn poll_frame(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<FrameResult>> {
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<FrameResult>> {
         match self.first.take() {
             Some(frame) => Poll::Ready(Some(frame)),
             None => Pin::new(&mut self.rest).poll_frame(context),
@@ -83,9 +86,12 @@ mod tests {
         let first = Some(Ok(Frame::data(Bytes::from_static(b"xx"))));
         let in_two = Body::new(PeekedBody { first, rest: Body::from("x") });
         let whole = |length: usize| Body::from("x".repeat(length));
-        for (body, length, is_early) in
-            [(whole(0), 0, true), (whole(9), 9, true), (whole(5_000), 5_000, false), (in_two, 3, false)]
-        {
+        for (body, length, is_early) in [
+            (whole(0), 0, true),
+            (whole(9), 9, true),
+            (whole(5_000), 5_000, false),
+            (in_two, 3, false),
+        ] {
             let mut request = http::Request::put("/").body(body).unwrap();
             assert_eq!(receive(&mut request).await, is_early, "{length}");
             let read = axum::body::to_bytes(request.into_body(), length).await.unwrap();

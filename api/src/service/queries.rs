@@ -34,7 +34,8 @@ impl Service {
                 None => None,
             };
             // The request itself may have created a home folder since its early read began.
-            let answer = match found.filter(|it| !matches!(it.what, Some(answer::What::Absence(_)))) {
+            let answer = match found.filter(|it| !matches!(it.what, Some(answer::What::Absence(_))))
+            {
                 Some(answer) => answer,
                 None => self.metadata().query(group, proof.query(what.clone()), deadline).await?,
             };

@@ -91,8 +91,8 @@ impl ChaosOptions {
 
     pub(super) fn node_count(&self) -> usize {
         if self.grow {
-return *GROWTH.start();
-}
+            return *GROWTH.start();
+        }
         let default = if self.fault.contains(&FaultKind::KillTwo) { NODES_MAX } else { NODES };
         self.nodes.map_or(default, usize::from)
     }
@@ -100,7 +100,9 @@ return *GROWTH.start();
     /// Returns what a fault needs and these options do not give it.
     pub(super) fn obstacle(&self, fault: FaultKind) -> Option<&'static str> {
         match (fault, self.node_count() == NODES_MAX) {
-            _ if self.grow && fault.layer() == FaultLayer::Topology => Some("a series without --grow"),
+            _ if self.grow && fault.layer() == FaultLayer::Topology => {
+                Some("a series without --grow")
+            }
             (FaultKind::KillTwo, false) => Some("six nodes"),
             (FaultKind::Join, true) => Some("fewer than six nodes"),
             // The other profiles survive the loss of fewer nodes.
@@ -125,7 +127,9 @@ return *GROWTH.start();
             (Some(Campaign::BitFlips), _) => Goal { bit_flips: CAMPAIGN_BIT_FLIPS, ..open },
             (None, Some(runs)) => Goal { runs, ..open },
             (None, None) if until.is_some() => open,
-            (None, None) if self.grow => Goal { runs: self.fault.len().max(GROWTH.count()) as u64, ..open },
+            (None, None) if self.grow => {
+                Goal { runs: self.fault.len().max(GROWTH.count()) as u64, ..open }
+            }
             (None, None) => Goal { runs: self.fault.len() as u64, ..open },
         }
     }
@@ -137,8 +141,8 @@ return *GROWTH.start();
             self.operations
         );
         if self.grow {
-command += " --grow";
-}
+            command += " --grow";
+        }
         if let Some(nodes) = self.nodes {
             command += &format!(" --nodes {nodes}");
         }

@@ -48,8 +48,7 @@ pub(super) async fn run(
     let result = match Testbed::new(sandbox) {
         Err(why) => Err(Invalid(why)),
         Ok(testbed) => {
-            let mut series =
-                Series { options, testbed, owners: Vec::new(), workloads: Vec::new() };
+            let mut series = Series { options, testbed, owners: Vec::new(), workloads: Vec::new() };
             let result = series.run_all(seed, goal, &mut runs).await;
             result.inspect_err(|_verdict| match series.save_evidence(seed) {
                 Ok(folder) => say(&format!("logs and histories are in {}", folder.display())),

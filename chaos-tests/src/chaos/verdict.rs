@@ -69,12 +69,17 @@ pub(super) async fn cluster_is_whole(testbed: &Testbed) -> Result<(), String> {
 }
 
 /// Deletes all files. Whatever chunk or shard then remains is garbage.
-pub(super) async fn no_garbage_remains(testbed: &Testbed, owners: &[SiteOwner]) -> Result<(), String> {
+pub(super) async fn no_garbage_remains(
+    testbed: &Testbed,
+    owners: &[SiteOwner],
+) -> Result<(), String> {
     for owner in owners {
         let client = owner.at(&testbed.hosts[0].client);
         eventually("all files to be deleted", async || {
             match client.delete(&format!("/{}", owner.root)).await {
-                Outcome::Acknowledged | Outcome::Refused(reqwest::StatusCode::NOT_FOUND, _) => Ok(()),
+                Outcome::Acknowledged | Outcome::Refused(reqwest::StatusCode::NOT_FOUND, _) => {
+                    Ok(())
+                }
                 other => Err(format!("{other:?}")),
             }
         })

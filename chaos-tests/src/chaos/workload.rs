@@ -198,7 +198,7 @@ impl Workload {
     pub(super) async fn abort_uploads(&self, client: &Client) -> Result<(), String> {
         let uploads = std::mem::take(&mut self.observed().open_uploads);
         for (site, upload) in uploads {
-let client = self.sites[site].owner.at(client);
+            let client = self.sites[site].owner.at(client);
             eventually("an upload to be aborted", async || {
                 let answer = client.request(Method::DELETE, &upload).send().await;
                 let status = answer.map_err(text)?.status();

@@ -8,6 +8,7 @@
 
 mod administration;
 mod backup;
+mod balance;
 mod basics;
 mod certificates;
 mod chaos;

@@ -8,7 +8,7 @@ pub(crate) mod clocks;
 pub(crate) mod cluster_time;
 pub(crate) mod full_leader;
 pub(crate) mod hand_over;
+pub(crate) mod pulse;
 pub(crate) mod recent_writes;
 pub(crate) mod space;
 pub(crate) mod spread;
-pub(crate) mod pulse;

@@ -95,7 +95,7 @@ impl Visit<'_> {
                     (format!("/{}", self.path()), random.random_range(0..content.len()));
                 let delay = Duration::from_millis(random.random_range(0..10));
                 let client = self.site().owner.at(self.client);
-let attempt = broken_off(&client, &path, content.clone(), sent, delay);
+                let attempt = broken_off(&client, &path, content.clone(), sent, delay);
                 tokio::time::timeout(REQUEST_LIMIT, attempt).await.map_err(text)?;
                 if choice == 2 {
                     return Ok(());

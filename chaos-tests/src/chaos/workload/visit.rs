@@ -152,8 +152,8 @@ impl Visit<'_> {
     }
 
     pub(super) fn site(&self) -> &KeySite {
-&self.workload.sites[self.key.site]
-}
+        &self.workload.sites[self.key.site]
+    }
 
     pub(super) fn path(&self) -> String {
         format!("{}/{}", self.site().folder, self.key.name)

@@ -19,7 +19,8 @@ pub(crate) async fn run(context: Arc<Context>) {
     let interval = context.options.heartbeat;
     while context.sleep_until(context.next_multiple_of(interval)).await {
         // A replica whose queue is full must not cost the others their next heartbeat.
-        let _skipped = timeout(interval / 2, join_all(context.replicas().into_iter().map(beat))).await;
+        let _skipped =
+            timeout(interval / 2, join_all(context.replicas().into_iter().map(beat))).await;
     }
 }
 

@@ -129,8 +129,8 @@ impl Directory {
         let mut holders: Vec<_> =
             entry.members.iter().filter(|member| member.role != MemberRole::Leaving).collect();
         let hasher = BuildHasherDefault::<DefaultHasher>::default();
- holders.sort_by_cached_key(|member| {
-let rank = hasher.hash_one((near.0, group.0, member.node.0));
+        holders.sort_by_cached_key(|member| {
+            let rank = hasher.hash_one((near.0, group.0, member.node.0));
             (zone(member.node) != zone(near), member.role != MemberRole::Voter, rank)
         });
         holders.iter().map(|member| member.node).collect()

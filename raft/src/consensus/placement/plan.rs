@@ -208,8 +208,8 @@ fn choose_voters(
     }
     let before = chosen.clone();
     if let Some(crowded) = surplus_voter(group, entry, &chosen, &active) {
-spread(crowded, &mut chosen, &active, may_join);
-}
+        spread(crowded, &mut chosen, &active, may_join);
+    }
     // Replace the voter that an operator wants to avoid only if no other change is needed.
     let is_steady = chosen == before && entry.members.iter().filter(voting).count() == count;
     if let Some(avoided) = entry.avoided_voter.filter(|_| is_steady) {

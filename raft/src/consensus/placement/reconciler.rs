@@ -24,9 +24,7 @@ use crate::consensus::limits;
 use crate::consensus::recovery::adoption::AdoptedPlacement;
 use crate::consensus::replica::status;
 use crate::wire::raft::v1::metadata_client::MetadataClient;
-use crate::wire::raft::v1::{
-    AdoptSystemRequest, GroupStatusRequest, ReplicaStatus,
-};
+use crate::wire::raft::v1::{AdoptSystemRequest, GroupStatusRequest, ReplicaStatus};
 use crate::workers::WorkerName;
 
 /// The time at which each member last answered its leader, tracked since this node became the
@@ -256,7 +254,7 @@ async fn observe_nodes(
             let datasources =
                 directory.groups.iter().filter(|(group, _)| **group != GroupId::SYSTEM);
             let placed = datasources.filter_map(|(_, entry)| entry.on(*id));
-let replicas = placed.filter(|member| member.role != MemberRole::Leaving).count();
+            let replicas = placed.filter(|member| member.role != MemberRole::Leaving).count();
             (
                 *id,
                 ObservedNode {

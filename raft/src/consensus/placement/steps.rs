@@ -80,10 +80,7 @@ async fn take(context: &Arc<Context>, step: GroupStep) -> StepResult {
 }
 
 /// Executes an action. Returns false if nothing changed.
-pub(super) async fn act(
-    context: &Arc<Context>,
-    target: &GroupStep,
-) -> Result<bool, String> {
+pub(super) async fn act(context: &Arc<Context>, target: &GroupStep) -> Result<bool, String> {
     let (group, action) = (target.group, target.action);
     let (name, what) = match action {
         ReconcileAction::Nothing => return Ok(false),

@@ -101,7 +101,12 @@ pub(crate) async fn start_replica(
     Ok(replica)
 }
 
-fn spawn_tasks(context: &Arc<Context>, replica: &Arc<Replica>, packer: Packer, fetcher: ReadIdFetcher) {
+fn spawn_tasks(
+    context: &Arc<Context>,
+    replica: &Arc<Replica>,
+    packer: Packer,
+    fetcher: ReadIdFetcher,
+) {
     let mut tasks = replica.tasks.lock().unwrap_or_else(PoisonError::into_inner);
     tasks.spawn(packer.run(context.stop.subscribe()));
     tasks.spawn(fetcher.run());

@@ -176,9 +176,9 @@ pub(crate) async fn read_id(
     };
     Ok(match confirmed {
         Ok(index) => {
-replica.commit_notices.demand(caller.node, index);
-reply(Status::Ok, index, None)
-}
+            replica.commit_notices.demand(caller.node, index);
+            reply(Status::Ok, index, None)
+        }
         Err(_why) if !replica.leads() => {
             reply(Status::NotLeader, 0, leader_node(context, caller.group))
         }
@@ -253,7 +253,9 @@ impl MetadataCalls for MetadataService {
         &self,
         request: Request<ReadIdRequest>,
     ) -> Result<Response<ReadIdReply>, tonic::Status> {
-        read_id(&self.context, identity_of(&request), request.get_ref(), None).await.map(Response::new)
+        read_id(&self.context, identity_of(&request), request.get_ref(), None)
+            .await
+            .map(Response::new)
     }
 
     async fn query(

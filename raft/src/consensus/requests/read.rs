@@ -132,8 +132,9 @@ impl Context {
         while Instant::now() < deadline {
             let mut holders = self.directory().holders(group, self.options.node);
             holders.retain(|node| *node != self.options.node);
-            if let Some(replica) =
-                self.replica(group).filter(|replica| self.serves_reads(replica) || holders.is_empty())
+            if let Some(replica) = self
+                .replica(group)
+                .filter(|replica| self.serves_reads(replica) || holders.is_empty())
             {
                 match self.query_local(&replica, Arc::clone(&query), deadline).await {
                     Err(QueryError::Unavailable { why: failed, .. })
@@ -215,7 +216,6 @@ impl Context {
         }
         Ok(found)
     }
-
 }
 
 /// Returns a snapshot whose reads fail once this thread's memory has grown by `bytes_max`.

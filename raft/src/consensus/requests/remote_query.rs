@@ -148,7 +148,8 @@ impl Context {
         {
             match self.lines.lookup(node, channel.clone(), request.encode_to_vec().into()).await {
                 // The node runs release 0.1.0, or the answer is too large for a line.
-                Err(status) if matches!(status.code(), Code::InvalidArgument | Code::OutOfRange) => {}
+                Err(status)
+                    if matches!(status.code(), Code::InvalidArgument | Code::OutOfRange) => {}
                 replied => return replied,
             }
         }

@@ -24,8 +24,8 @@ use super::progress::ProgressLedger;
 use crate::consensus::limits;
 use crate::wire::raft::v1::raft_client::RaftClient;
 use crate::wire::raft::v1::{
-    AppendReply, AppendRequest, Call, CallReply, Envelope, GroupStatusReply, ProposeReply, ProposeRequest, QueryReply, ReadIdReply,
-    ReadIdRequest, ReadWitness, call, call_reply,
+    AppendReply, AppendRequest, Call, CallReply, Envelope, GroupStatusReply, ProposeReply,
+    ProposeRequest, QueryReply, ReadIdReply, ReadIdRequest, ReadWitness, call, call_reply,
 };
 
 /// The open lines to other nodes, and the queue of lines to open.

@@ -27,8 +27,8 @@ use crate::options::PeerIdentity;
 use crate::types::TypeConfig;
 use crate::wire::raft::v1::raft_server::Raft as RaftCalls;
 use crate::wire::raft::v1::{
-    AppendReply, AppendRequest, Call, CallReply, Envelope, GroupStatusReply, Refusal, SnapshotPart, SnapshotReply,
-    TransferReply, TransferRequest, VoteReply, VoteRequest, call, call_reply,
+    AppendReply, AppendRequest, Call, CallReply, Envelope, GroupStatusReply, Refusal, SnapshotPart,
+    SnapshotReply, TransferReply, TransferRequest, VoteReply, VoteRequest, call, call_reply,
 };
 
 /// Verifies that a member's call addresses the local placement, and returns its replica.
@@ -250,9 +250,13 @@ async fn serve_call(
             gateway_calls::propose(&context, identity, request).await.map(call_reply::What::Propose)
         }
         Some(call::What::ReadId(request)) => {
-            gateway_calls::read_id(&context, identity, &request, call.witness).await.map(call_reply::What::ReadId)
+            gateway_calls::read_id(&context, identity, &request, call.witness)
+                .await
+                .map(call_reply::What::ReadId)
         }
-        Some(call::What::CurrentVote(envelope)) => current_vote(&context, identity, &envelope).await,
+        Some(call::What::CurrentVote(envelope)) => {
+            current_vote(&context, identity, &envelope).await
+        }
         Some(call::What::Lookup(request)) => {
             let reply = Box::pin(gateway_calls::lookup(&context, identity, &request)).await;
             reply.map(call_reply::What::Lookup)
