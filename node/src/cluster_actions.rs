@@ -115,6 +115,7 @@ impl ClusterActions {
                 request.set_profile(&datasource, &profile).await
             }
             Action::SetFrozen { datasource, frozen } => request.set_frozen(&datasource, frozen),
+            Action::Spread { datasource } => request.spread(&datasource),
             Action::SetLeader { group, node } => request.set_leader(&group, node.as_deref()),
             Action::ReplaceVoter { group, node } => request.replace_voter(&group, &node),
             Action::PauseWorker { worker } => {

@@ -21,6 +21,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use zeroize::Zeroizing;
 
 use crate::durable_file::{self, FileError, MODE_SECRET};
+use crate::form::HomeLayout;
 use crate::identity::require_member;
 use children::Children;
 use plan::{DevPlan, NodePlan};
@@ -131,6 +132,15 @@ impl ShutdownSignals {
 /// # Errors
 /// [`DevError`]. No node is left running.
 pub async fn run(options: &DevOptions, report: ProgressFn<'_>) -> Result<(), DevError> {
+    run_with(options, HomeLayout::OneGroup, report).await
+}
+
+/// Like [`run`], with a choice of the layout for a new cluster.
+pub(crate) async fn run_with(
+    options: &DevOptions,
+    homes: HomeLayout,
+    report: ProgressFn<'_>,
+) -> Result<(), DevError> {
     durable_file::create_folder(&options.dir)?;
     let dir = options.dir.canonicalize().map_err(FileError::at("find", &options.dir))?;
     let _lock = lock(&dir)?;
@@ -138,7 +148,7 @@ pub async fn run(options: &DevOptions, report: ProgressFn<'_>) -> Result<(), Dev
     let plan = DevPlan::of(&dir, options)?;
     let mut children = Children::default();
     let started = tokio::select! {
-        started = start(&dir, &plan, &mut children, report) => started.map(|()| true),
+        started = start(&dir, &plan, homes, &mut children, report) => started.map(|()| true),
         () = signals.recv() => Ok(false),
     };
     let run = match started {
@@ -185,6 +195,7 @@ fn remove_cluster_file(dir: &Path) -> Result<(), DevError> {
 async fn start(
     dir: &Path,
     plan: &DevPlan,
+    homes: HomeLayout,
     children: &mut Children,
     report: ProgressFn<'_>,
 ) -> Result<(), DevError> {
@@ -197,7 +208,7 @@ async fn start(
     let is_growing = plan.nodes.iter().any(is_new);
     if is_new(first) {
         report("creating a new cluster");
-        children::init(first, plan).await?;
+        children::init(first, plan, homes).await?;
     }
     // Start all existing members together, because one alone has no quorum.
     for node in plan.nodes.iter().filter(|node| !is_new(node)) {

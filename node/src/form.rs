@@ -72,6 +72,24 @@ impl std::fmt::Debug for Formed {
 /// # Errors
 /// [`NodeStartError`]. The call can safely be retried.
 pub async fn form(config: &Config, options: FormOptions) -> Result<Formed, NodeStartError> {
+    form_with(config, options, HomeLayout::OneGroup).await
+}
+
+/// The way in which a new cluster stores the homes of its users.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum HomeLayout {
+    /// One Raft group holds all homes.
+    OneGroup,
+    /// The homes are spread over several Raft groups.
+    Spread,
+}
+
+/// Like [`form`], with a choice of the layout.
+pub(crate) async fn form_with(
+    config: &Config,
+    options: FormOptions,
+    homes: HomeLayout,
+) -> Result<Formed, NodeStartError> {
     let folder = DataFolder::lock(&config.node.data_dir)?;
     folder.check_vacant()?;
     let cluster =
@@ -114,7 +132,7 @@ pub async fn form(config: &Config, options: FormOptions) -> Result<Formed, NodeS
         node.public_key_sha256 = Bytes::copy_from_slice(&PublicKeyInfo::of(&key)?.sha256());
     }
     for (device, id) in
-        devices.iter().zip(begin(config, &folder, identity, &credentials, command).await?)
+        devices.iter().zip(begin(config, &folder, identity, &credentials, command, homes).await?)
     {
         folders.set_device(&device.path, id)?;
     }
@@ -219,6 +237,7 @@ async fn begin(
     identity: StoredIdentity,
     credentials: &NodeCredentials,
     command: meta::InitCluster,
+    homes: HomeLayout,
 ) -> Result<Vec<DeviceId>, NodeStartError> {
     let leftover = folder.path().join(METADATA_FOLDER);
     if leftover.exists() {
@@ -229,7 +248,10 @@ async fn begin(
     let peers =
         NodePeers::new(Arc::new(NodeTls::new(credentials)?), Arc::new(AddressBook::default()));
     let metadata = Metadata::start(options, Arc::new(peers)).await?;
-    let begun = metadata.init_cluster(command).await;
+    let mut begun = metadata.init_cluster(command).await;
+    if begun.is_ok() && homes == HomeLayout::Spread {
+        begun = metadata.spread_homes().await.and(begun);
+    }
     metadata.close().await;
     let begun = begun.map_err(|error| {
         NodeStartError::Refused(format!("the cluster could not be created: {error}"))

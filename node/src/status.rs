@@ -9,6 +9,7 @@ mod expiry;
 mod growth;
 mod margin;
 mod overlaps;
+mod parts;
 mod quotas;
 mod rows;
 mod scrub;
@@ -161,6 +162,7 @@ impl StatusSource {
             status.full_redundancy = false;
         }
         status.settled &= status.full_redundancy;
+        parts::advise(&mut status, &system);
         margin::add_to(&mut status, &current);
         status
     }

@@ -20,6 +20,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "proto/skep/meta/v1/moves.proto",
         "proto/skep/meta/v1/multipart.proto",
         "proto/skep/meta/v1/transfer.proto",
+        "proto/skep/meta/v1/parts.proto",
         "proto/skep/meta/v1/command.proto",
         "proto/skep/meta/v1/query.proto",
         "proto/skep/meta/v1/outcome.proto",

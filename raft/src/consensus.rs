@@ -4,6 +4,7 @@
 //! - `transport`: the RPCs between replicas, and the checks on every caller.
 //! - `requests`: exactly-once proposals and linearizable reads.
 //! - `placement`: which nodes hold replicas of which groups.
+//! - `parts`: adding the groups of spread datasources, and dividing their quotas.
 //! - `leadership`: cluster time, and handing over when a leader's clock or disk is unfit.
 //! - [`recovery`]: continuing a group from one replica after it has lost its quorum.
 //! - `integrity`: finding and rebuilding damaged or diverged replicas.
@@ -26,6 +27,7 @@ mod housekeeping;
 pub(crate) mod integrity;
 pub(crate) mod leadership;
 pub mod limits;
+pub(crate) mod parts;
 pub(crate) mod placement;
 pub mod recovery;
 pub mod replica;

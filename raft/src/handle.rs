@@ -28,6 +28,7 @@ use crate::consensus::integrity::{
 };
 use crate::consensus::leadership::hand_over::{HandOver, hand_over};
 use crate::consensus::leadership::{clock_monitor, full_leader, pulse};
+use crate::consensus::parts::{allowances, growth};
 use crate::consensus::placement::{first_voters, groups, reconciler, system_placement};
 use crate::consensus::replica::{recount, replicated, status};
 use crate::consensus::requests::forwarder;
@@ -48,6 +49,8 @@ use crate::workers::{WorkerHandle, WorkerName, Workers};
 const FIRST_DATASOURCE: DatasourceId = DatasourceId(1);
 /// The name of the common files folder in that datasource.
 const COMMON_FOLDER: &str = "common-files";
+/// The datasource that `InitCluster` creates for the homes.
+const PERSONAL_DATASOURCE: DatasourceId = DatasourceId(2);
 
 /// The result of a successful command.
 #[derive(Clone, Debug, PartialEq)]
@@ -66,6 +69,8 @@ pub struct Proposed {
 pub struct Metadata {
     context: Arc<Context>,
     tasks: Arc<Mutex<JoinSet<()>>>,
+    /// Held while this node divides a datasource's quota among its parts.
+    division: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl fmt::Debug for Metadata {
@@ -89,7 +94,7 @@ impl Metadata {
         let log = open_or_abandon_log(&options, peers.as_ref()).await?;
         let floor = rejoin::floor(&options).await.map_err(|error| unusable(&options, &error))?;
         let context = Arc::new(Context::new(options, peers, log, floor));
-        let metadata = Self { context, tasks: Arc::default() };
+        let metadata = Self { context, tasks: Arc::default(), division: Arc::default() };
         match metadata.start_replicas().await {
             Ok(()) => Ok(metadata),
             Err(error) => {
@@ -112,6 +117,7 @@ impl Metadata {
         tasks.spawn(device_marks::run(Arc::clone(&self.context)));
         tasks.spawn(spare_keeper::run(Arc::clone(&self.context)));
         tasks.spawn(diverged::run(Arc::clone(&self.context)));
+        tasks.spawn(growth::run(Arc::clone(&self.context)));
         tasks.spawn(full_leader::run(Arc::clone(&self.context)));
         tasks.spawn(reconciler::run(Arc::clone(&self.context)));
         tasks.spawn(clock_monitor::run(Arc::clone(&self.context)));
@@ -221,7 +227,12 @@ impl Metadata {
         deadline: Instant,
     ) -> Result<Proposed, ProposeError> {
         // Without the box, this large future would enlarge that of every request that may write.
-        match Box::pin(self.context.propose(group, command, deadline)).await? {
+        let answered = if allowances::apply_to(&self.context, group) {
+            allowances::propose(&self.context, &self.division, group, command, deadline).await
+        } else {
+            Box::pin(self.context.propose(group, command, deadline)).await
+        };
+        match answered? {
             Outcome { stamp, index, what: Some(outcome::What::Done(done)) } => {
                 Ok(Proposed { stamp: Stamp(stamp), index, done })
             }
@@ -350,6 +361,22 @@ impl Metadata {
     pub fn totals_stale(&self, group: GroupId) -> Option<GroupTotals> {
         let state = self.context.replica(group)?.watched_state();
         read::get(state.as_ref(), &TotalsKey {}).ok().map(Option::unwrap_or_default)
+    }
+
+    /// Spreads the personal files of a new cluster, and waits for their parts.
+    ///
+    /// # Errors
+    /// See [`Metadata::propose`]. The call can be repeated.
+    pub async fn spread_homes(&self) -> Result<(), ProposeError> {
+        let deadline = Instant::now() + limits::FIRST_DATASOURCE_WAIT;
+        growth::spread(&self.context, PERSONAL_DATASOURCE, deadline).await?;
+        let are_open = growth::wait(&self.context, deadline).await;
+        are_open.then_some(()).ok_or_else(|| ProposeError::unavailable("the parts did not start"))
+    }
+
+    /// Waits for a limited time until all datasources have their parts. Returns true if they do.
+    pub async fn wait_for_parts(&self) -> bool {
+        growth::wait(&self.context, Instant::now() + limits::FIRST_VOTERS_WAIT).await
     }
 
     /// Returns the possibly stale scrub record of a group's local replica, if there is one.

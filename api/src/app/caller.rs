@@ -354,8 +354,10 @@ impl<A: Action> Proofs<'_, A> {
             return Err(Failure::new(ErrorCode::TooLarge, why));
         }
         let proof = self.caller.at::<A>(path)?;
-        // The paths below a top level have roots of their own.
-        self.known.extend(proof.also_at(path).filter(|known| !known.subject().is_top_level()));
+        // The paths below a top level have roots of their own, and spaces have their own parts.
+        let is_reusable =
+            !proof.subject().is_top_level() && !proof.subject().has_root_above_spaces();
+        self.known.extend(proof.also_at(path).filter(|_| is_reusable));
         Ok(proof)
     }
 }

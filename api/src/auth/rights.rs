@@ -299,6 +299,18 @@ impl<A: Action> Authorized<A, Place> {
     /// Extends the proof to another path below the same root, which has the same reach. Returns
     /// `None` for any other path.
     pub(crate) fn also_at(&self, path: &UserPath) -> Option<Self> {
+        self.below_same_root(path).filter(|_| self.subject.has_same_part(path))
+    }
+
+    /// Like [`Authorized::also_at`], for a path that may be in another part of the datasource.
+    pub(crate) fn also_in_part(&self, view: &SystemView, path: &UserPath) -> Result<Self, Failure> {
+        let mut proof =
+            self.below_same_root(path).ok_or_else(|| Failure::not_found(&path.to_string()))?;
+        proof.subject = proof.subject.routed(view)?;
+        Ok(proof)
+    }
+
+    fn below_same_root(&self, path: &UserPath) -> Option<Self> {
         self.subject.has_same_root(path).then(|| Self {
             who: Arc::clone(&self.who),
             subject: self.subject.with_path(path.clone()),
@@ -306,6 +318,11 @@ impl<A: Action> Authorized<A, Place> {
             memory: None,
             ..*self
         })
+    }
+
+    /// Creates a proof for the job that moves a home to its heir. The user's record authorizes it.
+    pub(crate) fn for_hand_over(view: &SystemView, place: Place) -> Result<Self, Failure> {
+        Self::of_operator(view, place)
     }
 
     /// Builds a query whose answer is filtered by the proof's reach.

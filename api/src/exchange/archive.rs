@@ -231,7 +231,7 @@ impl Archive {
                 .await?;
         }
         let path = proof.subject().path().descendant(&entry.below)?;
-        let proof = proof.also_at(&path).ok_or_else(|| Failure::not_found(&path.to_string()))?;
+        let proof = proof.also_in_part(&service.metadata().system_stale(), &path)?;
         let file = service.open_listed(proof, (entry.id, entry.version), &context).await?;
         let size = file.size();
         Ok((size, file.read_uncounted(0, size, &context).await?))

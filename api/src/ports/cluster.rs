@@ -123,6 +123,11 @@ pub enum ClusterAction {
         /// True for read-only.
         frozen: bool,
     },
+    /// Lets a datasource keep its future homes and buckets in further Raft groups, for good.
+    Spread {
+        /// The datasource's name.
+        datasource: String,
+    },
     /// Lets a voter lead a Raft group whenever it is online and up to date.
     SetLeader {
         /// `system`, or a datasource's name.

@@ -28,9 +28,15 @@ impl DrainEstimate {
         let worker = own.find(|worker| worker.name == WorkerName::Move.as_str())?;
         let mut led = BTreeMap::<Option<u64>, u128>::new();
         for datasource in &status.datasources {
-            let group = status.groups.iter().find(|group| group.id == datasource.id);
-            *led.entry(group.and_then(|group| group.leader)).or_default() +=
-                u128::from(datasource.stored_bytes);
+            // The parts of a spread datasource are taken to be equally large.
+            let prefix = format!("{}.", datasource.name);
+            let first = status.groups.iter().find(|group| group.id == datasource.id);
+            let further = status.groups.iter().filter(|group| group.name.starts_with(&prefix));
+            let parts: Vec<_> = further.map(Some).chain([first]).collect();
+            for group in &parts {
+                *led.entry(group.and_then(|group| group.leader)).or_default() +=
+                    u128::from(datasource.stored_bytes) / parts.len() as u128;
+            }
         }
         let largest = led.values().copied().max().unwrap_or(0);
         let share = (u128::from(bytes) * largest).checked_div(led.values().sum());

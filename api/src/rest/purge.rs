@@ -1,7 +1,7 @@
 //! `/a/skep/purge`: administrators count or free the permanently deleted files of a datasource.
 
 use serde::{Deserialize, Serialize};
-use skep_metadata::wire::meta::v1::DeletedQuery;
+use skep_metadata::wire::meta::v1::{DatasourceRecord, DeletedQuery};
 use skep_placement::ids::EntryId;
 use utoipa::ToSchema;
 
@@ -56,26 +56,39 @@ pub(crate) async fn purge(request: RestRequest) -> RestResult {
     let proof = caller.administer()?;
     let sent: PurgeRequest = request.json()?;
     let (service, view) = (caller.service(), caller.view());
-    let record = datasource_named(view, &sent.datasource)?;
-    let after = match sent.cursor.as_str() {
-        "" => EntryId::ROOT,
-        cursor => cursor.parse::<EntryId>().map_err(|_no_id| {
+    let whole = datasource_named(view, &sent.datasource)?;
+    let parts = view.parts_of(whole.whole()).map_err(Failure::from)?;
+    let (part, after) = parse_cursor(&sent.cursor, whole.id)
+        .filter(|(part, _)| parts.iter().any(|it| it.id == *part))
+        .ok_or_else(|| {
             Failure::new(ErrorCode::BadRequest, "Cursor: send that of the previous step")
-        })?,
-    };
+        })?;
+    let next_part = parts.iter().map(|it| it.id).find(|id| *id > part);
+    let record = DatasourceRecord { id: part, ..whole };
     let deleted_until = match sent.older_than_seconds {
         0 => u64::MAX,
         seconds => service.now_micros().saturating_sub(seconds.saturating_mul(1_000_000)),
     };
     let wanted = DeletedQuery { after: id_bytes(after.0), deleted_until };
     let mode = if sent.confirm { ActionMode::Apply } else { ActionMode::DryRun };
-    let condemned_bytes = if sent.cursor.is_empty() && sent.older_than_seconds == 0 {
+    let condemned_bytes = if after == EntryId::ROOT && sent.older_than_seconds == 0 {
         service.purge_condemned(&proof, (view, &record), mode, caller.context()).await?
     } else {
         0
     };
     let page = service.purge_page(proof, (view, &record), wanted, mode, caller.context()).await?;
-    let cursor = EntryId::try_from(page.cursor.as_ref()).map(|entry| entry.to_string());
-    let cursor = cursor.unwrap_or_default();
+    let cursor = match EntryId::try_from(page.cursor.as_ref()) {
+        Ok(entry) => format!("{entry}.{part}"),
+        Err(_at_end) => next_part.map(|next| format!(".{next}")).unwrap_or_default(),
+    };
     Ok(answer(PurgeStep { files: page.files.len(), bytes: page.bytes, condemned_bytes, cursor }))
+}
+
+/// Returns the part and the entry after which a purge continues.
+fn parse_cursor(cursor: &str, first_part: u64) -> Option<(u64, EntryId)> {
+    let (entry, part) = match cursor.split_once('.') {
+        Some((entry, part)) => (entry, part.parse().ok()?),
+        None => (cursor, first_part),
+    };
+    Some((part, if entry.is_empty() { EntryId::ROOT } else { entry.parse().ok()? }))
 }

@@ -279,7 +279,10 @@ impl NodeSearchQuery {
                 continue;
             }
             for path in paths.iter().filter(|path| path.is_within(top)) {
-                folders.push(caller.at(path)?);
+                let folder = caller.at::<ReadTree>(path)?;
+                if folder.subject().datasource() == root.subject().datasource() {
+                    folders.push(folder);
+                }
             }
         }
         Ok(folders)

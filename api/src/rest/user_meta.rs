@@ -281,7 +281,12 @@ async fn apply(caller: &Caller, changes: Vec<NoteUpdate>) -> Result<(), Failure>
             caller.service().set_content_lock(proof, &context).await?;
         }
     }
-    if !steps.is_empty() {
+    // The caller cannot know which items are in the same part of a spread datasource.
+    let mut by_part = BTreeMap::<_, Vec<Step>>::new();
+    for step in steps {
+        by_part.entry(step.final_place().datasource()).or_default().push(step);
+    }
+    for steps in by_part.into_values() {
         caller.service().batch(steps, &caller.context().continued()).await?;
     }
     Ok(())

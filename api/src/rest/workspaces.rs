@@ -386,7 +386,8 @@ fn message(
     let mut root_datasources = Vec::new();
     for root in &record.roots {
         let entry = EntryId::try_from(root.entry.as_ref()).unwrap_or_default();
-        let datasource = view.datasource(skep_placement::ids::DatasourceId(root.datasource))?;
+        let datasource =
+            view.whole_datasource(skep_placement::ids::DatasourceId(root.datasource))?;
         let datasource = datasource.map(|record| record.name).unwrap_or_default();
         root_uuids.push(if entry == EntryId::ROOT {
             format!("{DATASOURCE_ROOT}{datasource}")

@@ -74,7 +74,8 @@ impl Service {
     }
 
     async fn audit_groups(&self, context: &RequestContext) -> Result<Vec<GroupId>, Failure> {
-        let datasources = self.metadata().system(context.deadline()).await?.datasources()?;
+        let datasources =
+            self.metadata().system(context.deadline()).await?.serving_datasources()?;
         let groups = datasources.iter().map(|datasource| GroupId(datasource.id));
         Ok(groups.chain([GroupId::SYSTEM]).collect())
     }

@@ -28,7 +28,7 @@ impl Service {
         mode: ActionMode,
         context: &RequestContext,
     ) -> Result<PreparedAction, Failure> {
-        let prepared = self.node().prepare(view, action.clone(), mode).await?;
+        let mut prepared = self.node().prepare(view, action.clone(), mode).await?;
         if mode == ActionMode::DryRun {
             return Ok(PreparedAction { join_token: None, ..prepared });
         }
@@ -43,6 +43,10 @@ impl Service {
         let done = self.propose_cluster(&proof, prepared.command.clone(), &context).await?;
         if matches!(prepared.command, cluster_command::What::CreateDatasource(_)) {
             self.metadata().wait_for_first_voters(DatasourceId(done.number)).await;
+        }
+        if matches!(action, ClusterAction::Spread { .. }) && !self.metadata().wait_for_parts().await
+        {
+            prepared.message.push_str("; `skep status` shows when its parts are ready");
         }
         if let ClusterAction::SetFrozen { datasource, .. } = &action
             && let Err(failure) = self.copy_freeze(datasource, &context.continued()).await

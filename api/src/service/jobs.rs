@@ -34,6 +34,7 @@ mod carried_notes;
 mod claimed_job;
 mod duplicates;
 mod endpoints;
+mod home_move;
 mod leases;
 mod leftovers;
 mod move_across;
@@ -57,6 +58,7 @@ mod unrestricted;
 mod work;
 pub mod worker;
 
+pub(crate) use home_move::HomeMove;
 pub(crate) use outcome::{failure_of, has_failed_cleanly, has_overwritten, has_skipped};
 pub(crate) use plan::{StepState, plan_of};
 
@@ -313,7 +315,10 @@ impl Service {
         proof: Authorized<ReadJob, Job>,
         until: Instant,
     ) -> Result<JobRecord, Failure> {
-        let id = proof.subject().0;
+        self.job_when_ended(proof.subject().0, until).await
+    }
+
+    async fn job_when_ended(&self, id: RecordId, until: Instant) -> Result<JobRecord, Failure> {
         let mut changed = self.metadata().watch_system();
         loop {
             changed.borrow_and_update();

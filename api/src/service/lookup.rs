@@ -7,7 +7,7 @@ use crate::error_code::{ErrorCode, Failure};
 
 /// Looks up a datasource by name.
 pub(crate) fn datasource_named(view: &SystemView, name: &str) -> Result<DatasourceRecord, Failure> {
-    view.datasource_by_name(name)?.ok_or_else(|| {
+    view.datasource_by_name(name)?.filter(|record| record.parent == 0).ok_or_else(|| {
         Failure::new(ErrorCode::NotFound, format!("there is no datasource named {name}"))
     })
 }

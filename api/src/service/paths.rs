@@ -3,6 +3,7 @@
 pub(crate) mod by_id;
 pub(super) mod home;
 pub mod instant;
+mod merged_parts;
 pub(crate) mod name;
 pub(crate) mod natural_order;
 pub mod place;

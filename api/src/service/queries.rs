@@ -3,6 +3,7 @@
 //! Invariant: every answer is filtered by the caller's *reach* (the rights in each folder), and
 //! that reach is at least as recent as the data in the answer.
 
+use futures_util::FutureExt;
 use skep_metadata::state::rights;
 use skep_metadata::wire::meta::v1::{Answer, answer, query};
 use skep_placement::ids::GroupId;
@@ -36,6 +37,10 @@ impl Service {
             // The request itself may have created a home folder since its early read began.
             let answer = match found.filter(|it| !matches!(it.what, Some(answer::What::Absence(_))))
             {
+                _ if proof.subject().is_above_spaces() => {
+                    let question = proof.query(what.clone());
+                    self.query_parts(proof.subject(), question, deadline).boxed().await?
+                }
                 Some(answer) => answer,
                 None => self.metadata().query(group, proof.query(what.clone()), deadline).await?,
             };

@@ -46,6 +46,7 @@ use tower::ServiceExt;
 use crate::test_clock::TestClock;
 
 mod port;
+mod spread;
 
 pub(crate) use port::FakePort;
 
@@ -349,6 +350,15 @@ impl Node {
     }
 
     pub(crate) async fn start_with(options: AppOptions) -> Self {
+        let node = Self::start_unspread(options).await;
+        if spread::is_second_pass() {
+            node.spread().await;
+        }
+        node
+    }
+
+    /// Starts a node that keeps all homes in one group, in either pass of the tests.
+    pub(crate) async fn start_unspread(options: AppOptions) -> Self {
         let folder = TempDir::new().expect("a folder");
         let clock = TestClock::default();
         let disk = Arc::new(crate::full_disk::FakeDisk::default());
@@ -430,7 +440,11 @@ impl Node {
     }
 
     pub(crate) async fn send(&self, request: Request<Body>) -> TestResponse {
+        let worker = spread::may_need_job(&request).then(|| self.start_worker());
         let response = self.router.clone().oneshot(request).await.expect("the routes answer");
+        if let Some(worker) = worker {
+            worker.stop().await;
+        }
         let (parts, body) = response.into_parts();
         let body = to_bytes(body, 1 << 30).await.expect("the body is complete");
         TestResponse { status: parts.status, headers: parts.headers, body }

@@ -11,6 +11,7 @@ mod moved;
 mod one_instant;
 mod protections;
 mod recipients;
+mod spread;
 mod stale_forms;
 mod traces;
 mod visitors;
@@ -34,7 +35,10 @@ struct Office {
 
 impl Office {
     async fn open() -> Self {
-        let node = Node::start().await;
+        Self::on(Node::start().await).await
+    }
+
+    async fn on(node: Node) -> Self {
         let ana =
             node.person_with("ana", json!({"Attributes": {"displayName": "Ana Keller"}})).await;
         let bob = node.person("bob").await;

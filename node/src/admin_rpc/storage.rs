@@ -53,13 +53,18 @@ impl AdminParts {
 
     pub(super) async fn list_unreadable(
         &self,
-        _call: AdminCall,
+        call: AdminCall,
         request: ListUnreadableRequest,
     ) -> Result<ListUnreadableReply, Status> {
         let ListUnreadableRequest { datasource, after_entry, after_number } = request;
         let id = DatasourceId(datasource);
+        let parts = call.view.parts_of(id).map_err(|error| status(error.into()))?;
+        let next_part = parts
+            .iter()
+            .find(|part| part.id > datasource)
+            .map(|part| ListUnreadableRequest { datasource: part.id, ..Default::default() });
         if self.actions.totals(id).await.map_err(status)?.unreadable_chunks == 0 {
-            return Ok(ListUnreadableReply::default());
+            return Ok(ListUnreadableReply { versions: Vec::new(), next: next_part });
         }
         let query = meta::UnreadableQuery { after_entry, after_number, limit: 0 };
         let answer = self.actions.ask(id, meta::query::What::Unreadable(query)).await;
@@ -73,7 +78,7 @@ impl AdminParts {
         let next = page.next.map(|meta::UnreadableQuery { after_entry, after_number, .. }| {
             ListUnreadableRequest { datasource, after_entry, after_number }
         });
-        Ok(ListUnreadableReply { versions: versions.collect(), next })
+        Ok(ListUnreadableReply { versions: versions.collect(), next: next.or(next_part) })
     }
 
     pub(super) async fn create_datasource(

@@ -29,7 +29,8 @@ impl AdminParts {
         let names: BTreeMap<u64, String> =
             datasources.into_iter().map(|record| (record.id, record.name)).collect();
         let mut workspaces = Vec::with_capacity(records.len());
-        for record in records {
+        for mut record in records {
+            call.view.hide_parts(&mut record).map_err(|error| status(error.into()))?;
             workspaces.push(Workspace {
                 id: shown(&record.id),
                 grants: grants(&call, &record)?,

@@ -18,6 +18,7 @@ Examples:
   skep datasource create archive --config skep.toml --profile 4+2/zone
   skep datasource create inbox --config skep.toml --degraded-writes device
   skep datasource set-profile inbox 2+1 --config skep.toml
+  skep datasource spread personal --config skep.toml
   skep datasource policies --config skep.toml
   skep datasource set archive --policy regular-pruning --quota 2TiB --config skep.toml
   skep datasource set archive --history 30d --config skep.toml
@@ -67,6 +68,14 @@ enum DatasourceCommand {
         profile: String,
         #[command(flatten)]
         how: MovingArguments,
+    },
+    /// Keeps the homes of future users in several Raft groups, so that more nodes serve more
+    /// people. A batch can then change only one home. This cannot be undone.
+    Spread {
+        #[command(flatten)]
+        target: TargetNode,
+        /// Name of the datasource.
+        name: String,
     },
     /// Makes a datasource read-only for everybody.
     Freeze {
@@ -182,6 +191,9 @@ pub(super) fn run(arguments: &DatasourceArguments) -> Result<(), CliError> {
         DatasourceCommand::Freeze { target, name, undo } => {
             let set = ClusterAction::SetFrozen { datasource: name.clone(), frozen: !undo };
             super::action::apply(target, &set)?;
+        }
+        DatasourceCommand::Spread { target, name } => {
+            super::action::apply(target, &ClusterAction::Spread { datasource: name.clone() })?;
         }
         DatasourceCommand::Policies { target } => list_policies(target)?,
     }

@@ -7,7 +7,8 @@ use zeroize::Zeroizing;
 
 use super::errors::CliError;
 use super::{block_on, output};
-use crate::dev::{DevOptions, run as run_cluster};
+use crate::dev::{DevOptions, run_with};
+use crate::form::HomeLayout;
 
 const AFTER_HELP: &str = "\
 The nodes serve clients on ports P, P+1, and so on. Once all are ready, DIR/cluster.json lists
@@ -75,6 +76,9 @@ pub(super) struct DevArguments {
     /// to a new cluster.
     #[arg(long, value_name = "TIME", value_parser = silence)]
     rebuild_after: Option<u64>,
+    /// Spreads the users' homes over several Raft groups; applies only to a new cluster.
+    #[arg(long)]
+    spread: bool,
 }
 
 fn silence(text: &str) -> Result<u64, String> {
@@ -108,10 +112,11 @@ pub(super) fn run(arguments: &DevArguments) -> Result<(), CliError> {
         collect_after_seconds: arguments.collect_after,
         rebuild_after_seconds: arguments.rebuild_after,
     };
+    let homes = if arguments.spread { HomeLayout::Spread } else { HomeLayout::OneGroup };
     // This must run on the main thread, because the kernel terminates the nodes when the thread
     // that spawned them exits.
     block_on(async {
-        run_cluster(&options, &|text| output::line(text))
+        run_with(&options, homes, &|text| output::line(text))
             .await
             .map_err(|error| CliError::failed(error.to_string()))
     })

@@ -9,7 +9,7 @@ use zeroize::Zeroizing;
 use super::errors::CliError;
 use super::{ConfigSource, block_on, output};
 use crate::durable_file;
-use crate::form::{FormOptions, Formed, form};
+use crate::form::{FormOptions, Formed, HomeLayout, form_with};
 use crate::password;
 
 const AFTER_HELP: &str = "\
@@ -22,7 +22,7 @@ cluster's machines: it decrypts all of the cluster's other keys.
 Examples:
   skep init --config /etc/skep/skep.toml
   skep init --config /etc/skep/skep.toml --admin-password-file /run/secrets/admin
-  skep init --config /etc/skep/skep.toml --profile 4+2";
+  skep init --config /etc/skep/skep.toml --profile 4+2 --spread";
 
 /// Creates a cluster with this node as its first member; then start it with `skep node`.
 #[derive(Debug, Args)]
@@ -38,6 +38,10 @@ pub(super) struct InitArguments {
     /// shards; K+M/zone spreads them over zones.
     #[arg(long, default_value = "auto", value_name = "PROFILE", value_parser = profile)]
     profile: ProfileChoice,
+    /// Spreads the users' homes over several Raft groups, so that more nodes serve more people. A
+    /// batch can then change only one home.
+    #[arg(long)]
+    spread: bool,
 }
 
 /// The value of `--profile`.
@@ -89,8 +93,11 @@ pub(super) fn run(arguments: &InitArguments) -> Result<(), CliError> {
         ProfileChoice::Fixed(profile) => Some(profile),
     };
     let options = FormOptions { admin_password: admin_password.clone(), profile };
+    let homes = if arguments.spread { HomeLayout::Spread } else { HomeLayout::OneGroup };
     let formed = block_on(async {
-        form(&config, options).await.map_err(|error| CliError::failed(error.to_string()))
+        form_with(&config, options, homes)
+            .await
+            .map_err(|error| CliError::failed(error.to_string()))
     })?;
     print_summary(&formed, &config.file, generated.then_some(admin_password.as_str()));
     output::note(&config.lone_node_warning());

@@ -18,7 +18,12 @@ impl ActionRequest<'_> {
         let profile = self.actions.parse_profile(text)?;
         let set = meta::SetProfile { datasource: datasource.id, profile: Some(profile) };
         self.check_command(What::SetProfile(set).into())?;
-        let totals = self.actions.totals(DatasourceId(datasource.id)).await?;
+        let mut totals = meta::GroupTotals::default();
+        for part in self.view.parts_of(datasource.whole())? {
+            let of_part = self.actions.totals(DatasourceId(part.id)).await?;
+            totals.chunk_bytes += of_part.chunk_bytes;
+            totals.stored_bytes += of_part.stored_bytes;
+        }
         let meta::Code { data, parity } = profile.code.unwrap_or_default();
         let needed = (totals.chunk_bytes / u64::from(data)).saturating_mul((data + parity).into());
         self.check_room(needed.saturating_sub(totals.stored_bytes), &[])?;
@@ -32,6 +37,17 @@ impl ActionRequest<'_> {
         let set = meta::SetFrozen { datasource: self.datasource(name)?.id, frozen };
         let state = if frozen { "is read-only for everybody" } else { "accepts changes" };
         Ok(prepared(What::SetFrozen(set), format!("datasource {name} {state}")))
+    }
+
+    pub(super) fn spread(&self, name: &str) -> Result<PreparedAction, Failure> {
+        let datasource = DatasourceId(self.datasource(name)?.id);
+        let effect = if self.view.has_homes(datasource)? {
+            "the homes of new users go to further Raft groups, and existing homes stay"
+        } else {
+            "it has no homes at its top, and only such homes and S3 buckets go to further groups"
+        };
+        let message = format!("datasource {name} is spread: {effect}");
+        Ok(prepared(self.view.spread_command(datasource)?, message))
     }
 
     pub(super) fn datasource(&self, name: &str) -> Result<meta::DatasourceRecord, Failure> {

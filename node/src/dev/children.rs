@@ -12,6 +12,7 @@ use tokio::process::{Child, Command};
 use super::DevError;
 use super::plan::{DevPlan, NodePlan};
 use crate::durable_file::{self, FileError, MODE_SECRET};
+use crate::form::HomeLayout;
 
 /// Prefixes of the environment variables that would contradict the cluster's plan.
 const PLANNED_SETTINGS: [&str; 7] = [
@@ -185,7 +186,11 @@ fn skep(arguments: &[&str]) -> Result<Command, DevError> {
 }
 
 /// Creates the cluster on its first node.
-pub(super) async fn init(node: &NodePlan, plan: &DevPlan) -> Result<(), DevError> {
+pub(super) async fn init(
+    node: &NodePlan,
+    plan: &DevPlan,
+    homes: HomeLayout,
+) -> Result<(), DevError> {
     let password_file = node.config_file.with_file_name("admin-password");
     durable_file::write(&password_file, plan.admin_password.as_bytes(), MODE_SECRET)?;
     let mut command = skep(&["init", "--config"])?;
@@ -193,7 +198,8 @@ pub(super) async fn init(node: &NodePlan, plan: &DevPlan) -> Result<(), DevError
         .arg(&node.config_file)
         .arg("--admin-password-file")
         .arg(&password_file)
-        .args(["--profile", &plan.profile]);
+        .args(["--profile", &plan.profile])
+        .args((homes == HomeLayout::Spread).then_some("--spread"));
     let done = finish(&node.name, command).await;
     std::fs::remove_file(&password_file).map_err(FileError::at("remove", &password_file))?;
     done.map(|_said| ())

@@ -55,6 +55,8 @@ impl DeletedScans {
             row.deleted_at_least = scan.complete.is_none();
             row.old_version_bytes = row.old_version_bytes.saturating_sub(row.expired_bytes);
         }
+        // The advice names datasources, so it needs the sums of their parts.
+        super::parts::sum_up(status, &metadata.system_stale());
         advise(status, metadata.level());
     }
 }

@@ -33,6 +33,9 @@ pub(super) async fn warnings(metadata: &Metadata, system: &SystemView) -> Vec<St
         }
     }
     join_all(lookups).await;
+    if workspaces.iter_mut().any(|workspace| system.hide_parts(workspace).is_err()) {
+        return Vec::new();
+    }
     let found = overlaps(&workspaces);
     let shown = found.iter().take(SHOWN_MAX).map(|overlap| {
         let (outer, inner) = (&overlap.outer, &overlap.inner);

@@ -131,6 +131,9 @@ fn queries(system: &SystemView) -> Result<Vec<QuotaQuery>, StateError> {
         after.clone_from(&last.login);
         for user in &users {
             for (workspace, root) in &of_users {
+                let id = RecordId::try_from(user.id.as_ref()).unwrap_or_default();
+                let datasource = system.part_of_home(root, id)?.0;
+                let root = &meta::WorkspaceRoot { datasource, ..root.clone() };
                 let own = QuotaLimits { bytes: user.quota_bytes, entries: user.quota_entries };
                 queries.extend(quota_query(
                     "workspace",

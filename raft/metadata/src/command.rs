@@ -8,6 +8,7 @@
 mod activity;
 mod adopt;
 mod batch;
+mod carried_origin;
 mod carried_version;
 mod chat;
 mod cluster;
@@ -47,6 +48,7 @@ mod operator;
 mod organisation;
 mod overwrite;
 mod owned;
+mod part;
 mod people_described;
 mod placement;
 mod policy;
@@ -75,6 +77,7 @@ mod user_group;
 mod version;
 mod workspace;
 
+pub(crate) use carried_origin::origin_of;
 pub use collect::is_due;
 pub use described::described;
 pub(crate) use described::{
@@ -87,7 +90,7 @@ use crate::state::GroupKind;
 use crate::state::rejection::{Stop, invalid, refuse, required};
 use crate::state::topology;
 use crate::state::transaction::Transaction;
-use crate::state::{audit, closed_devices, idempotent, reach, root};
+use crate::state::{allowance, audit, closed_devices, idempotent, reach, root};
 use crate::wire::meta::v1::command::What;
 use crate::wire::meta::v1::outcome::What as Outcome;
 use crate::wire::meta::v1::{
@@ -172,6 +175,7 @@ fn tree(transaction: &mut Transaction<'_>, command: &TreeCommand) -> Result<Done
         What::AdoptAttachments(command) => adopt::apply(transaction, command),
         What::ReleaseRoot(command) => root::release(transaction, command),
         What::SetDatasourceQuota(command) => datasource::set_limits(transaction, command),
+        What::SetAllowance(command) => allowance::set(transaction, command),
         What::CopyFreeze(command) => freeze::copy(transaction, command),
         What::SetLock(command) => lock::set(transaction, command),
         What::RefreshLock(command) => lock::refresh(transaction, command),
@@ -247,6 +251,7 @@ fn cluster(transaction: &mut Transaction<'_>, command: &ClusterCommand) -> Resul
         What::Operator(command) => operator::apply(transaction, command),
         What::PutOrganisation(command) => organisation::put(transaction, command),
         What::PutSharingRules(command) => share::put_rules(transaction, command),
+        What::Part(command) => part::apply(transaction, command),
         What::RaiseLevel(command) => level::check_raise(transaction, command),
     }
 }

@@ -64,6 +64,7 @@ mod security;
 mod session;
 mod sign_in;
 mod singleton;
+mod space;
 mod sums;
 mod surplus;
 mod time_gaps;
@@ -146,6 +147,7 @@ pub use singleton::{
     AppliedIndexKey, ChecksumKey, ClosedDevicesKey, FeedBeginKey, FormatKey, HistoryHorizonKey,
     HorizonKey, LimitsKey, RightsIndexKey, RightsRevisionKey, StampKey, TotalsKey, applied,
 };
+pub use space::SpaceKey;
 pub use sums::SumsKey;
 pub use surplus::SurplusKey;
 pub use time_gaps::TimeGapsKey;
@@ -246,6 +248,7 @@ pub enum KeyKind {
     Pg = 70,
     Datasource = 71,
     DatasourceByName = 72,
+    Space = 232,
     User = 73,
     UserByLogin = 74,
     Grant = 75,

@@ -37,7 +37,7 @@ use crate::keys::{
 use crate::state::path::{Located, Lookup};
 use crate::state::reach::{self, Sight, Trail};
 use crate::state::rights::bits;
-use crate::state::{GroupKind, entry, idempotent, limits, read, tree};
+use crate::state::{GroupKind, allowance, entry, idempotent, limits, read, tree};
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::answer::What as Found;
 use crate::wire::meta::v1::query::What;
@@ -128,6 +128,7 @@ fn find(sight: &Sight<'_>, query: &Query) -> Result<Found, StateError> {
         Some(What::Prune(query)) => prune::preview(state, query),
         Some(What::Attachments(query)) => attachments::page(state, query).map(Found::Attachments),
         Some(What::Receipt(key)) => receipt(state, key),
+        Some(What::Allowance(_)) => allowance::answer(state).map(Found::Allowance),
         Some(What::Meta(query)) => meta::meta(sight, query),
         Some(What::Locks(query)) => locks::locks(sight, query),
     }

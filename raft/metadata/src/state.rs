@@ -7,6 +7,7 @@
 #![cfg_attr(not(test), deny(clippy::indexing_slicing))]
 
 pub mod ages;
+pub(crate) mod allowance;
 pub mod audit;
 pub(crate) mod bin_role;
 mod cache_misses;
@@ -35,6 +36,7 @@ pub(crate) mod new_instances;
 pub(crate) mod notice;
 pub mod overlap;
 pub(crate) mod overlay;
+pub(crate) mod parts;
 pub(crate) mod path;
 pub mod people;
 pub mod policy;

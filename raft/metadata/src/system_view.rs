@@ -5,6 +5,7 @@
 
 mod account;
 mod decoded;
+mod parts;
 mod roots;
 mod sharing;
 mod sign_in;

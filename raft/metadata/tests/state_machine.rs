@@ -2,6 +2,8 @@
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 #![expect(clippy::missing_assert_message, reason = "the compared values explain a failure")]
 
+#[path = "state_machine/allowances.rs"]
+mod allowances;
 #[path = "state_machine/audit.rs"]
 mod audit;
 #[path = "state_machine/audit_search.rs"]

@@ -39,6 +39,6 @@ async fn datasource_path(caller: &Caller, place: &Place) -> Result<Option<String
     }
     let Some(root) = place.root_id() else { return Ok(None) };
     let located = caller.service().locate(place.datasource(), root, caller.context()).await?;
-    let name = caller.view().datasource(place.datasource())?.unwrap_or_default().name;
+    let name = caller.view().whole_datasource(place.datasource())?.unwrap_or_default().name;
     Ok(located.map(|(above, _)| [vec![name], above, place.entry().names].concat().join("/")))
 }

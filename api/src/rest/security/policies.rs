@@ -338,7 +338,7 @@ async fn check_new_folders(caller: &Caller, group: &PolicyGroupRecord) -> Result
     'folders: for id in &folders(group) - &folders(&stored) {
         let mut failure =
             bad(format!("acl:{id} names no folder; /a/tree/stat shows a folder's id"));
-        for datasource in caller.view().datasources()? {
+        for datasource in caller.view().serving_datasources()? {
             let (datasource, context) = (DatasourceId(datasource.id), caller.context().continued());
             match caller.service().locate(datasource, EntryId(id.0), &context).await {
                 Ok(Some(_)) => continue 'folders,

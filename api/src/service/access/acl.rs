@@ -249,10 +249,11 @@ impl Service {
             return Ok(((root.datasource, root.entry.clone()), true));
         }
         let (datasource, entry, above) = self.locate_anywhere(view, &new.node, context).await?;
+        let nearby = [datasource, view.whole_of(DatasourceId(datasource))?.0];
         let is_root = |entry: &EntryId| {
             roots
                 .iter()
-                .any(|root| root.datasource == datasource && root.entry == entry.0.as_slice())
+                .any(|root| nearby.contains(&root.datasource) && root.entry == entry.0.as_slice())
         };
         if !is_denial && !is_root(&entry) && !above.iter().any(is_root) {
             return Err(bad("NodeID: this entry is not in the workspace"));
@@ -273,7 +274,7 @@ impl Service {
         let entry = node.parse().ok().filter(|entry| *entry != EntryId::ROOT);
         let entry = entry.ok_or_else(|| bad("NodeID: expected a UUID or DATASOURCE:name"))?;
         let mut failure = Failure::not_found(node);
-        for datasource in view.datasources()? {
+        for datasource in view.serving_datasources()? {
             match self.locate(DatasourceId(datasource.id), entry, &context.continued()).await {
                 Ok(Some((_, above))) => return Ok((datasource.id, entry, above)),
                 Ok(None) => {}

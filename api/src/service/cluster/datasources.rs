@@ -45,7 +45,7 @@ impl Service {
         _proof: Authorized<Administer, Cluster>,
         view: &SystemView,
     ) -> Result<Vec<DatasourceRecord>, Failure> {
-        Ok(view.datasources()?)
+        Ok(view.whole_datasources()?)
     }
 
     /// Looks up a datasource by name, for administrators.

@@ -24,8 +24,12 @@ impl Service {
             let copy = CopyFreeze { frozen: record.frozen, as_of: view.stamp()? };
             let tree = TreeCommand { what: Some(tree_command::What::CopyFreeze(copy)) };
             let command = Command { what: Some(command::What::Tree(tree)), ..Command::default() };
-            let group = DatasourceId(record.id).into();
-            self.metadata().propose(group, command, context.deadline()).await?;
+            for part in view.parts_of(record.whole())? {
+                let group = DatasourceId(part.id).into();
+                self.metadata()
+                    .propose(group, command.clone(), context.continued().deadline())
+                    .await?;
+            }
         }
         Ok(())
     }
@@ -38,7 +42,7 @@ impl Service {
 /// # Errors
 /// [`ErrorCode::Forbidden`], with the command that lifts the freeze.
 pub fn refuse_frozen(view: &SystemView, datasource: DatasourceId) -> Result<(), Failure> {
-    let Some(record) = view.datasource(datasource)?.filter(|record| record.frozen) else {
+    let Some(record) = view.whole_datasource(datasource)?.filter(|record| record.frozen) else {
         return Ok(());
     };
     let name = record.name;

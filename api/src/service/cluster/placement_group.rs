@@ -84,7 +84,7 @@ impl Service {
         };
         let (mut all, mut queued) = (search(ALL), search(QUEUED));
         let mut contents = PlacementContents::default();
-        for datasource in view.datasources()? {
+        for datasource in view.serving_datasources()? {
             if datasource.pool != pool.id {
                 continue;
             }

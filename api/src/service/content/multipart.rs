@@ -94,7 +94,15 @@ pub(crate) async fn open(
 /// Looks for an upload in every datasource. An unavailable one matters only if no other has it.
 pub(crate) async fn find(caller: &Caller, id: MultipartId) -> Result<Option<Multipart>, Failure> {
     let mut searches = Vec::new();
-    for datasource in caller.view().datasources()? {
+    let mut datasources = caller.view().datasources()?;
+    // There can be hundreds of parts, and only a few concern the caller.
+    if datasources.iter().any(|it| it.parent != 0) {
+        let roots = caller.roots::<WriteContent>()?;
+        datasources.retain(|it| {
+            !it.is_spread || roots.iter().any(|root| root.subject().datasource().0 == it.id)
+        });
+    }
+    for datasource in datasources {
         searches.push(find_in(caller, DatasourceId(datasource.id), id));
     }
     let results = join_all(searches).await.into_iter().filter_map(Result::transpose);

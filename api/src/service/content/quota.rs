@@ -5,14 +5,18 @@
 //! refused at commit, with two exceptions: space is freed in the meantime, or the quota is a
 //! datasource's and the bytes are already stored.
 
+use std::time::Duration;
+
 use futures_util::StreamExt;
+use futures_util::future::join_all;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     Answer, DatasourceRecord, FolderSums, GroupTotals, Query, QuotaLimit, StatQuery, TotalsQuery,
     answer, query,
 };
-use skep_placement::ids::PoolId;
+use skep_placement::ids::{GroupId, PoolId};
 use skep_placement::profile::{Code, FailureDomain, Profile};
+use tokio::time::Instant;
 
 use crate::auth::rights::{Action, Authorized, ReadTree};
 use crate::error_code::{ErrorCode, Failure};
@@ -22,6 +26,8 @@ use crate::service::Service;
 use crate::service::files::tree::StatRequest;
 use crate::service::paths::place::Place;
 
+/// The time for which a report of usage waits for the other parts of a spread datasource.
+const OTHER_PARTS_WAIT: Duration = Duration::from_secs(1);
 /// The maximum length of a chunk.
 const CHUNK_LENGTH_BYTES_MAX: u64 = skep_placement::limits::CHUNK_LENGTH_BYTES_MAX as u64;
 
@@ -154,7 +160,7 @@ impl Service {
         if let Some(limited) =
             self.limited(proof.subject(), None)?.filter(|limited| limited.record.quota_bytes != 0)
         {
-            let totals = self.totals_of(&proof, context).await?;
+            let totals = self.totals_of_all_parts(&proof, context).await?;
             let left = limited.record.quota_bytes.saturating_sub(totals.stored_bytes);
             usages.push(Usage { used: totals.logical_bytes, available: limited.logical(left) });
         }
@@ -224,6 +230,31 @@ impl Service {
                 ),
             )),
         }
+    }
+
+    /// Adds up the bytes of a datasource. A report leaves out other parts that do not answer.
+    async fn totals_of_all_parts(
+        &self,
+        proof: &Authorized<ReadTree, Place>,
+        context: &RequestContext,
+    ) -> Result<GroupTotals, Failure> {
+        let (mut all, own) = (self.totals_of(proof, context).await?, proof.subject().datasource());
+        let deadline = context.deadline().min(Instant::now() + OTHER_PARTS_WAIT);
+        let mut asked = Vec::new();
+        for part in self.metadata().system_stale().parts_of(own)? {
+            if part.id != own.0 {
+                let question =
+                    Query { what: Some(query::What::Totals(TotalsQuery {})), reach: None };
+                asked.push(self.metadata().query(GroupId(part.id), question, deadline));
+            }
+        }
+        for found in join_all(asked).await.into_iter().flatten() {
+            if let Some(answer::What::Totals(totals)) = found.what {
+                all.stored_bytes += totals.stored_bytes;
+                all.logical_bytes += totals.logical_bytes;
+            }
+        }
+        Ok(all)
     }
 
     /// Returns the place's datasource if it has a quota. A stale view suffices, because the

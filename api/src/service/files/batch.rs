@@ -443,7 +443,7 @@ fn check(steps: &[Step]) -> Result<DatasourceId, Failure> {
             if here != at.datasource() {
                 let why = format!(
                     "step {number}: {}: it is in a different datasource from the earlier steps; a \
-                     batch can change only one datasource",
+                     batch can change only one datasource, or one home if that is spread",
                     at.path()
                 );
                 return Err(Failure::new(ErrorCode::AcrossDatasources, why));

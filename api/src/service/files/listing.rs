@@ -60,7 +60,7 @@ impl Service {
     /// Returns true if the later pages of a read can take their members from the first page's
     /// stamp.
     pub(super) fn can_pin_members(&self, place: &Place) -> bool {
-        place.instant() == 0 && self.metadata().level() >= Level::TWO
+        place.instant() == 0 && !place.spans_parts() && self.metadata().level() >= Level::TWO
     }
 
     /// Opens a folder and reads its first page. Creates the user's home folder on first use.
@@ -216,7 +216,7 @@ impl FolderReader {
     /// Returns true if no member is hidden from the caller, so that offsets and counts match the
     /// stored folder. Only then do hints apply.
     fn sees_everything(&self) -> bool {
-        self.proof.reach().is_none() && !self.place().is_top_level()
+        self.proof.reach().is_none() && !self.place().is_top_level() && !self.place().spans_parts()
     }
 
     /// Caches where this request ended, so that the next request can start there.

@@ -112,7 +112,7 @@ impl Service {
 
 /// Refuses a copy of a whole workspace, onto a root, or to the address of its recycle bin.
 pub(in crate::service) fn check_copy(from: &Place, to: &Place) -> Result<(), Failure> {
-    if from.is_whole_workspace() || to.is_workspace_root() {
+    if from.is_whole_workspace() || from.spans_parts() || to.is_workspace_root() {
         return Err(root_is_fixed());
     }
     if to.below() == [RECYCLE_BIN] {

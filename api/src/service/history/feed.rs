@@ -399,7 +399,10 @@ impl Follower {
     fn check_place(&self) -> Result<(), Failure> {
         let (was, path) = (self.place(), self.place().path().clone());
         let is = Place::find(&self.service.metadata().system_stale(), self.proof.who(), path)?;
-        if is.datasource() == was.datasource() && is.root() == was.root() && is.id() == was.id() {
+        if is.recorded_datasource() == was.recorded_datasource()
+            && is.root() == was.root()
+            && is.id() == was.id()
+        {
             return Ok(());
         }
         let why = format!(

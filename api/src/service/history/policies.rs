@@ -145,7 +145,7 @@ impl Service {
         context: &RequestContext,
     ) -> Result<PrunePreview, Failure> {
         check_rules(&policy)?;
-        let group = GroupId::from(DatasourceId(datasource_named(view, datasource)?.id));
+        let mut parts = view.parts_of(DatasourceId(datasource_named(view, datasource)?.id))?;
         let at = self.now_micros();
         let mut question = PruneQuery {
             policy: Some(policy),
@@ -154,7 +154,8 @@ impl Service {
             ..PruneQuery::default()
         };
         let mut tally = PreviewTally::default();
-        loop {
+        while let Some(part) = parts.last() {
+            let group = GroupId(part.id);
             let asked = Query { what: Some(query::What::Prune(question.clone())), reach: None };
             let answer =
                 self.metadata().query(group, asked, context.continued().deadline()).await?;
@@ -168,10 +169,11 @@ impl Service {
             };
             tally.add(&page);
             if page.cursor.is_empty() {
-                return Ok(tally.preview);
+                parts.pop();
             }
             question.after = page.cursor;
         }
+        Ok(tally.preview)
     }
 
     /// Proposes a cluster command to the system group.

@@ -59,10 +59,10 @@ pub(crate) async fn recent_changes(
     caller: &Caller,
     proof: Authorized<ReadTree, Place>,
 ) -> Result<RecentChanges, Failure> {
-    if !proof.subject().is_top_level() {
+    if !proof.subject().is_top_level() && !proof.subject().spans_parts() {
         return changes_below(caller, proof, limits::RECENT_CHANGES_BYTES).await;
     }
-    let mut roots = proof.subject().roots(caller.view(), caller.who())?;
+    let mut roots = proof.subject().roots_by_part(caller.view(), caller.who())?;
     let (is_complete, now) =
         (roots.len() <= limits::RECENT_CHANGES_ROOTS, caller.service().now_micros());
     let mut all = RecentChanges { is_complete, now, ..RecentChanges::default() };

@@ -28,7 +28,7 @@ pub(super) const NOTE: &str = "pydio:recycle_restore";
 /// Several shares can show the same recycle bin under different slugs, so a deletion through a
 /// share records a relative path.
 pub(crate) fn note_of_place(place: &Place) -> String {
-    let path = if place.is_share() {
+    let path = if place.is_share() || place.space().is_some() {
         format!("./{}", place.below().join("/"))
     } else {
         place.path().to_string()

@@ -247,6 +247,7 @@ impl Service {
         place: &Place,
         at: u64,
     ) -> Result<(), Failure> {
+        place.refuse_spanning()?;
         self.refuse_misdated_instant(place.datasource(), at).await?;
         if crate::service::paths::instant::check_past(at, self.now_micros()).is_err() {
             crate::service::paths::instant::check_past(

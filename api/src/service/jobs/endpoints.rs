@@ -8,6 +8,7 @@ use skep_metadata::wire::meta::v1::{
 };
 use skep_placement::ids::EntryId;
 
+use super::HomeMove;
 use super::claimed_job::ClaimedJob;
 use super::record::{JobKind, TransferParameters, derived_id};
 use super::steps::step;
@@ -38,6 +39,8 @@ pub(super) struct TransferEndpoints {
     pub(super) target_condition: Option<Precondition>,
     /// The folder that the target must be in, if it is known.
     target_folder: Option<EntryId>,
+    /// Set if the item is a home that moves to its heir.
+    pub(super) home_move: Option<HomeMove>,
 }
 
 impl TransferEndpoints {
@@ -50,6 +53,18 @@ impl TransferEndpoints {
         target: &UserPath,
     ) -> Result<Self, Failure> {
         let view = running.service().metadata().system(running.context().deadline()).await?;
+        if let Some(home) = parameters.home_move {
+            return Ok(Self {
+                source: home.authorize(&view, home.from, node.parse()?)?,
+                removal: Some(home.authorize(&view, home.from, node.parse()?)?),
+                target: home.authorize(&view, home.to, target.clone())?,
+                overwrite: false,
+                condition: None,
+                target_condition: None,
+                target_folder: None,
+                home_move: Some(home),
+            });
+        }
         let who = Arc::new(SignedIn::of_job(&view, &running.job)?);
         let from = Place::find(&view, &who, node.parse()?)?;
         let to = Place::find(&view, &who, target.clone())?;
@@ -73,6 +88,7 @@ impl TransferEndpoints {
             condition: parameters.condition.clone().map(Into::into),
             target_condition: parameters.target_condition.clone().map(Into::into),
             target_folder: parameters.target_folder.parse().ok(),
+            home_move: None,
         })
     }
 
@@ -103,6 +119,9 @@ impl TransferEndpoints {
     /// contains a workspace.
     pub(super) async fn check_removable(&self, running: &ClaimedJob) -> Result<(), Failure> {
         let Some(removal) = &self.removal else { return Ok(()) };
+        if let Some(home) = self.home_move {
+            home.check(&running.service().metadata().system(running.context().deadline()).await?)?;
+        }
         let still = HoldsStill {
             path: Some(removal.subject().entry()),
             removable: true,

@@ -60,7 +60,7 @@ pub(super) async fn delete(service: &Service, id: RecordId) -> Result<(), Failur
     // The job's workspaces may be gone, so its paths do not tell which datasources it used.
     let datasources: Vec<_> = match &position.route {
         Some(route) => vec![DatasourceId(route.from), DatasourceId(route.to)],
-        None => view.datasources()?.iter().map(|it| DatasourceId(it.id)).collect(),
+        None => view.serving_datasources()?.iter().map(|it| DatasourceId(it.id)).collect(),
     };
     let mut result = Ok(());
     for datasource in &datasources {

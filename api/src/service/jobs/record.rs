@@ -103,6 +103,9 @@ pub struct TransferParameters {
     /// The precondition on the target.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub target_condition: Option<StoredPrecondition>,
+    /// Set if the job moves a home to its heir. Only a hand-over sets it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) home_move: Option<super::HomeMove>,
     /// The lock tokens and state conditions of the original request.
     #[serde(default, skip_serializing_if = "StoredConditions::is_nothing")]
     pub(crate) submitted: StoredConditions,

@@ -16,8 +16,8 @@ use futures_util::future::BoxFuture;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use skep_metadata::state::lineage;
 use skep_metadata::wire::meta::v1::{
-    CopyEntry, CreateFolder, Entry, EntryPath, JobRecord, OpenHidden, Precondition, StatQuery,
-    UseVersion, WalkEntry, query, tree_command,
+    BinRole, CopyEntry, CreateFolder, Entry, EntryPath, JobRecord, OpenHidden, Precondition,
+    StatQuery, UseVersion, WalkEntry, query, tree_command,
 };
 use skep_placement::ids::{EntryId, RecordId};
 
@@ -245,10 +245,13 @@ impl<'a> StagedCopy<'a> {
         }
         let more = page.more && !page.entries.is_empty();
         let is_recycled = |walked: &WalkEntry| walked.is_of_bin() && !is_bin(walked);
-        if self.endpoints.removal.is_some() && page.entries.iter().any(is_recycled) {
+        if self.endpoints.removal.is_some()
+            && !self.carries_bins()
+            && page.entries.iter().any(is_recycled)
+        {
             return Err(bin_is_fixed());
         }
-        page.entries.retain(|walked| !walked.is_of_bin());
+        page.entries.retain(|walked| self.carries_bins() || !walked.is_of_bin());
         for walked in &mut page.entries {
             walked.names.splice(0..0, folder.iter().cloned());
         }
@@ -299,7 +302,7 @@ impl<'a> StagedCopy<'a> {
     }
 
     async fn folder(&self, names: &[String], source: &Entry, mtime: u64) -> Result<(), Failure> {
-        if source.is_bin() && self.endpoints.removal.is_some() {
+        if source.is_bin() && self.endpoints.removal.is_some() && !self.carries_bins() {
             return Err(bin_is_fixed());
         }
         let command = CreateFolder {
@@ -307,6 +310,8 @@ impl<'a> StagedCopy<'a> {
             entry: id_bytes(self.id_for(names, source)),
             existing_ok: true,
             mtime,
+            is_carried_bin: self.carries_bins()
+                && (source.is_bin() || source.bin_role() == BinRole::Bin),
             ..CreateFolder::default()
         };
         step(self.running, &self.endpoints.target, tree_command::What::CreateFolder(command))
@@ -400,6 +405,11 @@ impl<'a> StagedCopy<'a> {
 
     fn target_side(&self) -> Unrestricted<'a> {
         Unrestricted::new(self.running.service(), self.endpoints.target.subject().datasource())
+    }
+
+    /// Returns true if recycle bins move along. Only the cluster itself can see all that they hold.
+    fn carries_bins(&self) -> bool {
+        self.endpoints.home_move.is_some()
     }
 
     /// Returns true if the user asked for a past instant.

@@ -4,10 +4,12 @@
 
 use std::sync::Arc;
 
+use skep_metadata::level::Level;
 use skep_metadata::state::rights::{self, bits};
 use skep_metadata::wire::meta::v1::{
-    ChangeDatasource, Permission, PutGrant, Query, ReleaseRoot, TotalsQuery, TreeCommand,
-    WorkspaceRecord, answer, cluster_command, command, identity_command, key_command, query,
+    ChangeDatasource, Permission, PutGrant, Query, ReleaseRoot, SpaceName, TotalsQuery,
+    TreeCommand, WorkspaceRecord, answer, cluster_command, command, identity_command, key_command,
+    part_command, query,
 };
 use skep_placement::ids::DatasourceId;
 
@@ -69,11 +71,15 @@ pub(crate) async fn create(caller: &Caller, name: &str, region: &str) -> Result<
 async fn create_workspace(caller: &Caller, name: &str, region: &str) -> Result<(), Failure> {
     let service = caller.service();
     let attributes = [(MARK.to_owned(), serde_json::json!(region).to_string())].into();
+    // A deleted workspace of this name may have left its files behind.
+    let folder = format!("{name}.{}", service.draw_entry());
+    let whole = datasource_named(caller.view(), DATASOURCE)?.whole();
+    change_space(caller, part_command::What::Place, whole, &folder).await?;
+    let caller = &refreshed(caller).await?;
     let request = WorkspaceRequest {
         slug: name.to_owned(),
         datasource: DATASOURCE.to_owned(),
-        // A deleted workspace of this name may have left its files behind.
-        folder: format!("{name}.{}", service.draw_entry()),
+        folder,
         set: WorkspaceChange { skip_recycle: Some(true), attributes, ..WorkspaceChange::default() },
         ..WorkspaceRequest::default()
     };
@@ -81,6 +87,21 @@ async fn create_workspace(caller: &Caller, name: &str, region: &str) -> Result<(
         .create_workspace(caller.administer()?, caller.view(), request, caller.context())
         .await?;
     Ok(())
+}
+
+/// Places or forgets the folder of a bucket, if its datasource is spread.
+async fn change_space(
+    caller: &Caller,
+    change: fn(SpaceName) -> part_command::What,
+    part: DatasourceId,
+    folder: &str,
+) -> Result<(), Failure> {
+    let Some(record) = caller.view().datasource(part)?.filter(|it| it.is_spread) else {
+        return Ok(());
+    };
+    let what = change(SpaceName { datasource: record.whole().0, name: folder.to_owned() }).into();
+    let context = caller.context().aside().continued();
+    caller.service().propose_cluster(&caller.administer()?, what, &context).await.map(drop)
 }
 
 async fn ensure_datasource(caller: &Caller) -> Result<(), Failure> {
@@ -97,6 +118,12 @@ async fn ensure_datasource(caller: &Caller) -> Result<(), Failure> {
     let default = view.cluster().map(Option::unwrap_or_default)?.default_policy;
     let has_default = record.policy == default && !record.current_only;
     if is_new || (has_default && is_unused(&caller, DatasourceId(record.id)).await?) {
+        if caller.view().level()? >= Level::TWO {
+            let spread = caller.view().spread_command(record.whole())?;
+            service
+                .propose_cluster(&caller.administer()?, spread, &caller.context().aside())
+                .await?;
+        }
         let change = cluster_command::What::ChangeDatasource(ChangeDatasource {
             datasource: record.id,
             clear_policy: true,
@@ -134,6 +161,11 @@ pub(crate) async fn delete(caller: &Caller, name: &str) -> Result<(), Failure> {
     service.propose(&proof, root.subject().group(), remove, caller.context()).await?;
     for upload in multipart::all_at(&caller.continued(), root.subject()).await? {
         multipart::abort(caller, &upload).await?;
+    }
+    let (part, folder) = (root.subject().datasource(), &root.subject().root_record().name);
+    // An administrator may have given the bucket another root.
+    if folder.starts_with(&format!("{name}.")) {
+        change_space(caller, part_command::What::Forget, part, folder).await?;
     }
     service.delete_workspace(proof, record_id(&workspace.id), &caller.context().continued()).await
 }

@@ -41,6 +41,8 @@ pub(crate) async fn list(
             && (*key > wanted.after || wanted.after.starts_with(key.as_str()))
     });
     roots.sort_by(|one, other| one.key.cmp(&other.key));
+    // The top of a spread datasource appears once for each part, and any of them lists all.
+    roots.dedup_by(|one, other| one.key == other.key);
     let mut keys = Vec::new();
     for KeyRoot { mut proof, key } in roots {
         let page = ask(caller, &mut proof, KeysQuery { root_key: key, ..wanted.clone() }).await?;

@@ -10,7 +10,7 @@ use skep_metadata::wire::meta::v1::{
     Answer, Command, CreateFolder, EntryPath, FolderSums, Query, StatQuery, UserRecord,
     WorkspaceRecord, answer, query, tree_command,
 };
-use skep_placement::ids::{DatasourceId, RecordId};
+use skep_placement::ids::RecordId;
 
 use super::place::{Place, home_name};
 use crate::auth::rights::{Action, Administer, Authorized, Cluster};
@@ -78,7 +78,7 @@ impl Service {
                 let path = Some(EntryPath { base: root.entry.clone(), names });
                 let stat = query::What::Stat(StatQuery { path, ..StatQuery::default() });
                 let question = Query { what: Some(stat), reach: None };
-                let group = DatasourceId(root.datasource).into();
+                let group = view.part_of_home(root, record_id(&user.id))?.into();
                 let found = self.metadata().query(group, question, context.deadline()).await?;
                 let sums = match found.what {
                     Some(answer::What::Entry(entry)) => entry.sums.unwrap_or_default(),

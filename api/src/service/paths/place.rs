@@ -4,6 +4,8 @@
 //! If a workspace's only root is a folder, `slug/…` is the path below it. Otherwise the roots have
 //! names: `slug` is the top level that lists them, and `slug/name/…` is the path below one.
 
+mod routing;
+
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -15,6 +17,7 @@ use skep_metadata::wire::meta::v1::{
 };
 use skep_placement::ids::{DatasourceId, EntryId, GroupId, RecordId};
 
+use self::routing::PartRoute;
 use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::{Subject, is_write};
 use crate::error_code::{ErrorCode, Failure};
@@ -49,6 +52,7 @@ pub struct Place {
     /// The stamp of the past instant being viewed, or `None` for the present.
     at: Option<u64>,
     path: UserPath,
+    route: PartRoute,
 }
 
 impl Subject for Place {
@@ -56,7 +60,7 @@ impl Subject for Place {
         match self.root_id() {
             Some(root) => rights::Resource::Root {
                 workspace: self.workspace_id,
-                datasource: self.datasource(),
+                datasource: self.recorded_datasource(),
                 root,
             },
             None => rights::Resource::Workspace(self.workspace_id),
@@ -136,17 +140,19 @@ impl Place {
             Failure::new(ErrorCode::BadRequest, "name a workspace: the path is empty")
         })?;
         if let Some(workspace) = by_slug(slug)? {
-            return Self::in_workspace(workspace, who, path)?.with_parent_quotas(view);
+            return Self::in_workspace(workspace, who, path)?
+                .routed(view)?
+                .with_parent_quotas(view);
         }
         // `slug@time` refers to the workspace at a past instant.
         let (plain, time) =
             slug.rsplit_once('@').ok_or_else(|| Failure::not_found(&path.to_string()))?;
         let at = instant::parse(time).map_err(|failure| failure.at(slug))?;
         let workspace = by_slug(plain)?.ok_or_else(|| Failure::not_found(&path.to_string()))?;
-        Ok(Self::in_workspace(workspace, who, path)?.at(at))
+        Ok(Self::in_workspace(workspace, who, path)?.routed(view)?.at(at))
     }
 
-    /// Returns the place of each root of a workspace.
+    /// Returns the place of each root of a workspace, once for each part that it spans.
     pub(crate) fn roots_of(
         view: &SystemView,
         who: &SignedIn,
@@ -154,7 +160,7 @@ impl Place {
     ) -> Result<Vec<Self>, Failure> {
         let workspace = workspace.into();
         let path = UserPath::default().child(&workspace.slug)?;
-        Self::in_workspace(workspace, who, path)?.roots(view, who)
+        Self::in_workspace(workspace, who, path)?.routed(view)?.roots_by_part(view, who)
     }
 
     /// Returns the roots that a top level lists, or else the place itself.
@@ -164,7 +170,7 @@ impl Place {
         }
         let roots = self.workspace.roots.iter().enumerate().map(|(index, root)| {
             let place = Self { path: self.path.child(&root.name)?, ..self.clone() };
-            place.in_root(index, who).with_parent_quotas(view)
+            place.in_root(index, who).routed(view)?.with_parent_quotas(view)
         });
         roots.collect()
     }
@@ -211,6 +217,7 @@ impl Place {
             outer_quotas: Vec::new(),
             at: None,
             path,
+            route: PartRoute::Recorded,
         };
         Ok(match index {
             Some(index) => top.in_root(index, who),
@@ -339,7 +346,7 @@ impl Place {
     }
 
     fn root_path_length(&self) -> usize {
-        if has_named_roots(&self.workspace) { 2 } else { 1 }
+        self.top_length() + usize::from(self.space().is_some())
     }
 
     /// Returns true if deleted entries go to a recycle bin. Through a share they always do.
@@ -352,12 +359,12 @@ impl Place {
         self.below().first().is_some_and(|name| name == RECYCLE_BIN)
     }
 
-    /// Returns the datasource that stores the place.
+    /// Returns the datasource that stores the place or, if that is spread, its part.
     ///
     /// Public: it is a pure function.
     #[must_use]
     pub fn datasource(&self) -> DatasourceId {
-        DatasourceId(self.root_record().datasource)
+        self.route.part().unwrap_or_else(|| self.recorded_datasource())
     }
 
     pub(crate) fn group(&self) -> GroupId {
@@ -366,12 +373,14 @@ impl Place {
 
     /// The workspace's root in the datasource's tree.
     pub(crate) fn root(&self) -> EntryPath {
-        self.root.clone()
+        let mut root = self.root.clone();
+        root.names.extend(self.space().cloned());
+        root
     }
 
     /// Returns the number of leading components of an entry path that belong to the root.
     pub(crate) fn root_depth(&self) -> usize {
-        self.root.names.len()
+        self.root.names.len() + usize::from(self.space().is_some())
     }
 
     /// Returns the user and workspace ids if the root is a home folder.
@@ -381,7 +390,7 @@ impl Place {
 
     /// The place in the datasource's tree.
     pub(crate) fn entry(&self) -> EntryPath {
-        let mut entry = self.root.clone();
+        let mut entry = self.root();
         entry.names.extend_from_slice(self.below());
         entry
     }

@@ -9,10 +9,11 @@
 //! left knows where they went.
 
 use bytes::Bytes;
+use futures_util::FutureExt;
 use skep_metadata::keys::OwnedKind;
 use skep_metadata::state::limits::PAGE_MAX;
 use skep_metadata::state::people::is_internal;
-use skep_metadata::state::rights;
+use skep_metadata::state::{lineage, rights};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     Command, CreateFolder, EntryPath, HandOver, HeirHome, LocateQuery, MoveEntry, Query, StatQuery,
@@ -26,6 +27,7 @@ use crate::app::Caller;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::cluster::freeze::refuse_frozen;
+use crate::service::jobs::HomeMove;
 use crate::service::paths::place::home_name;
 use crate::service::people::identity::{UserChange, by_login, record_id};
 use crate::service::{id_bytes, required};
@@ -90,18 +92,31 @@ pub(crate) async fn run(
         }
         for workspace in caller.view().admin_workspaces()? {
             for root in workspace.roots.iter().filter(|root| root.folder_per_user) {
-                close_heir_strayed(caller, root, &step).await?;
+                let (from, to) = (in_part(caller, root, &user)?, in_part(caller, root, heir)?);
+                close_heir_strayed(caller, &from, &step).await?;
                 step.homes.push(HeirHome {
                     workspace: workspace.id.clone(),
-                    datasource: root.datasource,
-                    from_root: move_home(caller, root, &user.login, &step).await?,
+                    datasource: to.datasource,
+                    from_root: move_home(caller, [&from, &to], &user.login, &step).await?,
                 });
             }
         }
-        step.strayed = strayed_shares(caller, &step).await?;
+        // Shares that have followed the files to another part have new roots.
+        let moved = caller.refreshed(&caller.context().continued()).await?;
+        step.strayed = strayed_shares(&moved, &step).await?;
     }
     while propose_step(caller, step.clone()).await? > 0 {}
     Ok(step.revision_was)
+}
+
+/// Returns a root with a folder for each user, as it is in the part that holds one user's folder.
+fn in_part(
+    caller: &Caller,
+    homes: &WorkspaceRoot,
+    user: &UserRecord,
+) -> Result<WorkspaceRoot, Failure> {
+    let datasource = caller.view().part_of_home(homes, record_id(&user.id))?.0;
+    Ok(WorkspaceRoot { datasource, ..homes.clone() })
 }
 
 /// Fails if the user's files could not be moved, before the user is disabled.
@@ -240,7 +255,9 @@ async fn strayed_shares(caller: &Caller, step: &HandOver) -> Result<Vec<Bytes>, 
 
 /// Returns true if the root of a share is outside the folder from which it was shared.
 fn is_outside(root: &WorkspaceRoot, ancestors: &[Bytes]) -> bool {
-    root.entry != root.from_root && !ancestors.contains(&root.from_root)
+    // A home that has moved to another part has a new id.
+    root.entry != root.from_root
+        && !ancestors.iter().any(|it| lineage::are_related(it, &root.from_root))
 }
 
 /// Returns the ids of the folders above a root, or `None` if it no longer exists.
@@ -272,7 +289,7 @@ fn home_path(homes: &WorkspaceRoot, user: &[u8]) -> EntryPath {
 /// heir's home folder.
 async fn move_home(
     caller: &Caller,
-    root: &WorkspaceRoot,
+    [from, root]: [&WorkspaceRoot; 2],
     login: &str,
     step: &HandOver,
 ) -> Result<Bytes, Failure> {
@@ -287,13 +304,24 @@ async fn move_home(
     let stem = format!("Files of {login:.50}");
     for number in 1..=limits::NUMBERED_FOLDERS {
         let name = if number == 1 { stem.clone() } else { format!("{stem} ({number})") };
-        let to = Some(EntryPath { base: home.clone(), names: vec![name] });
-        let moving =
-            MoveEntry { from: path_of(&step.user), to, keeps_past: true, ..MoveEntry::default() };
-        match change_tree(caller, root, step, tree_command::What::MoveEntry(moving)).await {
+        let moved = if from.datasource == root.datasource {
+            let to = Some(EntryPath { base: home.clone(), names: vec![name] });
+            let moving = MoveEntry {
+                from: path_of(&step.user),
+                to,
+                keeps_past: true,
+                ..MoveEntry::default()
+            };
+            change_tree(caller, root, step, tree_command::What::MoveEntry(moving)).await.map(drop)
+        } else {
+            let (user, heir) = (record_id(&step.user).0, record_id(&step.heir).0);
+            let moving = HomeMove { user, heir, from: from.datasource, to: root.datasource };
+            moving.run(caller, &name).boxed().await
+        };
+        match moved {
             Err(failure) if failure.code == ErrorCode::AlreadyExists => {}
             Err(failure) if failure.code != ErrorCode::NotFound => return Err(failure),
-            Ok(_) | Err(_) => return Ok(home),
+            Ok(()) | Err(_) => return Ok(home),
         }
     }
     let why = format!("the heir has too many folders named {stem:?}");

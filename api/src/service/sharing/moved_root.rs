@@ -67,7 +67,12 @@ impl MovedEntry {
             shared_at: self.hidden_until(view, old)?,
             ..old.clone()
         };
-        if works(&was, &roots::target(&was))? {
+        // If the owner's whole home has moved, the hand-over decides about the share.
+        let has_home_moved = root
+            .above
+            .iter()
+            .any(|it| *it != old.from_root && lineage::are_related(it, &old.from_root));
+        if !(has_home_moved && owner.disabled) && works(&was, &roots::target(&was))? {
             for way in self.ways(view, share, &root)? {
                 if works(&way, &roots::target(&way))? {
                     root = way;
@@ -92,8 +97,9 @@ impl MovedEntry {
         let mut workspaces = view.admin_workspaces()?;
         workspaces.sort_by_key(|workspace| self.target.slug() != Some(workspace.slug.as_str()));
         let (home, mut ways) = (home_name(record_id(&share.owner)), Vec::new());
+        let nearby = [root.datasource, view.whole_of(self.datasource)?.0];
         for workspace in &workspaces {
-            for top in workspace.roots.iter().filter(|top| top.datasource == root.datasource) {
+            for top in workspace.roots.iter().filter(|top| nearby.contains(&top.datasource)) {
                 let Some(depth) = root.above.iter().position(|it| *it == top.entry) else {
                     continue;
                 };

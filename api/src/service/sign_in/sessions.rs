@@ -295,8 +295,14 @@ impl Service {
         if workspaces.iter().any(|workspace| workspace.id.as_ref() == node.0) {
             return Ok(true);
         }
-        let roots = workspaces.iter().flat_map(|workspace| &workspace.roots);
-        let datasources: BTreeSet<_> = roots.map(|root| DatasourceId(root.datasource)).collect();
+        let mut datasources = BTreeSet::new();
+        for root in workspaces.iter().flat_map(|workspace| &workspace.roots) {
+            let part = view.part_of_home(root, who.user)?;
+            datasources.insert(part);
+            if root.is_top() && !root.folder_per_user {
+                datasources.extend(view.parts_of(part)?.iter().map(|it| DatasourceId(it.id)));
+            }
+        }
         for datasource in datasources {
             let Some((names, mut chain)) = self.locate(datasource, node, context).await? else {
                 continue;

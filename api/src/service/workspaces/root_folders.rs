@@ -154,6 +154,10 @@ impl Service {
         let has_own_folder = wanted.folder.is_empty();
         let path: UserPath = if has_own_folder { &of.slug } else { &wanted.folder }.parse()?;
         let path = path.for_level(&self.metadata().system_stale())?;
+        let datasource = match path.names().first() {
+            Some(name) => self.metadata().system_stale().part_of_space(datasource, name)?,
+            None => datasource,
+        };
         let mut above = Vec::new();
         let mut entry = id_bytes(EntryId::ROOT.0);
         for depth in 1..=path.names().len() {

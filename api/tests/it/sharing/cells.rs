@@ -1,7 +1,6 @@
 //! Creating, changing, listing and deleting cells.
 
 use serde_json::{Value, json};
-use skep_placement::ids::GroupId;
 
 use super::{Office, PLAN, PLANS, card_path, changed, in_days, without_revision};
 use crate::people_fixtures::{column, new_uuid};
@@ -281,7 +280,7 @@ async fn a_reopened_cell_does_not_show_the_time_in_which_it_had_ended() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_cell_hides_its_past_although_the_stamps_of_its_datasource_are_ahead() {
     let office = Office::open().await;
-    office.node.date_ahead(GroupId(2)).await;
+    office.node.date_ahead(office.node.home_group(&office.ana.id)).await;
     let overwrite = async || office.send(&office.ana, "PUT", &format!("/dav/{PLAN}")).await.status;
     assert_eq!(overwrite().await, 204);
     let cell = office.cell(&[(&office.bob.id, "r")]).await;

@@ -138,7 +138,7 @@ async fn the_audit_has_each_download_and_no_hash() {
     assert_eq!(office.stranger("PUT", &link, "/dav/plan.txt").await.status, 403);
     office.call("DELETE", &card_path(&link), Value::Null).await;
     let mut lines = office.node.audit(GroupId::SYSTEM).await;
-    lines.extend(office.node.audit(GroupId(2)).await);
+    lines.extend(office.node.audit(office.node.home_group(&office.ana.id)).await);
     for action in ["create-link", "link-download", "request", "delete-link"] {
         assert_eq!(lines.iter().filter(|line| line.action == action).count(), 1, "{action}");
     }

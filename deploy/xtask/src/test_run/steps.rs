@@ -105,6 +105,10 @@ pub(crate) fn of(options: &TestOptions) -> Vec<TestStep> {
             "Histories with porcupine",
             "test --package skep-chaos-tests --features porcupine --test it chaos::histories",
         ));
+        steps.push(cargo(
+            "API tests with spread homes",
+            "test --config env.SKEP_SPREAD='1' --package skep-api --test it",
+        ));
         steps.push(TestStep { title: "Instruction counts", work: StepAction::Instructions });
     }
     steps

@@ -137,6 +137,7 @@ fn record_rejection(
     rejection: &Rejection,
 ) -> Result<(), StateError> {
     if matches!(rejection.code(), RejectionCode::RightsStale | RejectionCode::TooFrequent)
+        || (command.can_raise_allowance && rejection.exceeds_allowance())
         || (transaction.kind() == GroupKind::System && rejection.code() == RejectionCode::Stale)
     {
         // Do not record this rejection: the gateway will read the state again and retry, and the

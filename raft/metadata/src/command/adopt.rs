@@ -60,6 +60,7 @@ fn adopt(transaction: &mut Transaction<'_>, entry: EntryId, row: &Attachment) ->
     match required(row.what.as_ref(), "attachment")? {
         What::Comment(message) => comment(transaction, Room::Entry(entry), message),
         What::Version(label) => Ok(version(transaction, entry, label)?),
+        What::Origin(carried) => super::carried_origin::adopt(transaction, entry, carried),
         What::Watch(record) => {
             watch(transaction, &WatchKey { entry, user: id(&row.user, "user id")? }, record)
         }

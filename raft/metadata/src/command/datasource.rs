@@ -123,7 +123,7 @@ pub(super) fn change(
     record.degraded_writes_device =
         command.degraded_writes_device.unwrap_or(record.degraded_writes_device);
     record.pruning_paused = command.pruning_paused.unwrap_or(record.pruning_paused);
-    transaction.put(&key, &record);
+    super::part::put_settings(transaction, &record)?;
     Ok(Done { number: record.id, ..Done::default() })
 }
 

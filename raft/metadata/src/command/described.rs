@@ -193,6 +193,7 @@ fn tree(what: &tree_command::What) -> Option<AuditDescription<'_>> {
         | What::AdoptAttachments(_)
         | What::ReleaseRoot(_)
         | What::CopyFreeze(_)
+        | What::SetAllowance(_)
         | What::ForgetDownloads(_)
         | What::ReapEntries(_) => {
             return None;
@@ -244,6 +245,7 @@ fn cluster(what: &cluster_command::What) -> Option<AuditDescription<'static>> {
             "put-policy",
             command.policy.as_ref().map_or_else(String::new, |policy| policy.uuid.clone()),
         ),
+        What::Part(command) => super::part::about(command)?,
         What::Operator(command) => super::operator::about(command)?,
         What::PutOrganisation(put) => AuditDescription::other("put-organisation", put.name.clone()),
         What::PutSharingRules(_) => AuditDescription::other("put-sharing-rules", String::new()),

@@ -8,7 +8,9 @@ use crate::state::rights::bits;
 use crate::state::transaction::Transaction;
 use crate::state::tree::{self, Parents};
 use crate::state::{entry, lock, path, reach, root};
-use crate::wire::meta::v1::{ChangeKind, CreateFolder, Done, EntryKind, OpenHidden, RejectionCode};
+use crate::wire::meta::v1::{
+    BinRole, ChangeKind, CreateFolder, Done, EntryKind, OpenHidden, RejectionCode,
+};
 
 /// Creates a folder and, if requested, its missing ancestors.
 pub(super) fn create(
@@ -35,6 +37,13 @@ pub(super) fn create(
                 RejectionCode::AlreadyExists,
                 format!("an entry {:?} already exists", target.name),
             ));
+        }
+        None if command.is_carried_bin && !target.folder.is_within(EntryId::ROOT) => {
+            let bin = (target.name.as_str(), BinRole::Bin);
+            (
+                tree::create_folder_as(transaction, &target.folder, bin, entry_id, command.mtime)?,
+                true,
+            )
         }
         None => {
             lock::check_new_member(transaction, &target.folder)?;

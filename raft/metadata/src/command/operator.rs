@@ -146,7 +146,7 @@ fn set_weight(transaction: &mut Transaction<'_>, command: &SetWeight) -> Result<
 }
 
 fn set_profile(transaction: &mut Transaction<'_>, command: &SetProfile) -> Result<(), Stop> {
-    let (key, mut record) = find_datasource(transaction, command.datasource)?;
+    let (_, mut record) = find_datasource(transaction, command.datasource)?;
     let profile = required(command.profile.as_ref(), "profile")?;
     capacity::check_profile(transaction, profile)?;
     let pools = read::count::<PoolKey>(transaction.state(), &[])?;
@@ -155,18 +155,17 @@ fn set_profile(transaction: &mut Transaction<'_>, command: &SetProfile) -> Resul
         let detail = format!("the cluster has used {pools} profiles already; choose one of them");
         return Err(refuse(RejectionCode::LimitReached, detail));
     }
-    transaction.put(&key, &record);
-    Ok(())
+    super::part::put_settings(transaction, &record)
 }
 
 fn set_frozen(transaction: &mut Transaction<'_>, command: &SetFrozen) -> Result<(), Stop> {
-    let (key, record) = find_datasource(transaction, command.datasource)?;
-    transaction.put(&key, &DatasourceRecord { frozen: command.frozen, ..record });
+    let (_, record) = find_datasource(transaction, command.datasource)?;
+    super::part::put_settings(transaction, &DatasourceRecord { frozen: command.frozen, ..record })?;
     rights_revision::raise(transaction);
     Ok(())
 }
 
-fn find_datasource(
+pub(super) fn find_datasource(
     transaction: &Transaction<'_>,
     id: u64,
 ) -> Result<(DatasourceKey, DatasourceRecord), Stop> {

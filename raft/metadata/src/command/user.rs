@@ -135,7 +135,7 @@ pub(super) fn add(transaction: &mut Transaction<'_>, given: UserRecord) -> Resul
     membership::index_user(transaction, None, &user)?;
     count_administrators(transaction, None, Some(&user))?;
     write(transaction, user, user_id);
-    Ok(())
+    super::part::place_homes(transaction, user_id)
 }
 
 fn check(transaction: &Transaction<'_>, user: &UserRecord, user_id: RecordId) -> Result<(), Stop> {

@@ -8,9 +8,10 @@ use crate::keys::{
     DatasourceKey, OwnedKey, OwnedKind, TrailingName, WorkspaceByRootKey, WorkspaceBySlugKey,
     WorkspaceKey,
 };
+use crate::level::Level;
 use crate::state::rejection::{Stop, id, invalid, refuse, refuse_at, required, text};
 use crate::state::transaction::Transaction;
-use crate::state::{cluster, limits, overlap, read, rights};
+use crate::state::{cluster, limits, overlap, parts, read, rights};
 use crate::store::{Direction, StateError};
 use crate::wire::meta::v1::{
     DeleteWorkspace, Done, Permission, PutWorkspace, RejectionCode, WorkspaceRecord, WorkspaceScope,
@@ -55,11 +56,15 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutWorkspace) -> 
 /// them.
 fn check_overlap(transaction: &Transaction<'_>, given: &WorkspaceRecord) -> Result<(), Stop> {
     let (state, owner) = (transaction.state(), rights::ROOT_GROUP);
-    let all =
+    let mut all =
         read::rows::<OwnedKey>(state, &[&owner, &OwnedKind::AdminWorkspace], Direction::Forward)
             .map(|row| read::expect(state, &WorkspaceKey { workspace: row?.0.id }))
             .collect::<Result<Vec<_>, StateError>>()?;
-    match all.iter().find(|other| other.id != given.id && overlap::do_overlap(other, given)) {
+    let mut given = given.clone();
+    if transaction.level() >= Level::TWO {
+        all.iter_mut().chain([&mut given]).try_for_each(|it| parts::hide(state, it))?;
+    }
+    match all.iter().find(|other| other.id != given.id && overlap::do_overlap(other, &given)) {
         Some(other) => Err(refuse(
             RejectionCode::Overlap,
             format!("the workspace {:?} and {:?}", other.slug, given.slug),

@@ -304,3 +304,9 @@ fn the_keys_of_moves_are_frozen() {
     assert_eq!(hex(&surplus), format!("3f{drawn}000000020000000000000007"));
     assert_eq!(hex(&ClosedDevicesKey {}), "8c");
 }
+
+#[test]
+fn the_key_of_a_space_is_frozen() {
+    let key = SpaceKey { datasource: DatasourceId(2), name: TrailingName("n".to_owned()) };
+    assert_eq!(hex(&key), "e800000000000000026e");
+}

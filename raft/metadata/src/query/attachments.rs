@@ -85,5 +85,7 @@ fn rows(state: &dyn ReadState, entry: EntryId) -> impl Iterator<Item = Row> {
             });
             labelled.transpose()
         });
-    comments.chain(watches).chain(notes).chain(versions)
+    let origin = crate::command::origin_of(state, entry).transpose();
+    let origin = origin.map(|found| found.map(|origin| attachment(What::Origin(origin))));
+    comments.chain(watches).chain(notes).chain(origin).chain(versions)
 }

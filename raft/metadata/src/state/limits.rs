@@ -364,6 +364,11 @@ pub(crate) const DENIALS_PER_ROLE_MAX: usize = 1_024;
 pub(crate) const RIGHTS_CACHED_MAX: usize = 65_536;
 /// The maximum number of workspace roots that a view caches for each first byte of their ids.
 pub(crate) const ROOTS_PER_BUCKET_MAX: usize = 64;
+/// The number of parts of a spread datasource in a small cluster, which can later hand them to
+/// nodes that join.
+pub const PARTS_MIN: usize = 8;
+/// The number of entries from which a part gets no new spaces.
+pub const PART_ENTRIES_FULL: u64 = 10_000_000;
 /// The maximum number of users who are examined to find out who has a right.
 pub(crate) const HOLDERS_EXAMINED_MAX: usize = 10_000;
 /// The maximum number of entries that one command inspects for rules on the properties of files.

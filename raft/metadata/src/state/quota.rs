@@ -12,7 +12,7 @@ use crate::state::path::{self, Lookup};
 use crate::state::reach::BIN;
 use crate::state::rejection::{Stop, refuse};
 use crate::state::transaction::Transaction;
-use crate::state::{quota_charge, read};
+use crate::state::{allowance, quota_charge, read};
 use crate::store::StateError;
 use crate::wire::meta::v1::command::What;
 use crate::wire::meta::v1::{
@@ -99,6 +99,7 @@ pub(crate) fn check(
             "the datasource",
             "entries",
         )?;
+        allowance::check(transaction, limits, was)?;
     }
     let Some((folder, quota)) = tightest else { return Ok(()) };
     quota_charge::add(transaction, folder, quota, room_bytes)

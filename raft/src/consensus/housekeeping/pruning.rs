@@ -19,8 +19,8 @@ use skep_metadata::store::{Direction, ReadState, StateError};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     CopyFreeze, DatasourceLimits, DatasourceRecord, Done, EmptyBins, ExpireLocks, FlagBins,
-    PruneHistory, PruneVersions, QueuePruning, ReapEntries, SetDatasourceQuota, TreeCommand,
-    command, tree_command,
+    PruneHistory, PruneVersions, QueuePruning, ReapEntries, SetAllowance, SetDatasourceQuota,
+    TreeCommand, command, tree_command,
 };
 use skep_placement::ids::DatasourceId;
 
@@ -166,7 +166,11 @@ async fn sync_quotas(
     record: &DatasourceRecord,
     current: DatasourceLimits,
 ) {
-    if (current.stored_bytes_max, current.entries_max) != (record.quota_bytes, record.quota_entries)
+    if let Some(reset) = current.reset_for(record) {
+        let set = SetAllowance { step: Some(reset) };
+        change(context, replica, tree_command::What::SetAllowance(set)).await;
+    } else if (current.stored_bytes_max, current.entries_max)
+        != (record.quota_bytes, record.quota_entries)
     {
         let quota = SetDatasourceQuota {
             stored_bytes_max: record.quota_bytes,

@@ -57,7 +57,7 @@ pub(super) fn turns(steps_max: usize) -> impl Iterator<Item = ()> {
 /// Returns true for the steps that put an administrator's settings into effect. They delete no
 /// data, so they run even while the pruning worker is paused.
 fn applies_settings(what: &command::What) -> bool {
-    use tree_command::What::{CopyFreeze, IndexNotes, SetDatasourceQuota};
+    use tree_command::What::{CopyFreeze, IndexNotes, SetAllowance, SetDatasourceQuota};
     let command::What::Tree(TreeCommand { what }) = what else { return false };
-    matches!(what, Some(SetDatasourceQuota(_) | IndexNotes(_) | CopyFreeze(_)))
+    matches!(what, Some(SetDatasourceQuota(_) | IndexNotes(_) | CopyFreeze(_) | SetAllowance(_)))
 }

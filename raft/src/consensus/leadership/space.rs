@@ -178,6 +178,7 @@ fn is_allowed_tree_command(what: &tree_command::What) -> bool {
         | What::PruneVersions(_)
         | What::QueuePruning(_)
         | What::CopyFreeze(_)
+        | What::SetAllowance(_)
         | What::PruneHistory(_)
         | What::ReapEntries(_)
         | What::EmptyBins(_) => true,

@@ -13,19 +13,23 @@ use crate::consensus::replica::status;
 /// Waits until a group that this node bootstraps has all its voters. Gives up after a while,
 /// because some nodes may be down.
 pub(crate) async fn wait(context: &Context, group: GroupId) {
-    let directory = context.directory();
-    let nodes = directory.nodes.values().filter(|node| node.state == NodeState::Active).count();
-    let is_complete = || {
-        // The directory may not list the new group yet.
-        let Some(parity) = context.directory().groups.get(&group).map(|entry| entry.parity) else {
-            return false;
-        };
-        let wanted = voters_for_parity(group, nodes, parity);
-        let status = context.replica(group).map(|replica| status::of(context, &replica));
-        status.is_some_and(|it| it.voters.len() >= wanted && !it.joint && !it.unsettled)
-    };
     let deadline = Instant::now() + limits::FIRST_VOTERS_WAIT;
-    while nodes > 1 && !is_complete() && Instant::now() < deadline {
+    while active_nodes(context) > 1 && !are_complete(context, group) && Instant::now() < deadline {
         tokio::time::sleep(limits::RECONCILER_STEP_PAUSE).await;
     }
+}
+
+/// Returns true if the local replica of a group knows that it has all its voters.
+pub(crate) fn are_complete(context: &Context, group: GroupId) -> bool {
+    // The directory may not list the new group yet.
+    let Some(parity) = context.directory().groups.get(&group).map(|entry| entry.parity) else {
+        return false;
+    };
+    let wanted = voters_for_parity(group, active_nodes(context), parity);
+    let status = context.replica(group).map(|replica| status::of(context, &replica));
+    status.is_some_and(|it| it.voters.len() >= wanted && !it.joint && !it.unsettled)
+}
+
+fn active_nodes(context: &Context) -> usize {
+    context.directory().nodes.values().filter(|node| node.state == NodeState::Active).count()
 }

@@ -24,7 +24,7 @@ impl StagedCopy<'_> {
             let (mut source, mut copy) = source.zip(copy).ok_or_else(incomplete)?;
             let end = source.entries.last().filter(|_| source.more).map(|last| last.names.clone());
             // An empty recycle bin stays behind, so the copy's page can reach further.
-            source.entries.retain(|walked| !super::is_bin(walked));
+            source.entries.retain(|walked| self.carries_bins() || !super::is_bin(walked));
             copy.entries.retain(|walked| end.as_ref().is_none_or(|end| walked.names <= *end));
             if source.entries.len() != copy.entries.len()
                 || (copy.more && !source.more)

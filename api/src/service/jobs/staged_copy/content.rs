@@ -168,6 +168,9 @@ impl StagedCopy<'_> {
     async fn fresh_target(&self) -> Result<Authorized<WriteTree, Place>, Failure> {
         let view =
             self.running.service().metadata().system(self.running.context().deadline()).await?;
+        if let Some(home) = self.endpoints.home_move {
+            return home.authorize(&view, home.to, self.endpoints.target.subject().path().clone());
+        }
         let who = SignedIn::of_job(&view, &self.running.job)?;
         let who = Arc::new(who);
         let _still_readable: Authorized<ReadContent, Place> =

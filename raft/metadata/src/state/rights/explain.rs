@@ -137,7 +137,7 @@ pub fn explain(
         ..Evaluation::new(view, &principal, &who.scopes, facts)?
     };
     let mut ways = Vec::new();
-    for root in evaluation.roots_above(workspace, question.target) {
+    for root in evaluation.roots_above(workspace, question.target)? {
         let layers = evaluation.layers(workspace, root)?;
         ways.push(layers.map_or_else(closed, |layers| explained(layers, question)));
     }

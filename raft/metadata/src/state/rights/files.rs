@@ -51,15 +51,15 @@ impl Target {
         self.chain.iter().any(|entry| lineage::are_related(&entry.0, &named.0))
     }
 
-    /// Returns the position of a root in the chain.
-    fn depth_of(&self, root: &WorkspaceRoot) -> Option<usize> {
+    /// Returns the position of a root in the chain. `whole` is the datasource of the entry's part.
+    fn depth_of(&self, root: &WorkspaceRoot, whole: DatasourceId) -> Option<usize> {
         let depth = self.chain.iter().position(|entry| root.entry == entry.0.as_slice());
-        depth.filter(|_| root.datasource == self.datasource.0)
+        depth.filter(|_| [self.datasource.0, whole.0].contains(&root.datasource))
     }
 
     /// Returns the user in whose own folder below `root` the entry is.
-    pub(super) fn home_in(&self, root: &WorkspaceRoot) -> Option<RecordId> {
-        self.names.get(self.depth_of(root)?)?.parse().ok()
+    pub(super) fn home_in(&self, root: &WorkspaceRoot, whole: DatasourceId) -> Option<RecordId> {
+        self.names.get(self.depth_of(root, whole)?)?.parse().ok()
     }
 }
 
@@ -155,22 +155,23 @@ impl Evaluation<'_> {
         &self,
         workspace: &'w WorkspaceRecord,
         target: &Target,
-    ) -> Vec<&'w WorkspaceRoot> {
+    ) -> Result<Vec<&'w WorkspaceRoot>, StateError> {
+        let whole = self.view.whole_of(target.datasource)?;
         let is_own = |home: RecordId| match self.principal {
             Principal::User(user) => user.id == home.0.as_slice(),
             Principal::Visitor(_) => false,
         };
         let leads_there = |root: &&WorkspaceRoot| {
-            let Some(depth) = target.depth_of(root) else { return false };
+            let Some(depth) = target.depth_of(root, whole) else { return false };
             let outside_bins = match workspace.scope() {
                 WorkspaceScope::Admin => 0,
                 WorkspaceScope::Room => depth.saturating_sub(1),
                 WorkspaceScope::Link | WorkspaceScope::Unspecified => target.names.len(),
             };
             target.names.iter().take(outside_bins).all(|name| name != BIN)
-                && (!root.folder_per_user || target.home_in(root).is_some_and(is_own))
+                && (!root.folder_per_user || target.home_in(root, whole).is_some_and(is_own))
         };
-        workspace.roots.iter().filter(leads_there).collect()
+        Ok(workspace.roots.iter().filter(leads_there).collect())
     }
 
     /// Returns the rights on an entry through a workspace, and the conditions on them in words.
@@ -180,7 +181,7 @@ impl Evaluation<'_> {
         target: &Target,
     ) -> Result<(u32, Vec<String>), StateError> {
         let (mut rights, mut conditions) = (0, Vec::new());
-        for root in self.roots_above(workspace, target) {
+        for root in self.roots_above(workspace, target)? {
             if let Ok(layers) = self.layers(workspace, root)? {
                 rights |= rights_at(&layers.reach, &target.chain);
                 conditions.extend(layers.conditions);
@@ -255,7 +256,8 @@ pub fn is_denied(
     target: &Target,
 ) -> Result<bool, StateError> {
     let standing = Standing::of_user(view, user)?;
-    let mut rows = standing.denials.iter().flat_map(|of| own_layer::rows(of, target.datasource.0));
+    let whole = view.whole_of(target.datasource)?;
+    let mut rows = standing.denials.iter().flat_map(|of| own_layer::rows(of, whole.0));
     Ok(rows.any(|(entry, _)| target.is_restricted_with(entry)))
 }
 

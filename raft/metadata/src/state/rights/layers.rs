@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use skep_placement::ids::{EntryId, RecordId};
+use skep_placement::ids::{DatasourceId, EntryId, RecordId};
 
 use super::gate::{Asking, Person, Rules};
 use super::{Cause, Denial, Facts, Finding, LayerKind, Principal, bits, cache};
@@ -172,7 +172,9 @@ impl<'a> Evaluation<'a> {
         let parent = self.view.shared_workspace(parent)?;
         let parent = parent.filter(|parent| parent.scope() == WorkspaceScope::Admin);
         let (Some(owner), Some(parent)) = (owner, parent) else { return Ok(false) };
-        let Some(parent_root) = parent_root(&parent, root) else { return Ok(false) };
+        let Some(parent_root) = parent_root(&parent, root, self.whole_of(root)?) else {
+            return Ok(false);
+        };
         let owner = Principal::User(owner);
         let as_owner = Evaluation { principal: &owner, rules: Arc::clone(&self.rules), ..*self };
         as_owner.add_own_layer(layers, LayerKind::Owner, &parent, parent_root)?;
@@ -205,6 +207,11 @@ impl<'a> Evaluation<'a> {
         Ok(())
     }
 
+    /// Returns the datasource of a root as rules name it. They know no parts.
+    pub(super) fn whole_of(&self, root: &WorkspaceRoot) -> Result<u64, StateError> {
+        Ok(self.view.whole_of(DatasourceId(root.datasource))?.0)
+    }
+
     /// Returns the principal as security policies see it.
     pub(super) fn person(&self) -> Result<Person, StateError> {
         match self.principal {
@@ -232,8 +239,10 @@ impl<'a> Evaluation<'a> {
 fn parent_root<'a>(
     parent: &'a WorkspaceRecord,
     shared: &WorkspaceRoot,
+    whole: u64,
 ) -> Option<&'a WorkspaceRoot> {
-    let roots = || parent.roots.iter().filter(|root| root.datasource == shared.datasource);
+    let nearby = [shared.datasource, whole];
+    let roots = || parent.roots.iter().filter(move |root| nearby.contains(&root.datasource));
     let personal = roots().filter(|root| root.folder_per_user && root.entry != shared.from_root);
     roots()
         .find(|root| !root.folder_per_user && root.entry == shared.from_root)

@@ -71,7 +71,7 @@ impl Evaluation<'_> {
         let of_owner = owner.as_ref().map(|it| Standing::of_user(self.view, it)).transpose()?;
         for denial in standing.denials.iter().chain(of_owner.iter().flat_map(|of| &of.denials)) {
             let (role, by) = (id_of(&denial.user).unwrap_or_default(), id_of(&denial.granted_by));
-            for (entry, _) in rows(denial, root.datasource) {
+            for (entry, _) in rows(denial, self.whole_of(root)?) {
                 draft.set(Some(entry), 0, || Cause::Denial { role, by, at: denial.granted_at });
             }
         }
@@ -111,11 +111,11 @@ impl Evaluation<'_> {
             |it: &GrantRecord| it.at.iter().any(|row| bits::may_withhold(it, row, bits::ALL));
         let Some(common) = common.filter(restricts) else { return Ok(()) };
         let (mut draft, limit) = (self.draft_limits(root), self.limit(layers, &common)?);
-        for (entry, rights) in rows(&common, root.datasource) {
+        for (entry, rights) in rows(&common, self.whole_of(root)?) {
             draft.set(Some(entry), rights & limit, || cause_of(&common));
         }
         for grant in cache::grants(self.view, user, workspace)?.iter() {
-            for (entry, rights) in rows(grant, root.datasource) {
+            for (entry, rights) in rows(grant, self.whole_of(root)?) {
                 draft.set(Some(entry), rights, || cause_of(grant));
             }
         }
@@ -150,7 +150,8 @@ impl Evaluation<'_> {
         for own in cache::grants(self.view, user, workspace)?.iter().filter(|it| it.user == user.id)
         {
             let limit = self.limit(&mut Layers::default(), own)?;
-            for (entry, rights) in rows(own, root.datasource).filter(|row| row.1 & limit != 0) {
+            for (entry, rights) in rows(own, self.whole_of(root)?).filter(|row| row.1 & limit != 0)
+            {
                 draft.set(Some(entry), rights & limit, || cause_of(own));
             }
         }
@@ -192,7 +193,7 @@ impl Evaluation<'_> {
             // Roots can be nested, so the rules for the others count as rows on their folders.
             let inherits = root.inherits && Some(place) >= last_whole;
             let inherited = rules_for_other_roots(grant, root).filter(|_| inherits);
-            let mut on_entries = inherited.chain(rows(grant, root.datasource)).peekable();
+            let mut on_entries = inherited.chain(rows(grant, self.whole_of(root)?)).peekable();
             let has_rows = !grant.at.is_empty() || on_entries.peek().is_some();
             // If a later grant overrides this one completely, its conditions have no effect, so
             // collect them in a throwaway `Layers`.

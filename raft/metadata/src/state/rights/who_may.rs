@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use skep_placement::ids::RecordId;
+use skep_placement::ids::{EntryId, RecordId};
 
 use super::layers::Evaluation;
 use super::{Principal, Question, ROOT_GROUP, bits};
@@ -59,7 +59,8 @@ pub fn who_may(
     now_micros: u64,
     question: &Question<'_>,
 ) -> Result<Holders, StateError> {
-    let mut ways = BTreeSet::new();
+    let whole = view.whole_of(question.target.datasource)?;
+    let mut ways = BTreeSet::from_iter(view.workspaces_at(whole, EntryId::ROOT)?);
     for entry in &question.target.chain {
         ways.extend(view.workspaces_at(question.target.datasource, *entry)?);
     }
@@ -124,7 +125,8 @@ fn candidates(
         return Ok(BTreeSet::from([Holder::Link(id)]));
     }
     if workspace.roots.iter().all(|root| root.folder_per_user) {
-        let homes = workspace.roots.iter().filter_map(|root| question.target.home_in(root));
+        let whole = view.whole_of(question.target.datasource)?;
+        let homes = workspace.roots.iter().filter_map(|root| question.target.home_in(root, whole));
         return Ok(homes.map(Holder::User).collect());
     }
     let mut roles = BTreeSet::from_iter(RecordId::try_from(workspace.owner.as_ref()).ok());

@@ -1,0 +1,157 @@
+//! Moves the home of a departing user to an heir whose home is in another part.
+//!
+//! This is an ordinary move job, except that it runs in the cluster's name and takes the recycle
+//! bins along.
+//!
+//! Invariant: the job goes on only while the user is disabled and has this heir, who is enabled.
+
+use serde::{Deserialize, Serialize};
+use skep_metadata::system_view::{JobFilter, SystemView};
+use skep_metadata::wire::meta::v1::{EntryPath, WorkspaceRecord, WorkspaceRoot, WorkspaceScope};
+use skep_placement::ids::{DatasourceId, EntryId, RecordId};
+use tokio::time::Instant;
+
+use super::unrestricted::Unrestricted;
+use super::{
+    JobKind, JobState, TransferParameters, failure_of, has_ended, job_id, job_name, leftovers,
+};
+use crate::app::Caller;
+use crate::auth::authenticator::SignedIn;
+use crate::auth::rights::{Action, Authorized};
+use crate::error_code::{ErrorCode, Failure};
+use crate::limits;
+use crate::service::id_bytes;
+use crate::service::paths::place::{Place, home_name};
+use crate::service::paths::user_path::UserPath;
+
+/// The first name in the job's paths. It stands for the top of the datasource.
+const TOP: &str = "homes";
+
+/// The ends of such a move. This is a stored format, so fields may only be added.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct HomeMove {
+    pub(crate) user: [u8; 16],
+    pub(crate) heir: [u8; 16],
+    /// The part of the user's home.
+    pub(crate) from: u64,
+    /// The part of the heir's home.
+    pub(crate) to: u64,
+}
+
+impl HomeMove {
+    /// Moves the home, if it is still there, to `name` in the heir's home.
+    ///
+    /// # Errors
+    /// [`ErrorCode::AlreadyExists`] if the name is taken; [`ErrorCode::Unknown`] if the job
+    /// continues. A later call then waits for the same job.
+    pub(crate) async fn run(self, caller: &Caller, name: &str) -> Result<(), Failure> {
+        let [user, heir] = [self.user, self.heir].map(|id| home_name(RecordId(id)));
+        let parameters = TransferParameters {
+            nodes: vec![format!("{TOP}/{user}")],
+            target: format!("{TOP}/{heir}/{name}"),
+            home_move: Some(self),
+            ..TransferParameters::default()
+        };
+        let is_taken = exists(caller, self.to, vec![heir, name.to_owned()]).await?;
+        self.finish_earlier_jobs(caller).await?;
+        if !exists(caller, self.from, vec![user]).await? {
+            // A concurrent request may have begun and hidden the source in the meantime.
+            return self.finish_earlier_jobs(caller).await;
+        }
+        if is_taken {
+            return Err(Failure::new(ErrorCode::AlreadyExists, format!("{name} exists already")));
+        }
+        let (proof, context) = (caller.administer()?, caller.context().aside().once().continued());
+        let (label, json) = (format!("Handing over: {name}"), parameters.to_json());
+        let queued =
+            caller.service().create_job(&proof, JobKind::Move, label, json, &context).await?;
+        wait(caller, job_id(&queued.job)).await
+    }
+
+    /// Authorizes an action on one of the job's paths, in one of its two parts.
+    pub(super) fn authorize<A: Action>(
+        self,
+        view: &SystemView,
+        part: u64,
+        path: UserPath,
+    ) -> Result<Authorized<A, Place>, Failure> {
+        self.check(view)?;
+        let root = WorkspaceRoot {
+            datasource: part,
+            entry: id_bytes(EntryId::ROOT.0),
+            ..WorkspaceRoot::default()
+        };
+        let workspace = WorkspaceRecord {
+            id: id_bytes(self.heir),
+            slug: TOP.to_owned(),
+            scope: WorkspaceScope::Admin.into(),
+            roots: vec![root],
+            ..WorkspaceRecord::default()
+        };
+        Authorized::for_hand_over(
+            view,
+            Place::in_workspace(workspace, &SignedIn::operator(), path)?,
+        )
+    }
+
+    /// Fails if the hand-over has been called off.
+    pub(super) fn check(self, view: &SystemView) -> Result<(), Failure> {
+        let (user, heir) = (view.user(RecordId(self.user))?, view.user(RecordId(self.heir))?);
+        if user
+            .zip(heir)
+            .is_some_and(|(user, heir)| user.disabled && user.heir == heir.id && !heir.disabled)
+        {
+            return Ok(());
+        }
+        let why = "the user has meanwhile been enabled or deleted, or the heir has been disabled";
+        Err(Failure::new(ErrorCode::Conflict, why))
+    }
+
+    /// Waits for earlier attempts, and lets the shares follow if one has stopped just before that.
+    async fn finish_earlier_jobs(self, caller: &Caller) -> Result<(), Failure> {
+        use JobState::{Cancelled, Failed, Queued, Running};
+        let service = caller.service();
+        let view = service.metadata().system(caller.context().continued().deadline()).await?;
+        let states = vec![Running, Queued, Failed, Cancelled];
+        for listed in view.jobs(&JobFilter { user: None, states, limit: 0 })? {
+            let job = view.job(job_id(&listed))?.unwrap_or_default();
+            let parameters =
+                TransferParameters::from_json(&job.parameters_json).unwrap_or_default();
+            match (parameters.home_move == Some(self), has_ended(&job)) {
+                (true, true) => Box::pin(leftovers::delete(service, job_id(&job))).await?,
+                (true, false) => wait(caller, job_id(&job)).await?,
+                (false, _) => {}
+            }
+        }
+        Ok(())
+    }
+}
+
+async fn exists(caller: &Caller, part: u64, names: Vec<String>) -> Result<bool, Failure> {
+    let path = EntryPath { base: id_bytes(EntryId::ROOT.0), names };
+    Ok(Unrestricted::new(caller.service(), DatasourceId(part)).stat(path).await?.is_some())
+}
+
+async fn wait(caller: &Caller, id: RecordId) -> Result<(), Failure> {
+    let service = caller.service();
+    // The local view must have the job before it is watched.
+    service.metadata().system(caller.context().continued().deadline()).await?;
+    let job = service.job_when_ended(id, Instant::now() + limits::DAV_JOB_WAIT).await?;
+    let (code, what) = match job.state() {
+        JobState::Finished => return Ok(()),
+        JobState::Failed => {
+            let failure = failure_of(&job);
+            // The hand-over would take these two codes for a missing home or a taken name.
+            let is_ambiguous =
+                matches!(failure.code, ErrorCode::NotFound | ErrorCode::AlreadyExists);
+            let code = if is_ambiguous { ErrorCode::Conflict } else { failure.code };
+            (code, format!("has failed ({})", failure.detail))
+        }
+        JobState::Cancelled => (ErrorCode::Conflict, "was stopped".to_owned()),
+        JobState::Unspecified | JobState::Queued | JobState::Running => {
+            (ErrorCode::Unknown, "is still moving the files".to_owned())
+        }
+    };
+    let name = job_name(&job);
+    Err(Failure::new(code, format!("the job {name} {what}; repeat the hand-over to finish it")))
+}
