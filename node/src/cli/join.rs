@@ -49,7 +49,12 @@ pub(super) struct JoinArguments {
     #[arg(long, value_name = "FILE")]
     token_file: Option<PathBuf>,
     /// Joins with rpc.join_secret_file instead of a token, through these RPC addresses.
-    #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', conflicts_with_all = ["token", "token_file"])]
+    #[arg(
+        long,
+        value_name = "HOST:PORT",
+        value_delimiter = ',',
+        conflicts_with_all = ["token", "token_file"]
+    )]
     seed: Vec<String>,
 }
 

@@ -121,7 +121,8 @@ pub(super) const SECTIONS: &[Section] = &[
             optional(
                 "metrics_public",
                 "true",
-                "Serve /metrics without authentication. If false, only administrators can read it.\n\
+                "Serve /metrics without authentication. If false, only administrators can read \
+                 it.\n\
                  The default is false if metrics.listen is set.",
             ),
         ],

@@ -26,8 +26,8 @@ pub(crate) enum FolderRefusal {
     #[error(
         "the folder {} holds {found} or a copy of it, and a disk cannot serve twice; choose \
          another folder. A copy that replaces its original needs `skep device adopt`, and its \
-         path in the configuration in place of the original's. A disk that a restore left out needs \
-         a new restore, or must be emptied",
+         path in the configuration in place of the original's. A disk that a restore left out \
+         needs a new restore, or must be emptied",
         .folder.display()
     )]
     Copied { folder: PathBuf, found: DeviceIdentity },
