@@ -1,5 +1,6 @@
 # Three nodes on one machine, at http://127.0.0.1:7000, 7001 and 7002:
 #   docker compose build n1
+#   echo SKEP_JOIN_SECRET=$(openssl rand -hex 32) >> .env
 #   SKEP_ADMIN_PASSWORD='a long password' docker compose up --detach
 name: skep
 
@@ -10,7 +11,7 @@ x-node: &node
   stop_grace_period: 60s
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
-  secrets: [admin-password]
+  secrets: [join-secret]
   healthcheck:
     test: [CMD, curl, --fail, --silent, "http://127.0.0.1:7000/readyz"]
     interval: 5s
@@ -19,7 +20,10 @@ x-node: &node
 x-cluster: &cluster
   SKEP_FOUNDER: n1
   SKEP_SEEDS: http://n1:7000 http://n2:7000 http://n3:7000
-  SKEP_ADMIN_PASSWORD_FILE: /run/secrets/admin-password
+  SKEP_JOIN_SEEDS: n1:7100,n2:7100,n3:7100
+  SKEP_RPC_JOIN_SECRET_FILE: /run/secrets/join-secret
+  SKEP_NODE_MASTER_KEY_FILE: /var/lib/skep-key/master.key
+  SKEP_MOVE_KEY: "1"
 
 services:
   n1:
@@ -27,13 +31,15 @@ services:
     build:
       context: ../..
       dockerfile: deploy/container/Containerfile
+    secrets: [admin-password, join-secret]
     environment:
       <<: *cluster
+      SKEP_ADMIN_PASSWORD_FILE: /run/secrets/admin-password
       SKEP_NODE_NAME: n1
       SKEP_API_ADVERTISE: 127.0.0.1:7000
       SKEP_RPC_ADVERTISE: n1:7100
     ports: ["127.0.0.1:7000:7000"]
-    volumes: ["n1-state:/var/lib/skep", "n1-disk:/srv/skep"]
+    volumes: ["n1-state:/var/lib/skep", "n1-disk:/srv/skep", "n1-key:/var/lib/skep-key"]
   n2:
     <<: *node
     environment:
@@ -42,7 +48,7 @@ services:
       SKEP_API_ADVERTISE: 127.0.0.1:7001
       SKEP_RPC_ADVERTISE: n2:7100
     ports: ["127.0.0.1:7001:7000"]
-    volumes: ["n2-state:/var/lib/skep", "n2-disk:/srv/skep"]
+    volumes: ["n2-state:/var/lib/skep", "n2-disk:/srv/skep", "n2-key:/var/lib/skep-key"]
   n3:
     <<: *node
     environment:
@@ -51,16 +57,21 @@ services:
       SKEP_API_ADVERTISE: 127.0.0.1:7002
       SKEP_RPC_ADVERTISE: n3:7100
     ports: ["127.0.0.1:7002:7000"]
-    volumes: ["n3-state:/var/lib/skep", "n3-disk:/srv/skep"]
+    volumes: ["n3-state:/var/lib/skep", "n3-disk:/srv/skep", "n3-key:/var/lib/skep-key"]
 
 secrets:
   admin-password:
     environment: SKEP_ADMIN_PASSWORD
+  join-secret:
+    environment: SKEP_JOIN_SECRET
 
 volumes:
   n1-state:
   n1-disk:
+  n1-key:
   n2-state:
   n2-disk:
+  n2-key:
   n3-state:
   n3-disk:
+  n3-key:

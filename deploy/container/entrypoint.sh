@@ -4,7 +4,12 @@
 #
 #   SKEP_SEEDS                the URLs of the cluster's nodes, separated by spaces
 #   SKEP_FOUNDER              the name of the node that creates the cluster if no seed answers
-#   SKEP_ADMIN_PASSWORD_FILE  the password of the user admin; to join, an access token works too
+#   SKEP_JOIN_SEEDS           the nodes' RPC addresses, separated by commas, for the join secret
+#   SKEP_ADMIN_PASSWORD_FILE  the password of the user admin. With SKEP_JOIN_SEEDS, only the founder
+#                             needs it. Otherwise it is sent to a seed to get a join token.
+#   SKEP_ZONES, SKEP_MACHINE  pairs of MACHINE=ZONE, separated by spaces, and this node's machine
+#   SKEP_MOVE_KEY             set it if the master key has a lasting volume of its own
+#   SKEP_SET_UP_ONLY          if set, the script ends before it would run the node
 set -eu
 [ $# -eq 0 ] || exec skep "$@"
 trap 'exit 143' TERM INT
@@ -42,6 +47,10 @@ fetch_token() {
 }
 
 join_cluster() {
+    if [ -n "${SKEP_JOIN_SEEDS:-}" ]; then
+        skep join --seed "$SKEP_JOIN_SEEDS"
+        return
+    fi
     if [ -s "$token_file" ]; then
         skep join --token-file "$token_file" && return
         # Status 3 means that no node answered, so the token may still be good.
@@ -50,9 +59,23 @@ join_cluster() {
     fetch_token && skep join --token-file "$token_file"
 }
 
+# Moves a master key that lies beside the data folder to the volume that it now has.
+move_key() {
+    former=$(dirname "$SKEP_NODE_DATA_DIR")/master.key
+    if [ -e "$former" ] && ! [ "$former" -ef "$SKEP_NODE_MASTER_KEY_FILE" ]; then
+        # The import is durable, can be repeated, and fails if another key is there.
+        skep key import --sheet "$former" >&2
+        rm "$former"
+    fi
+}
+
+for pair in ${SKEP_ZONES:-}; do
+    [ "${pair%%=*}" != "${SKEP_MACHINE:-}" ] || export SKEP_NODE_ZONE="${pair#*=}"
+done
 skep config check >/dev/null
 # Kubernetes may make the files of a volume readable by their group, which a node refuses.
 [ ! -e "$SKEP_NODE_MASTER_KEY_FILE" ] || chmod 600 "$SKEP_NODE_MASTER_KEY_FILE"
+[ -z "${SKEP_MOVE_KEY:-}" ] || move_key
 
 failures=0
 is_member || echo "looking for the cluster at: ${SKEP_SEEDS:-}" >&2
@@ -71,4 +94,4 @@ until is_member; do
     sleep 1
 done
 rm -f "$token_file"
-exec skep node
+[ -n "${SKEP_SET_UP_ONLY:-}" ] || exec skep node

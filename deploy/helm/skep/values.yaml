@@ -5,9 +5,12 @@ imagePullSecrets: []
 # The number of nodes. Before you lower it, run `skep node remove` for the last pod.
 replicas: 3
 
-# An existing Secret whose key `password` is the password of the user admin. New nodes use it to
-# join. If you change that password or add a second factor, put an access token of admin there.
+# An existing Secret whose key `password` is the first password of the user admin. It is mounted
+# only while `createCluster` is true, and never into a running node.
 adminSecret: skep-admin
+# An existing Secret whose key `secret` has 32 or more random characters, with which pods join. If
+# empty, Helm generates one. Set it if you deploy the output of `helm template`, as Argo CD does.
+joinSecret: ""
 
 # Lets the first pod create a cluster if its volume is empty and no other pod answers.
 # Set it to false once the cluster exists.
@@ -16,16 +19,36 @@ createCluster: true
 # Keeps the nodes on different machines. Without that, one machine can hold all shards of a file.
 onePerMachine: true
 
+# A node joins in the zone of its pod's label topology.kubernetes.io/zone, which Kubernetes sets
+# from 1.35 on. Before that, name each machine's zone here, such as { worker-1: east }.
+zoneOfMachine: {}
+
 # With three or more nodes, a pod waits this long for `skep node ok-to-stop`, and then stops anyway.
 # If all pods stop at once, the last ones wait for the whole time. 0 turns the check off.
 stopWaitSeconds: 600
 # The pause between two pods of a rolling update.
 minReadySeconds: 30
+# How long a stopping pod keeps serving, so that the service and the ingress can drop it first.
+stopPauseSeconds: 10
 
 # Skep replicates by itself, so local volumes are best. An empty class is the default class.
 volumes:
   state: { size: 20Gi, class: "" }
   disk: { size: 100Gi, class: "" }
+  # The master key, which should not share a disk or a snapshot with the data.
+  key: { size: 1Gi, class: "" }
+# The number of `disk` volumes of each pod. Each is one device.
+disksPerNode: 1
+
+# Only the nodes reach each other's RPC port. The lists take NetworkPolicy peers, such as
+# { namespaceSelector: … }. An empty list admits everybody.
+networkPolicy:
+  enabled: true
+  clients: []
+  scrapers: []
+
+# Creates a PodMonitor for the Prometheus Operator. The metrics are on port 7200 either way.
+podMonitor: { enabled: false, labels: {} }
 
 # Further settings, as listed by `skep config example`. Behind an ingress, set SKEP_API_PUBLIC_URL
 # and SKEP_API_TRUSTED_PROXIES.

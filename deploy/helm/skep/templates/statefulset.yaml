@@ -1,5 +1,4 @@
 {{- $name := .Release.Name -}}
-{{- $domain := printf "%s-nodes.%s.svc" $name .Release.Namespace -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -20,7 +19,7 @@ spec:
       # Service links would add SKEP_… variables, which a node reads as settings.
       enableServiceLinks: false
       automountServiceAccountToken: false
-      terminationGracePeriodSeconds: {{ add 60 (int .Values.stopWaitSeconds) }}
+      terminationGracePeriodSeconds: {{ add 60 .Values.stopPauseSeconds .Values.stopWaitSeconds }}
       imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
       nodeSelector: {{ toJson .Values.nodeSelector }}
       tolerations: {{ toJson .Values.tolerations }}
@@ -39,59 +38,68 @@ spec:
         fsGroup: 10001
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: { type: RuntimeDefault }
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {{- include "skep.labels" . | nindent 14 }}
+      initContainers:
+        - name: set-up
+          {{- include "skep.container" . | nindent 10 }}
+          env:
+            {{- include "skep.env" . | nindent 12 }}
+            - { name: SKEP_SET_UP_ONLY, value: "1" }
+            - name: SKEP_MACHINE
+              valueFrom: { fieldRef: { fieldPath: spec.nodeName } }
+            - name: SKEP_ZONES
+              value: "{{ range $on, $zone := .Values.zoneOfMachine }}{{ $on }}={{ $zone }} {{end}}"
+            {{- if .Values.createCluster }}
+            - { name: SKEP_FOUNDER, value: {{ $name }}-0 }
+            - { name: SKEP_ADMIN_PASSWORD_FILE, value: /run/secrets/admin/password }
+            {{- end }}
+          volumeMounts:
+            {{- include "skep.mounts" . | nindent 12 }}
+            {{- if .Values.createCluster }}
+            - { name: admin, mountPath: /run/secrets/admin, readOnly: true }
+            {{- end }}
       containers:
         - name: skep
-          image: {{ required "set `image`" .Values.image | quote }}
-          env:
-            - name: SKEP_NODE_NAME
-              valueFrom: { fieldRef: { fieldPath: metadata.name } }
-            - name: SKEP_API_ADVERTISE
-              value: $(SKEP_NODE_NAME).{{ $domain }}:7000
-            - name: SKEP_RPC_ADVERTISE
-              value: $(SKEP_NODE_NAME).{{ $domain }}:7100
-            - name: SKEP_SEEDS
-              value: http://{{ $domain }}:7000
-            - name: SKEP_ADMIN_PASSWORD_FILE
-              value: /run/secrets/admin/password
-            {{- if .Values.createCluster }}
-            - name: SKEP_FOUNDER
-              value: {{ $name }}-0
-            {{- end }}
-            {{- range $key, $value := .Values.env }}
-            - name: {{ $key }}
-              value: {{ kindIs "string" $value | ternary $value (toJson $value) | quote }}
-            {{- end }}
+          {{- include "skep.container" . | nindent 10 }}
+          env: {{- include "skep.env" . | nindent 12 }}
+          volumeMounts: {{- include "skep.mounts" . | nindent 12 }}
           ports:
             - { name: http, containerPort: 7000 }
             - { name: rpc, containerPort: 7100 }
+            - { name: metrics, containerPort: 7200 }
           # There is no liveness probe: a node that cannot continue exits by itself.
           readinessProbe:
             httpGet: { path: /readyz, port: http }
             periodSeconds: 5
             timeoutSeconds: 4
-          {{- if and (ge (int .Values.replicas) 3) .Values.stopWaitSeconds }}
           lifecycle:
             preStop:
               exec:
-                command: [skep, node, ok-to-stop, --wait, "{{ int .Values.stopWaitSeconds }}"]
-          {{- end }}
-          resources: {{ toJson .Values.resources }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: { drop: [ALL] }
-          volumeMounts:
-            - { name: state, mountPath: /var/lib/skep }
-            - { name: disk, mountPath: /srv/skep }
-            - { name: tmp, mountPath: /tmp }
-            - { name: admin, mountPath: /run/secrets/admin, readOnly: true }
+                command:
+                  - sh
+                  - -c
+                  - |
+                    sleep {{ int .Values.stopPauseSeconds }}
+                    {{- if and (ge (int .Values.replicas) 3) .Values.stopWaitSeconds }}
+                    skep node ok-to-stop --wait {{ int .Values.stopWaitSeconds }}
+                    {{- end }}
       volumes:
         - { name: tmp, emptyDir: {} }
+        - name: join
+          secret:
+            secretName: {{ .Values.joinSecret | default (printf "%s-join" $name) | quote }}
+        {{- if .Values.createCluster }}
         - name: admin
           secret:
             secretName: {{ required "set `adminSecret`" .Values.adminSecret | quote }}
+        {{- end }}
   volumeClaimTemplates:
-    {{- range $volume, $claim := .Values.volumes }}
+    {{- range $volume, $claim := include "skep.volumes" . | fromYaml }}
     - metadata:
         name: {{ $volume }}
       spec:

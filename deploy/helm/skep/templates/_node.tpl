@@ -1,0 +1,67 @@
+{{/* The volumes of a pod, as YAML: for each name, its size, class and path. */}}
+{{- define "skep.volumes" -}}
+{{- $volumes := .Values.volumes -}}
+state: {{ merge (dict "path" "/var/lib/skep") $volumes.state | toJson }}
+disk: {{ merge (dict "path" "/srv/skep") $volumes.disk | toJson }}
+{{- range untilStep 2 (int (add1 .Values.disksPerNode)) 1 }}
+disk{{ . }}: {{ merge (dict "path" (printf "/srv/skep%d" .)) $volumes.disk | toJson }}
+{{- end }}
+{{- /* The claims of a StatefulSet cannot change, so one without a key volume stays so. */}}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
+{{- $mayHaveKey := not $running }}
+{{- range dig "spec" "volumeClaimTemplates" list $running }}
+{{- $mayHaveKey = or $mayHaveKey (eq .metadata.name "key") }}
+{{- end }}
+{{- if and $volumes.key $mayHaveKey }}
+key: {{ merge (dict "path" "/var/lib/skep-key") $volumes.key | toJson }}
+{{- end }}
+{{- end }}
+
+{{/* The settings that both containers of a pod share. */}}
+{{- define "skep.container" -}}
+image: {{ required "set `image`" .Values.image | quote }}
+resources: {{ toJson .Values.resources }}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: { drop: [ALL] }
+{{- end }}
+
+{{- define "skep.mounts" -}}
+- { name: tmp, mountPath: /tmp }
+- { name: join, mountPath: /run/secrets/join, readOnly: true }
+{{- range $name, $volume := include "skep.volumes" . | fromYaml }}
+- { name: {{ $name }}, mountPath: {{ $volume.path }} }
+{{- end }}
+{{- end }}
+
+{{- define "skep.env" -}}
+{{- $domain := printf "%s-nodes.%s.svc" .Release.Name .Release.Namespace -}}
+{{- $env := dict
+  "SKEP_API_ADVERTISE" (printf "$(SKEP_NODE_NAME).%s:7000" $domain)
+  "SKEP_RPC_ADVERTISE" (printf "$(SKEP_NODE_NAME).%s:7100" $domain)
+  "SKEP_SEEDS" (printf "http://%s:7000" $domain)
+  "SKEP_JOIN_SEEDS" (printf "%s:7100" $domain)
+  "SKEP_RPC_JOIN_SECRET_FILE" "/run/secrets/join/secret"
+  "SKEP_METRICS_LISTEN" "0.0.0.0:7200" -}}
+{{- $devices := list -}}
+{{- range $name, $volume := include "skep.volumes" . | fromYaml -}}
+{{- if hasPrefix "disk" $name -}}
+{{- $devices = append $devices (printf "%s/d1" $volume.path) -}}
+{{- else if eq $name "key" -}}
+{{- $_ := set $env "SKEP_NODE_MASTER_KEY_FILE" (printf "%s/master.key" $volume.path) -}}
+{{- $_ := set $env "SKEP_MOVE_KEY" "1" -}}
+{{- end -}}
+{{- end -}}
+{{- $_ := set $env "SKEP_DEVICE" (join "," $devices) -}}
+- name: SKEP_NODE_NAME
+  valueFrom: { fieldRef: { fieldPath: metadata.name } }
+{{- if not .Values.env.SKEP_NODE_ZONE }}
+- name: SKEP_NODE_ZONE
+  valueFrom: { fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" } }
+{{- end }}
+{{- range $key, $value := mergeOverwrite $env .Values.env }}
+- name: {{ $key }}
+  value: {{ kindIs "string" $value | ternary $value (toJson $value) | quote }}
+{{- end }}
+{{- end }}
