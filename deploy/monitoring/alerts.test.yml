@@ -1,6 +1,6 @@
 # Run with `promtool test rules alerts.test.yml`.
 rule_files: [alerts.yml]
-evaluation_interval: 4m
+evaluation_interval: 40m
 tests:
   - name: a healthy cluster raises no alert
     interval: 4m

@@ -1,10 +1,13 @@
 //! Checks the files in `deploy/` with their own tools, and runs the container's entrypoint on plain
 //! processes. No container engine, service manager or Kubernetes takes part.
 
+mod alerts;
 mod handbook;
+mod machines;
+mod nginx;
 
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Child, Command};
 use std::{env, fs};
 
 use skep_chaos_tests::manual_cluster::ManualCluster;
@@ -47,6 +50,52 @@ fn has_tool(test: &str, probe: &str) -> bool {
     works
 }
 
+/// A server that is killed when the test ends.
+struct OutsideServer(Child);
+
+impl Drop for OutsideServer {
+    fn drop(&mut self) {
+        let _ended = self.0.kill().and_then(|()| self.0.wait());
+    }
+}
+
+/// Replaces a text in a node's configuration.
+fn edit_config(cluster: &ManualCluster, index: usize, old: &str, new: &str) {
+    let file = cluster.folder(index).join("skep.toml");
+    let text = fs::read_to_string(&file).unwrap();
+    assert!(text.contains(old), "{old} is missing from:\n{text}");
+    fs::write(file, text.replace(old, new)).unwrap();
+}
+
+fn rpc_address(cluster: &ManualCluster, index: usize) -> String {
+    let text = fs::read_to_string(cluster.folder(index).join("skep.toml")).unwrap();
+    text.split_once("[rpc]").unwrap().1.split('"').nth(1).unwrap().to_owned()
+}
+
+/// Returns a free address among those that the cluster has reserved and does not use.
+fn spare_address(cluster: &ManualCluster, number: usize) -> String {
+    let first: usize = cluster.base(0).rsplit(':').next().unwrap().parse().unwrap();
+    format!("127.0.0.1:{}", first + 20 + number)
+}
+
+/// Lets a configured node create or join the cluster, and starts it.
+async fn set_up(cluster: &mut ManualCluster, index: usize) {
+    match index {
+        0 => cluster.init(0),
+        _ => cluster.join(index, &cluster.skep(0, &["join-token"]).into_stdout().unwrap()),
+    }
+    .into_stdout()
+    .unwrap();
+    cluster.start(index).await;
+}
+
+/// Returns the exit code and the output of `skep status --check` on the first node.
+fn check_status(cluster: &ManualCluster) -> (i32, String) {
+    let mut command = shell("skep status --check --config skep.toml");
+    let output = command.current_dir(cluster.folder(0)).output().unwrap();
+    (output.status.code().unwrap(), String::from_utf8(output.stdout).unwrap())
+}
+
 #[test]
 fn helm_accepts_the_chart() {
     if !has_tool("helm_accepts_the_chart", "helm version") {
@@ -64,7 +113,20 @@ fn helm_accepts_the_chart() {
         assert!(later.contains(expected), "{expected} is missing from:\n{later}");
     }
     assert!(!later.contains("SKEP_FOUNDER"), "{later}");
-    assert!(first.contains("[skep, node, ok-to-stop, --wait, \"600\"]"), "{first}");
+    assert!(first.contains("skep node ok-to-stop --wait 600"), "{first}");
+    assert!(!later.contains("skep-admin"), "{later}");
+    assert_eq!(first.matches("mountPath: /run/secrets/admin").count(), 1, "{first}");
+    let values = "disksPerNode=2,zoneOfMachine.m1=east,podMonitor.enabled=true";
+    let large = run(&format!("helm template files helm/skep --set {values}"));
+    for expected in [
+        "/srv/skep/d1,/srv/skep2/d1",
+        "m1=east",
+        "skep-key/master.key",
+        "NetworkPolicy",
+        "PodMonitor",
+    ] {
+        assert!(large.contains(expected), "{expected} is missing from:\n{large}");
+    }
     assert!(!run("helm template files helm/skep --set replicas=1").contains("ok-to-stop"));
 }
 
@@ -96,6 +158,7 @@ fn compose_gives_each_node_a_valid_configuration() {
         let mut check = shell("skep config check --config container/skep.toml");
         check.envs(variables.iter().map(|(key, value)| (key, value.as_str().unwrap())));
         check.env("SKEP_NODE_DATA_DIR", "/node").env("SKEP_NODE_MASTER_KEY_FILE", "/key");
+        check.env_remove("SKEP_RPC_JOIN_SECRET_FILE");
         assert!(output_of(&mut check).unwrap().contains(&format!("node {name}")));
     }
 }
@@ -109,7 +172,18 @@ fn start_container(cluster: &mut ManualCluster, index: usize, name: &str) {
         .env("SKEP_NODE_MASTER_KEY_FILE", own.join("master.key"))
         .env("SKEP_ADMIN_PASSWORD_FILE", cluster.root().join("password"))
         .env("SKEP_SEEDS", [0, 1, 2].map(|seed| cluster.base(seed)).join(" "))
-        .env("SKEP_FOUNDER", if index == 1 { "n1" } else { name });
+        .env("SKEP_FOUNDER", if index == 1 { "n1" } else { name })
+        .env("SKEP_RPC_JOIN_SECRET_FILE", cluster.root().join("secret"))
+        .envs([("SKEP_ZONES", "n1=east n3=west"), ("SKEP_MACHINE", name)]);
+    // The second node joins with the password, as the containers of release 0.1.0 do.
+    if index == 2 {
+        command
+            .env_remove("SKEP_ADMIN_PASSWORD_FILE")
+            .env("SKEP_JOIN_SEEDS", rpc_address(cluster, 0));
+    }
+    if own.join("master.key").exists() {
+        command.env("SKEP_MOVE_KEY", "1").env("SKEP_NODE_MASTER_KEY_FILE", own.join("moved.key"));
+    }
     cluster.spawn(index, command);
 }
 
@@ -122,18 +196,27 @@ async fn the_entrypoint_forms_one_cluster() {
     for _node in 0..3 {
         cluster.configure(false);
     }
+    fs::write(cluster.root().join("secret"), "right".repeat(8)).unwrap();
     start_container(&mut cluster, 1, "n2");
     start_container(&mut cluster, 0, "n1");
     cluster.wait_ready(1).await;
+    let seed = rpc_address(&cluster, 0);
+    for (length, why) in [(31, "at least 32"), (32, "has another join secret")] {
+        fs::write(cluster.folder(2).join("wrong"), "w".repeat(length)).unwrap();
+        let join = ["join", "--seed", &seed, "--set", "rpc.join_secret_file=wrong"];
+        let refusal = cluster.skep(2, &join).into_stdout().unwrap_err();
+        assert!(refusal.contains(why), "{refusal}");
+    }
     // The third node is told to found the cluster, but must join because the others answer.
     start_container(&mut cluster, 2, "n3");
     cluster.wait_ready(2).await;
-    settled(&cluster, 3, |_status| true).await;
+    settled(&cluster, 3, |status| status["nodes"][2]["zone"] == "west").await;
     store(&mut oracle, &cluster, "/common-files/file", 300_000).await;
     cluster.kill(0);
     start_container(&mut cluster, 0, "n1");
     cluster.wait_ready(0).await;
     oracle.check(&cluster.client(0)).await;
+    assert!(!cluster.folder(0).join("master.key").exists(), "the key has moved");
     let log = fs::read_to_string(cluster.log_file(0)).unwrap();
     assert_eq!(log.matches("created a cluster;").count(), 1, "{log}");
     assert!(!log.contains("skep-master-key"), "the log shows the master key");

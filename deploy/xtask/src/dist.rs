@@ -28,8 +28,14 @@ const FILES: [(&str, &str, u32); 8] = [
 ];
 
 /// The files and folders of the manual.
-const MANUAL: [&str; 6] =
-    ["README.md", "ARCHITECTURE.md", "docs", "deploy/README.md", "deploy/HANDBOOK.md", "deploy/monitoring"];
+const MANUAL: [&str; 6] = [
+    "README.md",
+    "ARCHITECTURE.md",
+    "docs",
+    "deploy/README.md",
+    "deploy/HANDBOOK.md",
+    "deploy/monitoring",
+];
 
 /// Each shell and the path of its completions in the package.
 const COMPLETIONS: [(&str, &str); 3] = [

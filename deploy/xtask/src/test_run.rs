@@ -49,6 +49,7 @@ struct StepOutcome {
 pub(crate) fn run(options: &TestOptions) -> Result<ExitCode, Fault> {
     deployment_tools::install_missing()?;
     client_programs::install_missing(options)?;
+    deployment_tools::unpack_servers()?;
     run_steps(&steps::of(options), options)
 }
 

@@ -1,4 +1,4 @@
-//! Installs the programs that check the Helm chart and the Compose file.
+//! Installs the programs that check the files in `deploy/` and the examples of the manual.
 //!
 //! Debian's package is preferred. If there is none, or only an old one, and `micromamba` is
 //! present, conda-forge's package goes into the target folder. Otherwise the test is skipped.
@@ -44,11 +44,33 @@ pub(super) fn install_missing() -> Result<(), Fault> {
     Ok(())
 }
 
+/// Unpacks Debian's servers into the target folder. Installing them would start their services.
+pub(super) fn unpack_servers() -> Result<(), Fault> {
+    const SCRIPT: &str = r#"mkdir -p "$0/bin" && cd "$0" && apt-get -q download "$1" &&
+        dpkg-deb -x "$1"_*.deb . && rm "$1"_*.deb && mv usr/*bin/* bin"#;
+    let folder = servers_folder()?;
+    // Debian 12 has promtool in the package of Prometheus.
+    for name in ["prometheus", "promtool", "nginx"] {
+        if !folder.join("bin").join(name).exists() {
+            let status = Command::new("sh").args(["-c", SCRIPT]).arg(&folder).arg(name).status();
+            if !status.is_ok_and(|status| status.success()) {
+                output::warning(&format!("{name} could not be fetched: its test may be skipped"));
+            }
+        }
+    }
+    Ok(())
+}
+
+fn servers_folder() -> Result<PathBuf, Fault> {
+    Ok(target::target_dir()?.join("tools/servers"))
+}
+
 /// Returns `PATH` with the folders of these tools and of the client programs in front.
 pub(super) fn search_path() -> Result<OsString, Fault> {
     let mut path = OsString::new();
     let clients = super::client_programs::folders()?.map(Ok);
-    for folder in TOOLS.iter().map(DeploymentTool::folder).chain(clients) {
+    for folder in TOOLS.iter().map(DeploymentTool::folder).chain(clients).chain([servers_folder()])
+    {
         path.push(folder?.join("bin"));
         path.push(":");
     }
