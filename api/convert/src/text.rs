@@ -8,6 +8,8 @@ use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
 
 use crate::limits::ENCODING_SAMPLE_BYTES;
 
+mod western;
+
 /// The byte order mark.
 pub const BOM: &str = "\u{feff}";
 
@@ -129,8 +131,10 @@ fn is_mostly_utf8(bytes: &[u8], extent: TextExtent) -> bool {
 }
 
 fn code_page(bytes: &[u8]) -> &'static Encoding {
-    let end = bytes.len().min(Encoding::ascii_valid_up_to(bytes) + ENCODING_SAMPLE_BYTES);
+    let ascii = Encoding::ascii_valid_up_to(bytes);
+    let end = bytes.len().min(ascii + ENCODING_SAMPLE_BYTES);
     let mut detector = EncodingDetector::new(Iso2022JpDetection::Deny);
     detector.feed(&bytes[..end], false);
-    detector.guess(None, Utf8Detection::Deny)
+    let guess = detector.guess(None, Utf8Detection::Deny);
+    western::corrected(guess, &bytes[ascii.saturating_sub(1)..end])
 }

@@ -61,3 +61,17 @@ async fn a_text_is_read_and_written_in_its_own_encoding() {
     assert_eq!(node.status_as(&admin, "POST", "/a/skep/text/encode", foreign).await, 400);
     node.stop().await;
 }
+
+#[test]
+fn western_code_pages_are_told_apart() {
+    for (encoding, text) in [
+        ("windows-1252", "Price £5"),
+        ("windows-1252", "Item,Price (£)\nBen’s tea,£2"),
+        ("windows-1252", "It’s Zoë’s café—and l’Œuvre"),
+        ("windows-1250", "Łukasz z Łodzi, Paweł"),
+        ("macintosh", "Jürgen Müller aus Köln grüßt"),
+        ("macintosh", "Jürgen Müller, René Köhler"),
+    ] {
+        assert_eq!(decode_file(&encoded(text, encoding)).as_deref(), Some(text), "{encoding}");
+    }
+}

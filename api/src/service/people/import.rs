@@ -96,8 +96,8 @@ fn ambiguity(table: &PeopleTable, row: &CsvRow, form: &UserForm) -> Option<Strin
     let why = if row.width() > table.header.width() {
         "this row has more cells than there are columns; put quotation marks around a cell that \
          contains the separator"
-    } else if row.cells.as_slice().contains(char::REPLACEMENT_CHARACTER) {
-        "this row has unreadable characters; correct them, or the encoding"
+    } else if is_misread(row, form) {
+        "this row has unreadable characters; choose another encoding, or save as CSV UTF-8"
     } else if form.login.is_empty() {
         "this row has no username"
     } else if !form.login.starts_with(|first: char| first.is_alphanumeric() || first == '_')
@@ -112,6 +112,18 @@ fn ambiguity(table: &PeopleTable, row: &CsvRow, form: &UserForm) -> Option<Strin
         return is_wrong.then(|| format!("{email} is not an email address"));
     };
     Some(why.to_owned())
+}
+
+/// Recognises lost characters, and the accents of MS-DOS, which are read as quotation marks.
+fn is_misread(row: &CsvRow, form: &UserForm) -> bool {
+    let is_lost = |sign: char| matches!(sign, char::REPLACEMENT_CHARACTER | '\u{80}'..='\u{9f}');
+    let name: Vec<char> =
+        form.attributes.get(DISPLAY_NAME).into_iter().flat_map(|name| name.chars()).collect();
+    let has_stray_mark = name.windows(2).any(|pair| {
+        (pair[0].is_alphabetic() && "‚„".contains(pair[1]))
+            || (pair[0] == '”' && pair[1].is_lowercase())
+    });
+    has_stray_mark || row.cells.as_slice().contains(is_lost)
 }
 
 /// Turns the form into a change if the account exists, and checks it.

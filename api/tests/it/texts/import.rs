@@ -61,6 +61,8 @@ async fn each_fault_is_named() {
         ("login,password\nrb,short", "at least 8"),
         ("login,email\nrb,Ben", "not an email address"),
         ("login,group\nrb,Sales", "the user group /Sales"),
+        ("login,name\njm,J\u{81}rgen", "unreadable characters"),
+        ("login,name\nrk,Ren‚", "unreadable characters"),
         ("login\n---", "like a note"),
         ("login\nr:b", "colon"),
         ("PK\u{3}\u{4}\0\0", "save the sheet as CSV"),
