@@ -155,3 +155,20 @@ test('texts are decoded, and only a shown one is audited @long', async ({ page, 
   await expect(page.getByAltText('near')).toHaveJSProperty('naturalWidth', 7);
   await expect(page.getByText('Picture not shown: lost')).toBeVisible();
 });
+
+test('neither a stray quote nor a white font hides cells @long', async ({ page, admin }) => {
+  const book = await JSZip.loadAsync(sample('Budget.xlsx'));
+  const styles = await book.file('xl/styles.xml')!.async('string');
+  book.file('xl/styles.xml', styles.replaceAll('<font>', '<font><color rgb="FFFFFFFF"/>'));
+  await openFolder(page, admin, {
+    'White.xlsx': await book.generateAsync({ type: 'nodebuffer' }),
+    'Typed.csv': '"Big" Joe,5" nail\nrb, "Roth, ""B"""\n"two\nlines",\n"open,end',
+  });
+  const frame = page.frameLocator('iframe');
+  await preview(page, 'Typed.csv');
+  const cells = ['"Big" Joe', '5" nail', 'rb', 'Roth, "B"', 'two lines', '', '"open', 'end'];
+  await expect(frame.locator('tbody td')).toHaveText(cells);
+  await preview(page, 'White.xlsx');
+  await expect(frame.getByText('Frames & wax')).toHaveCSS('color', 'rgb(0, 0, 0)');
+  await expect(frame.getByText('Amount')).toHaveCSS('color', 'rgb(255, 255, 255)');
+});

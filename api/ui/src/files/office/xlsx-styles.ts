@@ -52,11 +52,12 @@ export function cellFormats(
     const id = (name: string) => Number(attribute(format, name) ?? 0);
     const [font, alignment] = [fonts[id('fontId')], first(format, 'alignment')];
     const fill = first(fills[id('fillId')], '[patternType=solid] > fgColor, stop > color');
+    const ink = colourOf(first(font, 'color'));
     const look: Look = {
       ...fontLook(font),
       backgroundColor: colourOf(fill),
-      // A light text must not vanish because its background is unknown.
-      color: fill && !colourOf(fill) ? '' : colourOf(first(font, 'color')),
+      // A light text must not vanish because its background is unknown, or that of a table style.
+      color: !colourOf(fill) && (fill || /^#([ef].){3}$/i.test(ink)) ? '' : ink,
       textAlign: attribute(alignment, 'horizontal') ?? '',
       verticalAlign: attribute(alignment, 'vertical')?.replace('center', 'middle') ?? '',
       whiteSpace: isSet(alignment, 'wrapText') ? 'pre-wrap' : '',
