@@ -8,6 +8,7 @@
 //! The *write rule* says on how many failure domains a chunk must be durable before it is
 //! acknowledged.
 
+mod backup;
 mod cluster;
 pub mod drain_estimate;
 pub mod growth;
@@ -42,6 +43,7 @@ use tokio::time::Instant;
 use crate::error_code::Failure;
 use crate::ports::peer_requests::{LiveNodes, PeerRequest};
 use crate::ports::protocols::ProtocolMeters;
+pub use backup::{BackupScheduleStatus, BackupStatus, RunningBackupStatus};
 pub use cluster::{ActionMode, ClusterAction, NewDatasource, PreparedAction};
 pub use node_details::{NodeSetup, ProtocolStatus, TransferStatus};
 pub use proposal::Proposal;

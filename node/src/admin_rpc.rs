@@ -9,6 +9,7 @@ pub(crate) mod backup;
 mod debug_chunk;
 mod debug_files;
 mod nodes;
+mod offsite;
 pub(crate) mod peer_requests;
 mod recovery;
 mod rest;
@@ -32,6 +33,7 @@ use skep_placement::ids::NodeId;
 use skep_raft::handle::Metadata;
 use tonic::{Request, Response, Status};
 
+use crate::chunk_io::Chunks;
 use crate::chunk_rpc::ShardTransport;
 use crate::clock::System;
 use crate::cluster_actions::ClusterActions;
@@ -77,6 +79,8 @@ pub struct AdminParts {
     pub transport: Arc<dyn ShardTransport>,
     /// The folder of this node's log.
     pub log_folder: PathBuf,
+    /// Reads and stores the chunks of off-site backups.
+    pub(crate) chunks: Chunks,
     /// Provides the reports of all replicas.
     pub(crate) status: StatusSource,
     /// Reports, holds and finishes an upgrade.
@@ -247,6 +251,13 @@ macro_rules! calls {
                 request: Request<wire::AskPeerRequest>,
             ) -> Result<Response<wire::AskPeerReply>, Status> {
                 peer_requests::answer(&self.parts()?.app, request).await.map(Response::new)
+            }
+
+            async fn offsite(
+                &self,
+                request: Request<wire::OffsiteRequest>,
+            ) -> Result<Response<wire::OffsiteReply>, Status> {
+                self.parts()?.offsite(request).await.map(Response::new)
             }
 
             type ExportGroupStream = backup::Pages;

@@ -4,12 +4,15 @@
 //! node first lists the shards on its devices (`prepare`). One node then matches the rows with all
 //! those inventories and becomes the first replica of every group (`restore`). No node runs
 //! meanwhile, so no worker can ever act on a record that is out of date.
+//!
+//! [`offsite`] builds on this, and adds the contents.
 
 mod added_devices;
 pub(crate) mod folder;
 mod inventory;
 pub(crate) mod message_file;
 pub(crate) mod offline;
+pub(crate) mod offsite;
 pub(crate) mod prepare;
 pub(crate) mod restore;
 
@@ -33,7 +36,7 @@ use crate::tls::TlsError;
 pub(crate) enum BackupError {
     #[error("{} is not empty; each backup needs a folder of its own", .0.display())]
     NotEmpty(PathBuf),
-    #[error("{} holds no complete backup", .0.display())]
+    #[error("{} holds no complete backup; an off-site backup needs --from", .0.display())]
     Incomplete(PathBuf),
     #[error("{} is damaged, or belongs to another backup or version of skep", .0.display())]
     Damaged(PathBuf),

@@ -39,6 +39,7 @@ mod tail_check;
 mod tests;
 mod unnamed_content;
 mod upload_check;
+mod whole_chunk;
 
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};

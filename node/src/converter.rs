@@ -48,11 +48,16 @@ pub(crate) fn serve(conversion: Conversion) -> io::Result<()> {
     io::stdout().flush()
 }
 
-fn spawn(conversion: Conversion) -> io::Result<Child> {
+/// Returns the path with which this process starts a child of its own version.
+pub(crate) fn own_binary() -> io::Result<PathBuf> {
     // Use `/proc/self/exe`, which still leads to the running binary after an upgrade has replaced
     // its file.
     let running = PathBuf::from("/proc/self/exe");
-    Command::new(if running.exists() { running } else { std::env::current_exe()? })
+    if running.exists() { Ok(running) } else { std::env::current_exe() }
+}
+
+fn spawn(conversion: Conversion) -> io::Result<Child> {
+    Command::new(own_binary()?)
         .arg0("skep")
         .args(["convert", &serde_json::to_string(&conversion)?])
         .env_clear()

@@ -148,6 +148,7 @@ impl StatusSource {
         self.deleted.add_to(&mut status, &self.metadata).await;
         status.disk = rows::disk_usage(&status.devices, status.awaiting_collection_bytes);
         warn_about_chunks(&mut status, silent_chunks);
+        crate::backup::offsite::status::add_to(&mut status, &self.metadata);
         status.growth = *self.growth.borrow();
         status.removed_nodes = rows::removed_nodes(&system);
         reports.into_iter().for_each(|report| report.add_to(&mut status));

@@ -199,6 +199,7 @@ fn describe() {
 pub fn describe_all() {
     skep_raft::metrics::describe();
     skep_api::metrics::describe();
+    crate::backup::offsite::status::describe();
     crate::chunk_io::metrics::describe();
     crate::device_store::metrics::describe();
     crate::health::names::describe();

@@ -6,6 +6,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let files = [
         "proto/skep/meta/v1/values.proto",
         "proto/skep/meta/v1/records.proto",
+        "proto/skep/meta/v1/backup.proto",
         "proto/skep/meta/v1/system.proto",
         "proto/skep/meta/v1/rights.proto",
         "proto/skep/meta/v1/people.proto",
@@ -30,6 +31,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     prost_build::Config::new()
         .bytes(["."])
         .btree_map(["."])
+        .boxed(".skep.meta.v1.ClusterRecord.backup")
         .boxed(".skep.meta.v1.PutFile.carried")
         .compile_fds(descriptors)?;
     Ok(())

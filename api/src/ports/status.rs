@@ -3,7 +3,10 @@
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use super::{NodeSetup, ProgressStatus, ProtocolStatus, ScrubStatus, TransferStatus, WorkerStatus};
+use super::{
+    BackupStatus, NodeSetup, ProgressStatus, ProtocolStatus, ScrubStatus, TransferStatus,
+    WorkerStatus,
+};
 use crate::ports::growth::StorageGrowth;
 use crate::ports::tolerance::FailureMargin;
 
@@ -77,6 +80,8 @@ pub struct ClusterStatus {
     /// True if the redundancy is full, no data or vote has to move, and no node or device is
     /// leaving.
     pub settled: bool,
+    /// The off-site backups.
+    pub backup: BackupStatus,
     /// Unfinished jobs.
     pub jobs: Vec<JobStatus>,
     /// Warnings for the operator, for example about unprotected or missing data.

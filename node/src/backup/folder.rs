@@ -63,6 +63,10 @@ impl Backup {
         MessageWriter::create(self.rows_path(group))
     }
 
+    pub(super) fn open_rows(&self, group: GroupId) -> Result<MessageReader, FileError> {
+        MessageReader::open(self.rows_path(group))
+    }
+
     /// Removes the rows that a failed attempt has written.
     pub(crate) fn start_over(&mut self) -> Result<(), FileError> {
         self.groups.clear();
@@ -120,7 +124,7 @@ impl Backup {
         group: GroupId,
         take: impl Fn(Changes) -> Result<(), StateError>,
     ) -> Result<(), BackupError> {
-        let mut file = MessageReader::open(self.rows_path(group))?;
+        let mut file = self.open_rows(group)?;
         while let Some(page) = file.read::<BackupPage>()? {
             let family = *Family::ALL.get(page.family as usize).ok_or_else(|| file.damaged())?;
             let mut changes = Changes::new();

@@ -40,7 +40,7 @@ use crate::tls::credentials::load_or_create_key;
 use crate::tls::{Authority, NodeCredentials, PeerName};
 
 /// The file that marks a data folder as made by this step.
-const MARK: &str = "prepared-for-restore";
+pub(super) const MARK: &str = "prepared-for-restore";
 const INDEX_CACHE_BYTES: usize = 16 << 20;
 
 /// A configured folder and the device in it.
@@ -48,12 +48,7 @@ type FoundDevice<'a> = (&'a DeviceConfig, DeviceIdentity);
 
 /// Prepares the configured node, and returns the path of its inventory.
 pub(crate) async fn prepare(config: &Config, backup: &Backup) -> Result<PathBuf, BackupError> {
-    let folder = DataFolder::lock(&config.node.data_dir)?;
-    let has_run =
-        folder.identity()?.is_some_and(|found| found.membership != MembershipStage::Joined);
-    if has_run || !folder.path().join(MARK).exists() {
-        folder.check_vacant()?;
-    }
+    let folder = lock_unused(config)?;
     let master = MasterKey::load(&config.node.master_key_file)?;
     let cluster = master.cluster();
     if cluster.to_string() != backup.cluster {
@@ -110,8 +105,19 @@ pub(crate) async fn prepare(config: &Config, backup: &Backup) -> Result<PathBuf,
     Ok(path)
 }
 
+/// Locks the data folder, which must be empty or hold a restore that has never been started.
+pub(super) fn lock_unused(config: &Config) -> Result<DataFolder, BackupError> {
+    let folder = DataFolder::lock(&config.node.data_dir)?;
+    let has_run =
+        folder.identity()?.is_some_and(|found| found.membership != MembershipStage::Joined);
+    if has_run || !folder.path().join(MARK).exists() {
+        folder.check_vacant()?;
+    }
+    Ok(folder)
+}
+
 /// Reads the backup's records of the cluster, its nodes and its devices.
-fn cluster_map(backup: &Backup) -> Result<SystemView, BackupError> {
+pub(super) fn cluster_map(backup: &Backup) -> Result<SystemView, BackupError> {
     let kinds = [KeyKind::Cluster, KeyKind::Node, KeyKind::Device].map(KeyKind::number);
     let store = MemoryStore::new();
     backup.read_rows(GroupId::SYSTEM, |page| {

@@ -31,6 +31,12 @@ use crate::node::metadata::{METADATA_FOLDER, metadata_options};
 
 const SCRATCH_FOLDER: &str = "restoring";
 
+/// The workers that start paused beside surviving disks. The orphan sweep, for example, would
+/// delete all shards written after the backup. The operator may first want to try a newer backup,
+/// which needs those shards, or to add a disk that was overlooked.
+pub(crate) const DELETING_WORKERS: [&str; 3] =
+    [WorkerName::Pruning.as_str(), WorkerName::Collection.as_str(), WorkerName::Sweep.as_str()];
+
 /// Restored metadata that is not in use yet. Dropping it deletes it.
 pub(crate) struct StagedRestore {
     /// The nodes that were found.
@@ -48,6 +54,7 @@ impl StagedRestore {
     pub(crate) async fn build(
         config: &Config,
         backup: &Backup,
+        paused: &[&str],
         mut report: impl FnMut(&str, LostVersion),
     ) -> Result<Self, BackupError> {
         let folder = DataFolder::lock(&config.node.data_dir)?;
@@ -72,7 +79,7 @@ impl StagedRestore {
         };
         let system = load(GroupId::SYSTEM)?;
         let view = SystemView::new(system.snapshot());
-        let cluster = plan(&view, &found, &options)?;
+        let cluster = plan(&view, &found, &options, paused)?;
         system.commit(restored::system(system.snapshot().as_ref(), &cluster)?)?;
         let mut datasources = Vec::new();
         for &(group, raft) in &cluster.replicas {
@@ -125,6 +132,7 @@ fn plan(
     view: &SystemView,
     found: &Inventories,
     options: &MetadataOptions,
+    paused: &[&str],
 ) -> Result<RestoredCluster, BackupError> {
     let groups = view.groups()?;
     // As in a group recovery, take the new numbers from the clock, so that they exceed every number
@@ -141,12 +149,7 @@ fn plan(
         host: options.node,
         replicas: ids.zip((unused..).map(RaftId)).collect(),
         generation: Generation(unused),
-        // Start with the workers that delete data paused. The orphan sweep, for example, would
-        // delete all shards written after the backup. The operator may first want to try a newer
-        // backup, which needs those shards, or to add a disk that was overlooked.
-        paused_workers: [WorkerName::Pruning, WorkerName::Collection, WorkerName::Sweep]
-            .map(|name| name.to_string())
-            .to_vec(),
+        paused_workers: paused.iter().map(|name| (*name).to_owned()).collect(),
     })
 }
 

@@ -1,4 +1,17 @@
-//! `skep backup`: writes a consistent copy of all metadata while the cluster runs.
+//! `skep backup`: writes a consistent copy of all metadata while the cluster runs. Its
+//! subcommands add the contents.
+
+pub(super) mod access;
+mod calls;
+mod commands;
+mod display;
+mod fill;
+mod inspect;
+mod prune;
+pub(super) mod restore;
+mod run;
+mod schedule;
+pub(super) mod status;
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -27,24 +40,36 @@ const FAILURE_PAUSE_MIN: Duration = Duration::from_secs(1);
 const FAILURE_PAUSE_MAX: Duration = Duration::from_secs(32);
 
 const AFTER_HELP: &str = "\
-The backup holds users, rights, folders, versions and the files of up to 4 KiB, unencrypted. It
-holds neither larger files nor the master key: `skep restore-cluster` also needs the cluster's disks
-and the recovery sheet.
+The commands work on off-site backups, which are encrypted and hold everything. Their target and
+the recovery sheet are enough for `skep restore-cluster --from TARGET`.
+
+`skep backup DIR` writes only users, rights, folders, versions and the files of up to 4 KiB,
+unencrypted. To restore that, you also need the cluster's disks.
 
 Examples:
+  skep backup run /mnt/backup/skep --config /etc/skep/skep.toml
+  skep backup schedule s3://backups/skep --at 02:00 --credentials s3.env --config skep.toml
+  skep backup extract /mnt/backup/skep common-files/Reports --to reports --sheet sheet.txt
+  skep backup prune /mnt/backup/skep --keep-daily 14 --keep-monthly 12 --yes --sheet sheet.txt
   skep backup /var/backups/skep/$(date +%F) --config /etc/skep/skep.toml";
 
 const OFFLINE_NOTE: &str = "\
 The backup lacks any changes after these times, including revocations, so check the shares after a
 restore. Keep the data folder.";
 
-/// Writes all metadata of the running cluster into a folder.
+/// Backs up the cluster to a folder or an S3 bucket, or writes only its metadata into DIR.
 #[derive(Debug, Args)]
-#[command(after_help = AFTER_HELP)]
+#[command(
+    after_help = AFTER_HELP,
+    args_conflicts_with_subcommands = true,
+    subcommand_negates_reqs = true
+)]
 pub(super) struct BackupArguments {
-    /// A new or empty folder on this machine.
-    #[arg(value_name = "DIR")]
-    folder: PathBuf,
+    #[command(subcommand)]
+    command: Option<commands::OffsiteCommand>,
+    /// A new or empty folder on this machine, for a backup without contents.
+    #[arg(value_name = "DIR", required = true)]
+    folder: Option<PathBuf>,
     /// Reads what is intact of a stopped node's metadata. A last resort if no node can start.
     #[arg(long)]
     offline: bool,
@@ -52,7 +77,7 @@ pub(super) struct BackupArguments {
     #[arg(long, value_name = "FOLDER", requires = "offline")]
     with_state: Vec<PathBuf>,
     #[command(flatten)]
-    source: ConfigSource,
+    source: Option<ConfigSource>,
 }
 
 /// A snapshot that a node holds for this command. Each has its own connection, so that the unread
@@ -63,18 +88,22 @@ struct HeldSnapshot {
 }
 
 pub(super) fn run(arguments: &BackupArguments) -> Result<(), CliError> {
-    let config = arguments.source.load()?;
+    let (folder, config) = match (&arguments.command, &arguments.folder, &arguments.source) {
+        (Some(command), ..) => return command.run(),
+        (None, Some(folder), Some(source)) => (folder, source.load()?),
+        (None, ..) => return Err(CliError::usage("give a command, or DIR and --config FILE")),
+    };
     if arguments.offline {
-        print_report(&offline::back_up(&config, &arguments.folder, &arguments.with_state)?);
+        print_report(&offline::back_up(&config, folder, &arguments.with_state)?);
         return Ok(());
     }
-    let mut backup = Backup::begin(&arguments.folder)?;
+    let mut backup = Backup::begin(folder)?;
     block_on(download_with_retries(&config, &mut backup))?;
     for group in &backup.groups {
         output::line(format!("{}: {} rows", group.name, group.rows));
     }
     backup.finish()?;
-    output::line(format!("the backup in {} is complete", arguments.folder.display()));
+    output::line(format!("the backup in {} is complete", folder.display()));
     Ok(())
 }
 

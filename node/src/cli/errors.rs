@@ -3,6 +3,7 @@
 use std::fmt;
 
 use crate::backup::BackupError;
+use crate::backup::offsite::errors::OffsiteError;
 use crate::config::Faults;
 use crate::durable_file::FileError;
 use crate::identity::IdentityError;
@@ -82,4 +83,4 @@ macro_rules! failed_by {
     };
 }
 
-failed_by!(BackupError, IdentityError, MasterKeyError, TlsError, FileError);
+failed_by!(BackupError, OffsiteError, IdentityError, MasterKeyError, TlsError, FileError);

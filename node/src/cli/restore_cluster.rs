@@ -1,21 +1,29 @@
-//! `skep restore-cluster`: starts a cluster again from a backup, beside its surviving devices.
+//! `skep restore-cluster`: starts a cluster again from a backup.
 
 use std::path::PathBuf;
 
 use clap::Args;
 use skep_metadata::state::restored::{ChunkCounts, LostVersion};
 
+use super::backup::access::TargetOptions;
+use super::backup::restore::OffsiteRestore;
 use super::errors::CliError;
 use super::{ConfigSource, block_on, output};
 use crate::backup::folder::Backup;
+use crate::backup::offsite::location::TargetLocation;
 use crate::backup::prepare::prepare;
-use crate::backup::restore::StagedRestore;
+use crate::backup::restore::{DELETING_WORKERS, StagedRestore};
 use crate::config::Config;
 
 const AFTER_HELP: &str = "\
 Use this only if `skep recover` finds no replica. All changes since the backup are lost.
 
-Steps:
+Onto empty nodes, from an off-site backup:
+  1. On one node, run this command with --from TARGET --sheet FILE --yes instead of `skep init`.
+  2. Start it, and add any number of nodes with `skep join`.
+  3. Run `skep backup fill TARGET`, which restores the contents.
+
+Beside surviving disks, from the metadata in DIR:
   1. Stop every node, and move away what is left of its data folder (node.data_dir).
   2. On every machine, list all its disks in the configuration, put the master key in place
      (`skep key import`), and run this command with --prepare.
@@ -25,17 +33,30 @@ Steps:
      collection and sweep. Until then, no space is freed.
 
 Examples:
+  skep restore-cluster --from s3://backups/skep --sheet sheet.txt --yes --config skep.toml
   skep restore-cluster /mnt/backup --prepare --config /etc/skep/skep.toml
   skep restore-cluster /mnt/backup --config /etc/skep/skep.toml
   skep restore-cluster /mnt/backup --yes --config /etc/skep/skep.toml";
 
-/// Rebuilds a stopped cluster's metadata from a backup and the shards on its disks.
+/// Rebuilds a cluster from an off-site backup, or from its disks and a backup of its metadata.
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(super) struct RestoreClusterArguments {
-    /// The folder that `skep backup` wrote.
-    #[arg(value_name = "DIR")]
-    folder: PathBuf,
+    /// The folder that `skep backup DIR` wrote.
+    #[arg(value_name = "DIR", required_unless_present = "from")]
+    #[arg(conflicts_with_all = ["from", "backup", "sheet", "TargetOptions"])]
+    folder: Option<PathBuf>,
+    /// Restores from this target of `skep backup run`: a folder, or s3://BUCKET/PREFIX.
+    #[arg(long, value_name = "TARGET", conflicts_with = "prepare")]
+    from: Option<TargetLocation>,
+    /// The backup in the target [default: the newest].
+    #[arg(long, value_name = "ID")]
+    backup: Option<String>,
+    /// A file with the text of the recovery sheet, if this node has no master key yet.
+    #[arg(long, value_name = "FILE")]
+    sheet: Option<PathBuf>,
+    #[command(flatten)]
+    options: TargetOptions,
     #[command(flatten)]
     source: ConfigSource,
     /// Restores this node's identity, and lists its shards in DIR/inventories.
@@ -51,7 +72,18 @@ pub(super) struct RestoreClusterArguments {
 
 pub(super) fn run(arguments: &RestoreClusterArguments) -> Result<(), CliError> {
     let config = arguments.source.load()?;
-    let backup = Backup::open(&arguments.folder)?;
+    if let Some(location) = &arguments.from {
+        let restore = OffsiteRestore {
+            location,
+            backup: arguments.backup.as_deref(),
+            sheet: arguments.sheet.as_deref(),
+            options: &arguments.options,
+            yes: arguments.yes,
+            force: arguments.force,
+        };
+        return block_on(restore.run(&config));
+    }
+    let backup = Backup::open(arguments.folder.as_ref().expect("it is required without --from"))?;
     let made_at = output::moment(backup.made_at);
     output::line(format!("backup of cluster {}, made at {made_at}", backup.cluster));
     if !arguments.prepare {
@@ -77,7 +109,7 @@ async fn restore(
         output::line(format!("unreadable: {datasource} {path:?}, {kind} version {number}"));
         lost += 1;
     };
-    let staged = StagedRestore::build(config, backup, report).await?;
+    let staged = StagedRestore::build(config, backup, &DELETING_WORKERS, report).await?;
     show(&staged);
     if !arguments.yes {
         output::note("nothing was changed; to proceed, run the command again with --yes");

@@ -147,6 +147,7 @@ fn show(status: &Value) {
         whole.text("answered_by")
     ));
     output::line(can_fail(&StatusRow(&status["can_fail"])));
+    super::backup::status::show(&super::backup::status::within(status));
     output::heading("nodes");
     let nodes = rows(status, "nodes", |row| {
         let alive = if row.flag("alive") { "up" } else { "silent" };

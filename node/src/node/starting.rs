@@ -23,6 +23,8 @@ use super::{
 };
 use crate::admin_rpc::wire::admin_server::AdminServer;
 use crate::admin_rpc::{AdminParts, AdminService};
+use crate::backup::offsite::limits::CHUNK_MESSAGE_BYTES_MAX;
+use crate::backup::offsite::scheduler::BackupScheduler;
 use crate::clock::{ClusterClock, System};
 use crate::cluster_actions::ClusterActions;
 use crate::disks::Disks;
@@ -70,7 +72,9 @@ impl StartingNode {
         let router = RpcRouter::new()
             .with(LevelGuard::new(metadata.raft_service(), metadata))
             .with(LevelGuard::new(metadata.metadata_service(), metadata))
-            .with(AdminServer::new(admin.clone()))
+            .with(
+                AdminServer::new(admin.clone()).max_decoding_message_size(CHUNK_MESSAGE_BYTES_MAX),
+            )
             .with_open_to_joiners(
                 JoinService::new(metadata.clone(), base.master.clone())
                     .with_secret(base.join_secret.clone())
@@ -183,6 +187,8 @@ impl StartingNode {
         let (search, folder) = (app.search().clone(), base.config.node.data_dir.join("search"));
         self.tasks
             .spawn("search", search.run(app.service().clone(), folder, self.tasks.stopping()));
+        let backups = BackupScheduler::new(port.actions.clone(), &base.master, &base.config);
+        self.tasks.spawn("backups", backups.run(self.tasks.stopping()));
         let upgrade = Upgrade::new(self.metadata.clone(), base.peers.clone(), &base.folder);
         self.tasks.spawn("upgrade", upgrade.clone().run(self.tasks.stopping()));
         self.admin.provide(AdminParts {
@@ -193,6 +199,7 @@ impl StartingNode {
             details: port.details().clone(),
             status: port.status.clone(),
             upgrade,
+            chunks: storage.chunks.clone(),
             port: port.clone(),
             maps: storage.maps.clone(),
             transport: storage.transport.clone(),

@@ -81,7 +81,7 @@ impl CollectWorker {
                     let totals = totals.map_err(|error| error.to_string())?;
                     let listed = totals.delete_list + totals.surplus_copies;
                     queue += listed;
-                    if listed == 0 || self.worker.is_paused() {
+                    if listed == 0 || self.worker.is_paused() || self.awaits_backup(&raft) {
                         return Ok(0);
                     }
                     self.worker.set_queue(queue);
@@ -105,6 +105,12 @@ impl CollectWorker {
             }
             self.worker.set_queue(queue);
         }
+    }
+
+    /// Returns true while an off-site backup may need listed shards. A full device overrides that:
+    /// the backup may then fail, but uploads go on.
+    fn awaits_backup(&self, raft: &Metadata) -> bool {
+        crate::backup::offsite::status::is_running(raft) && !self.chunks.has_full_device()
     }
 
     /// Deletes the instances and copies that were listed at or before the log index `replicated`,

@@ -7,6 +7,7 @@
 
 mod activity;
 mod adopt;
+mod backup;
 mod batch;
 mod carried_origin;
 mod carried_version;

@@ -8,7 +8,7 @@ mod removal;
 
 use skep_placement::ids::{DatasourceId, GroupId, NodeId};
 
-use super::{AuditDescription, device, node, placement, rights_revision, scrub};
+use super::{AuditDescription, backup, device, node, placement, rights_revision, scrub};
 use crate::keys::{ClusterKey, DatasourceKey, GroupKey, NodeKey, PoolKey};
 use crate::state::rejection::{Stop, invalid, refuse, required, text};
 use crate::state::transaction::Transaction;
@@ -67,6 +67,7 @@ pub(super) fn apply(
             change_group(transaction, command, |group| group.avoided_voter = command.node)
         }
         What::Scrub(request) => scrub::request(transaction, *request),
+        What::Backup(command) => backup::apply(transaction, command),
         What::HoldMoves(command) => hold_moves(transaction, command.seconds),
         What::PauseWorker(command) => {
             change_worker(transaction, &command.worker, |worker| worker.paused = command.paused)
@@ -103,6 +104,7 @@ pub(super) fn about(command: &OperatorCommand) -> Option<AuditDescription<'stati
         What::PreferLeader(set) => ("set-leader", format!("{} to {}", set.group, set.node)),
         What::AvoidVoter(set) => ("replace-voter", format!("{} in {}", set.node, set.group)),
         What::Scrub(_) => ("scrub", String::new()),
+        What::Backup(command) => return backup::about(command),
         What::HoldMoves(_) => return None,
         What::PauseWorker(pause) if pause.paused => ("pause-worker", pause.worker.clone()),
         What::PauseWorker(pause) => ("resume-worker", pause.worker.clone()),

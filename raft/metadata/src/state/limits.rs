@@ -130,6 +130,17 @@ pub(crate) const CONTENT_BYTES_MAX: u64 = 1 << 50;
 pub const MANIFEST_PART_CHUNKS: usize = 1_024;
 /// The maximum number of chunks in a manifest that is embedded in the content's record.
 pub const MANIFEST_IN_RECORD_CHUNKS: usize = 16;
+
+/// The time for which a report of an off-site backup keeps shards from being deleted.
+pub const BACKUP_LEASE_SECONDS: u64 = 120;
+/// The time after which a failed scheduled backup is tried again.
+pub const BACKUP_RETRY_SECONDS: u64 = 900;
+/// The number of targets that can be backed up to at once.
+pub const RUNNING_BACKUPS_MAX: usize = 16;
+/// The length of a backup's target or error.
+pub const BACKUP_TEXT_BYTES_MAX: usize = 1_024;
+/// The size of the sealed credentials of a backup schedule.
+pub const BACKUP_CREDENTIALS_BYTES_MAX: usize = 16 << 10;
 /// The maximum number of chunks that one command releases.
 pub(crate) const RELEASED_CHUNKS_MAX: u64 = 2_048;
 /// The maximum number of instances in one deletion report or orphan query.

@@ -20,6 +20,9 @@ use crate::wire::meta::v1::{
     DeviceRecord, DeviceState, GroupMember, GroupRecord, MemberRole, NodeRecord, NodeState,
 };
 
+/// The workers that read contents, and so are paused until an off-site backup has supplied them.
+pub const WORKERS_AWAITING_CONTENTS: [&str; 3] = ["repair", "scrub", "search"];
+
 /// The cluster that a backup is restored into.
 #[derive(Clone, Debug, Default)]
 pub struct RestoredCluster {

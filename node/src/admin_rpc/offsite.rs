@@ -1,0 +1,75 @@
+//! The node's side of off-site backups. These calls are too frequent to be logged.
+
+use bytes::Bytes;
+use prost::Message;
+use skep_metadata::wire::meta::v1 as meta;
+use skep_placement::ids::{ChunkId, DatasourceId, GroupId};
+use tokio::time::Instant;
+use tonic::{Request, Status};
+
+use super::wire::offsite_request::What;
+use super::wire::{OffsiteReply, OffsiteRequest};
+use super::{AdminParts, PeerIdentity, status};
+use crate::chunk_io::instance_id;
+use crate::chunk_io::limits::BACKGROUND_DEADLINE;
+
+impl AdminParts {
+    pub(super) async fn offsite(
+        &self,
+        request: Request<OffsiteRequest>,
+    ) -> Result<OffsiteReply, Status> {
+        if request.extensions().get::<PeerIdentity>().is_none() {
+            return Err(Status::unauthenticated("only cluster nodes can make this call"));
+        }
+        let OffsiteRequest { datasource, what, contents } = request.into_inner();
+        let datasource = DatasourceId(datasource);
+        let body = match what.ok_or_else(unknown)? {
+            What::Command(command) => {
+                let what = decode::<meta::BackupCommand>(command)?.what.ok_or_else(unknown)?;
+                self.actions.propose(what.into()).await.map_err(status)?;
+                None
+            }
+            What::Read(placed) => {
+                let placed: meta::PlacedChunk = decode(placed)?;
+                let (chunk, record) = placed.chunk.zip(placed.record).ok_or_else(unknown)?;
+                let chunk = ChunkId(instance_id(&chunk));
+                self.chunks.read_whole(datasource, chunk, &record).await.map_err(unavailable)?
+            }
+            What::Refill(chunk) => {
+                let chunk = ChunkId(instance_id(&decode::<meta::InstanceId>(chunk)?));
+                let refill = Box::pin(self.chunks.refill(datasource, chunk, contents));
+                refill.await.map_err(unavailable)?;
+                None
+            }
+            What::RepairQueue(query) => Some(self.repair_queue(datasource, decode(query)?).await?),
+        };
+        Ok(OffsiteReply { body })
+    }
+
+    async fn repair_queue(
+        &self,
+        datasource: DatasourceId,
+        query: meta::RepairQuery,
+    ) -> Result<Bytes, Status> {
+        let query =
+            meta::Query { what: Some(meta::query::What::Repair(query)), ..meta::Query::default() };
+        let deadline = Instant::now() + BACKGROUND_DEADLINE;
+        let answer = self.metadata.query(GroupId::from(datasource), query, deadline).await;
+        match answer.map_err(unavailable)?.what {
+            Some(meta::answer::What::Repair(page)) => Ok(page.encode_to_vec().into()),
+            _other => Err(Status::internal("the group returned an unexpected reply type")),
+        }
+    }
+}
+
+fn decode<M: Message + Default>(bytes: Bytes) -> Result<M, Status> {
+    M::decode(bytes).map_err(|_malformed| unknown())
+}
+
+fn unknown() -> Status {
+    Status::invalid_argument("the node does not understand this request")
+}
+
+fn unavailable(error: impl std::error::Error) -> Status {
+    Status::unavailable(error.to_string())
+}

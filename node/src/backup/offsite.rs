@@ -1,0 +1,35 @@
+//! Off-site backups: encrypted copies of all metadata and contents, in a folder or an S3 bucket.
+//!
+//! A *target* holds *blobs*, which are chunks and pages of rows. They are named by a keyed hash,
+//! and stored in *packs*. A backup is a *manifest* that lists pages, whose rows name the chunks.
+//!
+//! Invariants:
+//! - A run only adds objects, and writes its manifest after all its packs are durable. So a failed
+//!   run harms no earlier one, and the next run reuses its packs.
+//! - Only `prune` deletes data, and never during a run ([`lock`]).
+//! - The target and the master key are enough to read everything.
+
+pub(crate) mod catalog;
+pub(crate) mod credentials;
+pub(crate) mod errors;
+pub(crate) mod extract;
+pub(crate) mod first_node;
+pub(crate) mod key;
+pub(crate) mod limits;
+pub(crate) mod location;
+pub(crate) mod lock;
+pub(crate) mod manifest;
+mod pack;
+mod pages;
+mod plain_file;
+pub(crate) mod prune;
+pub(crate) mod retention;
+pub(crate) mod run;
+pub(crate) mod scheduler;
+pub(crate) mod scratch;
+pub(crate) mod status;
+pub(crate) mod target;
+#[cfg(test)]
+mod tests;
+pub(crate) mod verify;
+pub(crate) mod work_meter;

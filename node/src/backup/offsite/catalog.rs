@@ -1,0 +1,165 @@
+//! Finds and reads the blobs of a target.
+//!
+//! Each command builds the catalog from the packs that exist, so it never believes in a pack
+//! that has gone. It is a scratch database, so memory does not grow with the number of blobs.
+
+use std::collections::BTreeSet;
+use std::ops::Bound::{Excluded, Included, Unbounded};
+use std::path::Path;
+use std::pin::pin;
+
+use bytes::Bytes;
+use futures_util::TryStreamExt;
+use prost::Message;
+use skep_metadata::store::{Changes, Direction, Family, StateError, StateStore};
+use skep_metadata::wire::meta::v1::ChunkRecord;
+use skep_placement::chunk::ChunkChecksum;
+use skep_raft::store::RocksStore;
+
+use super::errors::OffsiteError;
+use super::limits::REQUESTS_MAX;
+use super::manifest::ManifestPage;
+use super::pack::{self, Pack, PackedBlob};
+use super::scratch::ScratchFolder;
+use super::target::{BackupTarget, DAMAGED, PACKS};
+use super::work_meter::WorkMeter;
+use crate::admin_rpc::wire::BackupPage;
+
+/// Maps the name of a pack to its [`Pack`].
+const BY_PACK: Family = Family::Meta;
+/// Maps (0, blob, name of a pack) to a [`PackedBlob`], and holds a row (mark, blob) for each mark.
+const BY_BLOB: Family = Family::Data;
+
+/// A command's note on a blob.
+#[derive(Clone, Copy)]
+pub(super) enum BlobMark {
+    /// A backup refers to the blob.
+    Needed = 1,
+    /// The blob has been added to a new pack.
+    Written = 2,
+    /// The blob is a page, and the target has all its chunks.
+    Complete = 3,
+}
+
+/// The contents of a target.
+pub(crate) struct Catalog {
+    pub(crate) target: BackupTarget,
+    /// The packs in which `verify` has found damage. No new backup relies on them.
+    pub(super) damaged: BTreeSet<String>,
+    pub(super) stored_bytes: u64,
+    // The database must close before its folder is removed.
+    rows: RocksStore,
+    pub(crate) scratch: ScratchFolder,
+}
+
+impl Catalog {
+    /// Reads the index of every pack into a new folder in `scratch`.
+    pub(crate) async fn load(
+        target: &BackupTarget,
+        scratch: &Path,
+        meter: &WorkMeter,
+    ) -> Result<Self, OffsiteError> {
+        meter.begin("listing the target", 0);
+        let scratch = ScratchFolder::create(scratch)?;
+        let (rows, mut stored_bytes) = (scratch.database("catalog")?, 0);
+        let packs = target.list(PACKS).map_ok(|object| Pack::read(target, object));
+        let mut packs = pin!(packs.try_buffer_unordered(REQUESTS_MAX));
+        while let Some(found) = packs.try_next().await? {
+            let Some(pack) = found else { continue };
+            let mut changes = Changes::new();
+            for blob in &pack.blobs {
+                let key = place_key(&blob.id, pack.name.as_bytes());
+                changes.put(BY_BLOB, key.into(), blob.encode_to_vec().into());
+            }
+            changes.put(BY_PACK, pack.name.clone().into(), pack.encode_to_vec().into());
+            rows.commit(changes)?;
+            stored_bytes += pack.size_bytes;
+            meter.advance(pack.size_bytes);
+        }
+        let damaged = target.names(DAMAGED).await?.into_iter().collect();
+        Ok(Self { target: target.clone(), damaged, stored_bytes, rows, scratch })
+    }
+
+    /// Returns the pack that follows `name`, and advances `name` to it.
+    pub(super) fn next_pack(&self, name: &mut String) -> Result<Option<Pack>, StateError> {
+        let state = self.rows.snapshot();
+        let start = if name.is_empty() { Unbounded } else { Excluded(name.as_bytes()) };
+        let row = state.scan(BY_PACK, start, Unbounded, Direction::Forward).next().transpose()?;
+        let Some((_, value)) = row else { return Ok(None) };
+        let pack: Pack = decode(value)?;
+        name.clone_from(&pack.name);
+        Ok(Some(pack))
+    }
+
+    /// Returns every copy of a blob with the name of its pack. Damaged packs come last.
+    pub(super) fn places(&self, blob: &[u8]) -> Result<Vec<(String, PackedBlob)>, StateError> {
+        let (start, end) = (place_key(blob, &[]), place_key(blob, &[u8::MAX]));
+        let (state, mut places) = (self.rows.snapshot(), Vec::new());
+        let bounds = (Included(start.as_slice()), Excluded(end.as_slice()));
+        for row in state.scan(BY_BLOB, bounds.0, bounds.1, Direction::Forward) {
+            let (key, value) = row?;
+            let pack = String::from_utf8_lossy(&key[start.len()..]).into_owned();
+            places.push((pack, decode::<PackedBlob>(value)?));
+        }
+        places.sort_by_key(|(pack, _)| self.damaged.contains(pack));
+        Ok(places)
+    }
+
+    /// Returns true if a blob is in a pack that is not known to be damaged.
+    pub(super) fn has(&self, blob: &[u8]) -> Result<bool, StateError> {
+        Ok(self.places(blob)?.iter().any(|(pack, _)| !self.damaged.contains(pack)))
+    }
+
+    /// Returns the first intact copy of a blob, with the name of its pack.
+    pub(super) async fn read(&self, blob: &[u8]) -> Result<Option<(String, Bytes)>, OffsiteError> {
+        for (pack, place) in self.places(blob)? {
+            let sealed = self.target.get_range(&pack::object_name(&pack), place.range()).await?;
+            if let Some(plain) = sealed.and_then(|sealed| self.target.key.open(blob, sealed)) {
+                return Ok(Some((pack, plain)));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns the verified bytes of a chunk, or `None` if the target has no intact copy.
+    pub(crate) async fn chunk(&self, record: &ChunkRecord) -> Result<Option<Bytes>, OffsiteError> {
+        let found = self.read(&self.target.key.chunk_id(record)).await?;
+        Ok(found.map(|(_, bytes)| bytes).filter(|bytes| is_chunk(record, bytes)))
+    }
+
+    pub(super) async fn page(&self, page: &ManifestPage) -> Result<BackupPage, OffsiteError> {
+        let (_, bytes) = self.read(&page.blob).await?.ok_or(OffsiteError::MissingPage)?;
+        Ok(decode(bytes)?)
+    }
+
+    /// Sets a mark, and returns true if it is new.
+    pub(super) fn mark(&self, mark: BlobMark, blob: &[u8]) -> Result<bool, StateError> {
+        if self.is_marked(mark, blob)? {
+            return Ok(false);
+        }
+        let mut changes = Changes::new();
+        changes.put(BY_BLOB, mark_key(mark, blob).into(), Bytes::new());
+        self.rows.commit(changes).map(|()| true)
+    }
+
+    pub(super) fn is_marked(&self, mark: BlobMark, blob: &[u8]) -> Result<bool, StateError> {
+        Ok(self.rows.snapshot().get(BY_BLOB, &mark_key(mark, blob))?.is_some())
+    }
+}
+
+/// Returns true if the bytes have the hash in a chunk's record.
+pub(super) fn is_chunk(record: &ChunkRecord, bytes: &[u8]) -> bool {
+    ChunkChecksum::from_bytes(&record.blake3).is_some_and(|hash| hash.matches(&[bytes]))
+}
+
+fn place_key(blob: &[u8], pack: &[u8]) -> Vec<u8> {
+    [&[0_u8][..], blob, pack].concat()
+}
+
+fn mark_key(mark: BlobMark, blob: &[u8]) -> Vec<u8> {
+    [&[mark as u8][..], blob].concat()
+}
+
+fn decode<M: Message + Default>(bytes: Bytes) -> Result<M, StateError> {
+    M::decode(bytes).map_err(|error| StateError::corrupt(error.to_string()))
+}

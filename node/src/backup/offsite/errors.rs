@@ -1,0 +1,85 @@
+//! The failures of commands on a backup target.
+
+use std::path::PathBuf;
+
+use skep_metadata::store::StateError;
+use skep_placement::ids::ClusterId;
+
+use crate::backup::BackupError;
+use crate::durable_file::FileError;
+
+/// A failure of a command on a backup target.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum OffsiteError {
+    #[error(
+        "there are no S3 credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, in the \
+         environment or in the file of --credentials, or ask for this machine's role with \
+         --instance-credentials"
+    )]
+    NoCredentials,
+    #[error("line {line} of the credentials {why}")]
+    CredentialsLine { line: usize, why: &'static str },
+    #[error("the S3 setting {name} {why}")]
+    Setting { name: String, why: &'static str },
+    #[error("cannot {action} {place}: {}", with_cause(source))]
+    Store { action: &'static str, place: String, source: Box<object_store::Error> },
+    #[error("{0} does not answer")]
+    Silent(String),
+    #[error("{0} is not a backup target; is its name right, and its disk mounted?")]
+    NoTarget(String),
+    #[error("{0} holds other files; name an empty folder or prefix")]
+    Foreign(String),
+    #[error("the target has format {0}, which needs a newer version of skep")]
+    Format(u32),
+    #[error("{0} is damaged; it holds no data, so delete it and repeat the command")]
+    Label(String),
+    #[error(
+        "the key or recovery sheet does not open this target: it belongs to cluster {key}, and \
+         the target to cluster {target}"
+    )]
+    WrongKey { key: ClusterId, target: String },
+    #[error("the target holds no complete backup; `skep backup run` continues an unfinished one")]
+    NoBackup,
+    #[error("there is no backup {0}; `skep backup list` shows the backups")]
+    UnknownBackup(String),
+    #[error("the manifest of backup {0} is damaged; `skep backup list` shows the others")]
+    DamagedManifest(String),
+    #[error("metadata of this backup is damaged or missing; `skep backup verify` checks them all")]
+    MissingPage,
+    #[error(
+        "nothing was removed, because backup {0} is damaged; run `skep backup verify` and a new \
+         backup, which copies again what it can, and give up the rest with --remove ID"
+    )]
+    KeepsDamaged(String),
+    #[error("nothing was removed, because no backup would be left")]
+    KeepsNothing,
+    #[error(
+        "a `skep backup {0}` is using the target; wait for it, or if it was killed, run `skep \
+         backup unlock`"
+    )]
+    Locked(&'static str),
+    #[error("this command has lost its lock on the target; repeat it")]
+    LockLost,
+    #[error("chunk {0} was damaged on its way from the node; repeat the command")]
+    WrongChunk(String),
+    #[error("the backup has no {path:?}; a path begins with one of: {}", known.join(", "))]
+    NoSuchPath { path: String, known: Vec<String> },
+    #[error("{} is not empty, and nothing is ever overwritten; use an empty folder", .0.display())]
+    NotEmpty(PathBuf),
+    #[error(transparent)]
+    Backup(#[from] BackupError),
+    #[error(transparent)]
+    File(#[from] FileError),
+    #[error(transparent)]
+    State(#[from] StateError),
+}
+
+/// Adds the innermost cause, such as a refused connection, which the HTTP client leaves out.
+fn with_cause(error: &object_store::Error) -> String {
+    let mut cause: &dyn std::error::Error = error;
+    while let Some(inner) = cause.source() {
+        cause = inner;
+    }
+    let (text, cause) = (error.to_string(), cause.to_string());
+    if text.contains(&cause) { text } else { format!("{text}: {cause}") }
+}

@@ -1,0 +1,124 @@
+//! Makes an empty node the only member of a cluster that has the metadata of a backup.
+//!
+//! This is a restore beside surviving disks in which no disk has survived, so every chunk is
+//! unreadable at first. Other nodes join as usual, and `skep backup fill` then stores the chunks.
+//!
+//! Invariant: the new cluster knows neither the old nodes' addresses nor the schedule, so a drill
+//! cannot disturb the original cluster or its backups.
+
+use std::pin::pin;
+use std::sync::Arc;
+
+use futures_util::{StreamExt, TryStreamExt, stream};
+use prost::Message;
+use rocksdb::Cache;
+use skep_metadata::keys::{ClusterKey, NodeKey};
+use skep_metadata::state::restored::WORKERS_AWAITING_CONTENTS;
+use skep_metadata::store::StateError;
+use skep_metadata::wire::meta::v1::{BackupRecord, ClusterRecord, NodeRecord};
+use skep_placement::ids::{ClusterId, DeviceId, GroupId, NodeId};
+
+use super::catalog::Catalog;
+use super::errors::OffsiteError;
+use super::limits::REQUESTS_MAX;
+use super::manifest::BackupManifest;
+use super::pages::{decode, is_of_kind};
+use super::work_meter::WorkMeter;
+use crate::admin_rpc::wire::BackupPage;
+use crate::backup::BackupError;
+use crate::backup::folder::{BackedUpGroup, Backup};
+use crate::backup::prepare::{MARK, cluster_map, lock_unused, prepare};
+use crate::backup::restore::StagedRestore;
+use crate::config::Config;
+use crate::device_store::{DeviceIdentity, DeviceOptions, DeviceStore, RocksIndexes, is_vacant};
+use crate::durable_file::{self, FileError, MODE_PLAIN};
+
+/// The number of node and device ids that the old cluster may have used after the backup.
+const SKIPPED_IDS: u64 = 1_000;
+const INDEX_CACHE_BYTES: usize = 1 << 20;
+
+/// Fails unless the node's folders are empty, or hold a restore that has never been started.
+pub(crate) fn require_empty(config: &Config) -> Result<(), OffsiteError> {
+    if lock_unused(config)?.path().join(MARK).exists() {
+        return Ok(());
+    }
+    for path in config.devices.iter().map(|device| &device.path) {
+        if path.exists() && !is_vacant(path).map_err(FileError::at("list", path))? {
+            return Err(OffsiteError::NotEmpty(path.clone()));
+        }
+    }
+    Ok(())
+}
+
+/// Restores the metadata on the configured node, which must have the master key.
+pub(crate) async fn restore(
+    config: &Config,
+    cluster: ClusterId,
+    catalog: &Catalog,
+    manifest: &BackupManifest,
+    meter: &WorkMeter,
+) -> Result<(), OffsiteError> {
+    meter.begin("reading metadata", 0);
+    let mut backup = Backup::begin(&catalog.scratch.join("metadata"))?;
+    (backup.cluster, backup.made_at) = (cluster.to_string(), manifest.summary.made_at * 1_000_000);
+    for group in &manifest.groups {
+        let (mut file, mut rows) = (backup.create_rows(GroupId(group.id))?, 0);
+        let pages = stream::iter(&group.pages).map(|page| catalog.page(page));
+        let mut pages = pin!(pages.buffered(REQUESTS_MAX));
+        while let Some(mut page) = pages.try_next().await? {
+            detach(&mut page, backup.made_at)?;
+            backup.note_level(&page)?;
+            file.write(&page)?;
+            rows += page.rows.len();
+            meter.advance(page.encoded_len() as u64);
+        }
+        let (name, crc32c) = (group.name.clone(), file.finish()?);
+        backup.groups.push(BackedUpGroup { id: group.id, name, rows, crc32c });
+    }
+    meter.begin("building the node's metadata", 0);
+    require_empty(config)?;
+    create_devices(config, cluster, &backup).await?;
+    prepare(config, &backup).await?;
+    let staged = StagedRestore::build(config, &backup, &WORKERS_AWAITING_CONTENTS, |_, _| ());
+    Ok(staged.await?.commit(&backup)?)
+}
+
+/// Removes the ties to the old cluster from a page.
+fn detach(page: &mut BackupPage, made_at: u64) -> Result<(), StateError> {
+    for row in &mut page.rows {
+        if is_of_kind::<NodeKey>(page.family, row) {
+            let mut node: NodeRecord = decode(row)?;
+            (node.rpc_address, node.forgotten) = (String::new(), true);
+            row.value = node.encode_to_vec().into();
+        } else if is_of_kind::<ClusterKey>(page.family, row) {
+            let mut cluster: ClusterRecord = decode(row)?;
+            cluster.backup = Some(Box::new(BackupRecord {
+                last_success_at: made_at,
+                awaits_contents: true,
+                ..BackupRecord::default()
+            }));
+            row.value = cluster.encode_to_vec().into();
+        }
+    }
+    Ok(())
+}
+
+/// The ids follow from the backup, so a repeated attempt accepts the devices of the first.
+async fn create_devices(
+    config: &Config,
+    cluster: ClusterId,
+    backup: &Backup,
+) -> Result<(), BackupError> {
+    let folder = lock_unused(config)?;
+    durable_file::write(&folder.path().join(MARK), &[], MODE_PLAIN)?;
+    let old = cluster_map(backup)?.cluster()?.unwrap_or_default();
+    let node = NodeId(old.next_node + SKIPPED_IDS);
+    let indexes = Arc::new(RocksIndexes::new(Cache::new_lru_cache(INDEX_CACHE_BYTES), None));
+    for (id, device) in (old.next_device + SKIPPED_IDS..).zip(&config.devices) {
+        durable_file::create_folder(&device.path)?;
+        let identity = DeviceIdentity { cluster, node, device: DeviceId(id) };
+        let options = DeviceOptions::new(device.path.clone(), identity, indexes.clone());
+        DeviceStore::open(DeviceOptions { initialize: true, ..options })?.close().await?;
+    }
+    Ok(())
+}

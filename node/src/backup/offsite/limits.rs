@@ -1,0 +1,28 @@
+//! The sizes and times of off-site backups.
+
+use std::time::Duration;
+
+/// The size at which a pack is full. A command holds two packs in memory.
+pub(super) const PACK_BYTES: usize = 16 << 20;
+/// The average size of a page of rows.
+pub(super) const PAGE_BYTES_MEAN: usize = 64 << 10;
+/// The size at which a page of rows ends in any case.
+pub(super) const PAGE_BYTES_MAX: usize = 1 << 20;
+/// The size at which a batch of chunks that are copied at once is full.
+pub(super) const BATCH_BYTES: u64 = 8 << 20;
+/// The number of small requests that are in flight at once.
+pub(super) const REQUESTS_MAX: usize = 32;
+/// The number of files that are extracted at once.
+pub(super) const EXTRACTED_FILES_MAX: usize = 4;
+/// The size of a call that carries one chunk.
+pub(crate) const CHUNK_MESSAGE_BYTES_MAX: usize = 5 << 20;
+/// The percentage of a pack that must be in use, or else `prune` rewrites it.
+pub(super) const PACK_USE_PERCENT_MIN: u64 = 80;
+/// The time in which a target must answer a small request.
+pub(super) const ANSWER_DEADLINE: Duration = Duration::from_secs(60);
+/// The time in which a bucket must take or deliver a pack.
+pub(super) const TRANSFER_DEADLINE: Duration = Duration::from_secs(900);
+/// The interval at which a lock in a target is renewed.
+pub(super) const LOCK_RENEWAL: Duration = Duration::from_secs(30);
+/// The age at which others ignore a lock. Its holder gives up at half of this.
+pub(super) const LOCK_LEASE: Duration = Duration::from_secs(1800);

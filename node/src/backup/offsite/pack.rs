@@ -1,0 +1,157 @@
+//! Packs: immutable objects that hold a sealed index, followed by sealed blobs.
+//!
+//! A pack's name is a random id and the length of its index, so one request reads the index.
+
+use std::ops::Range;
+
+use bytes::Bytes;
+use object_store::{ObjectMeta, PutPayload};
+use prost::Message;
+use tokio_util::task::AbortOnDropHandle;
+
+use super::errors::OffsiteError;
+use super::limits::PACK_BYTES;
+use super::target::{BackupTarget, PACKS};
+use crate::clock::System;
+use crate::tls::authority::hex;
+
+const ID_BYTES: usize = 16;
+
+/// The stored index of a pack. Its offsets count from its own end.
+#[derive(Clone, Message)]
+struct PackIndex {
+    #[prost(message, repeated, tag = "1")]
+    blobs: Vec<PackedBlob>,
+}
+
+/// The place of a sealed blob in a pack.
+#[derive(Clone, Message)]
+pub(super) struct PackedBlob {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub(super) id: Bytes,
+    #[prost(uint32, tag = "2")]
+    pub(super) offset: u32,
+    #[prost(uint32, tag = "3")]
+    pub(super) length: u32,
+}
+
+impl PackedBlob {
+    pub(super) fn range(&self) -> Range<u64> {
+        u64::from(self.offset)..u64::from(self.offset) + u64::from(self.length)
+    }
+
+    /// Returns the blob from the bytes of its whole pack, or `None` if it is damaged.
+    pub(super) fn open(&self, target: &BackupTarget, pack: &[u8]) -> Option<Bytes> {
+        let sealed = pack.get(self.offset as usize..)?.get(..self.length as usize)?;
+        target.key.open(&self.id, Bytes::copy_from_slice(sealed))
+    }
+}
+
+/// A pack as it was found in a target. The offsets count from its start.
+#[derive(Clone, Message)]
+pub(super) struct Pack {
+    #[prost(string, tag = "1")]
+    pub(super) name: String,
+    #[prost(uint64, tag = "2")]
+    pub(super) size_bytes: u64,
+    #[prost(message, repeated, tag = "3")]
+    pub(super) blobs: Vec<PackedBlob>,
+    /// True if the index is unreadable, or the pack is too short for some blobs.
+    #[prost(bool, tag = "4")]
+    pub(super) is_broken: bool,
+}
+
+impl Pack {
+    /// Reads the index of a listed object. Returns `None` if the object is not named like a pack.
+    pub(super) async fn read(
+        target: &BackupTarget,
+        object: ObjectMeta,
+    ) -> Result<Option<Self>, OffsiteError> {
+        let name = object.location.filename().unwrap_or_default();
+        let path = object_name(name);
+        let parsed = parse_name(name).filter(|_| object.location.to_string() == path);
+        let Some((id, index_bytes)) = parsed else { return Ok(None) };
+        let sealed = match (1..=object.size).contains(&u64::from(index_bytes)) {
+            true => target.get_range(&path, 0..u64::from(index_bytes)).await?,
+            false => None,
+        };
+        let index = sealed.and_then(|sealed| target.key.open(id.as_bytes(), sealed));
+        let index = index.and_then(|index| PackIndex::decode(index).ok());
+        let mut blobs = index.unwrap_or_default().blobs;
+        for blob in &mut blobs {
+            blob.offset += index_bytes;
+        }
+        let is_broken = blobs.last().is_none_or(|last| last.range().end > object.size);
+        blobs.retain(|blob| blob.range().end <= object.size);
+        Ok(Some(Self { name: name.to_owned(), size_bytes: object.size, blobs, is_broken }))
+    }
+}
+
+/// Splits the name of a pack into its id and the length of its index.
+pub(super) fn parse_name(name: &str) -> Option<(&str, u32)> {
+    let (id, length) = name.split_once('-')?;
+    let is_id = id.len() == 2 * ID_BYTES && id.bytes().all(|it| it.is_ascii_hexdigit());
+    is_id.then_some((id, length.parse().ok()?))
+}
+
+pub(super) fn object_name(pack: &str) -> String {
+    format!("{PACKS}/{}/{pack}", pack.get(..2).unwrap_or_default())
+}
+
+/// Fills one pack while the previous one is being stored.
+pub(super) struct PackWriter {
+    target: BackupTarget,
+    index: PackIndex,
+    blobs: Vec<Bytes>,
+    filled_bytes: u32,
+    upload: Option<AbortOnDropHandle<Result<(), OffsiteError>>>,
+    /// The size of all packs that were sent.
+    pub(super) written_bytes: u64,
+}
+
+impl PackWriter {
+    pub(super) fn new(target: &BackupTarget) -> Self {
+        let (target, index) = (target.clone(), PackIndex::default());
+        Self { target, index, blobs: Vec::new(), filled_bytes: 0, upload: None, written_bytes: 0 }
+    }
+
+    pub(super) async fn add(&mut self, id: Bytes, plain: &[u8]) -> Result<(), OffsiteError> {
+        let sealed = self.target.key.seal(&id, plain);
+        let length = u32::try_from(sealed.len()).expect("a blob is a chunk or a page");
+        self.index.blobs.push(PackedBlob { id, offset: self.filled_bytes, length });
+        self.blobs.push(sealed);
+        self.filled_bytes += length;
+        if self.filled_bytes as usize >= PACK_BYTES { self.send().await } else { Ok(()) }
+    }
+
+    /// Makes all blobs durable that were added.
+    pub(super) async fn flush(&mut self) -> Result<(), OffsiteError> {
+        if !self.blobs.is_empty() {
+            self.send().await?;
+        }
+        self.await_upload().await
+    }
+
+    async fn send(&mut self) -> Result<(), OffsiteError> {
+        self.await_upload().await?;
+        let mut random = [0; ID_BYTES];
+        System.fill(&mut random);
+        let (id, index) = (hex(&random), std::mem::take(&mut self.index).encode_to_vec());
+        let index = self.target.key.seal(id.as_bytes(), &index);
+        let name = object_name(&format!("{id}-{}", index.len()));
+        let payload: PutPayload = std::iter::once(index).chain(self.blobs.drain(..)).collect();
+        self.written_bytes += payload.content_length() as u64;
+        self.filled_bytes = 0;
+        let target = self.target.clone();
+        let upload = tokio::spawn(async move { target.put(&name, payload).await });
+        self.upload = Some(AbortOnDropHandle::new(upload));
+        Ok(())
+    }
+
+    async fn await_upload(&mut self) -> Result<(), OffsiteError> {
+        match self.upload.take() {
+            Some(upload) => upload.await.expect("an upload does not panic"),
+            None => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,186 @@
+//! Removes backups, and the blobs that no other backup needs.
+//!
+//! Invariant: wherever the command stops, every backup that is still listed has all its blobs.
+//! Manifests go first, and a pack goes only after the blobs in use are durable in another.
+
+use std::fs;
+use std::path::Path;
+
+use serde::Serialize;
+
+use super::catalog::{BlobMark, Catalog};
+use super::errors::OffsiteError;
+use super::limits::PACK_USE_PERCENT_MIN;
+use super::location::TargetLocation;
+use super::lock::TargetLock;
+use super::manifest::{self, ListedBackup};
+use super::pack::{self, Pack, PackWriter, PackedBlob};
+use super::retention::BackupRetention;
+use super::target::{BACKUPS, DAMAGED, PACKS};
+use super::verify::trace;
+use super::work_meter::WorkMeter;
+use crate::durable_file::{self, FileError};
+
+/// The changes that `prune` makes.
+#[derive(Debug, Default, Serialize)]
+pub(crate) struct PrunePlan {
+    pub(crate) kept: Vec<String>,
+    pub(crate) removed: Vec<String>,
+    pub(crate) freed_bytes: u64,
+    /// The size of the blobs that move out of sparse or damaged packs.
+    pub(crate) rewritten_bytes: u64,
+}
+
+/// The treatment of one pack.
+enum PackFate {
+    Keep,
+    Delete,
+    /// These blobs move to a new pack.
+    Rewrite(Vec<PackedBlob>),
+}
+
+impl PrunePlan {
+    /// Finds out what is needed. It changes nothing in the target.
+    pub(crate) async fn make(
+        catalog: &Catalog,
+        backups: Vec<ListedBackup>,
+        retention: &BackupRetention,
+    ) -> Result<Self, OffsiteError> {
+        let (kept, mut plan) = (retention.kept(&backups)?, Self::default());
+        for ListedBackup { summary, .. } in backups {
+            if !kept.contains(&summary.id) {
+                plan.removed.push(summary.id);
+                continue;
+            }
+            let found = trace(catalog, &summary.id).await?;
+            if found.damaged_metadata || found.missing_chunks > summary.unreadable_chunks {
+                return Err(OffsiteError::KeepsDamaged(summary.id));
+            }
+            plan.kept.push(summary.id);
+        }
+        let mut cursor = String::new();
+        while let Some(pack) = catalog.next_pack(&mut cursor)? {
+            let moved = match fate(catalog, &pack).await? {
+                PackFate::Keep => continue,
+                PackFate::Delete => 0,
+                PackFate::Rewrite(blobs) => size(&blobs),
+            };
+            plan.rewritten_bytes += moved;
+            plan.freed_bytes += pack.size_bytes - moved;
+        }
+        Ok(plan)
+    }
+
+    /// Carries out the plan, which must have been made with this catalog and under this lock.
+    pub(crate) async fn apply(
+        &self,
+        catalog: &Catalog,
+        lock: &TargetLock<'_>,
+        meter: &WorkMeter,
+    ) -> Result<(), OffsiteError> {
+        meter.begin("freeing space", self.freed_bytes + self.rewritten_bytes);
+        lock.confirm().await?;
+        for id in &self.removed {
+            catalog.target.delete(&manifest::object_name(id)).await?;
+        }
+        if let TargetLocation::Folder(folder) = &catalog.target.location {
+            let backups = folder.join(BACKUPS);
+            durable_file::sync_folder(&backups).map_err(FileError::at("sync", &backups))?;
+            remove_partial_packs(&folder.join(PACKS))?;
+        }
+        // Deletions come first, because a full target has no room for a rewritten pack.
+        let mut cursor = String::new();
+        while let Some(pack) = catalog.next_pack(&mut cursor)? {
+            if matches!(fate(catalog, &pack).await?, PackFate::Delete) {
+                delete(catalog, lock, vec![pack.name]).await?;
+                meter.advance(pack.size_bytes);
+            }
+        }
+        rewrite(catalog, lock, meter).await
+    }
+}
+
+async fn fate(catalog: &Catalog, pack: &Pack) -> Result<PackFate, OffsiteError> {
+    tokio::task::yield_now().await;
+    let mut used = Vec::new();
+    for blob in &pack.blobs {
+        // One of several copies is given up only after another has been read.
+        if catalog.is_marked(BlobMark::Needed, &blob.id)?
+            && !catalog.is_marked(BlobMark::Written, &blob.id)?
+            && (catalog.places(&blob.id)?.len() == 1
+                || catalog.read(&blob.id).await?.is_none_or(|(holder, _)| holder == pack.name))
+        {
+            used.push(blob.clone());
+        }
+    }
+    let is_sparse = size(&used) * 100 < size(&pack.blobs) * PACK_USE_PERCENT_MIN;
+    Ok(if used.is_empty() {
+        PackFate::Delete
+    } else if is_sparse || pack.is_broken || catalog.damaged.contains(&pack.name) {
+        PackFate::Rewrite(used)
+    } else {
+        PackFate::Keep
+    })
+}
+
+async fn rewrite(
+    catalog: &Catalog,
+    lock: &TargetLock<'_>,
+    meter: &WorkMeter,
+) -> Result<(), OffsiteError> {
+    let (target, mut cursor) = (&catalog.target, String::new());
+    let (mut writer, mut emptied) = (PackWriter::new(target), Vec::new());
+    while let Some(pack) = catalog.next_pack(&mut cursor)? {
+        let PackFate::Rewrite(blobs) = fate(catalog, &pack).await? else { continue };
+        let bytes = target.get(&pack::object_name(&pack.name)).await?.unwrap_or_default();
+        // A pack with a damaged blob that is in use stays, for `verify` to report.
+        let opened: Option<Vec<_>> = blobs.iter().map(|blob| blob.open(target, &bytes)).collect();
+        drop(bytes);
+        let Some(opened) = opened else { continue };
+        let written_before = writer.written_bytes;
+        for (blob, plain) in blobs.into_iter().zip(opened) {
+            catalog.mark(BlobMark::Written, &blob.id)?;
+            writer.add(blob.id, &plain).await?;
+        }
+        meter.advance(pack.size_bytes);
+        emptied.push(pack.name);
+        if writer.written_bytes > written_before {
+            writer.flush().await?;
+            delete(catalog, lock, std::mem::take(&mut emptied)).await?;
+        }
+    }
+    writer.flush().await?;
+    delete(catalog, lock, emptied).await
+}
+
+async fn delete(
+    catalog: &Catalog,
+    lock: &TargetLock<'_>,
+    packs: Vec<String>,
+) -> Result<(), OffsiteError> {
+    for name in packs {
+        lock.confirm().await?;
+        catalog.target.delete(&pack::object_name(&name)).await?;
+        if catalog.damaged.contains(&name) {
+            catalog.target.delete(&format!("{DAMAGED}/{name}")).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Removes the files `PACK#NUMBER` that killed commands were writing. The store does not list them.
+fn remove_partial_packs(packs: &Path) -> Result<(), FileError> {
+    let children =
+        |folder: &Path| Vec::from_iter(fs::read_dir(folder).into_iter().flatten().flatten());
+    for file in children(packs).into_iter().flat_map(|folder| children(&folder.path())) {
+        let (name, path) = (file.file_name().to_string_lossy().into_owned(), file.path());
+        if name.split_once('#').is_some_and(|(pack, _)| pack::parse_name(pack).is_some()) {
+            fs::remove_file(&path).map_err(FileError::at("remove", &path))?;
+        }
+    }
+    Ok(())
+}
+
+fn size(blobs: &[PackedBlob]) -> u64 {
+    blobs.iter().map(|blob| u64::from(blob.length)).sum()
+}

@@ -1,0 +1,141 @@
+//! Starts `skep backup run` when the cluster's schedule says so.
+//!
+//! The run is a child process, so a hung mount or a crash does not affect the node. Two runs at
+//! once only waste space, so a change of the leader needs no fencing.
+
+use std::ffi::OsString;
+use std::io;
+use std::path::PathBuf;
+use std::process::Stdio;
+use std::time::Duration;
+
+use skep_metadata::state::limits::BACKUP_TEXT_BYTES_MAX;
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::{BackupSchedule, EndBackup, backup_command};
+use skep_placement::ids::GroupId;
+use tokio::process::Command;
+use tokio::time::{Instant, sleep};
+use tokio_util::sync::CancellationToken;
+
+use super::credentials::{BucketCredentials, PREFIX};
+use super::key::BackupKey;
+use super::status;
+use crate::chunk_io::limits::BACKGROUND_DEADLINE;
+use crate::cluster_actions::ClusterActions;
+use crate::config::Config;
+use crate::converter::own_binary;
+use crate::master_key::MasterKey;
+
+const INTERVAL: Duration = Duration::from_secs(2);
+
+/// The task that runs scheduled backups and keeps their metric current.
+pub(crate) struct BackupScheduler {
+    actions: ClusterActions,
+    key: BackupKey,
+    config_file: PathBuf,
+}
+
+impl BackupScheduler {
+    pub(crate) fn new(actions: ClusterActions, master: &MasterKey, config: &Config) -> Self {
+        Self { actions, key: BackupKey::of(master), config_file: config.file.clone() }
+    }
+
+    pub(crate) async fn run(self, stop: CancellationToken) {
+        let metadata = &self.actions.metadata;
+        loop {
+            status::export(&status::current(metadata, &metadata.system_stale()));
+            if stop.run_until_cancelled(self.round()).await.is_none() {
+                return;
+            }
+        }
+    }
+
+    async fn round(&self) {
+        sleep(INTERVAL).await;
+        let metadata = &self.actions.metadata;
+        let Some(schedule) = self.due(&metadata.system_stale()) else { return };
+        let is_own = match schedule.node {
+            0 => metadata.is_leader(GroupId::SYSTEM).await,
+            node => node == metadata.node().0,
+        };
+        if !is_own || !self.is_current(&schedule).await {
+            return;
+        }
+        let Err(error) = self.back_up(&schedule).await else {
+            return tracing::info!(to = %schedule.target, "the scheduled backup is complete");
+        };
+        let mut error = error.to_string();
+        tracing::warn!(to = %schedule.target, %error, "the scheduled backup has failed");
+        // A run that has written a manifest has reported its result by itself.
+        if self.is_current(&schedule).await {
+            error.truncate(error.floor_char_boundary(BACKUP_TEXT_BYTES_MAX));
+            let end = EndBackup { target: schedule.target, made_at: 0, error };
+            if let Err(error) = self.actions.propose(backup_command::What::End(end).into()).await {
+                tracing::info!(%error, "cannot record the failed backup; it stays due");
+            }
+        }
+    }
+
+    fn due(&self, view: &SystemView) -> Option<BackupSchedule> {
+        let metadata = &self.actions.metadata;
+        let record = status::current(metadata, view);
+        let schedule = record.schedule?;
+        let is_idle = !record.running.contains_key(&schedule.target);
+        (is_idle && schedule.due_at <= status::now(metadata)).then_some(schedule)
+    }
+
+    /// Returns true if a linearizable read shows the same schedule, with the same due time.
+    async fn is_current(&self, schedule: &BackupSchedule) -> bool {
+        let metadata = &self.actions.metadata;
+        let view = metadata.system(Instant::now() + BACKGROUND_DEADLINE).await;
+        view.is_ok_and(|view| status::current(metadata, &view).schedule.as_ref() == Some(schedule))
+    }
+
+    async fn back_up(&self, schedule: &BackupSchedule) -> io::Result<()> {
+        let mut command = self.command(schedule)?;
+        let ended = command.output().await?;
+        if ended.status.success() {
+            return Ok(());
+        }
+        let text = format!("\n{}", String::from_utf8_lossy(&ended.stderr));
+        Err(io::Error::other(match text.split_once("\nerror: ") {
+            Some((_, error)) => error.trim().replace(char::is_control, " "),
+            None => format!("the run ended with {}", ended.status),
+        }))
+    }
+
+    fn command(&self, schedule: &BackupSchedule) -> io::Result<Command> {
+        let credentials = BucketCredentials::unseal(&self.key, schedule.credentials.clone())
+            .ok_or_else(|| io::Error::other("the stored credentials cannot be decrypted"))?;
+        let mut command = Command::new(own_binary()?);
+        command.arg0("skep").args(["backup", "run", "--existing", "--json"]).arg(&schedule.target);
+        command.arg("--limit").arg(schedule.bytes_per_second.to_string());
+        command.arg("--config").arg(&self.config_file).args(own_overrides());
+        if !schedule.scratch.is_empty() {
+            command.arg("--scratch").arg(&schedule.scratch);
+        }
+        if credentials.from_instance {
+            command.arg("--instance-credentials");
+        } else {
+            let others =
+                std::env::vars_os().filter(|(name, _)| !name.to_string_lossy().starts_with(PREFIX));
+            command.env_clear().envs(others);
+        }
+        command.envs(&credentials.variables).stdin(Stdio::null()).kill_on_drop(true);
+        Ok(command)
+    }
+}
+
+/// Returns the node's `--set` arguments, so that the child reads the same configuration.
+fn own_overrides() -> Vec<OsString> {
+    let (mut arguments, mut overrides) = (std::env::args_os(), Vec::new());
+    while let Some(argument) = arguments.next() {
+        if argument == "--set" {
+            overrides.push(argument);
+            overrides.extend(arguments.next());
+        } else if argument.to_string_lossy().starts_with("--set=") {
+            overrides.push(argument);
+        }
+    }
+    overrides
+}

@@ -1,0 +1,85 @@
+//! Reports the cluster's record of its off-site backups, in the status and as a metric.
+
+use std::time::Duration;
+
+use metrics::{Unit, describe_gauge, gauge};
+use skep_api::ports::{BackupScheduleStatus, BackupStatus, ClusterStatus, RunningBackupStatus};
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::BackupRecord;
+use skep_raft::handle::Metadata;
+
+use crate::clock::System;
+
+/// The time of the last good backup.
+const BACKUP_LAST_SUCCESS: &str = "skep_backup_last_success_timestamp_seconds";
+/// The delay after which a scheduled run that has not begun is overdue.
+const OVERDUE_SECONDS: u64 = 600;
+const SECOND_MICROS: u64 = 1_000_000;
+
+pub(crate) fn describe() {
+    describe_gauge!(
+        BACKUP_LAST_SUCCESS,
+        Unit::Seconds,
+        "Unix time of the state that the last good off-site backup holds; 0 if there is none."
+    );
+}
+
+pub(super) fn export(record: &BackupRecord) {
+    let since_epoch = Duration::from_secs(record.last_success_at / SECOND_MICROS);
+    gauge!(BACKUP_LAST_SUCCESS).set(since_epoch.as_secs_f64());
+}
+
+/// Returns the cluster's time in microseconds.
+pub(super) fn now(metadata: &Metadata) -> u64 {
+    metadata.cluster_time().unwrap_or_else(|| System.now_micros())
+}
+
+/// Returns the record without the runs whose leases have lapsed.
+pub(super) fn current(metadata: &Metadata, view: &SystemView) -> BackupRecord {
+    let stored = view.cluster().ok().flatten().and_then(|cluster| cluster.backup);
+    let (mut record, now) = (*stored.unwrap_or_default(), now(metadata));
+    record.running.retain(|_, run| run.held_until > now);
+    record
+}
+
+/// Returns true if a run may still read the shards that its snapshots name.
+pub(crate) fn is_running(metadata: &Metadata) -> bool {
+    !current(metadata, &metadata.system_stale()).running.is_empty()
+}
+
+/// Adds the backups and their warnings to the status.
+pub(crate) fn add_to(status: &mut ClusterStatus, metadata: &Metadata) {
+    let record = current(metadata, &metadata.system_stale());
+    if record.awaits_contents {
+        let warning =
+            "the restore is unfinished: join all nodes, and run `skep backup fill TARGET`";
+        status.warnings.insert(0, warning.to_owned());
+    }
+    if let Some(schedule) = &record.schedule {
+        let (target, error) = (&schedule.target, &schedule.last_error);
+        let is_late =
+            schedule.due_at.saturating_add(OVERDUE_SECONDS * SECOND_MICROS) < now(metadata);
+        if !error.is_empty() {
+            status.warnings.push(format!("the last backup to {target} failed: {error}"));
+        } else if is_late && !record.running.contains_key(target) {
+            status.warnings.push(format!("the backup to {target} is overdue; is its node up?"));
+        }
+    }
+    let running = record.running.into_iter().map(|(target, run)| RunningBackupStatus {
+        target,
+        step: run.step,
+        done_bytes: run.done_bytes,
+        total_bytes: run.total_bytes,
+    });
+    status.backup = BackupStatus {
+        last_success_at: Some(record.last_success_at / SECOND_MICROS).filter(|at| *at > 0),
+        running: running.collect(),
+        schedule: record.schedule.map(|schedule| BackupScheduleStatus {
+            target: schedule.target,
+            node: Some(schedule.node).filter(|node| *node > 0),
+            every_seconds: schedule.every_seconds,
+            next_at: schedule.due_at / SECOND_MICROS,
+            last_error: Some(schedule.last_error).filter(|error| !error.is_empty()),
+        }),
+    };
+}

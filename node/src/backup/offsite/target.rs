@@ -1,0 +1,177 @@
+//! An open target: its objects, and the key that has been checked against its label.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures_util::stream::BoxStream;
+use futures_util::{StreamExt, TryStreamExt};
+use object_store::path::Path;
+use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt, PutPayload};
+use serde::{Deserialize, Serialize};
+
+use super::credentials::BucketCredentials;
+use super::errors::OffsiteError;
+use super::key::BackupKey;
+use super::limits::ANSWER_DEADLINE;
+use super::location::TargetLocation;
+use super::manifest::BackupManifest;
+use crate::durable_file;
+use crate::master_key::MasterKey;
+
+/// The folder of the manifests.
+pub(super) const BACKUPS: &str = "backups";
+/// The folder of the packs.
+pub(super) const PACKS: &str = "packs";
+/// The folder of the empty objects that name damaged packs.
+pub(super) const DAMAGED: &str = "damaged";
+/// The folder of the locks.
+pub(super) const LOCKS: &str = "locks";
+const LABEL: &str = "skep-backup-target.json";
+const FORMAT: u32 = 1;
+
+/// The only object that is not sealed. It serves to tell a wrong key from damage.
+#[derive(PartialEq, Serialize, Deserialize)]
+struct TargetLabel {
+    format: u32,
+    cluster: String,
+    key: String,
+}
+
+/// The treatment of a place that is not a target yet.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum IfNew {
+    Create,
+    Refuse,
+}
+
+/// An open target. Clones share the connections.
+#[derive(Clone)]
+pub(crate) struct BackupTarget {
+    pub(crate) location: TargetLocation,
+    pub(crate) key: Arc<BackupKey>,
+    store: Arc<dyn ObjectStore>,
+}
+
+impl BackupTarget {
+    pub(crate) async fn open(
+        location: &TargetLocation,
+        credentials: &BucketCredentials,
+        master: &MasterKey,
+        if_new: IfNew,
+    ) -> Result<Self, OffsiteError> {
+        // A missing parent may be a disk that is not mounted, so it is not created.
+        if let (TargetLocation::Folder(folder), IfNew::Create) = (location, if_new)
+            && folder.parent().is_some_and(std::path::Path::is_dir)
+        {
+            durable_file::create_folder(folder)?;
+        }
+        let (store, key) = (location.connect(credentials)?, Arc::new(BackupKey::of(master)));
+        let target = Self { location: location.clone(), key, store };
+        tokio::time::timeout(ANSWER_DEADLINE, target.check_label(master, if_new))
+            .await
+            .map_err(|_elapsed| OffsiteError::Silent(location.to_string()))??;
+        Ok(target)
+    }
+
+    async fn check_label(&self, master: &MasterKey, if_new: IfNew) -> Result<(), OffsiteError> {
+        let (cluster, key) = (master.cluster().to_string(), self.key.fingerprint());
+        let own = TargetLabel { format: FORMAT, cluster, key };
+        let Some(text) = self.get(LABEL).await? else { return self.adopt(&own, if_new).await };
+        let found = serde_json::from_slice::<TargetLabel>(&text).ok();
+        match found {
+            Some(found) if found == own => Ok(()),
+            Some(found) if found.format > FORMAT => Err(OffsiteError::Format(found.format)),
+            Some(found) if found.key != own.key && !self.has_own_backup().await? => {
+                Err(OffsiteError::WrongKey { key: master.cluster(), target: found.cluster })
+            }
+            _ => Err(OffsiteError::Label(format!("{}/{LABEL}", self.location))),
+        }
+    }
+
+    /// Accepts a place without a label if it is empty, or if the key opens a backup in it.
+    async fn adopt(&self, label: &TargetLabel, if_new: IfNew) -> Result<(), OffsiteError> {
+        match (self.has_own_backup().await?, if_new) {
+            (true, IfNew::Refuse) => return Ok(()),
+            (false, IfNew::Refuse) => {
+                return Err(OffsiteError::NoTarget(self.location.to_string()));
+            }
+            (false, IfNew::Create) => self.require_empty().await?,
+            (true, IfNew::Create) => {}
+        }
+        let text = serde_json::to_vec_pretty(label).expect("plain fields always serialize");
+        self.put(LABEL, text.into()).await
+    }
+
+    async fn has_own_backup(&self) -> Result<bool, OffsiteError> {
+        Ok(BackupManifest::list(self).await?.iter().any(|backup| !backup.damaged))
+    }
+
+    async fn require_empty(&self) -> Result<(), OffsiteError> {
+        let top = self.store.list_with_delimiter(None).await;
+        let top = top.map_err(|error| self.location.failure("list", "", error))?;
+        let paths = top.objects.iter().map(|object| &object.location).chain(&top.common_prefixes);
+        // File systems and storage appliances keep folders of their own.
+        let is_foreign = |name: &str| name != "lost+found" && !name.starts_with(['.', '@', '#']);
+        if paths.filter_map(Path::filename).any(is_foreign) {
+            return Err(OffsiteError::Foreign(self.location.to_string()));
+        }
+        Ok(())
+    }
+
+    pub(super) async fn put(&self, name: &str, bytes: PutPayload) -> Result<(), OffsiteError> {
+        let stored = self.store.put(&Path::from(name), bytes).await;
+        stored.map(drop).map_err(|error| self.location.failure("write", name, error))
+    }
+
+    pub(super) async fn get(&self, name: &str) -> Result<Option<Bytes>, OffsiteError> {
+        let bytes = match self.store.get(&Path::from(name)).await {
+            Ok(found) => found.bytes().await,
+            Err(error) => Err(error),
+        };
+        self.if_present("read", name, bytes)
+    }
+
+    pub(super) async fn get_range(
+        &self,
+        name: &str,
+        range: Range<u64>,
+    ) -> Result<Option<Bytes>, OffsiteError> {
+        self.if_present("read", name, self.store.get_range(&Path::from(name), range).await)
+    }
+
+    pub(super) async fn delete(&self, name: &str) -> Result<(), OffsiteError> {
+        self.if_present("delete", name, self.store.delete(&Path::from(name)).await).map(drop)
+    }
+
+    /// Lists the objects in and below a folder, in any order.
+    pub(super) fn list(
+        &self,
+        folder: &'static str,
+    ) -> BoxStream<'static, Result<ObjectMeta, OffsiteError>> {
+        let location = self.location.clone();
+        let objects = self.store.list(Some(&Path::from(folder)));
+        objects.map_err(move |error| location.failure("list", folder, error)).boxed()
+    }
+
+    /// Returns the sorted names in a small folder.
+    pub(super) async fn names(&self, folder: &'static str) -> Result<Vec<String>, OffsiteError> {
+        let name = |it: ObjectMeta| it.location.filename().unwrap_or_default().to_owned();
+        let mut names: Vec<String> = self.list(folder).map_ok(name).try_collect().await?;
+        names.sort();
+        Ok(names)
+    }
+
+    fn if_present<T>(
+        &self,
+        action: &'static str,
+        name: &str,
+        result: Result<T, object_store::Error>,
+    ) -> Result<Option<T>, OffsiteError> {
+        match result {
+            Ok(found) => Ok(Some(found)),
+            Err(object_store::Error::NotFound { .. }) => Ok(None),
+            Err(error) => Err(self.location.failure(action, name, error)),
+        }
+    }
+}

@@ -1,0 +1,126 @@
+//! Checks that the packs of a target are intact, and that its backups lack nothing.
+
+use object_store::PutPayload;
+use serde::Serialize;
+
+use super::catalog::{BlobMark, Catalog};
+use super::errors::OffsiteError;
+use super::manifest::{BackupManifest, ListedBackup, ManifestPage};
+use super::pack::{self, Pack};
+use super::pages;
+use super::target::DAMAGED;
+use super::work_meter::WorkMeter;
+use crate::clock::System;
+
+/// The result of a verification.
+#[derive(Debug, Default, Serialize)]
+pub(crate) struct Verification {
+    pub(crate) stored_bytes: u64,
+    pub(crate) read_bytes: u64,
+    pub(crate) damaged_packs: Vec<String>,
+    /// The reason why the damage could not be noted in the target, for the next run to mend.
+    pub(crate) not_noted: Option<String>,
+    pub(crate) backups: Vec<BackupCondition>,
+}
+
+/// The parts of one backup that are missing or damaged.
+#[derive(Debug, Default, Serialize)]
+pub(crate) struct BackupCondition {
+    pub(crate) id: String,
+    pub(crate) damaged_metadata: bool,
+    pub(crate) missing_chunks: u64,
+}
+
+impl BackupCondition {
+    pub(crate) fn is_intact(&self) -> bool {
+        !self.damaged_metadata && self.missing_chunks == 0
+    }
+}
+
+/// Reads a random `percent` of the packs, and checks `backups`. They must have been listed before
+/// the catalog was loaded, because a run may finish meanwhile.
+pub(crate) async fn verify(
+    catalog: &mut Catalog,
+    backups: &[ListedBackup],
+    percent: u8,
+    meter: &WorkMeter,
+) -> Result<Verification, OffsiteError> {
+    let mut found = Verification { stored_bytes: catalog.stored_bytes, ..Verification::default() };
+    let mut cursor = String::new();
+    meter.begin("checking packs", catalog.stored_bytes);
+    while let Some(pack) = catalog.next_pack(&mut cursor)? {
+        let is_read = is_drawn(percent) || catalog.damaged.contains(&pack.name);
+        found.read_bytes += if is_read { pack.size_bytes } else { 0 };
+        if pack.is_broken || (is_read && !is_intact(catalog, &pack).await?) {
+            found.damaged_packs.push(pack::object_name(&pack.name));
+            let note = format!("{DAMAGED}/{}", pack.name);
+            if catalog.damaged.insert(pack.name.clone())
+                && let Err(error) = catalog.target.put(&note, PutPayload::default()).await
+            {
+                found.not_noted = Some(error.to_string());
+            }
+        }
+        meter.advance(pack.size_bytes);
+    }
+    meter.begin("checking backups", 0);
+    for backup in backups {
+        found.backups.push(trace(catalog, &backup.summary.id).await?);
+    }
+    Ok(found)
+}
+
+/// Looks up every blob of a backup, and marks it as needed.
+pub(crate) async fn trace(catalog: &Catalog, id: &str) -> Result<BackupCondition, OffsiteError> {
+    let mut condition = BackupCondition { id: id.to_owned(), ..BackupCondition::default() };
+    let manifest = match BackupManifest::read(&catalog.target, Some(id)).await {
+        Err(OffsiteError::DamagedManifest(_)) => {
+            return Ok(BackupCondition { damaged_metadata: true, ..condition });
+        }
+        other => other?,
+    };
+    for page in manifest.groups.iter().flat_map(|group| &group.pages) {
+        match trace_page(catalog, page).await {
+            Err(OffsiteError::MissingPage) => condition.damaged_metadata = true,
+            missing => condition.missing_chunks += missing?,
+        }
+        tokio::task::yield_now().await;
+    }
+    Ok(condition)
+}
+
+/// Returns the number of missing chunks. A page that backups share is read only once.
+async fn trace_page(catalog: &Catalog, page: &ManifestPage) -> Result<u64, OffsiteError> {
+    if catalog.is_marked(BlobMark::Complete, &page.blob)? {
+        return Ok(0);
+    }
+    if !need(catalog, &page.blob).await? {
+        return Err(OffsiteError::MissingPage);
+    }
+    let mut missing = 0;
+    if page.has_chunks {
+        for (_, record) in pages::chunks(&catalog.page(page).await?)? {
+            missing += u64::from(!need(catalog, &catalog.target.key.chunk_id(&record)).await?);
+        }
+    }
+    if missing == 0 {
+        catalog.mark(BlobMark::Complete, &page.blob)?;
+    }
+    Ok(missing)
+}
+
+/// Marks a blob as needed, and returns true if it is there. In a damaged pack, it is read.
+async fn need(catalog: &Catalog, blob: &[u8]) -> Result<bool, OffsiteError> {
+    catalog.mark(BlobMark::Needed, blob)?;
+    Ok(catalog.has(blob)? || catalog.read(blob).await?.is_some())
+}
+
+async fn is_intact(catalog: &Catalog, pack: &Pack) -> Result<bool, OffsiteError> {
+    let bytes = catalog.target.get(&pack::object_name(&pack.name)).await?.unwrap_or_default();
+    Ok(pack.blobs.iter().all(|blob| blob.open(&catalog.target, &bytes).is_some()))
+}
+
+fn is_drawn(percent: u8) -> bool {
+    let mut random = [0; 4];
+    System.fill(&mut random);
+    u32::from_le_bytes(random) % 100 < u32::from(percent)
+}
