@@ -12,6 +12,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "proto/skep/meta/v1/people.proto",
         "proto/skep/meta/v1/sharing.proto",
         "proto/skep/meta/v1/sign_in.proto",
+        "proto/skep/meta/v1/connector.proto",
         "proto/skep/meta/v1/security.proto",
         "proto/skep/meta/v1/chat.proto",
         "proto/skep/meta/v1/retention.proto",
@@ -33,6 +34,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         .btree_map(["."])
         .boxed(".skep.meta.v1.ClusterRecord.backup")
         .boxed(".skep.meta.v1.PutFile.carried")
+        .boxed(".skep.meta.v1.UserRecord.connected")
         .compile_fds(descriptors)?;
     Ok(())
 }

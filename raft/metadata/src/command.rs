@@ -15,6 +15,7 @@ mod chat;
 mod cluster;
 mod collect;
 mod compare_and_set;
+mod connector;
 mod copy_entry;
 mod datasource;
 mod delete_entry;

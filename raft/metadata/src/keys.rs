@@ -18,6 +18,7 @@ mod chat;
 mod chunk;
 mod cluster;
 mod condemned;
+mod connector;
 mod content;
 mod counter;
 mod current;
@@ -95,6 +96,7 @@ pub use chat::{
 pub use chunk::ChunkKey;
 pub use cluster::ClusterKey;
 pub use condemned::CondemnedKey;
+pub use connector::{ConnectorKey, GroupRoleKey, UserBySubjectKey};
 pub use content::ContentKey;
 pub use counter::{Counter, CounterKey};
 pub use current::CurrentKey;
@@ -276,6 +278,9 @@ pub enum KeyKind {
     RetiredId = 109,
     Factors = 98,
     Oidc = 99,
+    Connector = 185,
+    UserBySubject = 186,
+    GroupRole = 187,
     LinkByHash = 95,
     PolicyGroup = 97,
     WorkspaceByRoot = 94,

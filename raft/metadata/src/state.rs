@@ -14,6 +14,7 @@ mod cache_misses;
 pub(crate) mod chunk;
 pub(crate) mod closed_devices;
 pub(crate) mod cluster;
+pub(crate) mod connector;
 pub(crate) mod content;
 pub(crate) mod decoded;
 pub(crate) mod deletion;

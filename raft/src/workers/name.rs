@@ -62,6 +62,8 @@ workers! {
     Purge = "purge", Items, 0;
     /// Copies each day of the audit log to its archive.
     AuditArchive = "audit-archive", Items, 0;
+    /// Updates the accounts of connectors, and disables leavers.
+    Connectors = "connectors", Items, 0;
     /// Deletes the shards that no content needs any more.
     Collection = "collection", Items, 0;
     /// Deletes orphaned shards.

@@ -15,7 +15,8 @@ use crate::state::rights::bits;
 use crate::state::{people, policy_groups, read};
 use crate::store::{Direction, ReadState, StateError};
 use crate::wire::meta::v1::{
-    Command, IdentityCommand, WorkspaceCommand, command, identity_command, workspace_command,
+    Command, IdentityCommand, WorkspaceCommand, command, identity_command, sign_in_command,
+    workspace_command,
 };
 
 /// The maximum number of grants or users that are described for one command.
@@ -77,6 +78,12 @@ impl Statements {
                 user.map_or(Ok(()), |user| self.add_user(state, &user.id))
             }
             Some(What::DeleteUser(delete)) => self.add_user(state, &delete.user),
+            Some(What::SignIn(step)) => match &step.what {
+                Some(sign_in_command::What::Connector(it)) => {
+                    self.add_user(state, it.affected_user())
+                }
+                Some(_) | None => Ok(()),
+            },
             Some(What::SetRoles(set)) => self.add_user(state, &set.user),
             Some(What::SetMembers(set)) => {
                 let mut users = set.add.iter().chain(&set.remove).take(RECORDS_MAX);

@@ -7,7 +7,7 @@ mod ticket;
 
 use skep_placement::ids::RecordId;
 
-use super::{AuditDescription, hex};
+use super::{AuditDescription, connector, hex};
 use crate::keys::{FactorsKey, MailCountKey, OidcKey, SignInRulesKey};
 use crate::state::limits;
 use crate::state::rejection::{Stop, invalid, required};
@@ -34,6 +34,7 @@ pub(super) fn apply(
         What::QueueMails(command) => mail::queue(transaction, command),
         What::ClaimMail(queued) => mail::claim(transaction, queued),
         What::FinishMail(queued) => mail::finish(transaction, queued),
+        What::Connector(command) => connector::apply(transaction, command),
     }
 }
 
@@ -80,6 +81,7 @@ pub(super) fn about(command: &SignInCommand) -> Option<AuditDescription<'static>
             let profiles: Vec<_> = rules.second_factor_profiles().collect();
             ("put-sign-in-rules", format!("second factor required of {profiles:?}"))
         }
+        What::Connector(command) => return connector::about(command),
         What::PutMailSettings(settings) => ("put-mail-settings", settings.host.clone()),
         What::QueueMails(queue) if !queue.mails.is_empty() => {
             let addresses: Vec<_> = queue.mails.iter().map(|mail| mail.to.as_str()).collect();

@@ -2,19 +2,21 @@
 //!
 //! Invariants:
 //! - Logins are unique.
-//! - At least one enabled administrator remains.
+//! - At least one enabled administrator remains who depends on no connector.
 //! - Changing the password, the administrator flag or the disabled flag increments the revision,
 //!   which invalidates credentials bound to an older revision.
 
 use bytes::Bytes;
 use skep_placement::ids::RecordId;
 
+use super::connector::account;
 use super::{compare_and_set, grant, membership, owned, rights_revision, token};
-use crate::keys::{Counter, CounterKey, TrailingName, UserByLoginKey, UserKey};
+use crate::keys::{ConnectorKey, Counter, CounterKey, TrailingName, UserByLoginKey, UserKey};
+use crate::level::Level;
 use crate::state::people::{is_internal, profile_of};
 use crate::state::rejection::{Stop, id, invalid, refuse, required, text};
 use crate::state::transaction::Transaction;
-use crate::state::{cluster, limits};
+use crate::state::{cluster, limits, read};
 use crate::wire::meta::v1::{
     DeleteUser, Done, PutUser, RejectionCode, SaveUser, SetPassword, UserRecord,
 };
@@ -57,6 +59,8 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutUser) -> Resul
         disabled_with_owner: was.disabled_with_owner && given.disabled_with_owner && given.disabled,
         profile: profile_of(given).into(),
         heir: Some(given.heir.clone()).filter(|_| given.disabled).unwrap_or_default(),
+        connected: account::link_after_edit(&was, given),
+        must_change_password: given.must_change_password && was.connected.is_none(),
         ..given.clone()
     };
     if is_taken_from_creator {
@@ -185,13 +189,13 @@ fn write(transaction: &mut Transaction<'_>, mut user: UserRecord, user_id: Recor
         .put(&UserKey { user: user_id }, &UserRecord { changed_at: transaction.stamp(), ..user });
 }
 
-fn count_administrators(
+pub(super) fn count_administrators(
     transaction: &mut Transaction<'_>,
     was: Option<&UserRecord>,
     is: Option<&UserRecord>,
 ) -> Result<(), Stop> {
     let counts = |user: Option<&UserRecord>| {
-        u64::from(user.is_some_and(|user| user.admin && !user.disabled))
+        u64::from(user.is_some_and(|user| user.admin && !user.disabled && user.connected.is_none()))
     };
     let (before, after) = (counts(was), counts(is));
     if before == after {
@@ -200,6 +204,12 @@ fn count_administrators(
     let key = CounterKey { which: Counter::Administrators };
     let administrators = (transaction.get(&key)?.unwrap_or(0) + after).saturating_sub(before);
     if administrators == 0 {
+        if transaction.level() >= Level::TWO
+            && read::count::<ConnectorKey>(transaction.state(), &[])? > 0
+        {
+            let why = "one local administrator must remain, in case a connector fails";
+            return Err(refuse(RejectionCode::Forbidden, why));
+        }
         return Err(refuse(
             RejectionCode::Forbidden,
             "nobody would be left to administer the cluster",
@@ -219,6 +229,7 @@ pub(super) fn delete(
     super::hand_over::check_none_left(transaction, key.user)?;
     count_administrators(transaction, Some(&user), None)?;
     membership::forget_user(transaction, &user)?;
+    account::unindex(transaction, &user);
     grant::delete_of_user(transaction, key.user)?;
     token::end(transaction, key.user, true)?;
     super::sign_in::forget_user(transaction, key.user);
@@ -235,6 +246,7 @@ pub(super) fn set_password(
     command: &SetPassword,
 ) -> Result<Done, Stop> {
     let (key, mut user) = existing(transaction, &command.user)?;
+    account::check_local(&user)?;
     text(&command.password_phc, "password hash", limits::TEXT_BYTES_MAX)?;
     if command.revision_was != 0 && command.revision_was != user.revision {
         // The account has changed since the gateway checked the old password. Reject the command,

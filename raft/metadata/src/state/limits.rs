@@ -335,6 +335,10 @@ pub(crate) const TEAMS_OF_ONE_OWNER_MAX: usize = ROLES_PER_USER_MAX / 2;
 pub(crate) const FORMER_PLACES_BYTES_MAX: usize = 1_024;
 /// The maximum number of users who are given one role or added to one team.
 pub const ROLE_MEMBERS_MAX: usize = 10_000;
+/// The maximum number of connectors.
+pub(crate) const CONNECTORS_MAX: u64 = 16;
+/// The maximum size of a connector's settings.
+pub(crate) const CONNECTOR_BYTES_MAX: usize = 64 << 10;
 /// The maximum number of users that one command adds to a team, removes from it, or notifies.
 pub const USERS_NAMED_MAX: usize = 1_000;
 /// The maximum number of teams that one user creates.

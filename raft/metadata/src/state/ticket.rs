@@ -15,7 +15,7 @@ impl UserRecord {
     /// Returns true if an invitation may set this user's password.
     #[must_use]
     pub fn can_be_invited(&self) -> bool {
-        self.first_sign_in == 0 || self.awaits_invitation
+        self.connected.is_none() && (self.first_sign_in == 0 || self.awaits_invitation)
     }
 }
 
