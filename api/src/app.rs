@@ -28,6 +28,8 @@ use crate::auth::authenticator::{
 };
 use crate::auth::credentials::Credentials;
 use crate::auth::gate;
+use crate::connectors::Connectors;
+use crate::connectors::passwords::PasswordUse;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::ports::{ChunkIo, Clock, NodePort, Random};
@@ -126,6 +128,7 @@ pub struct App {
 struct AppState {
     service: Service,
     authenticator: Authenticator,
+    connectors: Connectors,
     options: AppOptions,
     draining: CancellationToken,
     /// Bytes of buffered request bodies, per account.
@@ -153,6 +156,7 @@ impl App {
         let AppParts { metadata, chunks, node, clock, random } = parts;
         metadata.shares().limit_memory(options.held_bytes);
         let authenticator = Authenticator::new(Arc::clone(&clock), random.as_ref());
+        let connectors = Connectors::new(random.as_ref());
         let memory = WorkingMemory::new(&options);
         let parts = ServiceParts { metadata, chunks, node, clock, random };
         let service = Service::from_parts(parts, memory.results.clone());
@@ -161,6 +165,7 @@ impl App {
         let inner = AppState {
             service,
             authenticator,
+            connectors,
             draining: CancellationToken::new(),
             bodies: Budget::new(options.bodies_bytes, options.json_body_bytes)
                 .with_allowance(limits::BODIES_BYTES_ALLOWANCE)
@@ -205,6 +210,10 @@ impl App {
     pub(crate) fn is_https(&self, transport_is_secure: bool) -> bool {
         transport_is_secure
             || self.options().public_url.as_ref().is_some_and(|url| url.starts_with("https://"))
+    }
+
+    pub(crate) fn connectors(&self) -> &Connectors {
+        &self.inner.connectors
     }
 
     pub(crate) fn options(&self) -> &AppOptions {
@@ -347,6 +356,9 @@ impl App {
             && !looks_like_token(password)
         {
             gate::admit_password(self, &view, login, context)?;
+            let (who, view) =
+                self.check_password(view, login, password, PasswordUse::Basic, context).await?;
+            return self.caller_for(who.into_basic(&view)?, view, context).await;
         }
         let asking = SignInContext { view: &view, remote: context.remote };
         let who = self.authenticator().sign_in(credentials, asking).await?;
@@ -379,8 +391,8 @@ impl App {
         context.asked_as(login);
         let view = self.service().metadata().system(context.deadline()).await?;
         gate::admit_password(self, &view, login, context)?;
-        let asking = SignInContext { view: &view, remote: context.remote };
-        let who = self.authenticator().by_password(login, password, asking).await?;
+        let (who, view) =
+            self.check_password(view, login, password, PasswordUse::SignIn, context).await?;
         self.caller_for(who, view, context).await
     }
 

@@ -19,6 +19,7 @@
 pub mod app;
 pub mod auth;
 mod byte_cache;
+mod connectors;
 pub mod dav;
 pub mod error_code;
 mod exchange;

@@ -4,12 +4,14 @@ use std::time::Duration;
 
 mod accounts;
 mod connections;
+mod connectors;
 mod s3;
 mod scans;
 mod sign_in;
 
 pub use accounts::*;
 pub use connections::*;
+pub use connectors::*;
 pub use s3::*;
 pub use scans::*;
 pub use sign_in::*;

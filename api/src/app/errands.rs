@@ -1,9 +1,10 @@
 //! Background work that uses a user's rights without a request from that user: mailing inbox
-//! notices, and archiving the audit log.
+//! notices, archiving the audit log, and synchronizing connectors.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use skep_metadata::state::rights::Facts;
 use skep_metadata::wire::meta::v1::UserRecord;
 use skep_placement::ids::RecordId;
@@ -18,12 +19,18 @@ use crate::service::audit::archive;
 use crate::service::jobs::worker::cluster_context;
 
 impl App {
-    /// Mails notices and archives the audit log until `stop` is cancelled.
+    /// Does all errands until `stop` is cancelled.
     pub async fn run_errands(self, interval: Duration, stop: CancellationToken) {
         let mails = Box::pin(self.repeat(WorkerName::Mail, interval, || self.mail_notices()));
         let days =
             Box::pin(self.repeat(WorkerName::AuditArchive, interval, || self.archive_audit()));
-        tokio::join!(stop.run_until_cancelled(mails), stop.run_until_cancelled(days));
+        let people =
+            Box::pin(self.repeat(WorkerName::Connectors, interval, || self.sync_connectors()));
+        tokio::join!(
+            stop.run_until_cancelled(mails),
+            stop.run_until_cancelled(people),
+            stop.run_until_cancelled(days)
+        );
     }
 
     /// Queues the mails about notices that are due.
@@ -45,6 +52,14 @@ impl App {
         let worker = self.service().metadata().worker(WorkerName::AuditArchive);
         while archive::write_next_day(self, &worker).await? {}
         Ok(())
+    }
+
+    /// Synchronizes the connectors that are due, if this node leads the system group.
+    ///
+    /// # Errors
+    /// A directory cannot be read, or unusually many people seem to have left it.
+    pub async fn sync_connectors(&self) -> Result<(), Failure> {
+        crate::connectors::sync::run_due(self.service()).boxed().await
     }
 
     /// Returns a caller that acts for a user outside a request, so it has no address and no client.

@@ -1,12 +1,15 @@
 //! The callers that have no token: people in the middle of signing in, and operators.
 
+use futures_util::FutureExt;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{TokenKind, UserRecord};
 
 use super::{App, Caller};
-use crate::auth::authenticator::SignedIn;
+use crate::auth::authenticator::{SignInContext, SignedIn};
 use crate::auth::steps;
 use crate::auth::ticket::{self, Ticket};
+use crate::connectors::check_confirmed;
+use crate::connectors::passwords::{DirectorySignIn, PasswordUse};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::context::{OperatorCall, RequestContext};
@@ -32,6 +35,26 @@ impl App {
         self.service().begin_sign_in(caller.own()?, party, caller.context()).await
     }
 
+    /// Checks a password here or at a directory. The account may be new, so this also returns a
+    /// view that contains it.
+    pub(crate) async fn check_password(
+        &self,
+        view: SystemView,
+        login: &str,
+        password: &Secret,
+        purpose: PasswordUse,
+        context: &RequestContext,
+    ) -> Result<(SignedIn, SystemView), Failure> {
+        if let Some(directory) = DirectorySignIn::of(self, &view, login, password, context)? {
+            // Without the box, this large future would enlarge that of every request.
+            let (user, newer) = directory.check(purpose).boxed().await?;
+            return Ok((SignedIn::by_ticket(&user)?, newer));
+        }
+        let asking = SignInContext { view: &view, remote: context.remote };
+        let who = self.authenticator().by_password(login, password, asking).await?;
+        Ok((who, view))
+    }
+
     /// Authenticates a ticket (a secret that is exchanged for tokens) of one of these kinds. The
     /// returned caller may be used only for that exchange.
     pub(crate) async fn caller_by_ticket(
@@ -47,6 +70,7 @@ impl App {
         if !kinds.contains(&record.kind()) || !record.is_valid_ticket(&user, now) {
             return Err(ticket::ended());
         }
+        check_confirmed(&view, &user, now)?;
         let caller = self.caller_for(SignedIn::by_ticket(&user)?, view, context).await?;
         Ok((caller, Ticket { secret, record }))
     }

@@ -98,6 +98,12 @@ impl SignedIn {
         Self { facts: Arc::new(facts), ..self }
     }
 
+    /// Lets a verified password authenticate a request, unless the account needs another step.
+    pub(crate) fn into_basic(self, view: &SystemView) -> Result<Self, Failure> {
+        super::steps::check_password_suffices(view, self.identity.user)?;
+        Ok(Self { method: SignInMethod::Basic, ..self })
+    }
+
     /// Returns the stored hash of the token, if the user authenticated with one.
     #[must_use]
     pub fn token_hash(&self) -> Option<[u8; 32]> {
@@ -272,9 +278,7 @@ impl Authenticator {
                 if looks_like_token(password) {
                     self.by_token(password, Some(login), context)
                 } else {
-                    let who = self.by_password(login, password, context).await?;
-                    super::steps::check_password_suffices(context.view, who.identity.user)?;
-                    Ok(SignedIn { method: SignInMethod::Basic, ..who })
+                    self.by_password(login, password, context).await?.into_basic(context.view)
                 }
             }
         }
@@ -308,12 +312,7 @@ impl Authenticator {
         if verdict != PasswordVerdict::Remembered {
             metrics::sign_in("password", verdict == PasswordVerdict::Right);
         }
-        let Some(user) = user.filter(|_| verdict != PasswordVerdict::Wrong) else {
-            return Err(Failure::new(
-                ErrorCode::Unauthorized,
-                "the login or the password is wrong, or the account is disabled",
-            ));
-        };
+        let user = user.filter(|_| verdict != PasswordVerdict::Wrong).ok_or_else(wrong_password)?;
         Ok(SignedIn {
             identity: identity_of(&user, IdentityBinding::ToRevision, Vec::new())?,
             method: SignInMethod::Password,
@@ -385,6 +384,11 @@ fn identity_of(
         scopes,
         link: false,
     })
+}
+
+pub(crate) fn wrong_password() -> Failure {
+    let why = "the login or the password is wrong, or the account is disabled";
+    Failure::new(ErrorCode::Unauthorized, why)
 }
 
 fn gone() -> Failure {

@@ -147,7 +147,7 @@ async fn run_holding<T: Send + 'static>(
 }
 
 /// Returns the refusal of a password that the node has no time to check.
-pub(super) fn too_many_checks() -> Failure {
+pub(crate) fn too_many_checks() -> Failure {
     Failure::overloaded(
         Limit::PasswordHashes,
         "too many password checks are queued on this node; try again later or use another node",

@@ -10,6 +10,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::{Mutex, MutexGuard};
+use std::time::Duration;
 
 use ring::hmac;
 use skep_admission::budget::subnet_of;
@@ -46,6 +47,7 @@ struct RememberedPassword {
     tag: [u8; 32],
     payer: RecordId,
     used_at: Instant,
+    ends_at: Option<Instant>,
     /// The number of wrong passwords since `first_miss`. Nothing else limits these guesses, because
     /// the client may leave or be refused before its password is hashed.
     misses: u32,
@@ -58,6 +60,7 @@ type RememberedByKey = BTreeMap<[u8; 32], RememberedPassword>;
 pub(crate) struct RememberedPasswords {
     key: hmac::Key,
     most: usize,
+    lifetime: Option<Duration>,
     entries: Mutex<RememberedByKey>,
 }
 
@@ -67,7 +70,12 @@ impl RememberedPasswords {
         let mut key = zeroize::Zeroizing::new([0; 32]);
         random.fill(key.as_mut_slice());
         let key = hmac::Key::new(hmac::HMAC_SHA256, key.as_slice());
-        Self { key, most, entries: Mutex::default() }
+        Self { key, most, lifetime: None, entries: Mutex::default() }
+    }
+
+    /// Forgets each password this long after it was verified, even if it is still in use.
+    pub(crate) fn lasting(self, lifetime: Duration) -> Self {
+        Self { lifetime: Some(lifetime), ..self }
     }
 
     /// Compares a password with the one that was verified for this address.
@@ -104,7 +112,9 @@ impl RememberedPasswords {
     ) {
         let (key, tag) = self.key_and_tag(stored, address, password);
         let payer = stored.payer;
-        let known = RememberedPassword { tag, payer, used_at: now, misses: 0, first_miss: now };
+        let ends_at = self.lifetime.map(|lifetime| now + lifetime);
+        let known =
+            RememberedPassword { tag, payer, used_at: now, ends_at, misses: 0, first_miss: now };
         let mut entries = self.entries();
         entries.retain(|_, known| known.is_current(now));
         entries.insert(key, known);
@@ -139,7 +149,7 @@ impl RememberedPasswords {
 
 impl RememberedPassword {
     fn is_current(&self, now: Instant) -> bool {
-        now < self.used_at + limits::PASSWORD_REMEMBERED
+        now < self.ends_at.unwrap_or(self.used_at + limits::PASSWORD_REMEMBERED)
     }
 }
 
@@ -190,6 +200,15 @@ pub(super) mod tests {
         let memory = RememberedPasswords::new(&Zeros, 3);
         memory.remember(ALICE, HERE, &right(), now);
         memory
+    }
+
+    #[test]
+    fn use_does_not_prolong_a_fixed_lifetime() {
+        let (now, lifetime) = (Instant::now(), limits::DIRECTORY_PASSWORD_REMEMBERED);
+        let memory = RememberedPasswords::new(&Zeros, 3).lasting(lifetime);
+        memory.remember(ALICE, HERE, &right(), now);
+        assert_eq!(memory.recall(ALICE, HERE, &right(), now + lifetime / 2), Right);
+        assert_eq!(memory.recall(ALICE, HERE, &right(), now + lifetime), Absent);
     }
 
     #[test]

@@ -52,6 +52,23 @@ impl Site {
             .to_string()
     }
 
+    /// Returns the `Set-Cookie` value that stores a sign-in at a provider or, if empty, removes it.
+    /// The browser must send it when it returns from the provider's site.
+    pub(crate) fn flow_cookie(&self, value: &str) -> String {
+        let lifetime = if value.is_empty() { Duration::ZERO } else { limits::STEP_LIFETIME };
+        Cookie::build((self.flow_cookie_name(), value))
+            .path("/")
+            .max_age(lifetime.try_into().unwrap_or_default())
+            .http_only(true)
+            .same_site(SameSite::Lax)
+            .secure(self.is_https)
+            .to_string()
+    }
+
+    pub(crate) fn flow_cookie_name(&self) -> String {
+        format!("{}skep_sign_in", if self.is_https { HOST_COOKIE_PREFIX } else { "" })
+    }
+
     pub(crate) fn issuer(&self) -> String {
         format!("{}/oidc", self.url)
     }

@@ -1,11 +1,12 @@
 //! The pages for signing in, which work without scripts, and the OpenID Connect provider.
 //!
-//! Invariant: an OAuth client gets an authorization code only after the user has entered the
-//! password specifically to authorize that client. The browser's own session is never used for
+//! Invariant: an OAuth client gets an authorization code only after the user has signed in
+//! specifically to authorize that client. The browser's own session is never used for
 //! that, so no link can authorize a client silently.
 
 mod oidc;
 mod pages;
+mod provider;
 mod reset;
 
 use axum::Router;
@@ -42,6 +43,8 @@ pub(crate) fn routes() -> Router<App> {
         // The former address, for bookmarks and scripts.
         .route("/web/login", get(show).post(submit))
         .route("/login/step", post(submit).get(show))
+        .route("/login/with/{name}", get(provider::begin).post(provider::begin_for_client))
+        .route("/login/with/{name}/callback", get(provider::callback))
         .route("/login/forgot", get(reset::show_request).post(reset::request))
         .route("/user/reset-password/{ticket}", get(reset::show).post(reset::set_password))
         .merge(oidc::routes());

@@ -1,5 +1,6 @@
 //! The REST calls for sessions, second factors, forgotten passwords and mail.
 
+mod connectors;
 mod factors;
 mod mail;
 mod passwords;
@@ -36,6 +37,13 @@ use crate::service::sign_in::AccountProof;
     factors::remove,
     factors::rules,
     factors::put_rules,
+    connectors::list,
+    connectors::save,
+    connectors::remove,
+    connectors::try_out,
+    connectors::synchronize,
+    connectors::link,
+    connectors::unlink,
     passwords::request_reset,
     passwords::reset,
     passwords::invite,
@@ -56,6 +64,14 @@ pub(super) fn routes() -> Router<App> {
         .route("/skep/factors/new", post(factors::draw))
         .route("/skep/factors/remove", post(factors::remove))
         .route("/skep/sign-in/rules", get(factors::rules).put(factors::put_rules))
+        .route("/skep/connectors", get(connectors::list))
+        .route("/skep/connectors/{name}", put(connectors::save).delete(connectors::remove))
+        .route("/skep/connectors/{name}/test", post(connectors::try_out))
+        .route("/skep/connectors/{name}/sync", post(connectors::synchronize))
+        .route(
+            "/skep/connectors/{name}/users/{login}",
+            put(connectors::link).delete(connectors::unlink),
+        )
         .route("/auth/reset-password-token/{login}", put(passwords::request_reset))
         .route("/auth/reset-password", post(passwords::reset))
         .route("/skep/user/{login}/invite", post(passwords::invite))

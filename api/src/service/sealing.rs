@@ -38,7 +38,7 @@ impl Service {
     }
 
     /// Returns a secret from the metadata, where a failure to decrypt is the server's fault.
-    pub(super) fn unseal_stored(
+    pub(crate) fn unseal_stored(
         &self,
         purpose: &str,
         sealed: &[u8],

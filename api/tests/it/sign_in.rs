@@ -1,5 +1,6 @@
 //! Tests signing in, and provides the browser and the authenticator app that the tests use.
 
+mod connectors;
 mod creators;
 mod factors;
 mod mail;

@@ -14,8 +14,8 @@ use super::{Authenticator, IdentityBinding, SignInMethod, SignedIn, identity_of,
 use crate::error_code::Failure;
 
 impl SignedIn {
-    /// Returns the holder of a valid ticket. As with a password, the sign-in is valid until the
-    /// account changes.
+    /// Returns the holder of a valid ticket, or a person whom a connector has confirmed. As with a
+    /// password, the sign-in is valid until the account changes.
     pub(crate) fn by_ticket(user: &UserRecord) -> Result<Self, Failure> {
         Ok(Self {
             identity: identity_of(user, IdentityBinding::ToRevision, Vec::new())?,

@@ -7,6 +7,7 @@ use skep_metadata::wire::meta::v1::{TokenKind, TokenRecord};
 use skep_placement::ids::{RecordId, Stamp};
 
 use super::{AccessSession, IdentityBinding, SignInMethod, SignedIn, identity_of, quota_of};
+use crate::connectors::check_confirmed;
 use crate::error_code::{ErrorCode, Failure};
 use crate::secret::Secret;
 
@@ -20,6 +21,7 @@ pub(crate) fn by_token_hash(
     check_issuers(view, &record, now_micros)?;
     let id = RecordId::try_from(record.user.as_ref()).map_err(|_bad_id| bad_token())?;
     let user = view.shared_user(id)?.ok_or_else(bad_token)?;
+    check_confirmed(view, &user, now_micros)?;
     if record.kind() == TokenKind::Document && !record.family.is_empty() {
         // No single token stands for a session, because OAuth clients keep exchanging theirs.
         let is_of_session = |token: &TokenRecord| {

@@ -4,13 +4,15 @@ use axum::response::{IntoResponse, Response};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use http::header::{
-    CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, REFERRER_POLICY, RETRY_AFTER,
+    CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, REFERRER_POLICY, REFRESH, RETRY_AFTER,
 };
 use maud::{DOCTYPE, Markup, PreEscaped, html};
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use crate::app::refusals::Refused;
 use crate::auth::steps::SignInStep;
 use crate::auth::totp::Seed;
+use crate::connectors::{Connector, OUTAGE};
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::site::Site;
 use crate::limits;
@@ -52,16 +54,17 @@ impl Door {
 
     pub(super) fn password(&self, login: &str, failure: Option<Failure>) -> Response {
         let card = html! {
+            @if let Some(client) = self.client {
+                p.note { (text_with("Sign in to give {0} access to your files.", client)) }
+            }
+            @if let Some(device) = &self.device {
+                p.note.warn {
+                    (text_with("Sign in to give {0} access to your files.", device)) " "
+                    (text("Stop if somebody sent you this link."))
+                }
+            }
+            (self.providers())
             form method="post" action="/login" aria-label=(text("Sign in")) {
-                @if let Some(client) = self.client {
-                    p.note { (text_with("Sign in to give {0} access to your files.", client)) }
-                }
-                @if let Some(device) = &self.device {
-                    p.note.warn {
-                        (text_with("Sign in to give {0} access to your files.", device)) " "
-                        (text("Stop if somebody sent you this link."))
-                    }
-                }
                 (self.destination())
                 (username(login))
                 .field {
@@ -119,6 +122,9 @@ impl Door {
         let card = html! {
             h2 { (text("Forgot your password?")) }
             p { (text("We’ll mail you a link for choosing a new one.")) }
+            @if !organisation::connectors().is_empty() {
+                p { (text("If you use your organisation’s account, reset its password there.")) }
+            }
             form method="post" { (username("")) button { (text("Send link")) } }
             (back())
         };
@@ -172,6 +178,34 @@ impl Door {
     /// Renders a failure that submitting the same form again would not fix.
     pub(super) fn dead_end(&self, failure: Failure) -> Response {
         self.page(text("Sign in"), &back(), Some(failure))
+    }
+
+    /// Renders a page that leads on at once, where a redirect would not work.
+    pub(super) fn forward(&self, url: &str) -> Response {
+        let card = html! { a.provider href=(url) { (text("Continue")) } };
+        let page = self.page(text("Continue"), &card, None);
+        ([(REFRESH, format!("0; url={url}"))], page).into_response()
+    }
+
+    fn providers(&self) -> Markup {
+        let mut providers = organisation::connectors();
+        providers.retain(Connector::has_button);
+        let next = utf8_percent_encode(&self.next, NON_ALPHANUMERIC).to_string();
+        html! {
+            @for provider in &providers {
+                @let path = format!("/login/with/{}", provider.record.name);
+                @let label = text_with("Continue with {0}", provider.label());
+                @if self.challenge.is_empty() {
+                    a.provider href={ (path) "?next=" (next) } { (label) }
+                } @else {
+                    form method="post" action=(path) {
+                        (self.destination())
+                        button.provider { (label) }
+                    }
+                }
+            }
+            @if !providers.is_empty() { p.divider { (text("or")) } }
+        }
     }
 
     fn destination(&self) -> Markup {
@@ -238,7 +272,9 @@ fn alert(failure: &Failure) -> Markup {
     }
     let minutes = failure.retry_after_seconds().unwrap_or(0).div_ceil(60);
     html! {
-        @if matches!(failure.code, ErrorCode::Unavailable | ErrorCode::Unknown) {
+        @if failure.detail == OUTAGE {
+            p.note.warn role="alert" { (sentence) "." }
+        } @else if matches!(failure.code, ErrorCode::Unavailable | ErrorCode::Unknown) {
             p.note.warn role="alert" {
                 (text("You can’t sign in right now: too many servers are offline.")) " "
                 (text("Your password isn’t the problem."))

@@ -13,9 +13,12 @@ use crate::app::Caller;
 use crate::auth::rights::ChangeAccount;
 use crate::auth::totp::Seed;
 use crate::auth::{steps, token};
+use crate::connectors::Connector;
+use crate::connectors::passwords::PasswordUse;
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer, seconds};
+use crate::limits;
 use crate::rest::messages::DoneResponse;
 use crate::secret::Secret;
 use crate::service::people::identity::record_id;
@@ -171,13 +174,28 @@ async fn check_password(caller: &Caller, password: String) -> Result<(), Failure
     {
         steps::check_renewable(caller.view(), &token)?;
     }
-    let (authenticator, password) = (caller.app().authenticator(), Secret::new(password));
-    match authenticator.by_password(caller.login(), &password, caller.sign_in_context()).await {
-        Err(failure) if failure.code == ErrorCode::Unauthorized => {
-            Err(Failure::new(ErrorCode::Forbidden, "the password is wrong"))
-        }
-        checked => checked.map(drop),
+    let view = caller.view().clone();
+    if Connector::of_user(&view, &steps::account(&view, caller.user())?)?
+        .is_some_and(|connector| !connector.settings.is_directory())
+    {
+        return check_recent_sign_in(caller);
     }
+    let (app, password, purpose) = (caller.app(), Secret::new(password), PasswordUse::SignIn);
+    match app.check_password(view, caller.login(), &password, purpose, caller.context()).await {
+        Ok((who, _)) if who.identity().user == caller.user() => Ok(()),
+        Err(failure) if failure.code != ErrorCode::Unauthorized => Err(failure),
+        _ => Err(Failure::new(ErrorCode::Forbidden, "the password is wrong")),
+    }
+}
+
+/// Stands in for the password of somebody who signs in at an OpenID provider.
+fn check_recent_sign_in(caller: &Caller) -> Result<(), Failure> {
+    let session = caller.who().token(caller.view())?.filter(|token| !token.family.is_empty());
+    let age = caller.facts().now_micros.saturating_sub(session.map_or(0, |it| it.signed_in_at));
+    if u128::from(age) < limits::STEP_LIFETIME.as_micros() {
+        return Ok(());
+    }
+    Err(Failure::new(ErrorCode::Forbidden, "sign out and in again to confirm that it is you"))
 }
 
 /// The rules for signing in.

@@ -13,6 +13,7 @@ use skep_metadata::state::resource_policy::{ObjectAction, Visibility};
 use skep_metadata::wire::meta::v1::{UserProfile, UserRecord};
 
 use super::{Viewer, check_label, forbidden, malformed, require};
+use crate::connectors::Connector;
 use crate::error_code::{ErrorCode, Failure};
 use crate::service::people::identity::record_id;
 
@@ -32,6 +33,10 @@ const CHANGE_PASSWORD: &str = "pass_change";
 const QUOTA_BYTES: &str = "skep:quota_bytes";
 const QUOTA_ENTRIES: &str = "skep:quota_entries";
 const OWNER: &str = "skep:owner";
+/// The name of the connector through which the user signs in.
+const CONNECTOR: &str = "skep:connector";
+/// The kind of that connector: `directory` or `provider`.
+const CONNECTOR_KIND: &str = "skep:connector_kind";
 const SIGNED_IN: &str = "skep:signed_in";
 /// The time at which the latest session began, in seconds since the Unix epoch.
 const LAST_SIGN_IN: &str = "skep:last_sign_in";
@@ -69,6 +74,12 @@ pub(crate) fn shown(
     for (name, quota) in [(QUOTA_BYTES, user.quota_bytes), (QUOTA_ENTRIES, user.quota_entries)] {
         show(sees_all && quota != 0, name, &quota.to_string());
     }
+    if let Some(link) = user.connected.as_ref().filter(|_| sees_all) {
+        let connector = Connector::of_user(&viewer.view, user)?;
+        let is_directory = connector.is_some_and(|it| it.settings.is_directory());
+        show(true, CONNECTOR, &link.connector);
+        show(true, CONNECTOR_KIND, if is_directory { "directory" } else { "provider" });
+    }
     if !user.owner.is_empty()
         && let Some(owner) = viewer.view.user(record_id(&user.owner))?
     {
@@ -105,7 +116,7 @@ impl AttributeEdit<'_> {
                 continue;
             }
             match name.as_str() {
-                ADDED_BY | SIGNED_IN | LAST_SIGN_IN => {}
+                ADDED_BY | SIGNED_IN | LAST_SIGN_IN | CONNECTOR | CONNECTOR_KIND => {}
                 REVISION => return Err(outdated()),
                 _ => {
                     self.authorize(name)?;

@@ -48,6 +48,9 @@ pub(crate) async fn save(caller: &Caller, form: &UserForm) -> Result<Viewer, Fai
     let mut plan = UserPlan { form, new_id, password_phc: String::new(), confirmed: None };
     let is_own = viewer.view.user_by_login(&form.login)?.is_some_and(|it| it.id == viewer.user.id);
     if let Some(old) = form.old_password.as_ref().filter(|_| is_own) {
+        if viewer.user.connected.is_some() {
+            return Err(forbidden("your organisation manages your password and email address"));
+        }
         let checked = authenticator.by_password(&form.login, old, caller.sign_in_context()).await?;
         plan.confirmed = Some(checked.identity().revision);
     }

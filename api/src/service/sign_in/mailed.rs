@@ -72,6 +72,10 @@ impl Service {
             let why = "only administrators and the person who added a user can invite them";
             return Err(Failure::new(ErrorCode::Forbidden, why));
         }
+        if user.connected.is_some() {
+            let why = "this account signs in through a connector, and needs no invitation";
+            return Err(Failure::new(ErrorCode::Conflict, why));
+        }
         if !user.can_be_invited() || user.disabled {
             let why = format!("{login} has already signed in, or is disabled");
             return Err(Failure::new(ErrorCode::Conflict, why));

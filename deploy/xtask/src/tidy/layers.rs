@@ -17,7 +17,7 @@ const LAYERS: [&[&str]; 6] = [
         "request",
         "secret",
     ],
-    &["app", "auth", "search", "service", "thumbnails"],
+    &["app", "auth", "connectors", "search", "service", "thumbnails"],
     &["exchange"],
     PROTOCOLS,
     &["pages", "sync"],

@@ -1,0 +1,118 @@
+//! Sign-in through an organisation's own OpenID provider or LDAP directory.
+//!
+//! `oidc` and `ldap` only find out who a person is. `person` decides on their access, `accounts`
+//! stores the result, and the usual steps of a sign-in follow.
+//!
+//! Invariant: an outage or a partial answer lets nobody in, and disables nobody.
+
+mod accounts;
+pub(crate) mod code_flow;
+mod error;
+mod ldap;
+mod oidc;
+pub(crate) mod passwords;
+mod person;
+pub(crate) mod settings;
+pub(crate) mod setup;
+pub(crate) mod sync;
+mod tls;
+mod turns;
+
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::{ConnectorRecord, UserRecord};
+
+pub(crate) use self::error::OUTAGE;
+use self::settings::ConnectorSettings;
+use crate::error_code::{ErrorCode, Failure};
+use crate::ports::Random;
+use crate::secret::Secret;
+use crate::service::Service;
+
+const SECRET_PURPOSE: &str = "secret of a connector";
+const MINUTE_MICROS: u64 = 60_000_000;
+const DAY_MICROS: u64 = 24 * 60 * MINUTE_MICROS;
+
+/// The caches and queues that all sign-ins through connectors share on a node.
+pub(crate) struct Connectors {
+    passwords: passwords::DirectoryPasswords,
+    providers: code_flow::KnownProviders,
+}
+
+impl Connectors {
+    pub(crate) fn new(random: &dyn Random) -> Self {
+        Self {
+            passwords: passwords::DirectoryPasswords::new(random),
+            providers: code_flow::KnownProviders::default(),
+        }
+    }
+}
+
+impl std::fmt::Debug for Connectors {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Connectors").finish_non_exhaustive()
+    }
+}
+
+/// A stored connector with its parsed settings.
+pub(crate) struct Connector {
+    pub(crate) record: ConnectorRecord,
+    pub(crate) settings: ConnectorSettings,
+}
+
+impl Connector {
+    pub(crate) fn all(view: &SystemView) -> Result<Vec<Self>, Failure> {
+        view.connectors()?.into_iter().map(Self::of).collect()
+    }
+
+    pub(crate) fn named(view: &SystemView, name: &str) -> Result<Self, Failure> {
+        let missing = || Failure::new(ErrorCode::NotFound, "there is no such connector");
+        Self::of(view.connector(name)?.ok_or_else(missing)?)
+    }
+
+    /// Returns `None` for a local account, and for one whose connector was deleted.
+    pub(crate) fn of_user(view: &SystemView, user: &UserRecord) -> Result<Option<Self>, Failure> {
+        let Some(link) = &user.connected else { return Ok(None) };
+        view.connector(&link.connector)?.map(Self::of).transpose()
+    }
+
+    /// Returns true if the sign-in page has a button for this connector.
+    pub(crate) fn has_button(&self) -> bool {
+        !self.settings.is_directory() && !self.settings.disabled
+    }
+
+    pub(crate) fn label(&self) -> &str {
+        settings::or_default(&self.settings.label, &self.record.name)
+    }
+
+    fn of(record: ConnectorRecord) -> Result<Self, Failure> {
+        let settings = serde_json::from_str(&record.settings_json).map_err(|error| {
+            Failure::new(ErrorCode::Internal, format!("a stored connector is malformed: {error}"))
+        })?;
+        Ok(Self { record, settings })
+    }
+
+    fn owns(&self, user: &UserRecord) -> bool {
+        user.connected.as_ref().is_some_and(|link| link.connector == self.record.name)
+    }
+
+    fn secret(&self, service: &Service) -> Result<Secret, Failure> {
+        let bytes = service.unseal_stored(SECRET_PURPOSE, &self.record.secret_sealed)?;
+        Ok(Secret::new(String::from_utf8_lossy(&bytes).into_owned()))
+    }
+}
+
+/// Refuses the tokens of a user whose connector is gone, or has not confirmed them for too long.
+pub(crate) fn check_confirmed(
+    view: &SystemView,
+    user: &UserRecord,
+    now_micros: u64,
+) -> Result<(), Failure> {
+    let Some(link) = &user.connected else { return Ok(()) };
+    let silent_days = now_micros.saturating_sub(link.checked_at) / DAY_MICROS;
+    let why = match view.connector(&link.connector)?.map(|record| u64::from(record.token_days)) {
+        Some(days) if days == 0 || silent_days < days => return Ok(()),
+        Some(_) => "sign in on the web page, and your tokens and keys will work again",
+        None => "the connector of this account was deleted; ask an administrator",
+    };
+    Err(Failure::new(ErrorCode::Unauthorized, why))
+}

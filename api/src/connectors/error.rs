@@ -1,0 +1,90 @@
+//! The reasons why a provider or a directory gave no usable answer.
+
+use std::error::Error;
+use std::sync::LazyLock;
+
+use skep_admission::log_allowance::LogAllowance;
+
+use crate::error_code::{ErrorCode, Failure};
+
+/// The message for somebody who signs in during an outage. Its cause would name internal servers.
+pub(crate) const OUTAGE: &str = "your organisation's sign-in service is not available; try again \
+                                 later, or tell an administrator";
+
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ConnectorError {
+    #[error("cannot reach {url}: {}", explained(.cause.as_ref()))]
+    Unreachable { url: String, cause: Box<dyn Error + Send + Sync> },
+    #[error("Authority: expected certificates in PEM form")]
+    Authority,
+    #[error("the directory refuses the service account or its password: {0}")]
+    ServiceAccount(Box<ldap3::LdapResult>),
+    #[error("the directory has no entry {0}, or hides it from the service account")]
+    NoBase(String),
+    #[error("the directory gave only a part of its answer; raise the service account's limits")]
+    Partial,
+    #[error("the directory has too many users or groups; narrow the filters")]
+    TooManyEntries,
+    #[error("the directory failed: {0}")]
+    Directory(Box<ldap3::LdapError>),
+    #[error("the entry {dn} has no readable {attribute}")]
+    MissingAttribute { dn: String, attribute: String },
+    #[error("{url} answered with the status {status}, and not as an OpenID provider does")]
+    Malformed { url: String, status: u16 },
+    #[error("the provider calls itself {0}; the address must be that issuer")]
+    OtherIssuer(String),
+    #[error("the provider's address {0} does not use HTTPS")]
+    Unencrypted(String),
+    #[error("the provider publishes no signing key; give it one for RS256 or ES256")]
+    NoKeys,
+    #[error("the provider refuses the client id or the secret: {0}")]
+    Client(String),
+    #[error("the provider refused the sign-in: {0}")]
+    Grant(String),
+    #[error("the provider's token was refused: {0}")]
+    Token(&'static str),
+    #[error("the provider did not send the claim {0}")]
+    MissingClaim(String),
+}
+
+impl From<ldap3::LdapError> for ConnectorError {
+    fn from(error: ldap3::LdapError) -> Self {
+        Self::Directory(Box::new(error))
+    }
+}
+
+impl ConnectorError {
+    /// Returns the failure for somebody who is signing in, and logs the cause of an outage.
+    pub(super) fn at_sign_in(self) -> Failure {
+        if matches!(self, Self::Grant(_) | Self::Token(_) | Self::MissingClaim(_)) {
+            return Failure::new(ErrorCode::Unauthorized, self.to_string());
+        }
+        static ALLOWANCE: LazyLock<LogAllowance> = LazyLock::new(LogAllowance::default);
+        if ALLOWANCE.take(tokio::time::Instant::now()).is_some() {
+            tracing::warn!(error = %self, "a connector failed during a sign-in");
+        }
+        Failure::new(ErrorCode::Unavailable, OUTAGE)
+    }
+
+    /// Returns the failure for an administrator, who can correct the settings.
+    pub(super) fn in_full(self) -> Failure {
+        Failure::new(ErrorCode::BadRequest, self.to_string())
+    }
+}
+
+/// Returns the innermost cause, which is the only specific one, with advice for the common ones.
+fn explained(mut error: &(dyn Error + 'static)) -> String {
+    while let Some(source) = error.source() {
+        error = source;
+    }
+    let text = error.to_string();
+    if text.contains("UnknownIssuer") || text.contains("CaUsedAsEndEntity") {
+        "its certificate is not trusted; add it, or that of its authority".to_owned()
+    } else if text.contains("unsupported extended operation") {
+        "it does not offer StartTLS".to_owned()
+    } else if error.is::<tokio::time::error::Elapsed>() {
+        "it did not answer in time".to_owned()
+    } else {
+        text
+    }
+}

@@ -1,0 +1,184 @@
+//! A connection to an LDAP directory, which finds people and checks their passwords.
+//!
+//! Invariant: a search returns all of its entries, or fails.
+//! Source: RFC 4511; RFC 4513; RFC 2696 for pages.
+
+mod entry;
+mod groups;
+pub(super) mod schema;
+
+use std::sync::Arc;
+
+use ldap3::controls::{ControlType, PagedResults};
+use ldap3::{
+    Ldap, LdapConnAsync, LdapConnSettings, LdapError, LdapResult, Scope, SearchEntry, SearchResult,
+};
+use tokio::task::JoinSet;
+
+pub(super) use self::entry::LdapEntry;
+use self::schema::DirectorySchema;
+use super::error::ConnectorError;
+use super::person::OutsidePerson;
+use super::settings::ConnectorSettings;
+use super::tls;
+use crate::limits::{CONNECTOR_WAIT, DIRECTORY_ENTRIES, DIRECTORY_PAGE, DIRECTORY_SEARCH_WAIT};
+use crate::secret::Secret;
+
+const SUCCESS: u32 = 0;
+const NO_SUCH_OBJECT: u32 = 32;
+/// The result codes for an exceeded limit of time, of size, or of the administrator.
+const LIMITS_EXCEEDED: [u32; 3] = [3, 4, 11];
+/// The result codes with which servers refuse a wrong password or a locked account.
+const BIND_REFUSALS: [u32; 5] = [19, 48, 49, 50, 53];
+
+/// A connection that is bound as the service account. Dropping it closes the socket.
+pub(super) struct LdapDirectory {
+    ldap: Ldap,
+    schema: DirectorySchema,
+    _driver: JoinSet<Result<(), LdapError>>,
+}
+
+impl LdapDirectory {
+    /// Connects to the first server that accepts the service account.
+    pub(super) async fn open(
+        settings: &ConnectorSettings,
+        secret: &Secret,
+    ) -> Result<Self, ConnectorError> {
+        let mut urls: Vec<&str> = settings.url.split_whitespace().collect();
+        let last = urls.pop().unwrap_or_default();
+        for url in urls {
+            match Self::open_at(url, settings, secret).await {
+                Ok(directory) => return Ok(directory),
+                Err(error) => tracing::debug!(%error, "the directory's next server is tried"),
+            }
+        }
+        Self::open_at(last, settings, secret).await
+    }
+
+    pub(super) async fn open_at(
+        url: &str,
+        settings: &ConnectorSettings,
+        secret: &Secret,
+    ) -> Result<Self, ConnectorError> {
+        let unreachable = |cause: LdapError| ConnectorError::Unreachable {
+            url: url.to_owned(),
+            cause: Box::new(cause),
+        };
+        let options = LdapConnSettings::new()
+            .set_conn_timeout(CONNECTOR_WAIT)
+            .set_starttls(!settings.without_tls)
+            .set_config(Arc::new(tls::client_config(&settings.authority)?));
+        let (connection, mut ldap) =
+            LdapConnAsync::with_settings(options, url).await.map_err(unreachable)?;
+        let mut driver = JoinSet::new();
+        driver.spawn(connection.drive());
+        if !settings.bind_dn.is_empty() {
+            let bind = ldap.with_timeout(CONNECTOR_WAIT);
+            let result = bind.simple_bind(&settings.bind_dn, secret.expose()).await;
+            let result = result.map_err(unreachable)?;
+            if result.rc != SUCCESS {
+                return Err(ConnectorError::ServiceAccount(Box::new(result)));
+            }
+        }
+        Ok(Self { ldap, schema: DirectorySchema::of(settings), _driver: driver })
+    }
+
+    /// Finds the only user with this folded login, or else with this address.
+    pub(super) async fn find(&self, name: &str) -> Result<Option<LdapEntry>, ConnectorError> {
+        for attribute in self.schema.attributes_for_name(name) {
+            let filter = self.schema.users_with(&attribute, name);
+            let wanted = self.schema.user_attributes();
+            let mut found = self.search(&self.schema.base, filter, wanted).await?;
+            // Servers ignore spaces and more, which would give a guesser new names for one person.
+            found.retain(|entry| entry.has_name(&attribute, name));
+            if let Some(entry) = found.pop() {
+                return Ok(found.is_empty().then_some(entry));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Reads all users in pages.
+    pub(super) async fn users(&self) -> Result<Vec<LdapEntry>, ConnectorError> {
+        let (base, filter) = (&self.schema.base, self.schema.users());
+        let (mut ldap, mut entries, mut cookie) = (self.ldap.clone(), Vec::new(), Vec::new());
+        // A server may send empty pages, so the pages are counted as well as the entries.
+        for _page in 0..DIRECTORY_ENTRIES {
+            ldap.with_controls(PagedResults { size: DIRECTORY_PAGE.into(), cookie });
+            ldap.with_timeout(DIRECTORY_SEARCH_WAIT);
+            let wanted = self.schema.user_attributes();
+            let found = ldap.search(base, Scope::Subtree, &filter, wanted).await?;
+            cookie = next_page(&found.1);
+            entries.extend(complete(found, base)?);
+            if entries.len() > DIRECTORY_ENTRIES {
+                break;
+            }
+            if cookie.is_empty() {
+                return Ok(entries);
+            }
+        }
+        Err(ConnectorError::TooManyEntries)
+    }
+
+    /// Describes users, with their direct and nested groups.
+    pub(super) async fn people(
+        &self,
+        users: &[LdapEntry],
+        now_micros: u64,
+    ) -> Result<Vec<OutsidePerson>, ConnectorError> {
+        let memberships = groups::Memberships::read(self, users).await?;
+        let mut people = Vec::new();
+        for user in users {
+            let person = self.schema.person(user, now_micros)?;
+            people.push(OutsidePerson { groups: memberships.of(&user.dn), ..person });
+        }
+        Ok(people)
+    }
+
+    /// Checks a password. That ends the connection, because it has then lost the service account.
+    pub(super) async fn accepts(
+        mut self,
+        user: &LdapEntry,
+        password: &Secret,
+    ) -> Result<bool, ConnectorError> {
+        // A bind without a password is anonymous, and succeeds.
+        if password.expose().is_empty() || password.expose().contains('\0') {
+            return Ok(false);
+        }
+        let bind = self.ldap.with_timeout(DIRECTORY_SEARCH_WAIT);
+        let result = bind.simple_bind(&user.dn, password.expose()).await?;
+        if BIND_REFUSALS.contains(&result.rc) {
+            return Ok(false);
+        }
+        result.success()?;
+        Ok(true)
+    }
+
+    /// Runs a small search. It has no pages, so that several can share the connection.
+    async fn search(
+        &self,
+        base: &str,
+        filter: String,
+        attributes: Vec<String>,
+    ) -> Result<Vec<LdapEntry>, ConnectorError> {
+        let mut ldap = self.ldap.clone();
+        ldap.with_timeout(DIRECTORY_SEARCH_WAIT);
+        let found = ldap.search(base, Scope::Subtree, &filter, attributes).await?;
+        complete(found, base)
+    }
+}
+
+/// Returns the cookie of the next page, which is empty after the last one.
+fn next_page(result: &LdapResult) -> Vec<u8> {
+    let control = result.ctrls.iter().find(|it| matches!(it.0, Some(ControlType::PagedResults)));
+    control.map(|control| control.1.parse::<PagedResults>().cookie).unwrap_or_default()
+}
+
+fn complete(found: SearchResult, base: &str) -> Result<Vec<LdapEntry>, ConnectorError> {
+    let entries = match found.1.rc {
+        NO_SUCH_OBJECT => return Err(ConnectorError::NoBase(base.to_owned())),
+        code if LIMITS_EXCEEDED.contains(&code) => return Err(ConnectorError::Partial),
+        _ => found.success()?.0,
+    };
+    Ok(entries.into_iter().map(SearchEntry::construct).map(LdapEntry::from).collect())
+}

@@ -1,0 +1,65 @@
+//! An entry of a directory, and the ways in which servers mark an account as closed.
+
+use ldap3::SearchEntry;
+use skep_metadata::state::name::folded_login;
+
+/// The attributes that [`LdapEntry::is_locked`] and [`LdapEntry::primary_group`] read.
+pub(super) const STATE_ATTRIBUTES: [&str; 6] = [
+    "userAccountControl",
+    "accountExpires",
+    "nsAccountLock",
+    "pwdAccountLockedTime",
+    "objectSid",
+    "primaryGroupID",
+];
+const ACCOUNT_DISABLED: u64 = 2;
+/// The time from 1601, where Windows starts counting, to the Unix epoch.
+const WINDOWS_EPOCH_MICROS: u64 = 11_644_473_600_000_000;
+/// OpenLDAP's mark for a lock by an administrator. Anybody can cause the other locks by guessing.
+const LOCKED_FOR_GOOD: &str = "000001010000Z";
+
+pub(in crate::connectors) struct LdapEntry {
+    pub(super) dn: String,
+    attributes: Vec<(String, Vec<Vec<u8>>)>,
+}
+
+impl From<SearchEntry> for LdapEntry {
+    fn from(entry: SearchEntry) -> Self {
+        // A binary id is among the texts if it happens to be valid UTF-8.
+        let texts = entry.attrs.into_iter().map(|(name, values)| {
+            (name, values.into_iter().map(String::into_bytes).collect::<Vec<_>>())
+        });
+        Self { dn: entry.dn, attributes: texts.chain(entry.bin_attrs).collect() }
+    }
+}
+
+impl LdapEntry {
+    pub(super) fn values(&self, attribute: &str) -> &[Vec<u8>] {
+        let found = self.attributes.iter().find(|(name, _)| name.eq_ignore_ascii_case(attribute));
+        found.map(|(_, values)| values.as_slice()).unwrap_or_default()
+    }
+
+    /// Returns the first value, or an empty text.
+    pub(super) fn text(&self, attribute: &str) -> &str {
+        self.values(attribute).first().and_then(|it| str::from_utf8(it).ok()).unwrap_or_default()
+    }
+
+    pub(super) fn has_name(&self, attribute: &str, folded: &str) -> bool {
+        self.values(attribute).iter().any(|it| folded_login(&String::from_utf8_lossy(it)) == folded)
+    }
+
+    pub(super) fn is_locked(&self, now_micros: u64) -> bool {
+        let number = |attribute: &str| self.text(attribute).parse::<u64>().unwrap_or(0);
+        number("userAccountControl") & ACCOUNT_DISABLED != 0
+            || (1..now_micros + WINDOWS_EPOCH_MICROS).contains(&(number("accountExpires") / 10))
+            || self.text("nsAccountLock").eq_ignore_ascii_case("true")
+            || self.text("pwdAccountLockedTime") == LOCKED_FOR_GOOD
+    }
+
+    /// Returns the SID of the primary group in Active Directory, which does not list its members.
+    pub(super) fn primary_group(&self) -> Option<Vec<u8>> {
+        let (domain, _user) = self.values("objectSid").first()?.split_last_chunk::<4>()?;
+        let group = self.text("primaryGroupID").parse::<u32>().ok()?.to_le_bytes();
+        Some([domain, group.as_slice()].concat())
+    }
+}

@@ -1,0 +1,75 @@
+//! Follows nested groups upwards from users.
+//!
+//! The server is asked for the groups of each member. Reading the members of each group instead
+//! would need the server's rules for comparing names, and Active Directory cuts long lists short.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures_util::future::try_join_all;
+
+use super::{LdapDirectory, LdapEntry};
+use crate::connectors::error::ConnectorError;
+use crate::connectors::person::OutsideGroup;
+use crate::limits::{DIRECTORY_ENTRIES, DIRECTORY_REQUESTS};
+
+/// The groups above some users. All keys are distinguished names.
+#[derive(Default)]
+pub(super) struct Memberships {
+    groups: BTreeMap<String, OutsideGroup>,
+    parents: BTreeMap<String, Vec<String>>,
+}
+
+impl Memberships {
+    pub(super) async fn read(
+        directory: &LdapDirectory,
+        users: &[LdapEntry],
+    ) -> Result<Self, ConnectorError> {
+        let mut all = Self::default();
+        if directory.schema.uses_groups {
+            let mut new = all.add_parents(directory, users).await?;
+            while !new.is_empty() {
+                new = all.add_parents(directory, &new).await?;
+            }
+        }
+        Ok(all)
+    }
+
+    /// Returns each group above a member once, even if groups contain each other.
+    pub(super) fn of(&self, member: &str) -> Vec<OutsideGroup> {
+        let (mut seen, mut open) = (BTreeSet::new(), vec![member]);
+        while let Some(member) = open.pop() {
+            let parents = self.parents.get(member).into_iter().flatten().map(String::as_str);
+            open.extend(parents.filter(|parent| seen.insert(*parent)));
+        }
+        seen.into_iter().filter_map(|dn| self.groups.get(dn).cloned()).collect()
+    }
+
+    /// Notes the direct groups of these members, and returns those that were not known before.
+    async fn add_parents(
+        &mut self,
+        directory: &LdapDirectory,
+        members: &[LdapEntry],
+    ) -> Result<Vec<LdapEntry>, ConnectorError> {
+        let (schema, mut new) = (&directory.schema, Vec::new());
+        for batch in members.chunks(DIRECTORY_REQUESTS) {
+            let mut searches = Vec::new();
+            for member in batch {
+                let (filter, wanted) = (schema.groups_of(member), schema.group_attributes());
+                searches.push(directory.search(&schema.group_base, filter, wanted));
+            }
+            let answers = try_join_all(searches).await?;
+            for (member, groups) in batch.iter().zip(answers) {
+                for group in groups {
+                    self.parents.entry(member.dn.clone()).or_default().push(group.dn.clone());
+                    if self.groups.insert(group.dn.clone(), schema.group(&group)).is_none() {
+                        new.push(group);
+                    }
+                }
+            }
+            if self.groups.len() > DIRECTORY_ENTRIES {
+                return Err(ConnectorError::TooManyEntries);
+            }
+        }
+        Ok(new)
+    }
+}

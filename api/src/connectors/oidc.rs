@@ -1,0 +1,208 @@
+//! The requests to an OpenID provider.
+//!
+//! Keys are fetched for each token, so a rotation needs no care. Strangers cannot cause these
+//! fetches, because tokens come only from the provider's own token endpoint.
+//! Source: OpenID Connect Core 1.0, section 3.1, and Discovery 1.0; RFC 6749; RFC 7636.
+
+mod claims;
+mod id_token;
+
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use reqwest::{Client, RequestBuilder, StatusCode};
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::error::ConnectorError;
+use super::person::{OutsidePerson, one_line};
+use super::settings::{ConnectorSettings, DISCOVERY_PATH, is_loopback, is_protected, or_default};
+use super::tls;
+use crate::limits;
+use crate::secret::Secret;
+
+/// Some providers do not decode client secrets, so no more than necessary is encoded.
+const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+
+#[derive(Deserialize)]
+struct ProviderMetadata {
+    issuer: String,
+    authorization_endpoint: String,
+    token_endpoint: String,
+    jwks_uri: String,
+    userinfo_endpoint: Option<String>,
+    scopes_supported: Option<Vec<String>>,
+    token_endpoint_auth_methods_supported: Option<Vec<String>>,
+}
+
+/// An authorization code, with the values of the request that it answers.
+pub(super) struct CodeGrant<'a> {
+    pub(super) code: &'a str,
+    pub(super) redirect_uri: &'a str,
+    pub(super) verifier: &'a str,
+    pub(super) nonce: &'a str,
+}
+
+/// A provider whose endpoints are known.
+pub(super) struct OpenIdProvider {
+    http: Client,
+    metadata: ProviderMetadata,
+    settings: ConnectorSettings,
+    secret: Secret,
+}
+
+impl OpenIdProvider {
+    pub(super) async fn discover(
+        settings: &ConnectorSettings,
+        secret: Secret,
+    ) -> Result<Self, ConnectorError> {
+        let url = format!("{}{DISCOVERY_PATH}", settings.issuer());
+        let http = http_client(settings)?;
+        let document = fetch(http.get(&url), &url).await?;
+        let metadata: ProviderMetadata = serde_json::from_value(document)
+            .map_err(|_incomplete| malformed(&url, StatusCode::OK))?;
+        if metadata.issuer.trim_end_matches('/') != settings.issuer() {
+            return Err(ConnectorError::OtherIssuer(one_line(&metadata.issuer)));
+        }
+        let used = [&metadata.authorization_endpoint, &metadata.token_endpoint, &metadata.jwks_uri];
+        for url in used.into_iter().chain(&metadata.userinfo_endpoint) {
+            if !is_protected(url) || (is_loopback(url) && !is_loopback(settings.issuer())) {
+                return Err(ConnectorError::Unencrypted(one_line(url)));
+            }
+        }
+        Ok(Self { http, metadata, settings: settings.clone(), secret })
+    }
+
+    pub(super) fn issuer(&self) -> &str {
+        &self.metadata.issuer
+    }
+
+    /// Returns the address at which the browser signs in.
+    pub(super) fn authorization_url(&self, parameters: &[(&str, &str)]) -> String {
+        let has_groups = self.settings.uses_groups()
+            && self.metadata.scopes_supported.iter().flatten().any(|scope| scope == "groups");
+        let usual = if has_groups { "profile email groups" } else { "profile email" };
+        let mut scopes = vec!["openid"];
+        let chosen = or_default(&self.settings.scopes, usual).split([' ', ',']);
+        scopes.extend(chosen.filter(|scope| !matches!(*scope, "" | "openid")));
+        let mut url = reqwest::Url::parse(&self.metadata.authorization_endpoint)
+            .expect("the discovery has checked the address");
+        url.query_pairs_mut()
+            .append_pair("response_type", "code")
+            .append_pair("client_id", &self.settings.client_id)
+            .append_pair("scope", &scopes.join(" "))
+            .extend_pairs(parameters);
+        url.into()
+    }
+
+    /// Redeems a code, and returns the person who signed in.
+    pub(super) async fn identify(
+        &self,
+        grant: &CodeGrant<'_>,
+    ) -> Result<OutsidePerson, ConnectorError> {
+        let tokens = self.redeem(grant).await?;
+        let token = tokens["id_token"].as_str().ok_or(ConnectorError::Token("it is missing"))?;
+        let expected = id_token::ExpectedClaims {
+            issuer: self.issuer(),
+            client: &self.settings.client_id,
+            nonce: grant.nonce,
+        };
+        let keys = self.keys().await?;
+        let mut known = id_token::verify(token, &keys, &expected).map_err(ConnectorError::Token)?;
+        if let Some(url) = &self.metadata.userinfo_endpoint
+            && !claims::are_complete(&known, &self.settings)
+        {
+            let access = tokens["access_token"].as_str().unwrap_or_default();
+            let more = fetch(self.http.get(url).bearer_auth(access), url).await?;
+            claims::add_missing(&mut known, &more)?;
+        }
+        claims::person(&known, &self.settings)
+    }
+
+    /// Checks the keys, and the client's secret by sending it with a code that cannot be valid.
+    pub(super) async fn probe(&self, redirect_uri: &str) -> Result<(), ConnectorError> {
+        self.keys().await?;
+        let code = "this-code-only-tests-the-connection-from-skep";
+        match self.redeem(&CodeGrant { code, redirect_uri, verifier: code, nonce: "" }).await {
+            Ok(_) | Err(ConnectorError::Grant(_)) => Ok(()),
+            Err(error) => Err(error),
+        }
+    }
+
+    async fn keys(&self) -> Result<Vec<Value>, ConnectorError> {
+        let url = &self.metadata.jwks_uri;
+        let set = fetch(self.http.get(url), url).await?;
+        set["keys"].as_array().filter(|it| !it.is_empty()).cloned().ok_or(ConnectorError::NoKeys)
+    }
+
+    async fn redeem(&self, grant: &CodeGrant<'_>) -> Result<Value, ConnectorError> {
+        let url = &self.metadata.token_endpoint;
+        let (status, answer) = send(self.token_request(grant), url).await?;
+        let Some(error) = answer["error"].as_str().filter(|_| !status.is_server_error()) else {
+            return if status.is_success() { Ok(answer) } else { Err(malformed(url, status)) };
+        };
+        let why = one_line(answer["error_description"].as_str().unwrap_or(error));
+        let is_client = status == StatusCode::UNAUTHORIZED
+            || matches!(error, "invalid_client" | "unauthorized_client");
+        Err(if is_client { ConnectorError::Client(why) } else { ConnectorError::Grant(why) })
+    }
+
+    fn token_request(&self, grant: &CodeGrant<'_>) -> RequestBuilder {
+        let (client, secret) = (self.settings.client_id.as_str(), self.secret.expose());
+        let mut form = vec![
+            ("grant_type", "authorization_code"),
+            ("code", grant.code),
+            ("redirect_uri", grant.redirect_uri),
+            ("code_verifier", grant.verifier),
+        ];
+        let methods = self.metadata.token_endpoint_auth_methods_supported.as_ref();
+        let mut request = self.http.post(&self.metadata.token_endpoint);
+        if secret.is_empty() {
+            form.push(("client_id", client));
+        } else if methods.is_none_or(|all| all.iter().any(|it| it == "client_secret_basic")) {
+            let [client, secret] = [client, secret].map(|it| utf8_percent_encode(it, RESERVED));
+            request = request.basic_auth(client, Some(secret));
+        } else {
+            form.extend([("client_id", client), ("client_secret", secret)]);
+        }
+        request.form(&form)
+    }
+}
+
+fn http_client(settings: &ConnectorSettings) -> Result<Client, ConnectorError> {
+    let mut builder = Client::builder()
+        .tls_backend_preconfigured(tls::client_config(&settings.authority)?)
+        .redirect(reqwest::redirect::Policy::none())
+        .user_agent("skep")
+        .pool_max_idle_per_host(0)
+        .connect_timeout(limits::CONNECTOR_WAIT)
+        .timeout(limits::PROVIDER_WAIT);
+    if is_loopback(settings.issuer()) {
+        builder = builder.no_proxy();
+    }
+    builder.build().map_err(|cause| unreachable_at(settings.issuer(), cause))
+}
+
+async fn fetch(request: RequestBuilder, url: &str) -> Result<Value, ConnectorError> {
+    let (status, answer) = send(request, url).await?;
+    if status.is_success() { Ok(answer) } else { Err(malformed(url, status)) }
+}
+
+async fn send(request: RequestBuilder, url: &str) -> Result<(StatusCode, Value), ConnectorError> {
+    let sent = request.header("accept", "application/json").send().await;
+    let mut response = sent.map_err(|cause| unreachable_at(url, cause))?;
+    let (status, mut body) = (response.status(), Vec::new());
+    while let Some(piece) = response.chunk().await.map_err(|cause| unreachable_at(url, cause))? {
+        body.extend_from_slice(&piece);
+        if body.len() > limits::PROVIDER_ANSWER_BYTES {
+            return Err(malformed(url, status));
+        }
+    }
+    Ok((status, serde_json::from_slice(&body).map_err(|_no_json| malformed(url, status))?))
+}
+
+fn malformed(url: &str, status: StatusCode) -> ConnectorError {
+    ConnectorError::Malformed { url: url.to_owned(), status: status.as_u16() }
+}
+
+fn unreachable_at(url: &str, cause: reqwest::Error) -> ConnectorError {
+    ConnectorError::Unreachable { url: url.to_owned(), cause: Box::new(cause) }
+}

@@ -1,0 +1,114 @@
+//! Reads a person from verified claims, in the forms that common providers use.
+
+use serde_json::Value;
+
+use crate::connectors::error::ConnectorError;
+use crate::connectors::person::{OutsideGroup, OutsidePerson};
+use crate::connectors::settings::{ConnectorSettings, GOOGLE, or_default};
+
+/// Returns true if the provider need not be asked for more claims.
+pub(super) fn are_complete(claims: &Value, settings: &ConnectorSettings) -> bool {
+    let [login, name, email, groups] = names(settings).map(|it| !claim(claims, it).is_null());
+    let has_domain = settings.allowed_domains.is_empty() || !claims["email_verified"].is_null();
+    login && name && email && has_domain && (groups || !settings.uses_groups())
+}
+
+/// Adds the claims of the UserInfo endpoint to those of the ID token.
+pub(super) fn add_missing(claims: &mut Value, more: &Value) -> Result<(), ConnectorError> {
+    let is_same = claims["sub"] == more["sub"];
+    let both = claims.as_object_mut().zip(more.as_object()).filter(|_| is_same);
+    let (claims, more) = both.ok_or(ConnectorError::Token("it describes two different people"))?;
+    for (name, value) in more {
+        claims.entry(name.as_str()).or_insert_with(|| value.clone());
+    }
+    Ok(())
+}
+
+pub(super) fn person(
+    claims: &Value,
+    settings: &ConnectorSettings,
+) -> Result<OutsidePerson, ConnectorError> {
+    let [login_claim, name, email, groups] = names(settings);
+    let text = |name: &str| claim(claims, name).as_str().unwrap_or_default();
+    // Entra ID only refers to the groups of somebody who has very many.
+    let is_cut = !claims["_claim_names"][groups].is_null()
+        || (groups == "groups" && !claims["hasgroups"].is_null());
+    if is_cut && settings.uses_groups() && claim(claims, groups).is_null() {
+        return Err(ConnectorError::Token("it leaves out your groups, because they are too many"));
+    }
+    let is_verified = claims["email_verified"] == true || text("email_verified") == "true";
+    let verified = if is_verified { text("email") } else { "" };
+    let fallback = if settings.login_field.is_empty() { verified } else { "" };
+    let login = or_default(text(login_claim), fallback);
+    for (name, value) in [("sub", text("sub")), (login_claim, login)] {
+        if value.is_empty() {
+            return Err(ConnectorError::MissingClaim(name.to_owned()));
+        }
+    }
+    // A private Google account can keep a verified address of its owner's former employer.
+    let domain = match settings.issuer() {
+        GOOGLE => text("hd"),
+        _ => verified.rsplit_once('@').unwrap_or_default().1,
+    };
+    Ok(OutsidePerson {
+        subject: format!("{} {}", settings.issuer(), text("sub")),
+        login: login.to_owned(),
+        display_name: text(name).to_owned(),
+        email: text(email).to_owned(),
+        domain: domain.to_owned(),
+        is_locked: false,
+        groups: groups_in(claim(claims, groups)),
+    })
+}
+
+/// Returns the names of the claims for the login, the display name, the address and the groups.
+fn names(settings: &ConnectorSettings) -> [&str; 4] {
+    [
+        or_default(&settings.login_field, "preferred_username"),
+        or_default(&settings.name_field, "name"),
+        or_default(&settings.email_field, "email"),
+        or_default(&settings.groups_claim, "groups"),
+    ]
+}
+
+/// Looks up a name, which may be a URL, or else a path such as `realm_access.roles`.
+fn claim<'a>(claims: &'a Value, name: &str) -> &'a Value {
+    claims.get(name).unwrap_or_else(|| name.split('.').fold(claims, |value, key| &value[key]))
+}
+
+fn groups_in(claim: &Value) -> Vec<OutsideGroup> {
+    let names: Vec<&str> = match claim {
+        Value::Array(names) => names.iter().filter_map(Value::as_str).collect(),
+        Value::Object(names) => names.keys().map(String::as_str).collect(),
+        one => one.as_str().into_iter().collect(),
+    };
+    let groups = names.into_iter().map(|full_name| {
+        // Keycloak sends paths.
+        let name = full_name.trim_start_matches('/').to_owned();
+        OutsideGroup { id: name.clone(), name, full_name: full_name.to_owned() }
+    });
+    groups.filter(|group| !group.name.trim().is_empty()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::{ConnectorSettings, GOOGLE, person};
+
+    #[test]
+    fn a_google_account_must_belong_to_the_domain() {
+        let settings = ConnectorSettings {
+            url: GOOGLE.to_owned(),
+            allowed_domains: vec!["Example.org".to_owned()],
+            ..ConnectorSettings::default()
+        };
+        for (hd, is_admitted) in [(None, false), (Some("example.org"), true)] {
+            let claims =
+                json!({"sub": "1", "email": "a@example.org", "email_verified": true, "hd": hd});
+            let found = person(&claims, &settings).unwrap();
+            assert_eq!(found.login, "a@example.org");
+            assert_eq!(found.is_admitted(&settings), is_admitted);
+        }
+    }
+}

@@ -1,0 +1,214 @@
+//! Decides whether a password is checked here or by a directory, and asks the directory.
+//!
+//! Invariants: the password of a local account is never sent to a directory, and an outage does not
+//! count as a wrong password.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard};
+
+use skep_metadata::state::name::folded_login;
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::UserRecord;
+use skep_placement::ids::RecordId;
+use tokio::time::{Instant, sleep};
+
+use super::Connector;
+use super::accounts::ConnectorAccounts;
+use super::error::ConnectorError;
+use super::ldap::LdapDirectory;
+use super::person::OutsidePerson;
+use super::turns::ConnectorTurns;
+use crate::app::App;
+use crate::auth::attempts::{Attempts, Pace};
+use crate::auth::authenticator::wrong_password;
+use crate::auth::remembered::{Recall, RememberedPasswords, StoredPassword};
+use crate::error_code::Failure;
+use crate::ports::Random;
+use crate::request::context::RequestContext;
+use crate::secret::Secret;
+use crate::service::people::identity::record_id;
+use crate::{limits, metrics};
+
+/// The counts, queues and caches for the passwords that directories check.
+pub(super) struct DirectoryPasswords {
+    attempts: Attempts,
+    turns: ConnectorTurns,
+    remembered: RememberedPasswords,
+    /// The user to whom each typed name last led. The name need not be the account's login.
+    users: Mutex<BTreeMap<String, RecordId>>,
+}
+
+impl DirectoryPasswords {
+    pub(super) fn new(random: &dyn Random) -> Self {
+        Self {
+            attempts: Attempts::default(),
+            turns: ConnectorTurns::default(),
+            remembered: RememberedPasswords::new(random, limits::PASSWORDS_REMEMBERED)
+                .lasting(limits::DIRECTORY_PASSWORD_REMEMBERED),
+            users: Mutex::default(),
+        }
+    }
+
+    fn users(&self) -> MutexGuard<'_, BTreeMap<String, RecordId>> {
+        self.users.lock().expect("no holder of this lock panics")
+    }
+}
+
+/// The purpose for which a password was sent.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum PasswordUse {
+    /// It comes with every request, so a recent check suffices.
+    Basic,
+    /// It opens a session or confirms a change.
+    SignIn,
+}
+
+enum DirectoryVerdict {
+    Unknown,
+    Wrong,
+    Right(OutsidePerson),
+}
+
+/// A password for a login that only a directory can know.
+pub(crate) struct DirectorySignIn<'a> {
+    app: &'a App,
+    view: &'a SystemView,
+    context: &'a RequestContext,
+    password: &'a Secret,
+    name: String,
+    directories: Vec<Connector>,
+}
+
+impl<'a> DirectorySignIn<'a> {
+    /// Returns `None` if no directory is responsible for the login.
+    pub(crate) fn of(
+        app: &'a App,
+        view: &'a SystemView,
+        login: &str,
+        password: &'a Secret,
+        context: &'a RequestContext,
+    ) -> Result<Option<Self>, Failure> {
+        // Windows puts the domain and a backslash before the name.
+        let mut name = folded_login(login.rsplit('\\').next().unwrap_or(login).trim());
+        let user = view.user_by_login(login)?;
+        let user = if user.is_some() { user } else { view.user_by_login(&name)? };
+        if let Some(user) = &user {
+            let Some(link) = &user.connected else { return Ok(None) };
+            name.clone_from(&link.login);
+        }
+        let mut directories = Connector::all(view)?;
+        directories.retain(|it| it.settings.is_directory() && !it.settings.disabled);
+        directories.retain(|it| user.as_ref().is_none_or(|user| it.owns(user)));
+        let applies = !directories.is_empty() && (1..=limits::NAME_BYTES).contains(&name.len());
+        Ok(applies.then_some(Self { app, view, context, password, name, directories }))
+    }
+
+    /// Returns the account whose password this is, and a view that contains it.
+    pub(crate) async fn check(
+        self,
+        purpose: PasswordUse,
+    ) -> Result<(UserRecord, SystemView), Failure> {
+        let (shared, remote) = (self.shared(), self.context.remote);
+        shared.attempts.check(&self.name, remote, Instant::now())?;
+        if let Some(user) = self.recall(self.view, purpose)? {
+            return Ok((user, self.view.clone()));
+        }
+        let _turn = shared.turns.wait(remote).await?;
+        // An earlier request of the same burst may have verified the password meanwhile.
+        let service = self.app.service();
+        let view = service.metadata().system(self.context.continued().deadline()).await?;
+        if let Some(user) = self.recall(&view, purpose)? {
+            return Ok((user, view));
+        }
+        if shared.attempts.pace(remote, Instant::now()) == Pace::AfterPause {
+            sleep(limits::ATTEMPT_PAUSE).await;
+        }
+        let found = self.ask_all().await?;
+        metrics::sign_in("directory", found.is_some());
+        let (connector, person) = found.ok_or_else(wrong_password)?;
+        shared.attempts.succeeded(&self.name, remote);
+        let accounts = ConnectorAccounts { service, connector, view: &view, context: self.context };
+        let admitted = accounts.admit(&person).await?;
+        self.remember(&admitted.0);
+        Ok(admitted)
+    }
+
+    /// Lets the first directory that knows the name decide, and counts the attempt. It is counted
+    /// only with its verdict, so clients that give up on a hanging server are not locked out.
+    async fn ask_all(&self) -> Result<Option<(&Connector, OutsidePerson)>, Failure> {
+        let (attempts, remote) = (&self.shared().attempts, self.context.remote);
+        attempts.check(&self.name, remote, Instant::now())?;
+        let mut outage = None;
+        for connector in &self.directories {
+            let secret = connector.secret(self.app.service())?;
+            let person = match self.ask(connector, &secret).await {
+                Ok(DirectoryVerdict::Right(person)) => Some((connector, person)),
+                Ok(DirectoryVerdict::Wrong) => None,
+                Ok(DirectoryVerdict::Unknown) => continue,
+                Err(error) => {
+                    outage = Some(error.at_sign_in());
+                    continue;
+                }
+            };
+            attempts.begin(&self.name, remote, Instant::now())?;
+            return Ok(person);
+        }
+        outage.map_or(Ok(()), Err)?;
+        attempts.begin(&self.name, remote, Instant::now())?;
+        attempts.mark_unknown(&self.name, remote);
+        Ok(None)
+    }
+
+    async fn ask(
+        &self,
+        connector: &Connector,
+        secret: &Secret,
+    ) -> Result<DirectoryVerdict, ConnectorError> {
+        let directory = LdapDirectory::open(&connector.settings, secret).await?;
+        let Some(entry) = directory.find(&self.name).await? else {
+            return Ok(DirectoryVerdict::Unknown);
+        };
+        let now_micros = self.app.service().now_micros();
+        let person = directory.people(std::slice::from_ref(&entry), now_micros).await?.pop();
+        let is_right = directory.accepts(&entry, self.password).await?;
+        Ok(person.filter(|_| is_right).map_or(DirectoryVerdict::Wrong, DirectoryVerdict::Right))
+    }
+
+    fn recall(
+        &self,
+        view: &SystemView,
+        purpose: PasswordUse,
+    ) -> Result<Option<UserRecord>, Failure> {
+        let id = self.shared().users().get(&self.name).copied();
+        let Some(id) = id.filter(|_| purpose == PasswordUse::Basic) else { return Ok(None) };
+        let (cache, remote) = (&self.shared().remembered, self.context.remote);
+        Ok(view.user(id)?.filter(|user| {
+            let key = self.cache_key(user);
+            cache.recall(stored(&key, user), remote, self.password, Instant::now()) == Recall::Right
+        }))
+    }
+
+    fn remember(&self, user: &UserRecord) {
+        let (shared, key, remote) = (self.shared(), self.cache_key(user), self.context.remote);
+        shared.remembered.remember(stored(&key, user), remote, self.password, Instant::now());
+        let mut users = shared.users();
+        if users.len() >= limits::PASSWORDS_REMEMBERED {
+            users.clear();
+        }
+        users.insert(self.name.clone(), record_id(&user.id));
+    }
+
+    /// Returns a text that differs between users, and changes with the settings of their directory.
+    fn cache_key(&self, user: &UserRecord) -> String {
+        let connector = self.directories.iter().find(|connector| connector.owns(user));
+        format!("{} {}", record_id(&user.id), connector.map_or(0, |it| it.record.changed_at))
+    }
+
+    fn shared(&self) -> &'a DirectoryPasswords {
+        &self.app.connectors().passwords
+    }
+}
+
+fn stored<'a>(key: &'a str, user: &UserRecord) -> StoredPassword<'a> {
+    StoredPassword { phc: key, revision: user.revision, payer: record_id(&user.id) }
+}

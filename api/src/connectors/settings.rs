@@ -1,0 +1,187 @@
+//! The settings of a connector. They are stored as JSON, so fields may only be added.
+
+use std::net::IpAddr;
+
+use reqwest::Url;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::ldap::schema::DirectorySchema;
+use super::tls;
+use crate::error_code::{ErrorCode, Failure};
+use crate::limits;
+
+pub(super) const GOOGLE: &str = "https://accounts.google.com";
+pub(super) const DISCOVERY_PATH: &str = "/.well-known/openid-configuration";
+
+/// The kind of server behind a connector.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum ConnectorKind {
+    #[default]
+    Oidc,
+    Ldap,
+    ActiveDirectory,
+}
+
+/// The settings of a connector. An empty text selects the usual value for the kind.
+#[derive(Clone, Default, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "PascalCase", default, deny_unknown_fields)]
+pub(crate) struct ConnectorSettings {
+    pub(crate) kind: ConnectorKind,
+    /// The name on the sign-in page.
+    pub(crate) label: String,
+    /// Stops new sign-ins and the synchronization.
+    pub(crate) disabled: bool,
+    /// The issuer, or the servers of a directory with spaces between them.
+    pub(crate) url: String,
+    /// The PEM certificate of a private authority, or of the server itself.
+    pub(crate) authority: String,
+    /// The claim or attribute with the login.
+    pub(crate) login_field: String,
+    /// The claim or attribute with the display name.
+    pub(crate) name_field: String,
+    /// The claim or attribute with the email address.
+    pub(crate) email_field: String,
+    /// If there are any, only their members and those of `AdminGroups` are admitted.
+    pub(crate) allowed_groups: Vec<String>,
+    /// If there are any, exactly their members are administrators.
+    pub(crate) admin_groups: Vec<String>,
+    /// The groups that become roles. If absent, all do.
+    pub(crate) roles: Option<Vec<RoleMapping>>,
+    /// OIDC: the id under which Skep is registered.
+    pub(crate) client_id: String,
+    /// OIDC: the scopes to ask for, with spaces between them.
+    pub(crate) scopes: String,
+    /// OIDC: the claim with the groups. Dots lead into objects.
+    pub(crate) groups_claim: String,
+    /// OIDC: if there are any, only verified addresses in these domains are admitted.
+    pub(crate) allowed_domains: Vec<String>,
+    /// OIDC: the days after a sign-in for which tokens and keys work, or 0 for no limit.
+    pub(crate) token_days: Option<u32>,
+    /// OIDC: the days without a sign-in after which an account is disabled, or 0 for never.
+    pub(crate) leaver_days: Option<u32>,
+    /// LDAP: the service account, or empty to search anonymously.
+    pub(crate) bind_dn: String,
+    /// LDAP: the entry below which the users are.
+    pub(crate) base_dn: String,
+    /// LDAP: the filter that selects users.
+    pub(crate) user_filter: String,
+    /// LDAP: the entry below which the groups are.
+    pub(crate) group_base_dn: String,
+    /// LDAP: the filter that selects groups.
+    pub(crate) group_filter: String,
+    /// LDAP: the attribute that stays the same when an entry is renamed.
+    pub(crate) id_attribute: String,
+    /// LDAP: skips StartTLS, which is allowed only on a loopback address.
+    pub(crate) without_tls: bool,
+    /// LDAP: creates an account at its first sign-in, instead of in advance.
+    pub(crate) create_at_sign_in: bool,
+    /// The minutes between synchronizations, or 0 to run them only on request.
+    pub(crate) sync_minutes: Option<u32>,
+}
+
+/// A rule that gives the members of groups a role.
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "PascalCase", deny_unknown_fields)]
+pub(crate) struct RoleMapping {
+    /// A group's name or distinguished name. A final `*` matches any ending.
+    pub(crate) group: String,
+    /// The name of the role. If empty, each group gets a role of its own.
+    #[serde(default)]
+    pub(crate) role: String,
+}
+
+impl ConnectorSettings {
+    pub(crate) fn is_directory(&self) -> bool {
+        self.kind != ConnectorKind::Oidc
+    }
+
+    /// Returns the issuer without the endings with which providers display it.
+    pub(super) fn issuer(&self) -> &str {
+        self.url.trim().trim_end_matches(DISCOVERY_PATH).trim_end_matches('/')
+    }
+
+    pub(super) fn uses_groups(&self) -> bool {
+        let makes_roles = self.roles.as_ref().is_none_or(|roles| !roles.is_empty());
+        makes_roles || !self.allowed_groups.is_empty() || !self.admin_groups.is_empty()
+    }
+
+    /// Reports all faults at once.
+    pub(super) fn validate(&self) -> Result<(), Failure> {
+        let mut rules = if self.is_directory() { self.ldap_rules() } else { self.oidc_rules() };
+        let mapped = self.roles.iter().flatten().map(|mapping| &mapping.group);
+        let mut groups = mapped.chain(&self.allowed_groups).chain(&self.admin_groups);
+        rules.extend([
+            (groups.all(|group| !group.trim().is_empty()), "the name of a group is empty"),
+            (self.label.len() <= limits::NAME_BYTES, "Label: it is too long"),
+            (
+                tls::client_config(&self.authority).is_ok() && !self.authority.contains("KEY-----"),
+                "Authority: expected only certificates in PEM form",
+            ),
+        ]);
+        let faults: Vec<_> = rules.iter().filter(|rule| !rule.0).map(|rule| rule.1).collect();
+        if faults.is_empty() {
+            return Ok(());
+        }
+        Err(Failure::new(ErrorCode::BadRequest, faults.join("; ")))
+    }
+
+    fn oidc_rules(&self) -> Vec<(bool, &'static str)> {
+        vec![
+            (is_protected(self.issuer()), "Url: expected the issuer, which starts with https://"),
+            (!self.client_id.is_empty(), "ClientId: it is missing"),
+            (
+                self.issuer() != GOOGLE || !self.allowed_domains.is_empty(),
+                "AllowedDomains: name yours, or anybody with a Google account could sign in",
+            ),
+            (self.user_filter.is_empty(), "UserFilter: only a directory has one"),
+        ]
+    }
+
+    fn ldap_rules(&self) -> Vec<(bool, &'static str)> {
+        let is_server = |url: &str| {
+            Url::parse(url).is_ok_and(|url| {
+                matches!(url.scheme(), "ldap" | "ldaps")
+                    && url.host_str().is_some_and(|host| !host.is_empty())
+            })
+        };
+        let schema = DirectorySchema::of(self);
+        vec![
+            (
+                !self.url.trim().is_empty() && self.url.split_whitespace().all(is_server),
+                "Url: expected ldaps://HOST, or ldap://HOST for StartTLS",
+            ),
+            (
+                !self.without_tls || self.url.split_whitespace().all(is_loopback),
+                "WithoutTls: it is allowed only on a loopback address",
+            ),
+            (self.base_dn.contains('='), "BaseDn: expected a name such as dc=example,dc=org"),
+            (
+                ldap3::parse_filter(schema.users()).is_ok(),
+                "UserFilter or LoginField: it is not valid in an LDAP filter",
+            ),
+            (
+                ldap3::parse_filter(&schema.group_filter).is_ok(),
+                "GroupFilter: it is not a valid LDAP filter",
+            ),
+            (self.allowed_domains.is_empty(), "AllowedDomains: use UserFilter for a directory"),
+        ]
+    }
+}
+
+pub(super) fn or_default<'a>(chosen: &'a str, usual: &'a str) -> &'a str {
+    if chosen.trim().is_empty() { usual } else { chosen.trim() }
+}
+
+/// Returns true for a web address whose traffic nobody on the network can read.
+pub(super) fn is_protected(url: &str) -> bool {
+    Url::parse(url)
+        .is_ok_and(|it| it.scheme() == "https" || (it.scheme() == "http" && is_loopback(url)))
+}
+
+pub(super) fn is_loopback(url: &str) -> bool {
+    let Ok(url) = Url::parse(url) else { return false };
+    let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
+    host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
+}

@@ -1,0 +1,214 @@
+//! The operations with which administrators test, save and delete connectors, and link accounts.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+use skep_metadata::state::name::folded_login;
+use skep_metadata::wire::meta::v1::connector_command::What;
+use skep_metadata::wire::meta::v1::{ConnectorRecord, DeleteConnector, GroupRole, PutConnector};
+use utoipa::ToSchema;
+
+use super::accounts::{named_account, operation};
+use super::code_flow::{check_site, redirect_uri};
+use super::error::ConnectorError;
+use super::ldap::LdapDirectory;
+use super::oidc::OpenIdProvider;
+use super::person::named_role;
+use super::settings::ConnectorSettings;
+use super::{Connector, SECRET_PURPOSE};
+use crate::app::Caller;
+use crate::error_code::{ErrorCode, Failure};
+use crate::limits;
+use crate::secret::Secret;
+use crate::service::id_bytes;
+use crate::service::people::identity::by_login;
+
+/// A connector to save or to test.
+#[derive(Deserialize, ToSchema)]
+#[serde(rename_all = "PascalCase", deny_unknown_fields)]
+pub(crate) struct ConnectorDraft {
+    settings: ConnectorSettings,
+    /// The client secret, or the service account's password. If absent, the stored one is kept.
+    secret: Option<String>,
+    /// The revision that this replaces, or `0` for a new connector. If absent, any is replaced.
+    revision: Option<String>,
+    /// A login that a test looks up in the directory.
+    login: Option<String>,
+}
+
+/// The findings of a successful test. They are empty for an OpenID provider.
+#[derive(Default, Serialize, ToSchema)]
+#[serde(rename_all = "PascalCase")]
+pub(crate) struct ConnectorTestReport {
+    /// The number of users that the filter selects.
+    users: usize,
+    /// The first of them, or the one that was asked for.
+    sample: Vec<SamplePerson>,
+}
+
+/// The access that a person would get.
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "PascalCase")]
+pub(crate) struct SamplePerson {
+    login: String,
+    name: String,
+    email: String,
+    admitted: bool,
+    admin: bool,
+    groups: Vec<String>,
+    roles: Vec<String>,
+}
+
+impl ConnectorDraft {
+    /// Stores the connector without contacting its server, which may be down.
+    pub(crate) async fn save(self, caller: &Caller, name: &str) -> Result<(), Failure> {
+        let (secret, was) = (self.checked_secret(caller, name)?, record_of(caller, name)?);
+        if self.revision.as_ref().is_some_and(|sent| *sent != was.changed_at.to_string()) {
+            let why = "this connector already exists, or somebody has changed it meanwhile";
+            return Err(Failure::new(ErrorCode::Conflict, why));
+        }
+        let days = self.settings.token_days.unwrap_or(limits::PROVIDER_TOKEN_DAYS);
+        let connector = ConnectorRecord {
+            settings_json: serde_json::json!(self.settings).to_string(),
+            secret_sealed: caller.service().seal(SECRET_PURPOSE, secret.expose().as_bytes()),
+            token_days: if self.settings.is_directory() { 0 } else { days },
+            ..ConnectorRecord::default()
+        };
+        let put = PutConnector { connector: Some(connector), roles: self.named_roles(caller)? };
+        change(caller, &was, What::Put(put)).await
+    }
+
+    /// Contacts the server, and stores nothing.
+    pub(crate) async fn test(
+        self,
+        caller: &Caller,
+        name: &str,
+        site: &str,
+    ) -> Result<ConnectorTestReport, Failure> {
+        let secret = self.checked_secret(caller, name)?;
+        if !self.settings.is_directory() {
+            check_site(caller.app(), site)?;
+            let provider = OpenIdProvider::discover(&self.settings, secret).await;
+            let provider = provider.map_err(ConnectorError::in_full)?;
+            provider.probe(&redirect_uri(site, name)).await.map_err(ConnectorError::in_full)?;
+            return Ok(ConnectorTestReport::default());
+        }
+        let report = self.test_directory(&secret, caller.service().now_micros()).await;
+        let report = report.map_err(ConnectorError::in_full)?;
+        let why = match (report.users, report.sample.len()) {
+            (0, _) => "the directory answers, but shows no user; check the base and the filter",
+            (_, 0) => "the directory has no user with this login, or has several",
+            _ => return Ok(report),
+        };
+        Err(Failure::new(ErrorCode::BadRequest, why))
+    }
+
+    async fn test_directory(
+        &self,
+        secret: &Secret,
+        now_micros: u64,
+    ) -> Result<ConnectorTestReport, ConnectorError> {
+        let settings = &self.settings;
+        let urls: Vec<&str> = settings.url.split_whitespace().collect();
+        for url in urls {
+            LdapDirectory::open_at(url, settings, secret).await?;
+        }
+        let directory = LdapDirectory::open(settings, secret).await?;
+        let mut entries = directory.users().await?;
+        let users = entries.len();
+        entries.truncate(limits::DIRECTORY_SAMPLE);
+        let login = folded_login(self.login.as_deref().unwrap_or_default());
+        if !login.is_empty() {
+            entries = directory.find(&login).await?.into_iter().collect();
+        }
+        let people = directory.people(&entries, now_micros).await?;
+        let sample = people.into_iter().map(|person| SamplePerson {
+            admitted: person.is_admitted(settings),
+            admin: person.is_in(&settings.admin_groups),
+            roles: Vec::from_iter(person.roles(settings).into_values().collect::<BTreeSet<_>>()),
+            groups: person.groups.into_iter().map(|group| group.name).collect(),
+            login: person.login,
+            name: person.display_name,
+            email: person.email,
+        });
+        Ok(ConnectorTestReport { users, sample: sample.collect() })
+    }
+
+    /// Checks the caller and the draft. A stored secret is never sent to another server.
+    fn checked_secret(&self, caller: &Caller, name: &str) -> Result<Secret, Failure> {
+        let _may_administer = caller.administer()?;
+        let (settings, refuse) = (&self.settings, |why| Failure::new(ErrorCode::BadRequest, why));
+        settings.validate()?;
+        let stored = caller.view().connector(name)?.map(Connector::of).transpose()?;
+        let secret = match (&self.secret, stored) {
+            (None, Some(stored)) => {
+                let secret = stored.secret(caller.service())?;
+                if stored.settings.url != settings.url && !secret.expose().is_empty() {
+                    return Err(refuse("Secret: enter it again, because the address has changed"));
+                }
+                secret
+            }
+            (sent, _) => Secret::new(sent.clone().unwrap_or_default()),
+        };
+        if secret.expose().len() > limits::PASSWORD_BYTES {
+            return Err(refuse("Secret: it is too long"));
+        }
+        if settings.is_directory() && !settings.bind_dn.is_empty() && secret.expose().is_empty() {
+            return Err(refuse("Secret: the service account needs its password"));
+        }
+        Ok(secret)
+    }
+
+    /// Returns the roles that the mappings name, with the ids of those that exist.
+    fn named_roles(&self, caller: &Caller) -> Result<Vec<GroupRole>, Failure> {
+        let mappings = self.settings.roles.iter().flatten();
+        let named: BTreeMap<_, _> = mappings.filter_map(|it| named_role(&it.role)).collect();
+        let all = caller.view().each_role().collect::<Result<Vec<_>, _>>()?;
+        let mut roles = Vec::new();
+        for (key, label) in named {
+            let alike: Vec<_> = all.iter().filter(|it| !it.is_team && it.label == label).collect();
+            let id = match alike.as_slice() {
+                [] => id_bytes(caller.service().draw_id()),
+                [role] => role.id.clone(),
+                _ => {
+                    let why = format!("several roles are named {label}; rename one of them");
+                    return Err(Failure::new(ErrorCode::BadRequest, why));
+                }
+            };
+            roles.push(GroupRole { key, label, id });
+        }
+        Ok(roles)
+    }
+}
+
+pub(crate) async fn delete(caller: &Caller, name: &str) -> Result<(), Failure> {
+    let _may_administer = caller.administer()?;
+    let record = Connector::named(caller.view(), name)?.record;
+    change(caller, &record, What::Delete(DeleteConnector {})).await
+}
+
+/// Gives an existing account to the connector's person with the same login.
+pub(crate) async fn link(caller: &Caller, name: &str, login: &str) -> Result<(), Failure> {
+    let _may_administer = caller.administer()?;
+    let record = Connector::named(caller.view(), name)?.record;
+    let account = named_account(caller.view(), &by_login(caller.view(), login)?)?;
+    change(caller, &record, What::Link(account)).await
+}
+
+/// Makes an account a local one. Its connector may have been deleted.
+pub(crate) async fn unlink(caller: &Caller, name: &str, login: &str) -> Result<(), Failure> {
+    let _may_administer = caller.administer()?;
+    let account = named_account(caller.view(), &by_login(caller.view(), login)?)?;
+    change(caller, &record_of(caller, name)?, What::Unlink(account)).await
+}
+
+/// Returns the stored record, or an empty one with this name.
+fn record_of(caller: &Caller, name: &str) -> Result<ConnectorRecord, Failure> {
+    let stored = caller.view().connector(name)?.unwrap_or_default();
+    Ok(ConnectorRecord { name: name.to_owned(), ..stored })
+}
+
+async fn change(caller: &Caller, record: &ConnectorRecord, what: What) -> Result<(), Failure> {
+    let (proof, context) = (caller.administer()?, caller.context().once());
+    caller.service().propose_identity(&proof, operation(record, what), &context).await
+}

@@ -1,0 +1,34 @@
+//! The bounds on sign-in through OpenID providers and LDAP directories.
+
+use std::time::Duration;
+
+/// The maximum number of sign-ins for which a node asks directories at once, and also providers.
+pub const CONNECTOR_SIGN_INS: usize = 32;
+/// The maximum time for connecting to a provider or a directory.
+pub const CONNECTOR_WAIT: Duration = Duration::from_secs(5);
+/// The default number of minutes between the synchronizations of a connector.
+pub const CONNECTOR_SYNC_MINUTES: u32 = 10;
+/// The number of people who may vanish from a directory at once, even if they are over a tenth.
+pub const LEAVERS_UNSUSPECTED: usize = 2;
+/// The maximum number of users in a directory, and also of their groups.
+pub const DIRECTORY_ENTRIES: usize = 100_000;
+/// The number of users in one page of a directory.
+pub const DIRECTORY_PAGE: u16 = 500;
+/// The maximum number of concurrent searches or commands of a synchronization.
+pub const DIRECTORY_REQUESTS: usize = 16;
+/// The maximum time for which a directory may be silent during a search or a password check.
+pub const DIRECTORY_SEARCH_WAIT: Duration = Duration::from_secs(15);
+/// The number of people that the test of a directory shows.
+pub const DIRECTORY_SAMPLE: usize = 5;
+/// The time for which HTTP Basic accepts a password after a directory has checked it.
+pub const DIRECTORY_PASSWORD_REMEMBERED: Duration = Duration::from_secs(300);
+/// The maximum time for one request to an OpenID provider.
+pub const PROVIDER_WAIT: Duration = Duration::from_secs(10);
+/// The maximum size of an answer of an OpenID provider.
+pub const PROVIDER_ANSWER_BYTES: usize = 512 << 10;
+/// The time for which the endpoints of an OpenID provider are cached.
+pub const PROVIDER_REMEMBERED: Duration = Duration::from_secs(60);
+/// The default number of days after a sign-in at an OpenID provider for which tokens work.
+pub const PROVIDER_TOKEN_DAYS: u32 = 30;
+/// The default number of days without a sign-in at an OpenID provider that disable an account.
+pub const PROVIDER_LEAVER_DAYS: u32 = 90;

@@ -1,0 +1,69 @@
+//! Tests the accounts of connectors over time. The browser tests use real servers.
+
+use serde_json::{Value, json};
+
+use super::{basic_works, is_accepted};
+use crate::harness::{Node, PASSWORD};
+use crate::people_fixtures::{Person, text_of};
+
+const DAY_SECONDS: u64 = 24 * 3_600;
+const CONNECTOR: &str = "/a/skep/connectors/sso";
+
+async fn call(node: &Node, method: &str, path: &str, body: Value) -> Value {
+    // A session does not outlast the days that the tests skip.
+    let admin = Person { token: node.token().await, ..node.admin().await };
+    node.call_as(&admin, method, path, body).await
+}
+
+/// Links Bob to a provider that is never contacted, and returns his permanent token.
+async fn link_bob(node: &Node) -> String {
+    let bob = node.person("bob").await;
+    let made =
+        node.call_as(&bob, "POST", "/a/auth/token/personal", json!({"Label": "phone"})).await;
+    let settings = json!({"Url": "https://id.example.org", "ClientId": "skep"});
+    call(node, "PUT", CONNECTOR, json!({"Settings": settings})).await;
+    call(node, "PUT", &format!("{CONNECTOR}/users/bob"), json!({})).await;
+    text_of(&made["AccessToken"])
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_absence_from_the_provider_stops_tokens_and_later_the_account() {
+    let node = Node::start().await;
+    let token = link_bob(&node).await;
+    assert!(!basic_works(&node, &format!("bob:{PASSWORD}")).await);
+    for (days, works, is_disabled) in [(29, true, false), (2, false, false), (60, false, true)] {
+        node.skip_seconds(days * DAY_SECONDS).await;
+        assert_eq!(is_accepted(&node, &token).await, works, "{days}");
+        node.app.sync_connectors().await.unwrap();
+        let bob = call(&node, "GET", "/a/user/bob", Value::Null).await;
+        assert_eq!(bob["Attributes"]["locks"].is_string(), is_disabled, "{bob}");
+    }
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_accounts_of_a_deleted_connector_are_closed_until_they_are_unlinked() {
+    let node = Node::start().await;
+    let token = link_bob(&node).await;
+    call(&node, "DELETE", CONNECTOR, json!({})).await;
+    assert!(!is_accepted(&node, &token).await);
+    call(&node, "DELETE", &format!("{CONNECTOR}/users/bob"), json!({})).await;
+    assert!(is_accepted(&node, &token).await);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_linked_account_gets_no_password_and_one_administrator_stays_local() {
+    let node = Node::start().await;
+    link_bob(&node).await;
+    let admin = node.admin().await;
+    for (method, path, body, status) in [
+        ("PUT", "/a/user/bob", json!({"Password": "another password"}), 403),
+        ("POST", "/a/skep/user/bob/invite", json!({}), 409),
+        ("PUT", "/a/user/bob", json!({"Attributes": {"profile": "admin"}}), 200),
+        ("PUT", "/a/skep/connectors/sso/users/admin", json!({}), 403),
+    ] {
+        assert_eq!(node.status_as(&admin, method, path, body).await, status, "{path}");
+    }
+    node.stop().await;
+}
