@@ -20,7 +20,7 @@ use crate::peers::channel_to;
 use crate::tls::verify::Expected;
 use crate::tls::{NodeCredentials, NodeTls};
 
-const CALL_TIMEOUT: Duration = Duration::from_secs(30);
+pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The arguments that select the node to contact.
 #[derive(Clone, Debug, Args)]

@@ -4,6 +4,7 @@
 pub(super) mod account;
 pub(super) mod audit;
 pub(super) mod cell;
+pub(super) mod connector;
 pub(super) mod group;
 pub(super) mod link;
 pub(super) mod policy;

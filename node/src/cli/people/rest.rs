@@ -1,12 +1,14 @@
 //! Makes REST calls through the admin service, and prints their results as text or JSON.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use clap::Args;
 use serde_json::{Value, json};
 
 use super::table::{self, Column};
 use crate::admin_rpc::wire::CallRestRequest;
-use crate::cli::client::TargetNode;
+use crate::cli::client::{CALL_TIMEOUT, TargetNode};
 use crate::cli::errors::CliError;
 use crate::cli::output;
 
@@ -23,12 +25,19 @@ pub(in crate::cli) struct RestTarget {
     pub(in crate::cli) json: bool,
     #[arg(skip)]
     account: String,
+    #[arg(skip)]
+    patience: Option<Duration>,
 }
 
 impl RestTarget {
     /// Returns a target whose calls have the rights of this user, who owns what they create.
     pub(super) fn acting_for(&self, login: &str) -> Self {
         Self { account: login.to_owned(), ..self.clone() }
+    }
+
+    /// Returns a target whose calls may take this long.
+    pub(super) fn waiting(&self, patience: Duration) -> Self {
+        Self { patience: Some(patience), ..self.clone() }
     }
 
     /// Makes a call, such as `POST /a/user`, and returns the body of a successful answer.
@@ -41,7 +50,8 @@ impl RestTarget {
             login: self.account.clone(),
         };
         let reply = self.node.with_admin(async |admin| {
-            admin.ask(async |calls| calls.call_rest(request).await).await
+            let patience = self.patience.unwrap_or(CALL_TIMEOUT);
+            admin.call_with_timeout(patience, async |calls| calls.call_rest(request).await).await
         })?;
         if reply.status == 200 {
             return Ok(reply.body);
