@@ -10,7 +10,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use ring::digest::{SHA256, digest};
 use serde::Deserialize;
-use skep_metadata::wire::meta::v1::TicketDetails;
+use skep_metadata::wire::meta::v1::{SignInRules, TicketDetails};
 
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
@@ -65,9 +65,26 @@ struct Parameters {
     nonce: String,
     code_challenge: String,
     code_challenge_method: String,
+    response_mode: String,
+    prompt: String,
+    request: String,
+    request_uri: String,
 }
 
-/// A valid request of a client for an authorization code.
+/// An error that is sent to the client's redirect URI.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct AuthorizationError {
+    code: &'static str,
+    why: &'static str,
+}
+
+impl From<AuthorizationError> for Failure {
+    fn from(error: AuthorizationError) -> Self {
+        Self::new(ErrorCode::BadRequest, error.why)
+    }
+}
+
+/// A request of a registered client for an authorization code.
 #[derive(Clone, Debug)]
 pub(crate) struct Authorization(Box<Parameters>);
 
@@ -80,6 +97,13 @@ impl Authorization {
 
     /// Validates a challenge. `site` is the server's own URL.
     pub(crate) fn of_challenge(challenge: &str, site: &str) -> Result<Self, Failure> {
+        let request = Self::of_registered(challenge, site)?;
+        request.check(&SignInRules::default())?;
+        Ok(request)
+    }
+
+    /// Validates only the client and its redirect URI, to which all other errors can then be sent.
+    pub(crate) fn of_registered(challenge: &str, site: &str) -> Result<Self, Failure> {
         let refuse = |why| Err(Failure::new(ErrorCode::BadRequest, why));
         let Some(request) = parse(challenge) else {
             return refuse("the application's request is malformed or too long");
@@ -87,14 +111,35 @@ impl Authorization {
         if !is_registered(&request, site) {
             return refuse("the application's client_id or redirect_uri is not registered");
         }
-        if request.response_type != "code" {
-            return refuse("the application's response_type must be code");
-        }
-        let pkce = (request.code_challenge_method.as_str(), request.code_challenge.len());
-        if !matches!(pkce, ("", 0) | ("S256", 43)) {
-            return refuse("the application's code_challenge must use the method S256");
-        }
         Ok(Self(Box::new(request)))
+    }
+
+    /// Validates the other parameters. Source: OpenID Connect Core 1.0, section 3.1.2.6.
+    pub(crate) fn check(&self, rules: &SignInRules) -> Result<(), AuthorizationError> {
+        const INVALID: &str = "invalid_request";
+        let sent = &self.0;
+        let pkce = (sent.code_challenge_method.as_str(), sent.code_challenge.len());
+        // Only Cells' clients may leave out PKCE, because not all of them know it.
+        let may_omit_pkce = sent.client_id.starts_with("cells-") && !rules.requires_pkce;
+        let (code, why) = if !sent.request.is_empty() {
+            ("request_not_supported", "request objects are not supported")
+        } else if !sent.request_uri.is_empty() {
+            ("request_uri_not_supported", "request objects are not supported")
+        } else if sent.response_type != "code" {
+            let is_absent = sent.response_type.is_empty();
+            let code = if is_absent { INVALID } else { "unsupported_response_type" };
+            (code, "the application's response_type must be code")
+        } else if !matches!(sent.response_mode.as_str(), "" | "query") {
+            (INVALID, "the application's response_mode must be query")
+        } else if !matches!((pkce, may_omit_pkce), (("S256", 43), _) | (("", 0), true)) {
+            (INVALID, "the application's code_challenge must use the method S256")
+        } else if sent.prompt.split(' ').any(|prompt| prompt == "none") {
+            let code = if sent.prompt == "none" { "login_required" } else { INVALID };
+            (code, "each application needs a sign-in of its own")
+        } else {
+            return Ok(());
+        };
+        Err(AuthorizationError { code, why })
     }
 
     pub(crate) fn client(&self) -> &str {
@@ -115,9 +160,22 @@ impl Authorization {
 
     /// Returns the address that delivers the code to the client.
     pub(crate) fn redirect(&self, code: &Secret) -> String {
-        let [scope, state] = [&self.details().oauth_scope, &self.0.state]
+        self.answer(
+            &format!("code={}", code.expose()),
+            ("scope", self.details().oauth_scope.as_str()),
+        )
+    }
+
+    /// Returns the address that reports an error to the client.
+    pub(crate) fn refusal(&self, error: AuthorizationError) -> String {
+        self.answer(&format!("error={}", error.code), ("error_description", error.why))
+    }
+
+    fn answer(&self, result: &str, (name, detail): (&str, &str)) -> String {
+        let [detail, state] = [detail, self.0.state.as_str()]
             .map(|text| utf8_percent_encode(text, NON_ALPHANUMERIC).to_string());
-        format!("{}?code={}&scope={scope}&state={state}", self.0.redirect_uri, code.expose())
+        let url = format!("{}?{result}&{name}={detail}", self.0.redirect_uri);
+        if state.is_empty() { url } else { format!("{url}&state={state}") }
     }
 }
 

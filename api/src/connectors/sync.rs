@@ -45,7 +45,7 @@ pub(crate) struct ConnectorSyncReport {
     disabled: Vec<String>,
     /// The people who were skipped, each with the reason.
     problems: Vec<String>,
-    /// True if so many people seem to have left that the changes need `Force`.
+    /// True if the changes need `Force`, because unusually many people seem to have left.
     needs_force: bool,
 }
 

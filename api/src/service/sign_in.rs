@@ -11,6 +11,7 @@ mod issue;
 pub(crate) mod key_pairs;
 mod mailed;
 pub(crate) mod oauth;
+mod rsa_key;
 pub mod sessions;
 
 use skep_admission::budget::subnet_of;
@@ -77,6 +78,9 @@ impl Service {
         let refusal = "you have signed in too often; use a session for more than one request";
         count_attempt(&self.sign_ins, (proof.subject().0, subnet_of(context.remote)), refusal)?;
         let view = self.metadata().system(context.deadline()).await?;
+        if let SignInFor::Client(request) = party {
+            request.check(&view.sign_in_rules()?)?;
+        }
         let step = steps::pending(&view, &steps::account(&view, proof.subject().0)?, 0)?;
         let next = self.draw_next(&proof, step, party, context);
         let token = self.store_token(&proof, next, context).await?;
@@ -93,6 +97,9 @@ impl Service {
         context: &RequestContext,
     ) -> Result<SignInProgress, Failure> {
         let view = self.metadata().system(context.deadline()).await?;
+        if let SignInFor::Client(request) = party {
+            request.check(&view.sign_in_rules()?)?;
+        }
         let mut user = steps::account(&view, proof.subject().0)?;
         let mut second_factor_at = input.ticket.record.second_factor_at;
         let (mut password_phc, mut recovery_codes) = (String::new(), Vec::new());

@@ -24,6 +24,7 @@ use crate::exchange::site::Site;
 use crate::exchange::wire::{Context, RestResult, answer, log};
 use crate::limits;
 use crate::pages::web::{form, form_from_anywhere};
+use crate::request::body::read_whole;
 use crate::secret::Secret;
 use crate::service::sign_in::id_token::user_claims;
 
@@ -31,7 +32,7 @@ pub(super) fn routes() -> Router<App> {
     Router::new()
         .route("/oidc/.well-known/openid-configuration", get(configuration))
         .route("/oidc/.well-known/jwks.json", get(keys))
-        .route("/oidc/oauth2/auth", get(authorize))
+        .route("/oidc/oauth2/auth", get(authorize).post(authorize_by_form))
         .route("/oidc/oauth2/token", post(token))
         .route("/oidc/oauth2/revoke", post(revoke))
         .route("/oidc/oauth2/sessions/logout", get(confirm_sign_out).post(sign_out))
@@ -57,7 +58,9 @@ async fn configuration(site: Site) -> Response {
         "response_types_supported": ["code"],
         "grant_types_supported": ["authorization_code", "refresh_token"],
         "subject_types_supported": ["public"],
-        "id_token_signing_alg_values_supported": ["ES256"],
+        "id_token_signing_alg_values_supported": ["ES256", "RS256"],
+        "response_modes_supported": ["query"],
+        "request_uri_parameter_supported": false,
         "token_endpoint_auth_methods_supported": ["none"],
         "code_challenge_methods_supported": ["S256"],
     }))
@@ -65,15 +68,31 @@ async fn configuration(site: Site) -> Response {
 
 async fn keys(State(app): State<App>, context: Context) -> RestResult {
     let key = app.service().signing_key(&context).await?;
-    Ok(answer(json!({"keys": [key.public()]})))
+    Ok(answer(json!({"keys": key.public()})))
 }
 
-async fn authorize(site: Site, RawQuery(query): RawQuery) -> Response {
-    let challenge = Authorization::challenge_of(&query.unwrap_or_default());
-    match Authorization::of_challenge(&challenge, &site.url) {
-        Ok(_) => Redirect::to(&format!("/login?login_challenge={challenge}")).into_response(),
-        Err(failure) => Door::at(&site).dead_end(failure),
-    }
+async fn authorize(State(app): State<App>, site: Site, RawQuery(query): RawQuery) -> Response {
+    let redirect = next_address(&app, &site, &query.unwrap_or_default());
+    redirect.unwrap_or_else(|failure| Door::at(&site).dead_end(failure))
+}
+
+async fn authorize_by_form(State(app): State<App>, site: Site, request: Request) -> Response {
+    let body = read_whole(request.into_body(), limits::AUTHORIZATION_BYTES).await;
+    let redirect = body.and_then(|body| next_address(&app, &site, &String::from_utf8_lossy(&body)));
+    redirect.unwrap_or_else(|failure| Door::at(&site).dead_end(failure))
+}
+
+/// Redirects to the sign-in page, or with an error to the client.
+fn next_address(app: &App, site: &Site, query: &str) -> Result<Response, Failure> {
+    let challenge = Authorization::challenge_of(query);
+    let request = Authorization::of_registered(&challenge, &site.url)?;
+    let is_own_page = request.details().redirect_uri.starts_with(&format!("{}/", site.url));
+    let url = match request.check(&app.service().metadata().system_stale().sign_in_rules()?) {
+        Ok(()) => format!("/login?login_challenge={challenge}"),
+        Err(error) if is_own_page => return Err(error.into()),
+        Err(error) => request.refusal(error),
+    };
+    Ok(Redirect::to(&url).into_response())
 }
 
 /// Shows an authorization code for pasting into a client. Only real codes are shown, so that nobody

@@ -204,6 +204,21 @@ fn check_recent_sign_in(caller: &Caller) -> Result<(), Failure> {
 struct SignInRulesMessage {
     /// The profiles that need a second factor: `admin`, `standard` or `shared`.
     second_factor_profiles: Vec<String>,
+    /// Refuses Cells' clients without PKCE. If absent, it stays unchanged.
+    require_pkce: Option<bool>,
+    /// Signs ID tokens with RS256 instead of ES256. If absent, it stays unchanged.
+    sign_with_rs256: Option<bool>,
+}
+
+impl SignInRulesMessage {
+    fn of(rules: &SignInRules) -> Self {
+        let names = rules.second_factor_profiles().map(|profile| profile_name(profile).to_owned());
+        Self {
+            second_factor_profiles: names.collect(),
+            require_pkce: Some(rules.requires_pkce),
+            sign_with_rs256: Some(rules.signs_with_rsa),
+        }
+    }
 }
 
 /// Returns the rules for signing in, for administrators.
@@ -215,8 +230,7 @@ pub(super) async fn rules(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let _may_administer = caller.administer()?;
     let rules = caller.view().sign_in_rules().map_err(Failure::from)?;
-    let names = rules.second_factor_profiles().map(|profile| profile_name(profile).to_owned());
-    Ok(answer(SignInRulesMessage { second_factor_profiles: names.collect() }))
+    Ok(answer(SignInRulesMessage::of(&rules)))
 }
 
 /// Replaces the rules for signing in, for administrators.
@@ -231,7 +245,14 @@ pub(super) async fn put_rules(request: RestRequest) -> RestResult {
     // An unknown name becomes the unspecified profile, which the system group rejects.
     let profiles = sent.second_factor_profiles.iter().map(|name| profile_named(name));
     let second_factor_profiles = profiles.map(|named| named.unwrap_or_default().into()).collect();
-    let rules = SignInRules { second_factor_profiles };
+    let was = caller.view().sign_in_rules().map_err(Failure::from)?;
+    let rules = SignInRules {
+        second_factor_profiles,
+        requires_pkce: sent.require_pkce.unwrap_or(was.requires_pkce),
+        signs_with_rsa: sent.sign_with_rs256.unwrap_or(was.signs_with_rsa),
+        rsa_key_sealed: was.rsa_key_sealed,
+    };
+    let saved = SignInRulesMessage::of(&rules);
     caller.service().put_sign_in_rules(proof, rules, caller.context()).await?;
-    Ok(answer(sent))
+    Ok(answer(saved))
 }

@@ -82,10 +82,13 @@ impl Service {
     pub(crate) async fn put_sign_in_rules(
         &self,
         proof: Authorized<Administer, Cluster>,
-        rules: SignInRules,
+        mut rules: SignInRules,
         context: &RequestContext,
     ) -> Result<(), Failure> {
-        self.propose_sign_in(&proof, What::PutRules(rules), context).await.map(drop)
+        if rules.signs_with_rsa && rules.rsa_key_sealed.is_empty() {
+            rules.rsa_key_sealed = self.draw_rsa_key().await?;
+        }
+        self.propose_sign_in(&proof, What::PutRules(rules), &context.continued()).await.map(drop)
     }
 
     /// Uses up a code from an app or a recovery code. The client learns the result only after the

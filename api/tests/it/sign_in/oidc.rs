@@ -2,7 +2,9 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use ring::signature::{ECDSA_P256_SHA256_FIXED, UnparsedPublicKey};
+use ring::signature::{
+    ECDSA_P256_SHA256_FIXED, RSA_PKCS1_2048_8192_SHA256, RsaPublicKeyComponents, UnparsedPublicKey,
+};
 use serde_json::{Value, json};
 
 use super::factors::enrol;
@@ -227,5 +229,51 @@ async fn the_revocation_of_a_token_without_a_session_is_refused_and_not_ignored(
     let made = node.call_as(&node.admin().await, "POST", "/a/auth/token/document", file).await;
     let token = made["AccessToken"].as_str().expect("a token");
     assert_eq!(submit(&node, "/oidc/oauth2/revoke", &[("token", token)]).await.status, 400);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn errors_go_to_the_client_and_a_request_may_be_posted() {
+    let node = Node::start().await;
+    for (field, error) in [
+        (("prompt", "none"), "login_required"),
+        (("prompt", "none login"), "invalid_request"),
+        (("code_challenge", "plain"), "invalid_request"),
+        (("request", "x"), "request_not_supported"),
+        (("request_uri", "x"), "request_uri_not_supported"),
+    ] {
+        let answer = authorize(&node, &[CLIENT[0], CLIENT[1], field]).await;
+        let target = answer.header("location");
+        assert!(target.starts_with(&format!("{CALLBACK}?error={error}&")), "{target}");
+        assert!(target.ends_with("&state=a%26b"), "{target}");
+    }
+    for (kind, expected) in [("code", "/login?"), ("token", "error=unsupported_response_type")] {
+        let fields = [CLIENT[0], CLIENT[1], ("response_type", kind)];
+        let answer = submit(&node, "/oidc/oauth2/auth", &fields).await;
+        assert!(answer.header("location").contains(expected), "{answer:?}");
+    }
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_rules_can_choose_rs256_and_require_pkce() {
+    let node = Node::start().await;
+    let (admin, path) = (node.admin().await, "/a/skep/sign-in/rules");
+    let rules = json!({"SecondFactorProfiles": [], "SignWithRs256": true});
+    node.call_as(&admin, "PUT", path, rules).await;
+    let id_token = text_of(&sign_in(&node).await["id_token"]);
+    let keys = visit(&node, "/oidc/.well-known/jwks.json").await.json();
+    let decode = |text: &str| URL_SAFE_NO_PAD.decode(text).unwrap();
+    let [n, e] = ["n", "e"].map(|name| decode(&text_of(&keys["keys"][1][name])));
+    let (signed, signature) = id_token.rsplit_once('.').unwrap();
+    let key = RsaPublicKeyComponents { n, e };
+    key.verify(&RSA_PKCS1_2048_8192_SHA256, signed.as_bytes(), &decode(signature)).unwrap();
+
+    let challenge = between(authorize(&node, CLIENT).await.header("location"), "=", '&');
+    let rules = json!({"SecondFactorProfiles": [], "RequirePkce": true});
+    assert_eq!(node.call_as(&admin, "PUT", path, rules).await["SignWithRs256"], json!(true));
+    assert!(authorize(&node, CLIENT).await.header("location").contains("error=invalid_request"));
+    let form = [ADMIN[0], ADMIN[1], ("login_challenge", challenge.as_str())];
+    assert_eq!(submit(&node, "/login", &form).await.status, 400);
     node.stop().await;
 }

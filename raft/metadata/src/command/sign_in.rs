@@ -79,7 +79,9 @@ pub(super) fn about(command: &SignInCommand) -> Option<AuditDescription<'static>
         What::DeleteFactor(delete) => ("remove-factor", hex(&delete.user)),
         What::PutRules(rules) => {
             let profiles: Vec<_> = rules.second_factor_profiles().collect();
-            ("put-sign-in-rules", format!("second factor required of {profiles:?}"))
+            let pkce = if rules.requires_pkce { "; PKCE required" } else { "" };
+            let rsa = if rules.signs_with_rsa { "; RS256" } else { "" };
+            ("put-sign-in-rules", format!("second factor required of {profiles:?}{pkce}{rsa}"))
         }
         What::Connector(command) => return connector::about(command),
         What::PutMailSettings(settings) => ("put-mail-settings", settings.host.clone()),
