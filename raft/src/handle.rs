@@ -46,7 +46,7 @@ use crate::wire::raft::v1::{ElectionReason, ReplicaStatus};
 use crate::workers::{WorkerHandle, WorkerName, Workers};
 
 /// The datasource that `InitCluster` creates for the common files.
-const FIRST_DATASOURCE: DatasourceId = DatasourceId(1);
+pub(crate) const FIRST_DATASOURCE: DatasourceId = DatasourceId(1);
 /// The name of the common files folder in that datasource.
 const COMMON_FOLDER: &str = "common-files";
 /// The datasource that `InitCluster` creates for the homes.

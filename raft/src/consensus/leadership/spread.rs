@@ -18,6 +18,7 @@ use tokio::time::{Instant, timeout};
 use super::hand_over::{HandOver, Successor, hand_over};
 use crate::consensus::context::Context;
 use crate::consensus::limits;
+use crate::handle::FIRST_DATASOURCE;
 use crate::wire::raft::v1::metadata_client::MetadataClient;
 use crate::wire::raft::v1::{ElectionReason, HandOverRequest, MemberLag, ReplicaStatus};
 use crate::workers::WorkerName;
@@ -48,7 +49,9 @@ impl LeaderSpread {
         let worker = context.workers.get(WorkerName::Leaders);
         let now = Instant::now();
         self.moved_at.retain(|_, at| at.elapsed() < limits::LEADER_MOVE_PAUSE);
-        self.possible_since = possible_moves(context, leaders)
+        let mut possible = possible_moves(context, leaders);
+        let leading = weigh(context, leaders, &mut possible);
+        self.possible_since = possible
             .into_iter()
             .map(|one| (one, self.possible_since.get(&one).copied().unwrap_or(now)))
             .collect();
@@ -56,11 +59,6 @@ impl LeaderSpread {
             since.elapsed() >= context.options.spread_leaders_after
                 && !self.moved_at.contains_key(&one.group)
         });
-        let mut leading: Vec<NodeId> = leaders.iter().map(|leader| NodeId(leader.node)).collect();
-        // This node leads the system group, and so gives read ids to all others.
-        let system = leaders.iter().find(|leader| leader.group == GroupId::SYSTEM.0);
-        let weight = system.map_or(0, |it| it.nodes.len() / limits::NODES_PER_SYSTEM_WEIGHT);
-        leading.extend(std::iter::repeat_n(context.options.node, weight));
         let (ordered, others): (Vec<LeaderMove>, Vec<LeaderMove>) = self
             .possible_since
             .keys()
@@ -114,6 +112,28 @@ fn possible_moves(context: &Context, leaders: &[ReplicaStatus]) -> Vec<LeaderMov
         moves.extend(targets.map(|to| LeaderMove { group, from, to }));
     }
     moves
+}
+
+/// Names each node once per group that it leads. In a larger cluster, the groups that all users
+/// share count several times, and moves that would only shift that weight are dropped.
+fn weigh(context: &Context, leaders: &[ReplicaStatus], moves: &mut Vec<LeaderMove>) -> Vec<NodeId> {
+    let mut leading: Vec<NodeId> = leaders.iter().map(|leader| NodeId(leader.node)).collect();
+    let leader_of = |group: GroupId| leaders.iter().find(|leader| leader.group == group.0);
+    let nodes = leader_of(GroupId::SYSTEM).map_or(0, |system| system.nodes.len());
+    let extra = nodes / limits::NODES_PER_SYSTEM_WEIGHT;
+    if extra == 0 {
+        return leading;
+    }
+    let common = GroupId::from(FIRST_DATASOURCE);
+    leading.extend(std::iter::repeat_n(context.options.node, extra));
+    leading.extend(leader_of(common).map(|leader| NodeId(leader.node)));
+    let load = |node: NodeId| leading.iter().filter(|leader| **leader == node).count();
+    moves.retain(|one| {
+        one.group != common
+            || load(one.from) > load(one.to) + 2
+            || preferred(context, common) == Some(one.to)
+    });
+    leading
 }
 
 fn preferred(context: &Context, group: GroupId) -> Option<NodeId> {

@@ -177,7 +177,7 @@ async fn plan_moves(
         let Some(node) = moves.get(&step.group).copied() else { continue };
         let answers =
             rooms.contains_key(&node) && status_of(context, node, GroupId::SYSTEM).await.is_some();
-        // Until a new node has reported its room, a step without effect keeps the move in the queue.
+        // Until a new node has reported its room, a step without effect keeps the move queued.
         step.action = match answers {
             true => ReconcileAction::Place(node, MemberRole::Voter),
             false => ReconcileAction::Change,
