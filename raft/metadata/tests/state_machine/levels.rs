@@ -4,12 +4,12 @@ use prost::Message;
 use skep_metadata::level::{EntryError, Level, decode_entry, encode_entry};
 use skep_metadata::wire::meta::v1::cluster_command::What;
 use skep_metadata::wire::meta::v1::{
-    AddNode, Batch, Command, DeclareNodeLost, Done, Proposal, PutJoinToken, RaiseLevel,
-    RegisterBoot, Rejection, RejectionCode,
+    AddNode, Batch, Command, CreateDatasource, DeclareNodeLost, Done, Proposal, PutJoinToken,
+    RaiseLevel, RegisterBoot, Rejection, RejectionCode,
 };
 
 use super::group::{Group, code};
-use super::system::{add_node, cluster, init, made};
+use super::system::{add_node, automatic, cluster, init, made};
 
 const OLD: &str = "0.1.0";
 const NEW: &str = "0.2.0+level.2";
@@ -94,4 +94,23 @@ fn an_entry_is_decoded_whole_or_not_at_all() {
     let next = Level(Level::NEWEST.0 + 1);
     assert_eq!(decode_entry(encode_entry(&batch_at(next))), Err(EntryError::Newer(next)));
     assert!(matches!(decode_entry(bytes.slice(..3)), Err(EntryError::Malformed(_))));
+}
+
+#[test]
+fn the_limit_on_groups_follows_the_nodes_from_level_2() {
+    let fill = |group: &mut Group| loop {
+        let (name, profile) = (format!("d{}", group.index), automatic());
+        let new = CreateDatasource { name, profile, bootstrap_node: 1, ..Default::default() };
+        if let Err(refusal) = cluster(group, What::CreateDatasource(new)) {
+            assert_eq!(refusal.code(), RejectionCode::LimitReached);
+            break group.view().groups().unwrap().len();
+        }
+    };
+    let mut group = made();
+    let second = add_node(&mut group, 1);
+    assert_eq!(fill(&mut group), 64);
+    boot(&mut group, 1, NEW).unwrap();
+    boot(&mut group, second, NEW).unwrap();
+    raise(&mut group, &[1, second]).unwrap();
+    assert_eq!(fill(&mut group), 256);
 }
