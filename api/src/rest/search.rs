@@ -1,6 +1,6 @@
 //! `/a/search/nodes`: finds files and folders by name, tag or text.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 use serde::{Deserialize, Serialize};
@@ -144,7 +144,8 @@ async fn answer_search(caller: Caller, request: RestRequest) -> RestResult {
     let at = query.instant(&caller, &at)?;
     // Collect the datasources before `folders` may be cleared below, so that the answer does not
     // reveal whether the author's login exists.
-    let asked: BTreeSet<_> = folders.iter().map(|folder| folder.subject().datasource()).collect();
+    let asked = folders.iter().map(|folder| caller.view().whole_of(folder.subject().datasource()));
+    let asked = asked.collect::<Result<BTreeSet<_>, _>>().map_err(Failure::from)?;
     // An unknown author gives an empty result instead of an error, so it looks like an existing
     // user who has written nothing.
     if !query.author.is_empty() && terms.author.is_none() {
@@ -195,8 +196,12 @@ fn silent_datasources(
     caller: &Caller,
     outcome: &SearchOutcome,
 ) -> Result<Vec<SilentDatasource>, Failure> {
+    let mut wholes: BTreeMap<_, BTreeSet<String>> = BTreeMap::new();
+    for (part, slugs) in &outcome.silent {
+        wholes.entry(caller.view().whole_of(*part)?).or_default().extend(slugs.iter().cloned());
+    }
     let mut silent = Vec::new();
-    for (id, slugs) in &outcome.silent {
+    for (id, slugs) in &wholes {
         let record = caller.view().datasource(*id)?.filter(|_| caller.is_admin());
         let name = record.map(|record| record.name).unwrap_or_default();
         silent.push(SilentDatasource { name, workspaces: slugs.iter().cloned().collect() });

@@ -34,11 +34,11 @@ impl IndexHolders {
                 holders.loads.insert(NodeId(node.id), 0);
             }
         }
-        for record in view.datasources()? {
+        for record in view.serving_datasources()? {
             let datasource = DatasourceId(record.id);
             let members = view.group(datasource.into())?.unwrap_or_default().members;
             let voters = members.iter().filter(|member| member.role() == MemberRole::Voter);
-            let weight = limits::WHOLE_DATASOURCE_WEIGHT;
+            let weight = if record.parent == 0 { limits::WHOLE_DATASOURCE_WEIGHT } else { 1 };
             holders.place(datasource, weight, voters.map(|voter| NodeId(voter.node)).collect());
         }
         Ok(holders)
