@@ -34,6 +34,7 @@ mod locks;
 mod lost;
 mod metrics;
 mod moving;
+mod offsite;
 mod operator;
 mod overlaps;
 mod people_commands;

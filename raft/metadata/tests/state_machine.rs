@@ -8,6 +8,8 @@ mod allowances;
 mod audit;
 #[path = "state_machine/audit_search.rs"]
 mod audit_search;
+#[path = "state_machine/backups.rs"]
+mod backups;
 #[path = "state_machine/batches.rs"]
 mod batches;
 #[path = "state_machine/between.rs"]

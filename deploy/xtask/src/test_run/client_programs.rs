@@ -36,7 +36,7 @@ const LONG: &[DebianPackage] = &[
 
 /// Installs the programs that are missing.
 pub(super) fn install_missing(options: &TestOptions) -> Result<(), Fault> {
-    let [python, rclone, joplin] = folders()?;
+    let [python, rclone, joplin, minio] = folders()?;
     packages::ensure_if_possible(QUICK);
     install(&python, "pip", Command::new("python3").args(["-m", "venv"]));
     let mut pip = Command::new(python.join("bin/pip"));
@@ -51,6 +51,8 @@ pub(super) fn install_missing(options: &TestOptions) -> Result<(), Fault> {
         let create =
             "create rclone --yes --quiet --override-channels --channel conda-forge --prefix";
         install(&rclone, "rclone", Command::new("micromamba").args(create.split(' ')));
+        let create = create.replace("rclone", "minio-server");
+        install(&minio, "minio", Command::new("micromamba").args(create.split(' ')));
         // Of Joplin's native modules, the command line needs only SQLite.
         let script = format!(
             "npm install --global --ignore-scripts {JOPLIN} --prefix \"$0\" && \
@@ -72,9 +74,9 @@ pub(super) fn lint_scripts() -> Result<Option<bool>, Fault> {
 }
 
 /// Returns the folders whose `bin` has the programs.
-pub(super) fn folders() -> Result<[PathBuf; 3], Fault> {
+pub(super) fn folders() -> Result<[PathBuf; 4], Fault> {
     let tools = target::target_dir()?.join("tools");
-    Ok(["python", "rclone", "joplin"].map(|name| tools.join(name)))
+    Ok(["python", "rclone", "joplin", "minio"].map(|name| tools.join(name)))
 }
 
 /// Runs an installer with the folder as its last argument, unless the folder has the program.

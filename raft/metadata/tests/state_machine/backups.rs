@@ -1,0 +1,30 @@
+//! The schedule of off-site backups.
+
+use skep_metadata::wire::meta::v1::backup_command::What;
+use skep_metadata::wire::meta::v1::{BackupSchedule, EndBackup, ScheduleBackups};
+
+use super::system::{cluster, made};
+
+const MINUTE: u64 = 60_000_000;
+
+#[test]
+fn a_failed_run_is_retried_and_a_late_one_keeps_the_schedule() {
+    let mut group = made();
+    let (first_at, target) = (group.clock, "/to".to_owned());
+    let hourly = BackupSchedule { target, first_at, every_seconds: 3_600, ..Default::default() };
+    cluster(&mut group, What::Schedule(ScheduleBackups { schedule: Some(hourly) }).into()).unwrap();
+    for (minute, target, made_at, error, due_minute, last_success_at) in [
+        (1, "/to", 0, "", 0, 0),
+        (2, "/to", 0, "it is full", 17, 0),
+        (20, "/to", 5, "it lacks a chunk", 60, 0),
+        (70, "/other", 6, "", 60, 6),
+        (130, "/to", 7, "", 180, 7),
+    ] {
+        group.clock = first_at + minute * MINUTE;
+        let end = EndBackup { target: target.to_owned(), made_at, error: error.to_owned() };
+        cluster(&mut group, What::End(end).into()).unwrap();
+        let record = *group.view().cluster().unwrap().unwrap().backup.unwrap();
+        assert_eq!(record.last_success_at, last_success_at);
+        assert_eq!((record.schedule.unwrap().due_at - first_at) / MINUTE, due_minute);
+    }
+}
