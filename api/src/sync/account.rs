@@ -64,7 +64,9 @@ async fn ocs(
     match ocs_data(&app, (method.as_str(), call.trim_matches('/')), &headers, &context).await {
         Ok(data) => {
             let code = if version == "v1.php" { 100 } else { 200 };
-            let meta = json!({"status": "ok", "statuscode": code, "message": "OK"});
+            // ownCloud's client finds the code only if a comma follows it, and keys are sorted.
+            let meta =
+                json!({"message": "OK", "status": "ok", "statuscode": code, "totalitems": ""});
             answer(json!({"ocs": {"meta": meta, "data": data}}))
         }
         Err(failure) => dav::error_response(&failure, &method),

@@ -143,3 +143,11 @@ async fn only_the_client_of_owncloud_is_offered_oauth_and_only_on_its_own_machin
     }
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_status_code_has_the_form_that_clients_search_for() {
+    let node = Node::start().await;
+    let answer = node.dav("GET", "/ocs/v2.php/cloud/user", &[], "").await.text();
+    assert!(answer.contains("\"statuscode\":200,"), "{answer}");
+    node.stop().await;
+}
