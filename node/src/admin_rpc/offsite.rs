@@ -51,14 +51,36 @@ impl AdminParts {
         datasource: DatasourceId,
         query: meta::RepairQuery,
     ) -> Result<Bytes, Status> {
-        let query =
-            meta::Query { what: Some(meta::query::What::Repair(query)), ..meta::Query::default() };
-        let deadline = Instant::now() + BACKGROUND_DEADLINE;
-        let answer = self.metadata.query(GroupId::from(datasource), query, deadline).await;
-        match answer.map_err(unavailable)?.what {
+        if query.after.is_none() {
+            self.require_scanned(datasource).await?;
+        }
+        match self.ask_group(datasource, meta::query::What::Repair(query)).await? {
             Some(meta::answer::What::Repair(page)) => Ok(page.encode_to_vec().into()),
             _other => Err(Status::internal("the group returned an unexpected reply type")),
         }
+    }
+
+    /// Fails until the repair queue has the chunks of devices that were just removed.
+    async fn require_scanned(&self, datasource: DatasourceId) -> Result<(), Status> {
+        self.maps.refresh(&self.metadata).map_err(unavailable)?;
+        let totals = meta::query::What::Totals(meta::TotalsQuery::default());
+        match self.ask_group(datasource, totals).await? {
+            Some(meta::answer::What::Totals(it)) if self.maps.current().is_scanned(&it) => Ok(()),
+            _other => Err(Status::unavailable(
+                "the worker `placement` has not yet caught up with the nodes; try again later",
+            )),
+        }
+    }
+
+    async fn ask_group(
+        &self,
+        datasource: DatasourceId,
+        what: meta::query::What,
+    ) -> Result<Option<meta::answer::What>, Status> {
+        let query = meta::Query { what: Some(what), ..meta::Query::default() };
+        let deadline = Instant::now() + BACKGROUND_DEADLINE;
+        let answer = self.metadata.query(GroupId::from(datasource), query, deadline).await;
+        Ok(answer.map_err(unavailable)?.what)
     }
 }
 
