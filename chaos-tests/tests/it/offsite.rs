@@ -3,6 +3,7 @@
 mod bucket;
 mod drill;
 mod faults;
+mod format;
 mod memory;
 
 use std::fs;

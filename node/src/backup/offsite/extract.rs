@@ -1,5 +1,6 @@
 //! Writes a folder or a file of a backup as plain files, without a cluster.
 
+mod home_names;
 mod selection;
 
 use std::fs;
@@ -16,6 +17,7 @@ use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{CurrentRecord, EntryKind};
 use skep_placement::ids::{ContentId, EntryId, GroupId};
 
+use self::home_names::HomeNames;
 use self::selection::{SelectedTree, entry_id};
 use super::catalog::Catalog;
 use super::errors::OffsiteError;
@@ -58,13 +60,14 @@ impl Extraction<'_> {
         self.meter.begin("extracting", 0);
         let system = SystemView::new(self.load(GroupId::SYSTEM).await?);
         let (trees, known) = (selection::select(&system, path, to)?, selection::tops(&system)?);
+        let homes = HomeNames::read(&system)?;
         drop(system);
         let (mut done, mut is_found) = (ExtractedFiles::default(), false);
         for mut tree in trees {
             for group in std::mem::take(&mut tree.groups) {
                 let state = self.load(group).await?;
                 tree.make_absolute(state.as_ref())?;
-                is_found |= self.write_tree(state.as_ref(), &tree, &mut done).await?;
+                is_found |= self.write_tree(state.as_ref(), &tree, &homes, &mut done).await?;
             }
         }
         if !is_found {
@@ -97,9 +100,10 @@ impl Extraction<'_> {
         &self,
         state: &dyn ReadState,
         tree: &SelectedTree,
+        homes: &HomeNames,
         done: &mut ExtractedFiles,
     ) -> Result<bool, OffsiteError> {
-        let Some(top) = tree.find(state)? else { return Ok(false) };
+        let Some(top) = tree.find(state, homes)? else { return Ok(false) };
         durable_file::create_folder(&tree.to)?;
         let open = |folder: EntryId, path: PathBuf| {
             (read::rows::<CurrentKey>(state, &[&folder], Direction::Forward), path)
@@ -115,7 +119,7 @@ impl Extraction<'_> {
             if member.kind() == EntryKind::File {
                 self.queue(state, &member, &folder, &key.name.0, done)?;
             } else {
-                let path = child_path(&folder, &key.name.0);
+                let path = child_path(&folder, homes.shown(key.parent, &key.name.0));
                 fs::create_dir_all(&path).map_err(FileError::at("create", &path))?;
                 folders.push(open(entry_id(&member.entry)?, path));
             }

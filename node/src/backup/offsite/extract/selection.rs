@@ -9,6 +9,7 @@ use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::CurrentRecord;
 use skep_placement::ids::{EntryId, GroupId};
 
+use super::home_names::HomeNames;
 use crate::backup::offsite::plain_file::{child_path, require};
 
 /// A path in a datasource, and the folder that it is written to.
@@ -75,13 +76,18 @@ impl SelectedTree {
     }
 
     /// Returns the entry at the top of the tree, if the group has it.
-    pub(super) fn find(&self, state: &dyn ReadState) -> Result<Option<CurrentRecord>, StateError> {
+    pub(super) fn find(
+        &self,
+        state: &dyn ReadState,
+        homes: &HomeNames,
+    ) -> Result<Option<CurrentRecord>, StateError> {
         let mut found = CurrentRecord { entry: self.base.0.to_vec().into(), ..Default::default() };
         for name in &self.names {
             let parent = entry_id(&found.entry)?;
-            let exact = read::get(state, &CurrentKey::new(parent, name))?;
-            let composed = read::get(state, &CurrentKey::new(parent, &name::composed(name)))?;
-            let Some(member) = exact.or(composed) else { return Ok(None) };
+            let get = |name: &str| read::get(state, &CurrentKey::new(parent, name));
+            let home = homes.stored(parent, name).unwrap_or(name);
+            let candidates = [get(name)?, get(&name::composed(name))?, get(home)?];
+            let Some(member) = candidates.into_iter().flatten().next() else { return Ok(None) };
             found = member;
         }
         Ok(Some(found))
