@@ -35,7 +35,7 @@ pub(super) struct Confirmers {
 }
 
 impl Confirmers {
-    /// Returns a read id, or `None` if no quorum has confirmed it within a heartbeat interval.
+    /// Returns a read id, or `None` if no quorum has confirmed it.
     pub(super) async fn confirm(
         &mut self,
         context: &Context,
@@ -53,18 +53,24 @@ impl Confirmers {
             self.all_asked_at = Some(now);
         }
         let (mut calls, mut confirmed) = (FuturesUnordered::new(), Vec::new());
+        let mut is_refused = false;
         while confirmed.len() < needed {
             for voter in std::mem::take(&mut voters) {
                 calls.push(claim.ask(context, group, voter));
             }
-            let mut wait = context.options.heartbeat;
-            if !spare.is_empty() {
-                wait = limits::CONFIRMATION_HEDGE_AFTER.min(wait / 2);
-            }
+            // openraft would wait for the same slow voters, but can use those of release 0.1.0.
+            let wait = if spare.is_empty() && !is_refused {
+                limits::READ_ID_ATTEMPT
+            } else {
+                limits::CONFIRMATION_HEDGE_AFTER
+            };
             match timeout_at(now + wait, calls.next()).await {
                 Ok(Some(Some(voter))) => confirmed.push(voter),
                 Ok(None) | Err(_) if spare.is_empty() => return None,
-                _refused_or_slow => voters.append(&mut spare),
+                refused_or_slow => {
+                    is_refused |= refused_or_slow.is_ok();
+                    voters.append(&mut spare);
+                }
             }
         }
         self.fastest = confirmed;
