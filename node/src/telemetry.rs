@@ -119,7 +119,12 @@ pub fn init_logging(options: &LoggingOptions) -> Result<(), InvalidFilter> {
 /// Any stranger can cause warnings of the HTTP/2 and TLS libraries, so those are left out unless
 /// the filter names the library. So is the log of the S3 library, which would show tokens.
 fn with_quiet_libraries(filter: &str) -> String {
-    let filter = if filter == "info" { "info,openraft=warn" } else { filter };
+    // A dead node would cause a warning for each heartbeat of each group.
+    let filter = if filter == "info" {
+        "info,openraft=warn,openraft::core::heartbeat=error"
+    } else {
+        filter
+    };
     format!("h2=error,rustls=error,s3s=off,{filter}")
 }
 

@@ -476,13 +476,16 @@ impl Metadata {
 
     /// Transfers the leadership of each group that this node leads to an up-to-date member, if any.
     pub async fn drain(&self) {
-        let replicas = self.context.replicas();
-        for replica in replicas.iter().filter(|replica| replica.leads()) {
-            let result = hand_over(replica, ElectionReason::Shutdown, |_any_voter| true).await;
-            if matches!(result, HandOver::NoSuccessor | HandOver::NotTaken) {
-                tracing::warn!(group = %replica.group, "leadership could not be handed over");
-            }
+        let mut transfers = Vec::new();
+        for replica in self.context.replicas() {
+            transfers.extend(replica.leads().then_some(async move {
+                let result = hand_over(&replica, ElectionReason::Shutdown, |_any_voter| true).await;
+                if matches!(result, HandOver::NoSuccessor | HandOver::NotTaken) {
+                    tracing::warn!(group = %replica.group, "leadership could not be handed over");
+                }
+            }));
         }
+        futures_util::future::join_all(transfers).await;
     }
 
     /// Recounts the references and indexes of each local replica, and returns the violated

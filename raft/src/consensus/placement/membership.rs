@@ -146,7 +146,8 @@ pub(crate) fn next(seen: &LeaderView, wanted: &TargetMembership) -> MembershipSt
     }
     if !surplus.is_empty() {
         // The leader is the only surplus voter left.
-        return match wanted.voters.iter().find(|member| near(member)) {
+        let fit = wanted.voters.iter().filter(|member| near(member));
+        return match fit.min_by_key(|member| seen.behind[*member]) {
             Some(successor) => MembershipStep::HandOver(*successor),
             None => MembershipStep::Wait,
         };
