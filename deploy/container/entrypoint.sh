@@ -87,7 +87,7 @@ until is_member; do
         [ "$failures" -lt 3 ] || exit 1
     elif [ "$SKEP_NODE_NAME" = "${SKEP_FOUNDER:-}" ] && ! find_seed /healthz; then
         # The output contains the master key, which must not reach the container's log.
-        skep init --admin-password-file "$SKEP_ADMIN_PASSWORD_FILE" >/dev/null
+        skep init --spread --admin-password-file "$SKEP_ADMIN_PASSWORD_FILE" >/dev/null
         echo "created a cluster; print its recovery sheet with: skep key export" >&2
         break
     fi

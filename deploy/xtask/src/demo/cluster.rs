@@ -199,6 +199,7 @@ fn spawn(folder: &DemoFolder, binary: &Path, port: u16) -> Result<Child, Fault> 
         &NODES.to_string(),
         "--profile",
         "2+1",
+        "--spread",
         "--port",
         &port.to_string(),
     ]);
