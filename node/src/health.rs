@@ -22,6 +22,7 @@ use skep_raft::wire::raft::v1::ReplicaStatus;
 use time::OffsetDateTime;
 
 use crate::chunk_io::metrics::{DAMAGED_SHARDS, SCRUBBED_SHARDS, WRONG_CHUNKS};
+use crate::device_store::metrics::RECORDS_CORRUPT;
 use crate::status::StatusSource;
 use crate::telemetry::{Metrics, number};
 use crate::tls::api::ServedCertificate;
@@ -39,7 +40,7 @@ impl MetricsSource {
     /// Returns all metrics of the process in Prometheus' text format.
     pub(crate) fn render(&self, status: &StatusSource, readiness: &Readiness) -> String {
         let groups = LocalGroups::read(status);
-        start_alert_counters(&groups.replicas);
+        start_alert_counters(status, &groups.replicas);
         status.metadata.workers().export_metrics();
         // A recorder never forgets a series. With a new one, a removed node or device is gone.
         let recorder = PrometheusBuilder::new().build_recorder();
@@ -83,7 +84,7 @@ fn record_hardware(status: &StatusSource) {
 }
 
 /// Creates the counters of damage, because `increase()` overlooks the event that starts a series.
-fn start_alert_counters(replicas: &[ReplicaStatus]) {
+fn start_alert_counters(status: &StatusSource, replicas: &[ReplicaStatus]) {
     for name in [
         raft_names::LOGS_ABANDONED_TOTAL,
         raft_names::LOGS_DAMAGED_TOTAL,
@@ -95,6 +96,10 @@ fn start_alert_counters(replicas: &[ReplicaStatus]) {
     }
     for result in ["intact", "damaged", "absent", "unread"] {
         counter!(SCRUBBED_SHARDS, "result" => result).increment(0);
+    }
+    let map = status.maps.current();
+    for device in map.view.devices().filter(|device| device.node == status.node) {
+        counter!(RECORDS_CORRUPT, "device" => device.id.to_string()).increment(0);
     }
     for replica in replicas {
         for name in [raft_names::REPLICAS_DAMAGED_TOTAL, raft_names::REPLICAS_DIVERGED_TOTAL] {
