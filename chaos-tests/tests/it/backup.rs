@@ -1,6 +1,8 @@
 //! A disaster recovery drill: a cluster is backed up, grows, re-encodes and deletes data, and then
 //! loses everything but its disks. The backup and the recovery sheet must bring it back.
 
+mod spread;
+
 use std::fs;
 use std::time::Duration;
 
