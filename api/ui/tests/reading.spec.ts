@@ -42,6 +42,11 @@ test('a PDF has pages, zoom, find and text to select', async ({ page, admin }) =
   const [title, number] = [page.getByText('Harvest report'), page.getByRole('spinbutton')];
   await title.dblclick({ position: { x: 9, y: 9 } });
   expect(await page.evaluate(() => getSelection()!.toString())).toBe('Harvest');
+  await page.setViewportSize({ width: 390, height: 800 });
+  await expect(title).toBeInViewport({ ratio: 0.99 });
+  await page.setViewportSize({ width: 1280, height: 800 });
+  await expect(page.getByText('125%')).toBeVisible();
+  await expect(title).toBeVisible();
   const { width } = (await title.boundingBox())!;
   await press(page, 'Zoom in');
   await expect.poll(async () => (await title.boundingBox())?.width ?? 0).toBeGreaterThan(width);

@@ -58,6 +58,7 @@ export class PdfReader {
     };
     const viewer = (this.#viewer = new PDFViewer(options));
     this.#follow(viewer);
+    addEventListener('resize', () => this.#refit(viewer), { signal });
     linkService.setViewer(viewer);
     linkService.setDocument(pdf);
     viewer.setDocument(pdf);
@@ -101,6 +102,12 @@ export class PdfReader {
         resolve(worker);
       };
     });
+  }
+
+  /** Fits the pages to the window again, unless the person has zoomed. */
+  #refit(viewer: PDFViewer) {
+    const rule = viewer.currentScaleValue;
+    if (['auto', 'page-width'].includes(rule)) viewer.currentScaleValue = rule;
   }
 
   #follow(viewer: PDFViewer) {
