@@ -3,7 +3,8 @@ import type { Page } from '@playwright/test';
 import { withEndsOf } from '../src/files/editor/line-ends';
 import { openFolder, preview } from './support/documents';
 import { choose } from './support/files';
-import { checkAccessibility, expect, test } from './support/fixture';
+import { checkAccessibility, expect, signIn, test } from './support/fixture';
+import { createCell } from './support/shares';
 import { fill, press } from './support/steps';
 
 const editor = (page: Page) => page.getByRole('textbox', { name: 'Your text' });
@@ -88,4 +89,23 @@ test('a new Markdown file survives Escape, another writer and a deletion @long',
   await append(page, 'ö');
   await save(page);
   expect(await admin.get(`${folder}/Taken.md`)).toEqual(Buffer.from('\ufeffäö', 'utf16le'));
+});
+
+test('a file that is shared alone is copied to the personal files @long', async ({
+  page,
+  admin,
+}) => {
+  const [ana, ben] = [await admin.createUser('Ana'), await admin.createUser('Ben')];
+  const path = 'personal-files/plan.txt';
+  await ana.put(path, 'first');
+  await signIn(page, ben, `/f/${(await createCell(ana, [path], ben)).Slug}`);
+  await choose(page, 'plan.txt', 'Edit');
+  await append(page, ' by Ben');
+  await ana.put(path, 'second');
+  // Caps Lock sends a capital.
+  await page.keyboard.press('Control+S');
+  await save(page, 'Save as a copy');
+  await expect(page.getByText('The copy is in Personal Files')).toBeVisible();
+  expect(String(await ben.get('personal-files/plan (2).txt'))).toBe('first by Ben');
+  expect(String(await ana.get(path))).toBe('second');
 });

@@ -47,7 +47,7 @@
   }
 
   function onkeydown(event: KeyboardEvent) {
-    if (event.key !== 's' || !(event.ctrlKey || event.metaKey)) return;
+    if (!['s', 'S'].includes(event.key) || !(event.ctrlKey || event.metaKey)) return;
     event.preventDefault();
     // A habit must not settle a conflict.
     if (draft.isChanged && !draft.theirs) void draft.save();
@@ -97,6 +97,9 @@
         {t`Somebody else has saved this file meanwhile. Take what you need from their text and save yours as the next version, or keep both as separate files.`}
       </p>
     {/if}
+    {#if draft.copiedTo}<p class="note" role="alert">
+        {t`The copy is in ${draft.copiedTo}, because it couldn't be saved beside the file.`}
+      </p>{/if}
     <Problem error={draft.error} />
     <div class="panes">
       <div class="pane">

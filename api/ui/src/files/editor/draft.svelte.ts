@@ -4,6 +4,7 @@
 // neither the file nor the draft.
 
 import { hasCode, retrying } from '../../core/api';
+import { session } from '../../core/session.svelte';
 import { t } from '../../language/language';
 import { decodeFile, type FileText } from '../content';
 import { parentOf, splitName, type Item } from '../item';
@@ -24,6 +25,8 @@ export class Draft {
   isSaving = $state(false);
   /** True if the file's encoding lacks a character of the text. */
   needsUnicode = $state(false);
+  /** The workspace that took the copy, if the file's own folder did not. */
+  copiedTo = $state('');
   readonly isChanged: boolean;
 
   constructor(item: Item, file: FileText) {
@@ -47,19 +50,19 @@ export class Draft {
     });
   }
 
-  /** Stores the text beside the file, and continues with that copy. */
+  /** Stores the text beside the file or in the personal files, and continues with that copy. */
   saveCopy() {
-    const { stem, extension } = splitName(this.item);
     return this.#saveBy(async (bytes) => {
-      for (let number = 2; ; number++) {
-        try {
-          return await storeFile(
-            `${parentOf(this.item.path)}/${stem} (${number})${extension}`,
-            bytes,
-          );
-        } catch (error) {
-          if (!isOvertaken(error) || number === COPIES_MAX) throw error;
-        }
+      try {
+        return await this.#copyInto(parentOf(this.item.path), bytes);
+      } catch (error) {
+        const home = session.workspaces.find(({ isPersonal, canEdit }) => isPersonal && canEdit);
+        if (!hasCode(error, 'forbidden', 'not-found', 'parent-not-found', 'locked')) throw error;
+        if (!home)
+          throw new Error(t`No copy can be saved here. Download your text`, { cause: error });
+        const copy = await this.#copyInto(home.slug, bytes);
+        this.copiedTo = home.label;
+        return copy;
       }
     });
   }
@@ -68,6 +71,17 @@ export class Draft {
   saveAsUnicode() {
     this.base = { ...this.base, Encoding: 'UTF-8', Bom: true };
     return this.save();
+  }
+
+  async #copyInto(folder: string, bytes: Blob) {
+    const { stem, extension } = splitName(this.item);
+    for (let number = 2; ; number++) {
+      try {
+        return await storeFile(`${folder}/${stem} (${number})${extension}`, bytes);
+      } catch (error) {
+        if (!isOvertaken(error) || number === COPIES_MAX) throw error;
+      }
+    }
   }
 
   async #saveBy(store: (bytes: Blob) => Promise<Item | undefined>) {
