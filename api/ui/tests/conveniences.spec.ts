@@ -202,7 +202,7 @@ test('a missing script reloads the page once, but not during an upload @long', a
   admin,
 }) => {
   await signIn(page, admin, `/f/${await folderWith(admin, { 'a.pdf': '' })}`);
-  await page.route('**/_/a/pdf-*.js', (route) => route.fulfill({ status: 404 }));
+  await page.route('**/_/a/Pdf-*.js', (route) => route.fulfill({ status: 404 }));
   const { held } = await uploadFirstPart(page, onDisk('big', randomBytes(TWO_PARTS)));
   await choose(page, 'a.pdf', 'Preview');
   await expect(page.getByText('A new version is ready.')).toBeVisible();
