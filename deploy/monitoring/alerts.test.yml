@@ -22,6 +22,7 @@ tests:
       - { series: 'skep_scrub_period_seconds{job="skep"}', values: 100+0x420 }
       - { series: 'skep_scrub_age_seconds{job="skep"}', values: 110+0x420 }
       - { series: 'skep_worker_state{job="skep"}', values: 1+0x420 }
+      - { series: 'skep_worker_errors_total{job="skep"}', values: 3+0x420 }
       - { series: 'skep_backup_last_success_timestamp_seconds{job="skep"}', values: 86400+0x420 }
       - { series: 'skep_raft_clock_offset_seconds{job="skep"}', values: 1+0x420 }
       - { series: 'skep_upgrade_unfinished{job="skep"}', values: 0+0x420 }
@@ -49,10 +50,11 @@ tests:
       - { series: 'skep_scrub_period_seconds{job="skep"}', values: 100+0x420 }
       - { series: 'skep_scrub_age_seconds{job="skep"}', values: 160+0x420 }
       - { series: 'skep_worker_state{job="skep"}', values: 2+0x420 }
+      - { series: 'skep_worker_errors_total{job="skep"}', values: 0+1x420 }
       - { series: 'skep_backup_last_success_timestamp_seconds{job="skep"}', values: 0+0x420 }
       - { series: 'skep_raft_clock_offset_seconds{job="skep"}', values: -3+0x420 }
       - { series: 'skep_upgrade_unfinished{job="skep"}', values: 1+0x420 }
     promql_expr_test:
       - eval_time: 28h
         expr: count(count by (alertname) (ALERTS{alertstate="firing"}))
-        exp_samples: [{ labels: "{}", value: 20 }]
+        exp_samples: [{ labels: "{}", value: 21 }]

@@ -195,6 +195,16 @@ groups:
           description: >-
             If the maintenance or restore is over, run `skep worker resume NAME`.
 
+      - alert: SkepWorkerFails
+        expr: sum by (job, worker) (increase(skep_worker_errors_total[2h])) > 0
+        for: 6h
+        labels: { severity: warning }
+        annotations:
+          summary: "The worker {{ $labels.worker }} keeps failing"
+          description: >-
+            `skep worker list` has its last error. For `mail` and `connectors`, test the settings in
+            the console: a password may have expired.
+
       - alert: SkepBackupOverdue
         expr: time() - max by (job) (skep_backup_last_success_timestamp_seconds) > 26 * 3600
         for: 15m

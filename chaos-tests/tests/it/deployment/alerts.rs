@@ -65,11 +65,12 @@ impl Prometheus {
         .await;
     }
 
-    /// Waits until exactly these alerts fire. Those about space depend on the test's machine.
+    /// Waits until exactly these alerts fire. It ignores those that depend on the machine's
+    /// free space, on a backup, or on hours of waiting.
     async fn wait_for_alerts(&self, names: &str) {
         let expected: BTreeSet<&str> = names.split_whitespace().collect();
         wait_for(&format!("the alerts [{names}]"), LIMIT, async || {
-            let found = self.query(r#"ALERTS{alertname!~".*Full.*|.*Backup.*"}"#).await?;
+            let found = self.query(r#"ALERTS{alertname!~".*Full.*|.*Backup.*|.*WorkerFails"}"#).await?;
             let firing: BTreeSet<&str> = found
                 .iter()
                 .filter_map(|it| it["metric"]["alertname"].as_str()?.strip_prefix("Skep"))
