@@ -70,7 +70,8 @@ impl Prometheus {
     async fn wait_for_alerts(&self, names: &str) {
         let expected: BTreeSet<&str> = names.split_whitespace().collect();
         wait_for(&format!("the alerts [{names}]"), LIMIT, async || {
-            let found = self.query(r#"ALERTS{alertname!~".*Full.*|.*Backup.*|.*WorkerFails"}"#).await?;
+            let found =
+                self.query(r#"ALERTS{alertname!~".*Full.*|.*Backup.*|.*WorkerFails"}"#).await?;
             let firing: BTreeSet<&str> = found
                 .iter()
                 .filter_map(|it| it["metric"]["alertname"].as_str()?.strip_prefix("Skep"))
