@@ -5,6 +5,8 @@
 //!
 //! Invariant: the job goes on only while the user is disabled and has this heir, who is enabled.
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
 use skep_metadata::system_view::{JobFilter, SystemView};
 use skep_metadata::wire::meta::v1::{EntryPath, WorkspaceRecord, WorkspaceRoot, WorkspaceScope};
@@ -19,13 +21,14 @@ use crate::app::Caller;
 use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::{Action, Authorized};
 use crate::error_code::{ErrorCode, Failure};
-use crate::limits;
 use crate::service::id_bytes;
 use crate::service::paths::place::{Place, home_name};
 use crate::service::paths::user_path::UserPath;
 
 /// The first name in the job's paths. It stands for the top of the datasource.
 const TOP: &str = "homes";
+/// The time for which a request waits for the job. The command line gives up soon after it.
+const JOB_WAIT: Duration = Duration::from_secs(20);
 
 /// The ends of such a move. This is a stored format, so fields may only be added.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,6 +39,8 @@ pub(crate) struct HomeMove {
     pub(crate) from: u64,
     /// The part of the heir's home.
     pub(crate) to: u64,
+    /// True if the user's public links stay open.
+    pub(crate) keeps_links: bool,
 }
 
 impl HomeMove {
@@ -117,7 +122,9 @@ impl HomeMove {
             let job = view.job(job_id(&listed))?.unwrap_or_default();
             let parameters =
                 TransferParameters::from_json(&job.parameters_json).unwrap_or_default();
-            match (parameters.home_move == Some(self), has_ended(&job)) {
+            let is_same =
+                parameters.home_move.is_some_and(|it| (it.user, it.from) == (self.user, self.from));
+            match (is_same, has_ended(&job)) {
                 (true, true) => Box::pin(leftovers::delete(service, job_id(&job))).await?,
                 (true, false) => wait(caller, job_id(&job)).await?,
                 (false, _) => {}
@@ -136,7 +143,7 @@ async fn wait(caller: &Caller, id: RecordId) -> Result<(), Failure> {
     let service = caller.service();
     // The local view must have the job before it is watched.
     service.metadata().system(caller.context().continued().deadline()).await?;
-    let job = service.job_when_ended(id, Instant::now() + limits::DAV_JOB_WAIT).await?;
+    let job = service.job_when_ended(id, Instant::now() + JOB_WAIT).await?;
     let (code, what) = match job.state() {
         JobState::Finished => return Ok(()),
         JobState::Failed => {
@@ -153,5 +160,5 @@ async fn wait(caller: &Caller, id: RecordId) -> Result<(), Failure> {
         }
     };
     let name = job_name(&job);
-    Err(Failure::new(code, format!("the job {name} {what}; repeat the hand-over to finish it")))
+    Err(Failure::new(code, format!("the job {name} {what}; repeat this request later")))
 }

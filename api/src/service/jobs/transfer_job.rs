@@ -31,6 +31,7 @@ use crate::service::history::past_copy::keeps_lineage;
 use crate::service::id_bytes;
 use crate::service::paths::place::Place;
 use crate::service::paths::user_path::UserPath;
+use crate::service::sharing::hand_over::after_job::give_shares;
 
 /// Processes all remaining items.
 pub(super) async fn run(running: &ClaimedJob, kind: JobKind) -> Result<(), Failure> {
@@ -54,6 +55,9 @@ pub(super) async fn run(running: &ClaimedJob, kind: JobKind) -> Result<(), Failu
         }
     }
     recoveries::check(running).await?;
+    if let Some(moved) = parameters.home_move {
+        Box::pin(give_shares(running.service(), moved, &running.context())).await?;
+    }
     let incomplete = running.position().incomplete_items;
     if dropped_versions {
         let said = "done; the move began during an upgrade, so its items kept their notes, but \

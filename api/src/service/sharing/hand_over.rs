@@ -8,6 +8,8 @@
 //! the user is enabled again. Only requests for that heir move files, so a request that finds none
 //! left knows where they went.
 
+pub(in crate::service) mod after_job;
+
 use bytes::Bytes;
 use futures_util::FutureExt;
 use skep_metadata::keys::OwnedKind;
@@ -16,7 +18,7 @@ use skep_metadata::state::people::is_internal;
 use skep_metadata::state::{lineage, rights};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
-    Command, CreateFolder, EntryPath, HandOver, HeirHome, LocateQuery, MoveEntry, Query, StatQuery,
+    Command, CreateFolder, EntryPath, HandOver, HeirHome, LocateQuery, MoveEntry, StatQuery,
     TreeCommand, UserRecord, WorkspaceCommand, WorkspaceRecord, WorkspaceRoot, answer, command,
     query, tree_command, workspace_command,
 };
@@ -30,7 +32,7 @@ use crate::service::cluster::freeze::refuse_frozen;
 use crate::service::jobs::HomeMove;
 use crate::service::paths::place::home_name;
 use crate::service::people::identity::{UserChange, by_login, record_id};
-use crate::service::{id_bytes, required};
+use crate::service::{Service, id_bytes, required};
 
 const NO_HEIR: &str = "the heir must be another enabled user who is not external";
 
@@ -92,7 +94,8 @@ pub(crate) async fn run(
         }
         for workspace in caller.view().admin_workspaces()? {
             for root in workspace.roots.iter().filter(|root| root.folder_per_user) {
-                let (from, to) = (in_part(caller, root, &user)?, in_part(caller, root, heir)?);
+                let (from, to) =
+                    (in_part(caller.view(), root, &user)?, in_part(caller.view(), root, heir)?);
                 close_heir_strayed(caller, &from, &step).await?;
                 step.homes.push(HeirHome {
                     workspace: workspace.id.clone(),
@@ -103,7 +106,7 @@ pub(crate) async fn run(
         }
         // Shares that have followed the files to another part have new roots.
         let moved = caller.refreshed(&caller.context().continued()).await?;
-        step.strayed = strayed_shares(&moved, &step).await?;
+        step.strayed = strayed_shares(service, moved.view(), &step).await?;
     }
     while propose_step(caller, step.clone()).await? > 0 {}
     Ok(step.revision_was)
@@ -111,11 +114,11 @@ pub(crate) async fn run(
 
 /// Returns a root with a folder for each user, as it is in the part that holds one user's folder.
 fn in_part(
-    caller: &Caller,
+    view: &SystemView,
     homes: &WorkspaceRoot,
     user: &UserRecord,
 ) -> Result<WorkspaceRoot, Failure> {
-    let datasource = caller.view().part_of_home(homes, record_id(&user.id))?.0;
+    let datasource = view.part_of_home(homes, record_id(&user.id))?.0;
     Ok(WorkspaceRoot { datasource, ..homes.clone() })
 }
 
@@ -179,13 +182,13 @@ fn overtaken() -> Failure {
 
 /// Returns the id of a user's home folder below `homes`, or `None` if there is none.
 async fn home_of(
-    caller: &Caller,
+    service: &Service,
     homes: &WorkspaceRoot,
     user: &[u8],
 ) -> Result<Option<Bytes>, Failure> {
     let path = Some(home_path(homes, user));
     let stat = query::What::Stat(StatQuery { path, ..StatQuery::default() });
-    let Some(answer::What::Entry(home)) = ask(caller, homes, stat).await? else { return Ok(None) };
+    let Some(answer::What::Entry(home)) = ask(service, homes, stat).await? else { return Ok(None) };
     Ok(Some(home.entry))
 }
 
@@ -215,12 +218,12 @@ async fn close_heir_strayed(
     homes: &WorkspaceRoot,
     step: &HandOver,
 ) -> Result<(), Failure> {
-    let Some(home) = home_of(caller, homes, &step.user).await? else { return Ok(()) };
+    let Some(home) = home_of(caller.service(), homes, &step.user).await? else { return Ok(()) };
     let owned = |kind| caller.view().owned(record_id(&step.heir), kind);
     for id in [owned(OwnedKind::Link)?, owned(OwnedKind::Cell)?].concat() {
         let Some(share) = caller.view().workspace(id)? else { continue };
         for root in share.roots.iter().filter(|root| root.datasource == homes.datasource) {
-            let above = ancestors(caller, root).await?.unwrap_or_default();
+            let above = ancestors(caller.service(), root).await?.unwrap_or_default();
             if above.contains(&home) && is_outside(root, &above) {
                 let ended_first = vec![share.id.clone()];
                 propose_step(caller, HandOver { ended_first, ..step.clone() }).await?;
@@ -234,16 +237,21 @@ async fn close_heir_strayed(
 /// Returns the shares that would stay open although one of their roots was moved out of the user's
 /// home folder. If that root is now in the heir's home folder, the hand-over would make the share
 /// work again and expose it.
-async fn strayed_shares(caller: &Caller, step: &HandOver) -> Result<Vec<Bytes>, Failure> {
+async fn strayed_shares(
+    service: &Service,
+    view: &SystemView,
+    step: &HandOver,
+) -> Result<Vec<Bytes>, Failure> {
     let mut strayed = Vec::new();
     for id in &step.kept_shares {
-        let Some(share) = caller.view().workspace(record_id(id))? else { continue };
+        let Some(share) = view.workspace(record_id(id))? else { continue };
         if share.link.is_some() && !step.keeps_links {
             continue;
         }
         for root in &share.roots {
             let is_personal = step.homes.iter().any(|home| home.workspace == root.from_workspace);
-            if is_personal && ancestors(caller, root).await?.is_some_and(|it| is_outside(root, &it))
+            if is_personal
+                && ancestors(service, root).await?.is_some_and(|it| is_outside(root, &it))
             {
                 strayed.push(share.id.clone());
                 break;
@@ -261,9 +269,9 @@ fn is_outside(root: &WorkspaceRoot, ancestors: &[Bytes]) -> bool {
 }
 
 /// Returns the ids of the folders above a root, or `None` if it no longer exists.
-async fn ancestors(caller: &Caller, root: &WorkspaceRoot) -> Result<Option<Vec<Bytes>>, Failure> {
+async fn ancestors(service: &Service, root: &WorkspaceRoot) -> Result<Option<Vec<Bytes>>, Failure> {
     let locate = query::What::Locate(LocateQuery { entry: root.entry.clone() });
-    let Some(answer::What::Locate(located)) = ask(caller, root, locate).await? else {
+    let Some(answer::What::Locate(located)) = ask(service, root, locate).await? else {
         return Ok(None);
     };
     Ok(Some(located.ancestors))
@@ -271,14 +279,11 @@ async fn ancestors(caller: &Caller, root: &WorkspaceRoot) -> Result<Option<Vec<B
 
 /// Queries the datasource of a root as an administrator.
 async fn ask(
-    caller: &Caller,
+    service: &Service,
     root: &WorkspaceRoot,
     what: query::What,
 ) -> Result<Option<answer::What>, Failure> {
-    let (group, deadline) =
-        (DatasourceId(root.datasource).into(), caller.context().continued().deadline());
-    let query = Query { what: Some(what), reach: None };
-    Ok(caller.service().metadata().query(group, query, deadline).await?.what)
+    Ok(service.query_as_cluster(DatasourceId(root.datasource), what).await?.what)
 }
 
 fn home_path(homes: &WorkspaceRoot, user: &[u8]) -> EntryPath {
@@ -315,7 +320,8 @@ async fn move_home(
             change_tree(caller, root, step, tree_command::What::MoveEntry(moving)).await.map(drop)
         } else {
             let (user, heir) = (record_id(&step.user).0, record_id(&step.heir).0);
-            let moving = HomeMove { user, heir, from: from.datasource, to: root.datasource };
+            let (from, to) = (from.datasource, root.datasource);
+            let moving = HomeMove { user, heir, from, to, keeps_links: step.keeps_links };
             moving.run(caller, &name).boxed().await
         };
         match moved {

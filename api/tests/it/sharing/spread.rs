@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use skep_api::app::AppOptions;
 use skep_metadata::keys::LimitsKey;
 use skep_metadata::state::read;
+use skep_metadata::system_view::JobFilter;
 use skep_metadata::wire::meta::v1::{PutWorkspace, WorkspaceCommand, command, workspace_command};
 use skep_placement::ids::GroupId;
 use tokio::time::{Duration, Instant};
@@ -115,6 +116,28 @@ async fn a_hand_over_takes_shares_and_bins_to_the_part_of_the_heir() {
     assert_eq!(office.send(&office.bob, "GET", restored).await.text(), "old");
     worker.stop().await;
     assert!(office.node.metadata.recount().await.iter().all(|(_, faults)| faults.is_empty()));
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_job_finishes_a_hand_over_whose_request_has_ended() {
+    let office = Office::spread().await;
+    let cell = office.cell(&[]).await;
+    let token = office.node.admin().await.token;
+    let request = http::Request::post("/a/skep/user/ana/hand-over")
+        .header("authorization", format!("Bearer {token}"));
+    let request = request.body(json!({"Heir": "bob"}).to_string().into()).unwrap();
+    let is_queued = async || {
+        !office.node.metadata.system_stale().jobs(&JobFilter::default()).unwrap().is_empty()
+    };
+    tokio::select! {
+        _answer = office.node.open(request) => {}
+        () = office.node.eventually("the job", is_queued) => {}
+    }
+    let worker = office.node.start_worker();
+    let is_inherited = async || office.on_plan(&office.bob, "GET", &cell).await == 200;
+    office.node.eventually("the cell of the heir", is_inherited).await;
+    worker.stop().await;
     office.close().await;
 }
 
