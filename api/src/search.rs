@@ -60,6 +60,8 @@ pub struct Search {
     turns: Arc<FairQueue<RecordId>>,
     /// The turns at collecting and committing updates, which bound the memory of all indexes.
     writers: Arc<Semaphore>,
+    /// The rights to keep a writer open between commits.
+    kept_writers: Arc<Semaphore>,
     texts: TextQueue,
     /// The holders, and the index of the system group for which they were computed.
     holders: Arc<Mutex<(u64, Arc<IndexHolders>)>>,
@@ -71,6 +73,7 @@ impl Default for Search {
             groups: watch::Sender::default(),
             turns: Arc::new(FairQueue::new(Limit::Searches, limits::SEARCHES_AT_ONCE)),
             writers: Arc::new(Semaphore::new(limits::WRITERS_AT_ONCE)),
+            kept_writers: Arc::new(Semaphore::new(limits::WRITERS_KEPT)),
             texts: TextQueue::default(),
             holders: Arc::default(),
         }

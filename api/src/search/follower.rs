@@ -86,7 +86,9 @@ pub(super) struct FeedFollower {
     pending_bytes: usize,
     /// The turn among the node's indexes, which is held while updates are pending.
     turn: Option<OwnedSemaphorePermit>,
-    /// The time of the last commit, or `None` while the index's writer is closed.
+    /// The right to keep the index's writer open.
+    kept: Option<OwnedSemaphorePermit>,
+    /// The time of the last commit, or `None` while the index rests.
     committed_at: Option<Instant>,
     worker: WorkerHandle,
     queued: QueuePart,
@@ -106,6 +108,7 @@ impl FeedFollower {
             pending: Vec::new(),
             pending_bytes: 0,
             turn: None,
+            kept: None,
             committed_at: None,
         })
     }
@@ -129,7 +132,7 @@ impl FeedFollower {
         if self.committed_at.is_some_and(|at| at.elapsed() > limits::WRITER_IDLE) {
             let index = Arc::clone(&self.index);
             if on_blocking_thread(move || index.close_writer()).await? {
-                self.committed_at = None;
+                (self.committed_at, self.kept) = (None, None);
                 self.task.room().await;
             }
         }
@@ -205,7 +208,9 @@ impl FeedFollower {
         page: &ChangesPage,
     ) -> Result<(), IndexingError> {
         self.position = None;
-        self.push(IndexUpdate::Remove(tree.key(EntryId::ROOT))).await?;
+        if self.index.stored_documents() > 0 || !self.pending.is_empty() {
+            self.push(IndexUpdate::Remove(tree.key(EntryId::ROOT))).await?;
+        }
         let mut until = IndexedUntil {
             generation: page.generation,
             index: page.end_index,
@@ -309,6 +314,13 @@ impl FeedFollower {
         let (position, _turn) = (serde_json::to_string(&self.position)?, self.turn.take());
         on_blocking_thread(move || index.commit(&updates, &position)).await?;
         self.committed_at = Some(Instant::now());
+        if self.kept.is_none() {
+            self.kept = Arc::clone(&self.task.search.kept_writers).try_acquire_owned().ok();
+        }
+        if self.kept.is_none() {
+            let index = Arc::clone(&self.index);
+            on_blocking_thread(move || index.close_writer()).await?;
+        }
         Ok(())
     }
 

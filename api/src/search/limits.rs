@@ -63,6 +63,10 @@ pub(super) const WRITER_IDLE: Duration = Duration::from_secs(5);
 /// The number of a node's indexes that collect and commit updates at once.
 pub(super) const WRITERS_AT_ONCE: usize = 3;
 
+/// The number of a node's indexes that keep their writers between commits. The others keep them
+/// only to merge, because even an unused writer has threads and a large queue.
+pub(super) const WRITERS_KEPT: usize = 3;
+
 /// The number of threads with which a writer merges. Small merges need not wait for a large one.
 pub(super) const MERGE_THREADS: usize = 2;
 

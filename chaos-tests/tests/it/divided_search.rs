@@ -94,6 +94,7 @@ async fn two_holders(cluster: &Cluster) -> Vec<usize> {
 
 fn nodes_with_index(cluster: &Cluster) -> Vec<usize> {
     let nodes = &cluster.file.nodes;
-    let has_index = |node: &usize| nodes[*node].data.iter().any(|it| it.join("search/1").exists());
+    let has_index =
+        |node: &usize| nodes[*node].config.with_file_name("node").join("search/1").exists();
     (0..nodes.len()).filter(has_index).collect()
 }
