@@ -20,7 +20,9 @@ pub(crate) fn config(
     let (election_timeout_min, election_timeout_max) = election_timeouts(options);
     let config = Config {
         cluster_name: format!("group {group}"),
-        heartbeat_interval: milliseconds(options.heartbeat),
+        // The pulse sends the heartbeats, so this is only their timeout. A group that is seldom
+        // written to depends on them for its lease, even while other groups keep the nodes busy.
+        heartbeat_interval: milliseconds(options.heartbeat * 2).min(election_timeout_min - 1),
         election_timeout_min,
         election_timeout_max,
         enable_pre_vote: Some(true),
@@ -94,7 +96,7 @@ mod tests {
             (config.election_timeout_max, config.election_timeout_min, config.election_timeout_max);
         assert_eq!(
             (config.heartbeat_interval, lease + shortest, lease + longest),
-            (250, 1666, 2000),
+            (500, 1666, 2000),
             "silence until an election"
         );
         assert_eq!(

@@ -121,13 +121,9 @@ impl RaftNetworkV2<TypeConfig> for MemberClient {
         rpc: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<TypeConfig>, RpcError> {
-        // Appends with entries get a longer timeout. A heartbeat's timeout is too short for a large
-        // entry on a slow disk, and endless retries would block the group.
-        let timeout = if rpc.entries.is_empty() {
-            option.hard_ttl()
-        } else {
-            limits::APPEND_DEADLINE.max(option.hard_ttl())
-        };
+        // A heartbeat's timeout is too short for a large entry on a slow disk, and each failure
+        // restarts the replication. openraft itself gives up on a heartbeat sooner.
+        let timeout = limits::APPEND_DEADLINE.max(option.hard_ttl());
         let request = codec::append_request(&rpc, self.envelope());
         let sent = async {
             if request.entries.iter().map(Bytes::len).sum::<usize>() <= limits::LINE_CALL_BYTES_MAX
