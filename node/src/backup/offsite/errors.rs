@@ -21,7 +21,7 @@ pub(crate) enum OffsiteError {
     CredentialsLine { line: usize, why: &'static str },
     #[error("the S3 setting {name} {why}")]
     Setting { name: String, why: &'static str },
-    #[error("cannot {action} {place}: {}", with_cause(source))]
+    #[error("cannot {action} {place}: {}", root_cause(source))]
     Store { action: &'static str, place: String, source: Box<object_store::Error> },
     #[error("{0} does not answer")]
     Silent(String),
@@ -74,12 +74,20 @@ pub(crate) enum OffsiteError {
     State(#[from] StateError),
 }
 
-/// Adds the innermost cause, such as a refused connection, which the HTTP client leaves out.
-fn with_cause(error: &object_store::Error) -> String {
+/// Returns the innermost cause, such as a refused connection or an S3 server's own message.
+fn root_cause(error: &object_store::Error) -> String {
     let mut cause: &dyn std::error::Error = error;
     while let Some(inner) = cause.source() {
         cause = inner;
     }
-    let (text, cause) = (error.to_string(), cause.to_string());
-    if text.contains(&cause) { text } else { format!("{text}: {cause}") }
+    let text = cause.to_string();
+    match (element(&text, "Code"), element(&text, "Message")) {
+        (Some(code), Some(message)) => format!("{message} ({code})"),
+        _ => text.replace(char::is_control, " "),
+    }
+}
+
+fn element<'a>(xml: &'a str, name: &str) -> Option<&'a str> {
+    let (_, rest) = xml.split_once(format!("<{name}>").as_str())?;
+    rest.split('<').next()
 }
