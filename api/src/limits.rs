@@ -476,6 +476,8 @@ pub(crate) const SCAN_WAIT: Duration = Duration::from_secs(30);
 pub const CONTACTS_PAGE: usize = 100;
 /// The time for which changes are batched before sockets check for changed jobs and workspaces.
 pub const ACCOUNT_EVENTS_PAUSE: Duration = Duration::from_millis(250);
+/// The time after which the follower of an idle inbox releases its view of the system group.
+pub const INBOX_VIEW_AGE: Duration = Duration::from_secs(120);
 /// The maximum number of rooms that one chat socket joins.
 pub const SOCKET_ROOMS: usize = 16;
 /// The memory for the records of the workspaces in which one socket chats.

@@ -2,6 +2,7 @@
 //! workspaces, the progress of jobs, and new activities in the inbox.
 
 use std::collections::BTreeMap;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 
 use serde_json::{Value, json};
@@ -32,22 +33,33 @@ use crate::service::scan_turns::ScanKind;
 /// view.
 pub(super) async fn forward_account(mut caller: Caller, to: Sender<SubscriptionEvent>) {
     let mut system = caller.service().metadata().watch_system();
+    let mut digest = None;
     loop {
         system.borrow_and_update();
-        let events = Box::pin(account_events(&mut caller)).await;
+        let events = Box::pin(account_events(&mut caller, &mut digest)).await;
         if !forward(events, &to).await {
             return;
         }
         sleep(limits::ACCOUNT_EVENTS_PAUSE).await;
         // A share can also expire, which changes nothing in the system group.
-        let _look_again = timeout(aligned(limits::FEED_HEARTBEAT), system.changed()).await;
+        let _look_again = timeout(aligned(limits::STREAM_RIGHTS_CHECK), system.changed()).await;
     }
 }
 
-async fn account_events(before: &mut Caller) -> Result<Vec<SubscriptionEvent>, Failure> {
+/// `digest` is the hash of the workspaces of `before`, which saves reading them a second time.
+async fn account_events(
+    before: &mut Caller,
+    digest: &mut Option<u64>,
+) -> Result<Vec<SubscriptionEvent>, Failure> {
     let (now, _turn) = before.in_turn(ScanKind::SocketAccount).await?;
-    let compare = || changed_workspaces(before, &now);
-    let changes = now.service().scan_turns().update_socket(compare).await?;
+    let known = *digest;
+    let compare = || {
+        let shown = workspaces(&now)?;
+        let hash = Some(BuildHasherDefault::<DefaultHasher>::new().hash_one(&shown));
+        let changes = if hash == known { Vec::new() } else { changed_workspaces(before, shown)? };
+        Ok::<_, Failure>((hash, changes))
+    };
+    let (hash, changes) = now.service().scan_turns().update_socket(compare).await?;
     let mut events = Vec::new();
     if !changes.is_empty() {
         events.push(SubscriptionEvent::WorkspacesChanged);
@@ -64,17 +76,17 @@ async fn account_events(before: &mut Caller) -> Result<Vec<SubscriptionEvent>, F
         let job = job_message(&job);
         events.push(event(now.app(), &json!({"TaskUpdated": job.tasks.first(), "Job": job}))?);
     }
-    *before = now;
+    (*before, *digest) = (now, hash);
     Ok(events)
 }
 
 /// Returns each workspace that differs, with the kind of its change.
 fn changed_workspaces(
     before: &Caller,
-    now: &Caller,
+    now: BTreeMap<RecordId, Value>,
 ) -> Result<Vec<(&'static str, Value)>, Failure> {
     let (mut was, mut changes) = (workspaces(before)?, Vec::new());
-    for (id, is) in workspaces(now)? {
+    for (id, is) in now {
         match was.remove(&id) {
             None => changes.push(("CREATE", is)),
             Some(was) if was != is => changes.push(("UPDATE", is)),
@@ -129,7 +141,7 @@ struct InboxCursor {
 impl InboxCursor {
     async fn next(&mut self) -> Result<Vec<SubscriptionEvent>, Failure> {
         let changed = self.watch.signal(SignalKey::of(self.caller.user().0), self.signal);
-        let changed = timeout(aligned(limits::STREAM_RIGHTS_CHECK), changed).await;
+        let changed = timeout(aligned(limits::INBOX_VIEW_AGE), changed).await;
         // The box keeps a waiting task small.
         Box::pin(self.read(changed.ok())).await
     }

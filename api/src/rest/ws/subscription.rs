@@ -223,7 +223,10 @@ fn key_of(root: &Place) -> (RecordId, DatasourceId, Bytes) {
 /// Forwards a workspace's changes until the user loses access or the follower is stopped.
 async fn forward_changes(app: App, mut follower: Follower, to: mpsc::Sender<SubscriptionEvent>) {
     loop {
-        match follower.next(limits::FEED_CHANGES_DEFAULT, aligned(limits::FEED_HEARTBEAT)).await {
+        match follower
+            .next(limits::FEED_CHANGES_DEFAULT, aligned(limits::STREAM_RIGHTS_CHECK))
+            .await
+        {
             Ok(FeedPoll::Changes { changes, .. }) => {
                 // Moves can make paths longer than the limit for paths that clients send. Skip such
                 // changes, because they would take too much memory in the queue.

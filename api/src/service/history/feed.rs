@@ -266,7 +266,10 @@ impl Follower {
         let stop = self.stop.clone();
         let stopped = || Failure::new(ErrorCode::Conflict, "the feed was stopped");
         loop {
-            let news = self.wait_for_news(until.min(Instant::now() + limits::STREAM_RIGHTS_CHECK));
+            // A socket chooses the times of its checks itself.
+            let check_at = Instant::now() + limits::STREAM_RIGHTS_CHECK;
+            let wake_at = if self.takes_turns { until } else { until.min(check_at) };
+            let news = self.wait_for_news(wake_at);
             let has_news = stop.run_until_cancelled(news).await.ok_or_else(stopped)?;
             let _turn = if has_news && self.takes_turns {
                 let kind = ScanKind::SocketFeed(self.place().datasource());
