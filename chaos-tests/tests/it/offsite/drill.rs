@@ -67,6 +67,7 @@ async fn populate(site: &BackupSite) -> Value {
         }
     }
     site.run("workspace create plans");
+    site.run("workspace grant plans --user admin --permission rw");
     site.run("workspace grant plans --user ana --permission rw");
     site.put("/plans/secret", 50_000).await;
     let link = json!({"RootNodes": [{"Path": "personal-files/plan"}], "Permissions": ["Download"]});
