@@ -110,7 +110,6 @@ struct NodeBase {
     identity: StoredIdentity,
     folder: Arc<DataFolder>,
     master: MasterKey,
-    join_secret: Option<JoinSecret>,
     credentials: NodeCredentials,
     tls: Arc<NodeTls>,
     https: Option<Arc<ServedCertificate>>,
@@ -125,7 +124,7 @@ impl NodeBase {
         // Check this first, so that an uninitialised node is not reported as missing its key.
         let member = require_member(&config.node.data_dir)?;
         let master = MasterKey::load(&config.node.master_key_file)?;
-        let join_secret = JoinSecret::load(config.rpc.join_secret_file.as_deref())
+        JoinSecret::load(config.rpc.join_secret_file.as_deref())
             .map_err(|error| NodeStartError::Refused(error.to_string()))?;
         make_room(&config);
         let folder = Arc::new(DataFolder::lock(&config.node.data_dir)?);
@@ -163,7 +162,6 @@ impl NodeBase {
             identity,
             folder,
             master,
-            join_secret,
             credentials,
             tls,
             https,

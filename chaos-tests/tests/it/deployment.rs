@@ -196,10 +196,12 @@ async fn the_entrypoint_forms_one_cluster() {
     for _node in 0..3 {
         cluster.configure(false);
     }
-    fs::write(cluster.root().join("secret"), "right".repeat(8)).unwrap();
+    fs::write(cluster.root().join("secret"), "w".repeat(32)).unwrap();
     start_container(&mut cluster, 1, "n2");
     start_container(&mut cluster, 0, "n1");
     cluster.wait_ready(1).await;
+    // The running nodes must refuse their first secret from now on.
+    fs::write(cluster.root().join("secret"), "right".repeat(8)).unwrap();
     let seed = rpc_address(&cluster, 0);
     for (length, why) in [(31, "at least 32"), (32, "has another join secret")] {
         fs::write(cluster.folder(2).join("wrong"), "w".repeat(length)).unwrap();

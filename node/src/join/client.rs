@@ -105,7 +105,7 @@ pub(crate) async fn token_from(
                 None => refusal = Some(format!("{seed} has another join secret")),
             },
             Ok(Err(status)) if is_refusal(&status) || status.code() == Code::Unimplemented => {
-                refusal = Some(format!("{seed} was started without rpc.join_secret_file"));
+                refusal = Some(format!("{seed} has no usable rpc.join_secret_file"));
             }
             Ok(Err(status)) => reasons.push(format!("{seed}: {}", root_cause(&status))),
             Err(_elapsed) => reasons.push(format!("{seed}: no answer within {CALL_TIMEOUT:?}")),

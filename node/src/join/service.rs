@@ -2,6 +2,7 @@
 //! system group, signs its certificate and sends it the master key.
 
 use std::fmt;
+use std::path::PathBuf;
 use std::sync::LazyLock;
 use std::time::Duration;
 
@@ -38,7 +39,7 @@ const WITHDRAWN: u64 = u64::MAX;
 pub struct JoinService {
     metadata: Metadata,
     master: MasterKey,
-    secret: Option<JoinSecret>,
+    secret_file: Option<PathBuf>,
 }
 
 impl fmt::Debug for JoinService {
@@ -77,12 +78,17 @@ pub enum AuthorityError {
 impl JoinService {
     /// Creates the service. It sends `master` to every node that it admits.
     pub fn new(metadata: Metadata, master: MasterKey) -> Self {
-        Self { metadata, master, secret: None }
+        Self { metadata, master, secret_file: None }
     }
 
-    /// Also admits the nodes that have this secret.
-    pub(crate) fn with_secret(self, secret: Option<JoinSecret>) -> Self {
-        Self { secret, ..self }
+    /// Also admits the nodes that have the secret in this file.
+    pub(crate) fn with_secret_file(self, secret_file: Option<PathBuf>) -> Self {
+        Self { secret_file, ..self }
+    }
+
+    /// Reads the file each time, so that a changed or removed secret stops working at once.
+    fn secret(&self) -> Option<JoinSecret> {
+        JoinSecret::load(self.secret_file.as_deref()).ok().flatten()
     }
 
     /// Wraps the service in a gRPC server that limits the request size.
@@ -146,7 +152,7 @@ impl JoinService {
         deadline: Instant,
     ) -> Result<[u8; 32], Status> {
         let sent = hash(&request.secret);
-        let shared = self.secret.as_ref().map(|it| it.token_secret(self.master.cluster()));
+        let shared = self.secret().map(|it| it.token_secret(self.master.cluster()));
         if shared.is_none_or(|shared| hash(shared.as_slice()) != sent) {
             return Ok(sent);
         }
@@ -254,7 +260,7 @@ impl Join for JoinService {
         &self,
         _request: Request<IntroduceRequest>,
     ) -> Result<Response<Introduction>, Status> {
-        let secret = self.secret.as_ref();
+        let secret = self.secret();
         let secret = secret.ok_or_else(|| Status::permission_denied("there is no join secret"))?;
         let cluster = self.metadata.system_stale().cluster().map_err(from_state)?;
         let cluster = cluster.ok_or_else(|| Status::unavailable("the node is starting"))?;

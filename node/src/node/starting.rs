@@ -77,7 +77,7 @@ impl StartingNode {
             )
             .with_open_to_joiners(
                 JoinService::new(metadata.clone(), base.master.clone())
-                    .with_secret(base.join_secret.clone())
+                    .with_secret_file(base.config.rpc.join_secret_file.clone())
                     .into_server(),
             );
         let nodes = metadata.system_stale().nodes().unwrap_or_default();
