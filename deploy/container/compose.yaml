@@ -1,6 +1,5 @@
 # Three nodes on one machine, at http://127.0.0.1:7000, 7001 and 7002:
 #   docker compose build n1
-#   echo SKEP_JOIN_SECRET=$(openssl rand -hex 32) >> .env
 #   SKEP_ADMIN_PASSWORD='a long password' docker compose up --detach
 name: skep
 
@@ -11,7 +10,6 @@ x-node: &node
   stop_grace_period: 60s
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
-  secrets: [join-secret]
   healthcheck:
     test: [CMD, curl, --fail, --silent, "http://127.0.0.1:7000/readyz"]
     interval: 5s
@@ -21,9 +19,10 @@ x-cluster: &cluster
   SKEP_FOUNDER: n1
   SKEP_SEEDS: http://n1:7000 http://n2:7000 http://n3:7000
   SKEP_JOIN_SEEDS: n1:7100,n2:7100,n3:7100
-  SKEP_RPC_JOIN_SECRET_FILE: /run/secrets/join-secret
+  SKEP_RPC_JOIN_SECRET_FILE: /var/lib/skep-join/secret
+  SKEP_MAKE_JOIN_SECRET: "1"
   SKEP_NODE_MASTER_KEY_FILE: /var/lib/skep-key/master.key
-  SKEP_MOVE_KEY: "1"
+  SKEP_MOVE_KEY: copy
 
 services:
   n1:
@@ -31,7 +30,7 @@ services:
     build:
       context: ../..
       dockerfile: deploy/container/Containerfile
-    secrets: [admin-password, join-secret]
+    secrets: [admin-password]
     environment:
       <<: *cluster
       SKEP_ADMIN_PASSWORD_FILE: /run/secrets/admin-password
@@ -39,7 +38,11 @@ services:
       SKEP_API_ADVERTISE: 127.0.0.1:7000
       SKEP_RPC_ADVERTISE: n1:7100
     ports: ["127.0.0.1:7000:7000"]
-    volumes: ["n1-state:/var/lib/skep", "n1-disk:/srv/skep", "n1-key:/var/lib/skep-key"]
+    volumes:
+      - n1-state:/var/lib/skep
+      - n1-disk:/srv/skep
+      - n1-key:/var/lib/skep-key
+      - join:/var/lib/skep-join
   n2:
     <<: *node
     environment:
@@ -48,7 +51,11 @@ services:
       SKEP_API_ADVERTISE: 127.0.0.1:7001
       SKEP_RPC_ADVERTISE: n2:7100
     ports: ["127.0.0.1:7001:7000"]
-    volumes: ["n2-state:/var/lib/skep", "n2-disk:/srv/skep", "n2-key:/var/lib/skep-key"]
+    volumes:
+      - n2-state:/var/lib/skep
+      - n2-disk:/srv/skep
+      - n2-key:/var/lib/skep-key
+      - join:/var/lib/skep-join
   n3:
     <<: *node
     environment:
@@ -57,15 +64,18 @@ services:
       SKEP_API_ADVERTISE: 127.0.0.1:7002
       SKEP_RPC_ADVERTISE: n3:7100
     ports: ["127.0.0.1:7002:7000"]
-    volumes: ["n3-state:/var/lib/skep", "n3-disk:/srv/skep", "n3-key:/var/lib/skep-key"]
+    volumes:
+      - n3-state:/var/lib/skep
+      - n3-disk:/srv/skep
+      - n3-key:/var/lib/skep-key
+      - join:/var/lib/skep-join
 
 secrets:
   admin-password:
     environment: SKEP_ADMIN_PASSWORD
-  join-secret:
-    environment: SKEP_JOIN_SECRET
 
 volumes:
+  join:
   n1-state:
   n1-disk:
   n1-key:

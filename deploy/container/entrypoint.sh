@@ -8,7 +8,9 @@
 #   SKEP_ADMIN_PASSWORD_FILE  the password of the user admin. With SKEP_JOIN_SEEDS, only the founder
 #                             needs it. Otherwise it is sent to a seed to get a join token.
 #   SKEP_ZONES, SKEP_MACHINE  pairs of MACHINE=ZONE, separated by spaces, and this node's machine
-#   SKEP_MOVE_KEY             set it if the master key has a lasting volume of its own
+#   SKEP_MOVE_KEY             set it if the master key has a lasting volume of its own. With `copy`,
+#                             a key that lies beside the data folder also stays there.
+#   SKEP_MAKE_JOIN_SECRET     set it if all nodes share the folder of SKEP_RPC_JOIN_SECRET_FILE
 #   SKEP_SET_UP_ONLY          if set, the script ends before it would run the node
 set -eu
 [ $# -eq 0 ] || exec skep "$@"
@@ -65,10 +67,21 @@ move_key() {
     if [ -e "$former" ] && ! [ "$former" -ef "$SKEP_NODE_MASTER_KEY_FILE" ]; then
         # The import is durable, can be repeated, and fails if another key is there.
         skep key import --sheet "$former" >&2
-        rm "$former"
+        [ "$SKEP_MOVE_KEY" = copy ] || rm "$former"
     fi
 }
 
+# Of several containers that start at once, only the first can make the link.
+make_join_secret() {
+    [ ! -e "$SKEP_RPC_JOIN_SECRET_FILE" ] || return 0
+    draft=$(mktemp "$SKEP_RPC_JOIN_SECRET_FILE.XXXXXX")
+    head -c 33 /dev/urandom | base64 >"$draft"
+    sync "$draft"
+    ln "$draft" "$SKEP_RPC_JOIN_SECRET_FILE" 2>/dev/null || true
+    rm "$draft"
+}
+
+[ -z "${SKEP_MAKE_JOIN_SECRET:-}" ] || make_join_secret
 for pair in ${SKEP_ZONES:-}; do
     [ "${pair%%=*}" != "${SKEP_MACHINE:-}" ] || export SKEP_NODE_ZONE="${pair#*=}"
 done

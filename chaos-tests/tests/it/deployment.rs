@@ -153,6 +153,7 @@ fn compose_gives_each_node_a_valid_configuration() {
     let arguments = "--file container/compose.yaml config --format json";
     let json = run(&format!("docker-compose {arguments} || docker compose {arguments}"));
     let compose: serde_json::Value = serde_json::from_str(&json).unwrap();
+    assert_eq!(compose["secrets"].as_object().unwrap().len(), 1, "only the password is asked for");
     for name in ["n1", "n2", "n3"] {
         let variables = compose["services"][name]["environment"].as_object().unwrap();
         let mut check = shell("skep config check --config container/skep.toml");
@@ -174,6 +175,7 @@ fn start_container(cluster: &mut ManualCluster, index: usize, name: &str) {
         .env("SKEP_SEEDS", [0, 1, 2].map(|seed| cluster.base(seed)).join(" "))
         .env("SKEP_FOUNDER", if index == 1 { "n1" } else { name })
         .env("SKEP_RPC_JOIN_SECRET_FILE", cluster.root().join("secret"))
+        .env("SKEP_MAKE_JOIN_SECRET", "1")
         .envs([("SKEP_ZONES", "n1=east n3=west"), ("SKEP_MACHINE", name)]);
     // The second node joins with the password, as the containers of release 0.1.0 do.
     if index == 2 {
@@ -196,15 +198,15 @@ async fn the_entrypoint_forms_one_cluster() {
     for _node in 0..3 {
         cluster.configure(false);
     }
-    fs::write(cluster.root().join("secret"), "w".repeat(32)).unwrap();
     start_container(&mut cluster, 1, "n2");
     start_container(&mut cluster, 0, "n1");
     cluster.wait_ready(1).await;
     // The running nodes must refuse their first secret from now on.
+    let former = fs::read_to_string(cluster.root().join("secret")).unwrap();
     fs::write(cluster.root().join("secret"), "right".repeat(8)).unwrap();
     let seed = rpc_address(&cluster, 0);
-    for (length, why) in [(31, "at least 32"), (32, "has another join secret")] {
-        fs::write(cluster.folder(2).join("wrong"), "w".repeat(length)).unwrap();
+    for (secret, why) in [("w".repeat(31), "at least 32"), (former, "has another join secret")] {
+        fs::write(cluster.folder(2).join("wrong"), secret).unwrap();
         let join = ["join", "--seed", &seed, "--set", "rpc.join_secret_file=wrong"];
         let refusal = cluster.skep(2, &join).into_stdout().unwrap_err();
         assert!(refusal.contains(why), "{refusal}");
