@@ -157,18 +157,7 @@ impl NodeBase {
         let metrics = Metrics::begin();
         telemetry::describe_all();
         telemetry::record_start(identity.boot);
-        Ok(Self {
-            config,
-            identity,
-            folder,
-            master,
-            credentials,
-            tls,
-            https,
-            book,
-            peers,
-            metrics,
-        })
+        Ok(Self { config, identity, folder, master, credentials, tls, https, book, peers, metrics })
     }
 
     async fn start_metadata(&mut self) -> Result<Metadata, NodeStartError> {

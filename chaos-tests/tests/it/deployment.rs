@@ -116,18 +116,23 @@ fn helm_accepts_the_chart() {
     assert!(first.contains("skep node ok-to-stop --wait 600"), "{first}");
     assert!(!later.contains("skep-admin"), "{later}");
     assert_eq!(first.matches("mountPath: /run/secrets/admin").count(), 1, "{first}");
+    for change in ["skep-key", "7200", "NetworkPolicy"] {
+        assert!(!first.contains(change), "an upgrade from 0.1.0 would get {change}:\n{first}");
+    }
     let values = "disksPerNode=2,zoneOfMachine.m1=east,podMonitor.enabled=true";
-    let large = run(&format!("helm template files helm/skep --set {values}"));
+    let large =
+        run(&format!("helm template helm/skep -f helm/skep/recommended.yaml --set {values}"));
     for expected in [
         "/srv/skep/d1,/srv/skep2/d1",
         "m1=east",
         "skep-key/master.key",
         "NetworkPolicy",
         "PodMonitor",
+        "0.0.0.0:7200",
     ] {
         assert!(large.contains(expected), "{expected} is missing from:\n{large}");
     }
-    assert!(!run("helm template files helm/skep --set replicas=1").contains("ok-to-stop"));
+    assert!(!run("helm template files helm/skep --set replicas=1,env=null").contains("ok-to-stop"));
 }
 
 #[test]

@@ -36,18 +36,20 @@ volumes:
   state: { size: 20Gi, class: "" }
   disk: { size: 100Gi, class: "" }
   # The master key, which should not share a disk or a snapshot with the data.
-  key: { size: 1Gi, class: "" }
+  # key: { size: 1Gi, class: "" }
 # The number of `disk` volumes of each pod. Each is one device.
 disksPerNode: 1
 
 # Only the nodes reach each other's RPC port. The lists take NetworkPolicy peers, such as
-# { namespaceSelector: … }. An empty list admits everybody.
+# { namespaceSelector: … }. An empty list admits everybody, whatever your other policies say.
 networkPolicy:
-  enabled: true
+  enabled: false
   clients: []
   scrapers: []
 
-# Creates a PodMonitor for the Prometheus Operator. The metrics are on port 7200 either way.
+# Serves /metrics to anybody on port 7200, and only to administrators on port 7000.
+separateMetrics: false
+# Creates a PodMonitor for the Prometheus Operator. It implies `separateMetrics`.
 podMonitor: { enabled: false, labels: {} }
 
 # Further settings, as listed by `skep config example`. Behind an ingress, set SKEP_API_PUBLIC_URL

@@ -6,13 +6,7 @@ disk: {{ merge (dict "path" "/srv/skep") $volumes.disk | toJson }}
 {{- range untilStep 2 (int (add1 .Values.disksPerNode)) 1 }}
 disk{{ . }}: {{ merge (dict "path" (printf "/srv/skep%d" .)) $volumes.disk | toJson }}
 {{- end }}
-{{- /* The claims of a StatefulSet cannot change, so one without a key volume stays so. */}}
-{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
-{{- $mayHaveKey := not $running }}
-{{- range dig "spec" "volumeClaimTemplates" list $running }}
-{{- $mayHaveKey = or $mayHaveKey (eq .metadata.name "key") }}
-{{- end }}
-{{- if and $volumes.key $mayHaveKey }}
+{{- if $volumes.key }}
 key: {{ merge (dict "path" "/var/lib/skep-key") $volumes.key | toJson }}
 {{- end }}
 {{- end }}
@@ -42,8 +36,10 @@ securityContext:
   "SKEP_RPC_ADVERTISE" (printf "$(SKEP_NODE_NAME).%s:7100" $domain)
   "SKEP_SEEDS" (printf "http://%s:7000" $domain)
   "SKEP_JOIN_SEEDS" (printf "%s:7100" $domain)
-  "SKEP_RPC_JOIN_SECRET_FILE" "/run/secrets/join/secret"
-  "SKEP_METRICS_LISTEN" "0.0.0.0:7200" -}}
+  "SKEP_RPC_JOIN_SECRET_FILE" "/run/secrets/join/secret" -}}
+{{- if or .Values.separateMetrics (.Values.podMonitor).enabled -}}
+{{- $_ := set $env "SKEP_METRICS_LISTEN" "0.0.0.0:7200" -}}
+{{- end -}}
 {{- $devices := list -}}
 {{- range $name, $volume := include "skep.volumes" . | fromYaml -}}
 {{- if hasPrefix "disk" $name -}}
@@ -56,11 +52,11 @@ securityContext:
 {{- $_ := set $env "SKEP_DEVICE" (join "," $devices) -}}
 - name: SKEP_NODE_NAME
   valueFrom: { fieldRef: { fieldPath: metadata.name } }
-{{- if not .Values.env.SKEP_NODE_ZONE }}
+{{- if not (.Values.env).SKEP_NODE_ZONE }}
 - name: SKEP_NODE_ZONE
   valueFrom: { fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" } }
 {{- end }}
-{{- range $key, $value := mergeOverwrite $env .Values.env }}
+{{- range $key, $value := mergeOverwrite $env (.Values.env | default dict) }}
 - name: {{ $key }}
   value: {{ kindIs "string" $value | ternary $value (toJson $value) | quote }}
 {{- end }}

@@ -14,7 +14,7 @@ spec:
         - podSelector:
             matchLabels: {{- include "skep.labels" . | nindent 14 }}
     - ports: [{ port: 7000 }]
-      from: {{ toJson .Values.networkPolicy.clients }}
+      from: {{ .Values.networkPolicy.clients | default list | toJson }}
     - ports: [{ port: 7200 }]
-      from: {{ toJson .Values.networkPolicy.scrapers }}
+      from: {{ .Values.networkPolicy.scrapers | default list | toJson }}
 {{- end }}

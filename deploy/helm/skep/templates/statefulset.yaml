@@ -71,7 +71,9 @@ spec:
           ports:
             - { name: http, containerPort: 7000 }
             - { name: rpc, containerPort: 7100 }
+            {{- if or .Values.separateMetrics (.Values.podMonitor).enabled }}
             - { name: metrics, containerPort: 7200 }
+            {{- end }}
           # There is no liveness probe: a node that cannot continue exits by itself.
           readinessProbe:
             httpGet: { path: /readyz, port: http }
