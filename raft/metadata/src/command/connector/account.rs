@@ -61,7 +61,7 @@ fn create(transaction: &mut Transaction<'_>, named: &NamedAccount) -> Result<Use
     let login = named.login.clone();
     if transaction.get(&UserByLoginKey { login: TrailingName(login.clone()) })?.is_some() {
         let why = format!("another account is named {login}; an administrator must link it first");
-        return Err(refuse(RejectionCode::AlreadyExists, why));
+        return Err(refuse(RejectionCode::Forbidden, why));
     }
     let connected = Some(Box::default());
     let new = UserRecord { id: named.user.clone(), login, connected, ..UserRecord::default() };
