@@ -30,6 +30,7 @@ const SCREENS: Record<string, string[]> = {
   '/admin/workspaces': ['New workspace'],
   '/admin/people': ['New person', 'Import'],
   '/admin/roles': ['New group', 'New role'],
+  '/admin/sign-on': ['New connector'],
   '/admin/policies': ['New rule'],
   '/admin/audit': ['Export'],
   '/admin/jobs': [],

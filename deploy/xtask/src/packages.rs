@@ -113,12 +113,24 @@ pub(crate) const TO_BUILD_PAGE: [DebianPackage; 2] = [
     },
 ];
 
-/// The browser for the tests of the web page.
-pub(crate) const TO_TEST_PAGE: [DebianPackage; 1] = [DebianPackage {
-    name: "chromium",
-    why: "runs the browser tests of the web page",
-    present: || chromium().is_some(),
-}];
+/// The browser and the directory server for the tests of the web page.
+pub(crate) const TO_TEST_PAGE: [DebianPackage; 3] = [
+    DebianPackage {
+        name: "chromium",
+        why: "runs the browser tests of the web page",
+        present: || chromium().is_some(),
+    },
+    DebianPackage {
+        name: "slapd",
+        why: "is the directory through which the browser tests sign in",
+        present: || on_path("slapd").is_some(),
+    },
+    DebianPackage {
+        name: "ldap-utils",
+        why: "changes the directory of the browser tests",
+        present: || on_path("ldapmodify").is_some(),
+    },
+];
 
 /// Returns the path of the browser for tests, if there is one.
 pub(crate) fn chromium() -> Option<PathBuf> {

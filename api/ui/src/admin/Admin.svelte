@@ -18,6 +18,7 @@
   import People from './people/People.svelte';
   import Roles from './people/Roles.svelte';
   import Policies from './policies/Policies.svelte';
+  import Connectors from './sign-in/Connectors.svelte';
   import Datasources from './storage/Datasources.svelte';
   import Versioning from './storage/Versioning.svelte';
   import './admin.css';
@@ -35,6 +36,7 @@
       { id: 'workspaces', label: t`Workspaces`, icon: 'workspace', View: Workspaces },
       { id: 'people', label: t`People`, icon: 'person', View: People },
       { id: 'roles', label: t`Groups and roles`, icon: 'tag', View: Roles },
+      { id: 'sign-on', label: t`Single sign-on`, icon: 'key', View: Connectors },
       { id: 'policies', label: t`Security policies`, icon: 'shield', View: Policies },
       { id: 'audit', label: t`Audit log`, icon: 'audit', View: Audit },
     ],

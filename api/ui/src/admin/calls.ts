@@ -33,7 +33,7 @@ export const skep = (...words: (string | number)[]) =>
 /** Formats a call for the shell, without its password. */
 export function curl([method, path, body]: Call) {
   const json = JSON.stringify(body, (key, value) =>
-    key === 'Password' && value ? 'PASSWORD' : value,
+    ['Password', 'Secret', 'RefreshToken'].includes(key) && value ? key.toUpperCase() : value,
   );
   const line = `curl --oauth2-bearer "$TOKEN" -X ${method} ${quote(location.origin + path)}`;
   return body ? `${line} \\\n  --json ${quote(json)}` : line;

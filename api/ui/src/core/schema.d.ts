@@ -39,6 +39,18 @@ export interface components {
             Days: number;
             Reads: string;
         };
+        BackupScheduleStatus: {
+            every_seconds: number;
+            last_error?: string | null;
+            next_at: number;
+            node?: number | null;
+            target: string;
+        };
+        BackupStatus: {
+            last_success_at?: number | null;
+            running: components["schemas"]["RunningBackupStatus"][];
+            schedule?: components["schemas"]["BackupScheduleStatus"] | null;
+        };
         CellReference: {
             Label: string;
             Scope: string;
@@ -120,6 +132,9 @@ export interface components {
             datasource: string;
             frozen: boolean;
         } | {
+            action: "spread";
+            datasource: string;
+        } | {
             action: "set_leader";
             group: string;
             node?: string | null;
@@ -156,6 +171,7 @@ export interface components {
             advice: string[];
             answered_by: number;
             awaiting_collection_bytes: number;
+            backup: components["schemas"]["BackupStatus"];
             below_profile: number;
             below_profile_at_least: boolean;
             can_fail: components["schemas"]["FailureMargin"];
@@ -183,6 +199,58 @@ export interface components {
             unreadable_chunks: number;
             warnings: string[];
             workers: components["schemas"]["WorkerStatus"][];
+        };
+        ConnectorKind: "oidc" | "ldap" | "active-directory";
+        ConnectorList: {
+            Connectors: components["schemas"]["ConnectorMessage"][];
+            PublicUrl: string;
+        };
+        ConnectorMessage: {
+            Name: string;
+            RedirectUri: string;
+            Revision: string;
+            Settings: components["schemas"]["ConnectorSettings"];
+            SyncedAt: string;
+            SyncProblem: string;
+        };
+        ConnectorSettings: {
+            AdminGroups: string[];
+            AllowedDomains: string[];
+            AllowedGroups: string[];
+            Authority: string;
+            BaseDn: string;
+            BindDn: string;
+            ClientId: string;
+            CreateAtSignIn: boolean;
+            Disabled: boolean;
+            EmailField: string;
+            GroupBaseDn: string;
+            GroupFilter: string;
+            GroupsClaim: string;
+            IdAttribute: string;
+            Kind: components["schemas"]["ConnectorKind"];
+            Label: string;
+            LeaverDays: number | null;
+            LoginField: string;
+            NameField: string;
+            Roles: components["schemas"]["RoleMapping"][] | null;
+            Scopes: string;
+            SyncMinutes: number | null;
+            TokenDays: number | null;
+            Url: string;
+            UserFilter: string;
+            WithoutTls: boolean;
+        };
+        ConnectorSyncReport: {
+            Created: string[];
+            Disabled: string[];
+            NeedsForce: boolean;
+            Problems: string[];
+            Updated: string[];
+        };
+        ConnectorTestReport: {
+            Sample: components["schemas"]["SamplePerson"][];
+            Users: number;
         };
         Contact: {
             AddedBy: string;
@@ -513,6 +581,7 @@ export interface components {
         NodeSetup: {
             api_listen: string;
             connections_max: number;
+            data_folder_room_bytes?: number | null;
             file: string;
             https_certificate_expires_at?: number | null;
             https_certificate_file?: string | null;
@@ -738,6 +807,25 @@ export interface components {
             Total: number;
             Workspaces: components["schemas"]["idmWorkspace"][];
         };
+        RoleMapping: {
+            Group: string;
+            Role?: string;
+        };
+        RunningBackupStatus: {
+            done_bytes: number;
+            step: string;
+            target: string;
+            total_bytes: number;
+        };
+        SamplePerson: {
+            Admin: boolean;
+            Admitted: boolean;
+            Email: string;
+            Groups: string[];
+            Login: string;
+            Name: string;
+            Roles: string[];
+        };
         ScrubStatus: {
             absent_shards: number;
             compared_index: number;
@@ -773,7 +861,9 @@ export interface components {
             Uuid: string;
         };
         SignInRulesMessage: {
+            RequirePkce?: boolean | null;
             SecondFactorProfiles: string[];
+            SignWithRs256?: boolean | null;
         };
         skepBin: {
             CanEdit: boolean;

@@ -11,7 +11,7 @@
   import QrCode from '../ui/QrCode.svelte';
   import TextField from '../ui/TextField.svelte';
 
-  let { onclose }: { onclose: () => void } = $props();
+  let { hasPassword, onclose }: { hasPassword: boolean; onclose: () => void } = $props();
 
   const offer = resource((signal) =>
     query<Schema<'FactorOffer'>>('/a/skep/factors/new', {}, { signal }),
@@ -54,7 +54,7 @@
           text={Secret}
         />{/snippet}
     </Loaded>
-    <div class="three">
+    <div class={hasPassword ? 'three' : 'two'}>
       <TextField
         label={t`Code from the app`}
         inputmode="numeric"
@@ -62,13 +62,13 @@
         required
         bind:value={form.Code}
       />
-      <TextField
-        label={t`Current password`}
-        type="password"
-        autocomplete="current-password"
-        required
-        bind:value={form.Password}
-      />
+      {#if hasPassword}<TextField
+          label={t`Current password`}
+          type="password"
+          autocomplete="current-password"
+          required
+          bind:value={form.Password}
+        />{/if}
       <TextField label={t`Device`} bind:value={form.Label} />
     </div>
     <Outcome icon="key">

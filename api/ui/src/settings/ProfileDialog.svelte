@@ -12,6 +12,7 @@
   const { displayName = '', email = '' } = user.Attributes;
   const form = $state({ displayName, email });
   let getsMail = $state(user.Attributes['skep:notice_mails'] !== 'off');
+  const readonly = !!user.Attributes['skep:connector'];
   let password = $state('');
 
   async function onsubmit() {
@@ -24,8 +25,15 @@
 </script>
 
 <Dialog title={t`Edit profile`} action={t`Save profile`} {onsubmit} {onclose}>
-  <TextField label={t`Name`} autocomplete="name" bind:value={form.displayName} />
-  <TextField label={t`Email`} type="email" autocomplete="email" bind:value={form.email} />
+  <TextField label={t`Name`} autocomplete="name" {readonly} bind:value={form.displayName} />
+  <TextField
+    label={t`Email`}
+    type="email"
+    autocomplete="email"
+    {readonly}
+    hint={readonly ? t`Your organisation manages your name and email address.` : undefined}
+    bind:value={form.email}
+  />
   {#if form.email !== email}<TextField
       label={t`Current password`}
       type="password"

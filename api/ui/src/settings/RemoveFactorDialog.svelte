@@ -5,7 +5,11 @@
   import Dialog from '../ui/Dialog.svelte';
   import TextField from '../ui/TextField.svelte';
 
-  let { factor, onclose }: { factor: { Uuid: string; Label: string }; onclose: () => void } =
+  let {
+    factor,
+    hasPassword,
+    onclose,
+  }: { hasPassword: boolean; factor: { Uuid: string; Label: string }; onclose: () => void } =
     $props();
   let password = $state('');
 
@@ -23,11 +27,11 @@
   {onsubmit}
   {onclose}
 >
-  <TextField
-    label={t`Current password`}
-    type="password"
-    autocomplete="current-password"
-    required
-    bind:value={password}
-  />
+  {#if hasPassword}<TextField
+      label={t`Current password`}
+      type="password"
+      autocomplete="current-password"
+      required
+      bind:value={password}
+    />{/if}
 </Dialog>

@@ -4,7 +4,9 @@
   import { formatDate, plural } from '../core/format';
   import { openDialog } from '../core/overlays.svelte';
   import type { Schema } from '../core/schema';
+  import { session } from '../core/session.svelte';
   import { t } from '../language/language';
+  import { userPath, type User } from '../people/contacts';
   import Icon from '../ui/Icon.svelte';
   import Loaded from '../ui/Loaded.svelte';
   import FactorDialog from './FactorDialog.svelte';
@@ -14,13 +16,19 @@
   const factors = liveResource((signal) =>
     get<Schema<'FactorList'>>('/a/skep/factors', { signal }),
   );
+  const account = liveResource((signal) => get<User>(userPath(session.user.login), { signal }));
+  const connectorKind = $derived(account.value?.Attributes['skep:connector_kind']);
+  const hasPassword = $derived(connectorKind !== 'provider');
 </script>
 
 <section class="section form-width">
   <h2>{t`Password`}</h2>
-  <div>
-    <button class="btn" onclick={() => openDialog(PasswordDialog, {})}>{t`Change password`}</button>
-  </div>
+  {#if connectorKind}<p class="soft">{t`Your organisation manages your password.`}</p>{:else}
+    <div>
+      <button class="btn" onclick={() => openDialog(PasswordDialog, {})}>
+        {t`Change password`}
+      </button>
+    </div>{/if}
 </section>
 <section class="section form-width">
   <h2>{t`Two-step sign-in`}</h2>
@@ -41,13 +49,20 @@
               {t`Added ${formatDate(Number(factor.CreatedAt))}`}
             </span>
           </span>
-          <button class="btn btn-s" onclick={() => openDialog(RemoveFactorDialog, { factor })}>
+          <button
+            class="btn btn-s"
+            onclick={() => openDialog(RemoveFactorDialog, { factor, hasPassword })}
+          >
             {t`Remove`}
           </button>
         </div>
       {/each}
       <div>
-        <button class="btn btn-main" onclick={() => openDialog(FactorDialog, {})}>
+        <button
+          class="btn btn-main"
+          disabled={!account.value && account.loading}
+          onclick={() => openDialog(FactorDialog, { hasPassword })}
+        >
           {t`Add authenticator app`}
         </button>
       </div>

@@ -46,7 +46,7 @@ export async function startCluster(nodes: number, port?: string) {
 }
 
 /** Returns the first of several free ports below the range that the kernel hands out. */
-async function freePorts(length: number): Promise<number> {
+export async function freePorts(length: number): Promise<number> {
   for (;;) {
     const first = 10_000 + Math.floor(Math.random() * 5_000);
     const free = await Promise.all(Array.from({ length }, (_, index) => isFree(first + index)));

@@ -13,6 +13,8 @@ const ACTIONS: Record<string, string> = {
   'set-members': t`Change team members`,
   'put-user': t`Save account`,
   'put-user-group': t`Save group`,
+  'put-connector': t`Save connector`,
+  'delete-connector': t`Delete connector`,
   'put-organisation': t`Save name and logo`,
 };
 

@@ -73,9 +73,16 @@
         options={PROFILES}
         bind:value={rules.SecondFactorProfiles}
       />
-      <p class="small soft">
-        {t`People sign in with their Skep accounts. External providers aren’t supported.`}
-      </p>{/snippet}
+      <Fold label={t`Apps that sign in through Skep`}>
+        <Checkbox
+          label={t`Refuse apps without PKCE`}
+          bind:checked={() => !!rules.RequirePkce, (is) => (rules.RequirePkce = is)}
+        />
+        <Checkbox
+          label={t`Sign ID tokens with RS256 instead of ES256`}
+          bind:checked={() => !!rules.SignWithRs256, (is) => (rules.SignWithRs256 = is)}
+        />
+      </Fold>{/snippet}
   </SettingsForm>
   <SettingsForm title={t`Audit`} action={t`Save audit settings`} path="/a/skep/audit/settings">
     {#snippet fields(audit: Schema<'AuditSettingsMessage'>)}

@@ -29,6 +29,7 @@
     compaction: t`Returns free space to the disks`,
     jobs: t`Runs copies, moves and restores`,
     purge: t`Frees deleted files on full disks, where no policy keeps them`,
+    connectors: t`Updates accounts from connectors`,
     'audit-archive': t`Archives the audit log`,
     mail: t`Sends email`,
     search: t`Keeps the search index up to date`,

@@ -14,6 +14,8 @@
   import Table from '../../ui/Table.svelte';
   import { skep } from '../calls';
   import { asking, editing } from '../menu';
+  import { listConnectors } from '../sign-in/connectors';
+  import { linkEntries } from '../sign-in/linking';
   import State from '../State.svelte';
   import { DISABLED, lastSignInOf, locksOf } from './accounts';
   import DeletePersonDialog from './DeletePersonDialog.svelte';
@@ -34,6 +36,7 @@
     ].map((filter) => ({ ...filter, NodeType: 'USER' }));
     return debounced<UserPage>('/a/user', { Queries, Offset: offset, Limit: PAGE_SIZE }, signal);
   });
+  const connectors = liveResource(listConnectors);
   const chosen = $derived(people.value?.Users.find(({ Uuid }) => Uuid === chosenId));
 
   function menu(user: User) {
@@ -68,6 +71,7 @@
             call: ['POST', `/a/skep/factors/remove?${of}`, {}],
             command: skep('user', 'remove-factors', user.Login),
           }),
+        ...(isOther ? linkEntries(user, connectors.value?.Connectors) : []),
         isOther && {
           label: t`Delete account`,
           icon: 'bin',
@@ -108,7 +112,11 @@
               <PartyName party={partyOf(user)} />
             </button>
           </td>
-          <td>{user.Login}</td>
+          <td>
+            {user.Login}{#if user.Attributes['skep:connector']}<span class="detail">
+                {t`via ${user.Attributes['skep:connector']}`}
+              </span>{/if}
+          </td>
           <td>
             {PROFILES[user.Attributes.profile]}
             {#if locksOf(user).includes(DISABLED)}<State tone="warn" text={t`disabled`} />{/if}

@@ -84,12 +84,15 @@
     <TextField label={t`Name`} bind:value={attributes.displayName} />
     <TextField label={t`Username`} required readonly={!!user} bind:value={form.login} />
     <TextField label={t`Email`} type="email" bind:value={attributes.email} />
-    {#if user?.Uuid !== session.user.id}<TextField
+    {#if user?.Uuid !== session.user.id && !stored['skep:connector']}<TextField
         label={t`Password`}
         placeholder={user && t`Unchanged`}
         bind:value={form.password}
       />{/if}
   </div>
+  {#if stored['skep:connector']}<p class="small soft">
+      {t`The connector ${stored['skep:connector']} overwrites the name, the email address and its own roles.`}
+    </p>{/if}
   <div class="three">
     <SelectField
       label={t`Group`}
