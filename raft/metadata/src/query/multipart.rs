@@ -6,7 +6,7 @@ use crate::keys::{ContentPartsKey, MultipartKey};
 use crate::state::{multipart, read};
 use crate::store::{Direction, ReadState, StateError};
 use crate::wire::meta::v1::multipart_query::What;
-use crate::wire::meta::v1::{MultipartAnswer, MultipartQuery, MultipartRecord};
+use crate::wire::meta::v1::{MultipartAnswer, MultipartQuery};
 
 pub(super) fn answer(
     state: &dyn ReadState,
@@ -20,9 +20,13 @@ pub(super) fn answer(
         }
         Some(What::Workspace(workspace)) => {
             for row in read::rows::<MultipartKey>(state, &[&owner], Direction::Forward) {
-                let (_, upload) = row?;
+                let (_, mut upload) = row?;
                 if upload.workspace == *workspace {
-                    answer.uploads.push(MultipartRecord { options: None, ..upload });
+                    // A listing does not show the properties, which may be large.
+                    if let Some(options) = &mut upload.options {
+                        options.properties = None;
+                    }
+                    answer.uploads.push(upload);
                 }
             }
         }
