@@ -59,7 +59,9 @@ pub(super) async fn open_source(call: &Call) -> S3Result<StoredObject> {
 fn source_of(call: &Call) -> (Address, Option<&str>) {
     let sent = call.header(SOURCE).unwrap_or_default();
     let (path, version) = sent.split_once("?versionId=").unzip();
-    (Address::parse(&percent_decode_str(path.unwrap_or(sent)).decode_utf8_lossy()), version)
+    // Programs in Go and Java often encode the source like a form, which Amazon accepts.
+    let path = path.unwrap_or(sent).replace('+', " ");
+    (Address::parse(&percent_decode_str(&path).decode_utf8_lossy()), version)
 }
 
 fn properties_of_copy(call: &Call, source: &StoredObject) -> S3Result<VersionProperties> {

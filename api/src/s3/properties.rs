@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use http::HeaderMap;
 use s3s::S3ErrorCode as Code;
 use skep_metadata::wire::meta::v1::VersionProperties;
@@ -13,6 +15,8 @@ use crate::exchange::put_headers::is_specific;
 use crate::limits;
 
 const METADATA_PREFIX: &str = "x-amz-meta-";
+/// The characters that always fit into the 75 bytes of an encoded word.
+const WORD_CHARACTERS: usize = 11;
 pub(super) const CONTENT_HEADERS: [&str; 6] = [
     "cache-control",
     "content-disposition",
@@ -54,11 +58,21 @@ pub(super) fn add_to(headers: &mut HeaderMap, properties: &VersionProperties) {
         set_header(headers, name.as_str(), value);
     }
     for (name, value) in &properties.metadata {
-        set_header(headers, format!("{METADATA_PREFIX}{name}"), value);
+        set_header(headers, format!("{METADATA_PREFIX}{name}"), &in_ascii(value));
     }
     if !properties.tags.is_empty() {
         headers.insert("x-amz-tagging-count", properties.tags.len().into());
     }
+}
+
+/// Encodes other text than ASCII by RFC 2047, because some clients refuse it in a header.
+fn in_ascii(value: &str) -> String {
+    if value.is_ascii() {
+        return value.to_owned();
+    }
+    let characters: Vec<char> = value.chars().collect();
+    let words = characters.chunks(WORD_CHARACTERS).map(|word| word.iter().collect::<String>());
+    words.map(|word| format!("=?UTF-8?B?{}?=", STANDARD.encode(word))).collect::<Vec<_>>().join(" ")
 }
 
 fn joined(headers: &HeaderMap, name: &str) -> S3Result<String> {

@@ -4,6 +4,7 @@ import json
 import os
 import re
 from contextlib import closing
+from email.header import decode_header
 from hashlib import sha256
 from http.client import HTTPConnection
 
@@ -118,6 +119,20 @@ class Requests(BucketCase):
         CLIENT.delete_object(Bucket=self.bucket, Key="a.gif")
         with self.refused(404, "NoSuchKey"):
             CLIENT.get_object(Bucket="io", Key=key)
+
+    def test_a_plus_in_the_source_of_a_copy_is_a_space(self):
+        self.put("a b", "a+b")
+        for sent, key in [("a+b", b"a b"), ("a%2Bb", b"a+b")]:
+            source = {"x-amz-copy-source": f"{self.bucket}%2F{sent}"}
+            result(signed("PUT", f"/{self.bucket}/copy", headers=source))
+            self.assertEqual(self.read("copy"), key)
+
+    def test_metadata_comes_back_in_ascii(self):
+        name, text = "x-amz-meta-title", "Grüße aus 東京, bis später"
+        request = signed("PUT", f"/{self.bucket}/a", headers={name: text})
+        send("PUT", request.url, "x", {**request.headers, name: text.encode()})
+        shown = self.s3.head_object(Key="a")["Metadata"]["title"]
+        self.assertEqual(decode_header(shown), [(text.encode(), "utf-8")])
 
     def test_signed_chunks(self):
         request = signed("PUT", f"/{self.bucket}/a", "STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER", {
