@@ -33,6 +33,9 @@ const DATASOURCE: &str = "buckets";
 pub(crate) fn find(caller: &Caller, name: &str) -> Result<Arc<WorkspaceRecord>, Failure> {
     match caller.view().shared_workspace_by_slug(name)? {
         Some(workspace) if rights_in(caller, &workspace)? != 0 => Ok(workspace),
+        Some(workspace) if is_owned_bucket(caller, &workspace)? => {
+            Err(Failure::new(ErrorCode::Forbidden, format!("you have no right in {name}")))
+        }
         Some(_hidden) => Err(Failure::not_found(name).audit(AuditRule::Always)),
         None => Err(Failure::not_found(name)),
     }
@@ -44,12 +47,24 @@ pub(crate) fn is_writable(caller: &Caller, name: &str) -> Result<bool, Failure> 
     Ok(rights_in(caller, &workspace)? & bits::WRITING != 0)
 }
 
+/// Returns true if [`create`] has finished this workspace. As at Amazon, its name is no secret.
+fn is_owned_bucket(caller: &Caller, workspace: &WorkspaceRecord) -> Result<bool, Failure> {
+    Ok(workspace.attributes.contains_key(MARK)
+        && !caller.view().grants_on(record_id(&workspace.id))?.is_empty())
+}
+
 fn rights_in(caller: &Caller, workspace: &WorkspaceRecord) -> Result<u32, Failure> {
     Ok(rights::rights_in(caller.view(), caller.identity(), caller.facts(), workspace)?)
 }
 
 /// Creates a workspace without a recycle bin, and lets the caller, an administrator, write there.
 pub(crate) async fn create(caller: &Caller, name: &str, region: &str) -> Result<(), Failure> {
+    let taken = || Failure::new(ErrorCode::AlreadyExists, format!("the name {name} is taken"));
+    if let Some(workspace) = caller.view().shared_workspace_by_slug(name)?
+        && is_owned_bucket(caller, &workspace)?
+    {
+        return Err(taken());
+    }
     let proof = caller.administer().map_err(|failure| failure.at("creating a bucket"))?;
     if caller.view().workspace_by_slug(name)?.is_none() {
         Box::pin(ensure_datasource(caller)).await?;
@@ -61,7 +76,7 @@ pub(crate) async fn create(caller: &Caller, name: &str, region: &str) -> Result<
     }
     let WorkspaceRecord { id, attributes, .. } = workspace_named(caller.view(), name)?;
     if !attributes.contains_key(MARK) || !caller.view().grants_on(record_id(&id))?.is_empty() {
-        return Err(Failure::new(ErrorCode::AlreadyExists, format!("the name {name} is taken")));
+        return Err(taken());
     }
     let (user, permission) = (id_bytes(caller.user().0), Permission::ReadWrite.into());
     let grant = identity_command::What::PutGrant(PutGrant { user, workspace: id, permission });
