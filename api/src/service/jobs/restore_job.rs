@@ -96,6 +96,7 @@ fn show(running: &ClaimedJob, all: Restored, skipped_notes: &[String]) {
     let Restored { made, reverted, moved, removed, looked_at, left, skipped } = all;
     let done = made + reverted + moved + removed;
     let (permille, rest) = match left {
+        0 if looked_at == 0 => (1_000, "no differences left".to_owned()),
         0 => (1_000, format!("{looked_at} names compared")),
         _ => (100 + 899 * done / (done + left), format!("{left} differences left")),
     };
