@@ -5,38 +5,36 @@
 //! early return deletes them.
 
 use bytes::Bytes;
-use futures_util::{StreamExt, stream};
-use skep_metadata::wire::meta::v1::{
-    Absence, ContentAnswer, ContentQuery, Entry, Precondition, PutFile, VersionRecord, answer,
-    query,
-};
-use skep_placement::ids::{DatasourceId, VersionId};
+use futures_util::StreamExt;
+use skep_metadata::wire::meta::v1::{Absence, Entry, Precondition, PutFile};
+use skep_placement::ids::DatasourceId;
 use tokio::time::Instant;
 
-use self::checked_download::with_rights_checks;
 use self::extras::PutExtras;
 use self::upload_pin::{UploadPin, arrives_promptly};
-use super::audit::reads::AuditedRead;
-use super::{Service, id_bytes, required};
-use crate::auth::rights::{Action, Authorized, ContentAction, PreviewContent, WriteContent};
+use super::{Service, id_bytes};
+use crate::auth::rights::{Action, Authorized, WriteContent};
 use crate::error_code::{ErrorCode, Failure};
-use crate::ports::{ByteStream, ContentWriteRequest, ReadRequest, Written};
+use crate::metrics;
+use crate::ports::{ByteStream, ContentWriteRequest, Written};
 use crate::request::context::RequestContext;
 use crate::service::content::quota::Growth;
-use crate::service::files::tree::{StatRequest, absent_or_fault, is_folder, parent_fault};
+use crate::service::files::tree::{StatRequest, is_folder, parent_fault};
 use crate::service::paths::place::Place;
-use crate::{limits, metrics};
 
 pub(super) mod arriving_bytes;
 pub(super) mod checked_download;
 pub(crate) mod extras;
 mod listed_file;
 pub(crate) mod multipart;
+mod open_file;
 pub(crate) mod quota;
 pub(crate) mod resumable;
 mod reuse;
 mod text;
 pub(super) mod upload_pin;
+
+pub use open_file::{OpenFile, OpenRequest};
 
 /// The points at which a crash test can end the process during a multipart upload.
 pub const FAILPOINTS: &[&str] =
@@ -73,55 +71,7 @@ pub struct PutResult {
     pub created: bool,
 }
 
-/// The version and range of a file to open.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct OpenRequest {
-    /// The version to read, or `None` for the current one.
-    pub version: Option<VersionId>,
-    /// The expected offset of the read.
-    pub offset: u64,
-    /// The expected length of the read, or 0 to read to the end.
-    pub length: u64,
-}
-
-/// A file that is open for reading.
-#[derive(Debug)]
-pub struct OpenFile {
-    service: Service,
-    proof: Authorized<PreviewContent, Place>,
-    first: ContentAnswer,
-    asked: OpenRequest,
-    /// The file's entry.
-    pub entry: Entry,
-    /// The opened version.
-    pub version: VersionRecord,
-}
-
 impl Service {
-    /// Opens a file for reading.
-    ///
-    /// # Errors
-    /// [`ErrorCode::NotFound`], [`ErrorCode::IsAFolder`], [`ErrorCode::Gone`] for a version that
-    /// was pruned; [`ErrorCode::Unavailable`].
-    pub async fn open_file<A: ContentAction>(
-        &self,
-        proof: Authorized<A, Place>,
-        request: OpenRequest,
-        context: &RequestContext,
-    ) -> Result<OpenFile, Failure> {
-        let mut proof = proof.into_reading();
-        let first = self.query_content(&mut proof, request, context).await?;
-        let entry = required(first.entry.clone(), "entry")?;
-        if is_folder(&entry) {
-            return Err(Failure::new(
-                ErrorCode::IsAFolder,
-                format!("{}: this is a folder, not a file", proof.subject().path()),
-            ));
-        }
-        let version = required(first.version.clone(), "version")?;
-        Ok(OpenFile { service: self.clone(), proof, first, asked: request, entry, version })
-    }
-
     /// Stores the body as a new file or version. A body that is interrupted or has the wrong length
     /// leaves nothing behind.
     ///
@@ -309,39 +259,6 @@ impl Service {
             .and_then(|datasource| view.policy_of(&datasource).ok());
         policy.map(|policy| policy.name)
     }
-
-    async fn query_content(
-        &self,
-        proof: &mut Authorized<PreviewContent, Place>,
-        request: OpenRequest,
-        context: &RequestContext,
-    ) -> Result<ContentAnswer, Failure> {
-        let question = ContentQuery {
-            path: Some(proof.subject().entry()),
-            version: request
-                .version
-                .map(|version| Bytes::copy_from_slice(&version.0))
-                .unwrap_or_default(),
-            offset: request.offset,
-            length: request.length,
-            chunks_max: limits::CHUNKS_PER_PAGE,
-            at: if request.version.is_some() { 0 } else { proof.subject().instant() },
-            ..ContentQuery::default()
-        };
-        let answer =
-            self.query_creating_home(proof, query::What::Content(question), context).await?;
-        match answer.what {
-            Some(answer::What::Absence(absence)) if absence.pruned => {
-                Err(self.pruned(proof.subject()))
-            }
-            Some(answer::What::Content(content)) => Ok(content),
-            Some(answer::What::Entry(entry)) if is_folder(&entry) => Err(Failure::new(
-                ErrorCode::IsAFolder,
-                format!("{}: this is a folder, not a file", proof.subject().path()),
-            )),
-            other => Err(absent_or_fault(proof.subject(), other)),
-        }
-    }
 }
 
 fn write_request(
@@ -420,101 +337,6 @@ pub(super) fn may_hold(condition: &Precondition, entry: &Entry) -> bool {
 fn names_missing(place: &Place, found: u64) -> u64 {
     let names = u64::try_from(place.root_depth() + place.below().len()).unwrap_or(u64::MAX);
     names.saturating_sub(found)
-}
-
-/// Public: an open file holds the proof with which it was opened.
-impl OpenFile {
-    /// Returns the version's size in bytes.
-    pub(crate) fn size(&self) -> u64 {
-        self.version.size
-    }
-
-    /// Returns the modification time in microseconds. For the current version this is the entry's
-    /// time, which a client may have changed after the write.
-    pub(crate) fn mtime(&self) -> u64 {
-        if self.version.version == self.entry.version {
-            self.entry.mtime
-        } else {
-            self.version.mtime
-        }
-    }
-
-    /// Returns the unquoted ETag, which is the version's id.
-    pub(crate) fn etag(&self) -> String {
-        VersionId::try_from(self.version.version.as_ref()).unwrap_or_default().to_string()
-    }
-
-    /// The place of the file.
-    pub(crate) fn place(&self) -> &Place {
-        self.proof.subject()
-    }
-
-    /// Streams a range of the opened version. The caller must have checked the range against
-    /// [`OpenFile::size`]. The stream fails if the user loses read access. For a link visitor,
-    /// this counts as a download.
-    pub(crate) async fn read(
-        self,
-        offset: u64,
-        length: u64,
-        context: &RequestContext,
-    ) -> Result<ByteStream, Failure> {
-        if self.proof.who().identity().link {
-            let content = [&self.entry.entry[..], &self.version.version].concat();
-            Box::pin(self.service.take_download(&self.proof, &content, context)).await?;
-        }
-        self.read_uncounted(offset, length, context).await
-    }
-
-    /// Like [`OpenFile::read`], but does not count a download. This is for bytes that are not sent
-    /// to the client, or that belong to an archive which was counted already.
-    pub(crate) async fn read_uncounted(
-        mut self,
-        offset: u64,
-        length: u64,
-        context: &RequestContext,
-    ) -> Result<ByteStream, Failure> {
-        let datasource = self.proof.subject().datasource();
-        if !self.covers(offset, length) {
-            let pinned = VersionId::try_from(self.version.version.as_ref()).ok();
-            let request = OpenRequest { version: pinned, offset, length };
-            self.first =
-                Box::pin(self.service.query_content(&mut self.proof, request, context)).await?;
-        }
-        self.audit_read(context);
-        let read =
-            (crate::service::files::tree::entry_id(&self.entry), self.proof.who().identity().user);
-        self.service.waiting_reads.add(datasource, read);
-        if length == 0 {
-            return Ok(Box::pin(stream::empty()));
-        }
-        let reader = crate::request::account::bytes();
-        let bytes = self.service.chunks().read(ReadRequest {
-            datasource,
-            reader,
-            connection: context.connection.clone(),
-            first: self.first,
-            offset,
-            length,
-        });
-        Ok(with_rights_checks(bytes, self.service, self.proof, &self.entry, context.clone()))
-    }
-
-    /// Records in the audit log that the caller has seen the content.
-    pub(crate) fn audit_read(&self, context: &RequestContext) {
-        let read = AuditedRead::Content(&self.version);
-        self.service.audit_read(&self.proof, &self.entry, read, context);
-    }
-
-    /// Returns true if the manifest page that was already fetched can be used for this range.
-    fn covers(&self, offset: u64, length: u64) -> bool {
-        let end_asked = if self.asked.length == 0 {
-            u64::MAX
-        } else {
-            self.asked.offset.saturating_add(self.asked.length)
-        };
-        self.first.is_inlined
-            || (offset == self.asked.offset && offset.saturating_add(length) <= end_asked)
-    }
 }
 
 #[cfg(test)]
