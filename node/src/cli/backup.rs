@@ -93,6 +93,9 @@ pub(super) fn run(arguments: &BackupArguments) -> Result<(), CliError> {
         (None, Some(folder), Some(source)) => (folder, source.load()?),
         (None, ..) => return Err(CliError::usage("give a command, or DIR and --config FILE")),
     };
+    if folder.starts_with("s3:") {
+        return Err(CliError::usage("DIR must be a folder; for a bucket, use `skep backup run`"));
+    }
     if arguments.offline {
         print_report(&offline::back_up(&config, folder, &arguments.with_state)?);
         return Ok(());
@@ -104,6 +107,7 @@ pub(super) fn run(arguments: &BackupArguments) -> Result<(), CliError> {
     }
     backup.finish()?;
     output::line(format!("the backup in {} is complete", folder.display()));
+    output::line("it has no contents of files above 4 KiB; `skep backup run` copies those too");
     Ok(())
 }
 

@@ -19,6 +19,8 @@ async fn the_target_and_the_sheet_bring_everything_back() {
     site.put("/common-files/small", 100).await;
     site.put("/common-files/large", 5_000_000).await;
     site.refuses("backup run unmounted/to", "not a backup target");
+    site.refuses("backup s3://bucket/to", "use `skep backup run`");
+    assert!(site.run("backup metadata").contains("has no contents"));
     site.refuses("backup run n1", "holds other files");
     site.run("backup schedule to --every 1h");
     site.await_status("a backup", |status| status["backup"]["last_success_at"].is_u64()).await;
