@@ -65,6 +65,25 @@ class Requests(BucketCase):
             with self.refused(status, code):
                 connect(**options).put_object(Bucket=self.bucket, Key="a", Body="x")
 
+    def test_the_bucket_of_another_user(self):
+        rest = {"Authorization": f"Bearer {os.environ['SKEP_TOKEN']}",
+                "Content-Type": "application/json"}
+        send("PUT", "/a/user/stranger", '{"GroupPath": "/"}', rest)
+        made = send("POST", "/a/auth/token/personal", '{"UserLogin": "stranger"}', rest)
+        stranger = connect(access=json.loads(made.result)["AccessToken"], secret="gatewaysecret")
+        self.put("a")
+        for key in ["a", "absent"]:
+            with self.refused(403, "AccessDenied"):
+                stranger.get_object(Bucket=self.bucket, Key=key)
+            with self.refused(403, "AccessDenied"):
+                stranger.copy_object(Bucket="personal-files", Key=key,
+                                     CopySource=f"{self.bucket}/{key}")
+        with self.refused(409, "BucketAlreadyExists"):
+            stranger.create_bucket(Bucket=self.bucket)
+        with self.refused(403, "AccessDenied"):
+            stranger.create_bucket(Bucket="unused")
+        self.assertNotIn(self.bucket, [it["Name"] for it in stranger.list_buckets()["Buckets"]])
+
     def test_a_signature_needs_one_of_the_two_dates(self):
         self.put("a")
         path = f"/{self.bucket}/a"
