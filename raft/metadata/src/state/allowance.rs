@@ -37,6 +37,28 @@ impl DatasourceLimits {
     }
 }
 
+/// What a command leaves of a part's allowance. A part does not know the usage of the others, so
+/// only this much of the quota is certain to be free.
+#[derive(Clone, Copy)]
+pub(super) struct PartRoom {
+    left_bytes: u64,
+    added_bytes: u64,
+}
+
+impl PartRoom {
+    /// Takes the stored bytes before and after the command. `None` without a shared byte quota.
+    pub(super) fn of(limits: &DatasourceLimits, was: u64, is: u64) -> Option<Self> {
+        let allowance = limits.allowance.filter(|_| limits.stored_bytes_max != 0)?;
+        let left_bytes = allowance.stored_bytes.saturating_sub(is);
+        Some(Self { left_bytes, added_bytes: is.saturating_sub(was) })
+    }
+
+    /// Returns the bytes to ask for, if the command leaves less than `free_bytes`.
+    pub(super) fn wanted_to_leave(self, free_bytes: u64) -> Option<u64> {
+        (self.left_bytes < free_bytes).then_some(self.added_bytes.saturating_add(free_bytes))
+    }
+}
+
 /// Takes one step of a division.
 pub(crate) fn set(transaction: &mut Transaction<'_>, command: &SetAllowance) -> Result<Done, Stop> {
     let mut limits = transaction.get(&LimitsKey {})?.unwrap_or_default();

@@ -102,7 +102,10 @@ pub(crate) fn check(
         allowance::check(transaction, limits, was)?;
     }
     let Some((folder, quota)) = tightest else { return Ok(()) };
-    quota_charge::add(transaction, folder, quota, room_bytes)
+    let part = before.datasource.as_ref().and_then(|(limits, was)| {
+        allowance::PartRoom::of(limits, was.stored_bytes, transaction.totals().stored_bytes)
+    });
+    quota_charge::add(transaction, folder, quota, room_bytes, part)
 }
 
 /// Returns true for internal maintenance of chunks that the cluster has already accepted.

@@ -12,12 +12,13 @@
 use skep_placement::ids::EntryId;
 
 use crate::keys::{ChargedBytesKey, ContentKey};
+use crate::state::allowance::PartRoom;
 use crate::state::rejection::{Stop, refuse};
 use crate::state::transaction::{Transaction, take};
 use crate::state::tree::bytes_of;
 use crate::state::{limits, read};
 use crate::store::StateError;
-use crate::wire::meta::v1::{ContentRecord, QuotaCharge, QuotaLimit, RejectionCode};
+use crate::wire::meta::v1::{ContentRecord, QuotaCharge, QuotaLimit, Rejection, RejectionCode};
 
 /// Charges the command's new contents to `folder`. `room_bytes` is in stored bytes.
 pub(super) fn add(
@@ -25,6 +26,7 @@ pub(super) fn add(
     folder: EntryId,
     quota: &QuotaLimit,
     room_bytes: u64,
+    part: Option<PartRoom>,
 ) -> Result<(), Stop> {
     let (contents, account) = (transaction.take_new_contents(), transaction.account_bytes());
     if contents.is_empty() || account.is_empty() {
@@ -44,7 +46,12 @@ pub(super) fn add(
     let totals = transaction.totals();
     let stored_excess = u128::from(excess) * u128::from(totals.stored_bytes)
         / u128::from((totals.chunk_bytes + totals.inline_bytes).max(1));
-    if stored_excess <= u128::from(room_bytes / limits::EXCESS_ROOM_DIVISOR) {
+    let needed = u64::try_from(stored_excess)
+        .ok()
+        .and_then(|bytes| bytes.checked_mul(limits::EXCESS_ROOM_DIVISOR))
+        .filter(|needed| *needed <= room_bytes);
+    let wanted = needed.and_then(|needed| part?.wanted_to_leave(needed));
+    if needed.is_some() && wanted.is_none() {
         return Ok(());
     }
     let detail = format!(
@@ -53,7 +60,9 @@ pub(super) fn add(
          and wait until their space is freed",
         quota.name, quota.bytes_max
     );
-    Err(refuse(RejectionCode::QuotaExceeded, detail))
+    let code = RejectionCode::QuotaExceeded;
+    let Some(value) = wanted else { return Err(refuse(code, detail)) };
+    Err(Stop::Refused(Rejection { code: code.into(), detail, value, ..Rejection::default() }))
 }
 
 /// Ends the charge of a content that is about to be collected. The caller must write `record`.

@@ -2,8 +2,9 @@
 
 use super::group::{Group, id, path, put_of, stored, tree};
 use bytes::Bytes;
+use skep_metadata::wire::meta::v1::set_allowance::Step;
 use skep_metadata::wire::meta::v1::{
-    Actor, ChunkList, Command, DeleteVersion, Proposal, QuotaLimit, RejectionCode,
+    Actor, Allowance, SetAllowance, ChunkList, Command, DeleteVersion, Proposal, QuotaLimit, RejectionCode,
     SetDatasourceQuota, TakeContentsApart, content_command, new_content, outcome, tree_command,
 };
 
@@ -56,6 +57,16 @@ fn old_versions_leave_most_of_a_datasources_quota_to_others() {
     let mut group = Group::datasource();
     let quota = SetDatasourceQuota { stored_bytes_max: 400_000, entries_max: 0 };
     group.tree(tree_command::What::SetDatasourceQuota(quota)).unwrap();
+    assert_eq!(overwrite(&mut group, MEMBER, None).len(), 2 + 6);
+}
+
+#[test]
+fn the_room_of_other_parts_does_not_count_as_free() {
+    let mut group = Group::datasource();
+    let bytes = |stored_bytes| Allowance { round: 1, stored_bytes, entries: 0 };
+    for step in [Step::Reset(bytes(4_000_000)), Step::Raise(bytes(400_000))] {
+        group.tree(tree_command::What::SetAllowance(SetAllowance { step: Some(step) })).unwrap();
+    }
     assert_eq!(overwrite(&mut group, MEMBER, None).len(), 2 + 6);
 }
 
