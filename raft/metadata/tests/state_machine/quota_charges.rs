@@ -4,8 +4,9 @@ use super::group::{Group, id, path, put_of, stored, tree};
 use bytes::Bytes;
 use skep_metadata::wire::meta::v1::set_allowance::Step;
 use skep_metadata::wire::meta::v1::{
-    Actor, Allowance, SetAllowance, ChunkList, Command, DeleteVersion, Proposal, QuotaLimit, RejectionCode,
-    SetDatasourceQuota, TakeContentsApart, content_command, new_content, outcome, tree_command,
+    Actor, Allowance, ChunkList, Command, DeleteVersion, Proposal, QuotaLimit, RejectionCode,
+    SetAllowance, SetDatasourceQuota, TakeContentsApart, content_command, new_content, outcome,
+    tree_command,
 };
 
 /// The size of each version and of the quota. Each version takes twice as much on the devices.
