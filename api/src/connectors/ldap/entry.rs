@@ -3,10 +3,13 @@
 use ldap3::SearchEntry;
 use skep_metadata::state::name::folded_login;
 
+use crate::connectors::DAY_MICROS;
+
 /// The attributes that [`LdapEntry::is_locked`] and [`LdapEntry::primary_group`] read.
-pub(super) const STATE_ATTRIBUTES: [&str; 6] = [
+pub(super) const STATE_ATTRIBUTES: [&str; 7] = [
     "userAccountControl",
     "accountExpires",
+    "shadowExpire",
     "nsAccountLock",
     "pwdAccountLockedTime",
     "objectSid",
@@ -52,6 +55,7 @@ impl LdapEntry {
         let number = |attribute: &str| self.text(attribute).parse::<u64>().unwrap_or(0);
         number("userAccountControl") & ACCOUNT_DISABLED != 0
             || (1..now_micros + WINDOWS_EPOCH_MICROS).contains(&(number("accountExpires") / 10))
+            || (1..=now_micros / DAY_MICROS).contains(&number("shadowExpire"))
             || self.text("nsAccountLock").eq_ignore_ascii_case("true")
             || self.text("pwdAccountLockedTime") == LOCKED_FOR_GOOD
     }

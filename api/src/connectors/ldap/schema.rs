@@ -160,6 +160,9 @@ mod tests {
             ("accountExpires", "0", false),
             ("accountExpires", "9223372036854775807", false),
             ("accountExpires", "130000000000000000", true),
+            ("shadowExpire", "1", true),
+            ("shadowExpire", "-1", false),
+            ("shadowExpire", "99999", false),
             ("nsAccountLock", "TRUE", true),
             ("pwdAccountLockedTime", "20240101000000Z", false),
         ] {
