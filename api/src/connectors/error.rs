@@ -25,6 +25,8 @@ pub(super) enum ConnectorError {
     Partial,
     #[error("the directory has too many users or groups; narrow the filters")]
     TooManyEntries,
+    #[error("no user is in an allowed group; check the groups' names and their base DN")]
+    NobodyAllowed,
     #[error("the directory failed: {0}")]
     Directory(Box<ldap3::LdapError>),
     #[error("the entry {dn} has no readable {attribute}")]

@@ -11,7 +11,7 @@ use utoipa::ToSchema;
 use super::accounts::{named_account, operation};
 use super::code_flow::{check_site, redirect_uri};
 use super::error::ConnectorError;
-use super::ldap::LdapDirectory;
+use super::ldap::{LdapDirectory, LdapEntry};
 use super::oidc::OpenIdProvider;
 use super::person::named_role;
 use super::settings::ConnectorSettings;
@@ -116,9 +116,11 @@ impl ConnectorDraft {
         let directory = LdapDirectory::open(settings, secret).await?;
         let mut entries = directory.users().await?;
         let users = entries.len();
-        entries.truncate(limits::DIRECTORY_SAMPLE);
         let login = folded_login(self.login.as_deref().unwrap_or_default());
-        if !login.is_empty() {
+        if login.is_empty() {
+            self.check_admission(&directory, &entries, now_micros).await?;
+            entries.truncate(limits::DIRECTORY_SAMPLE);
+        } else {
             entries = directory.find(&login).await?.into_iter().collect();
         }
         let people = directory.people(&entries, now_micros).await?;
@@ -132,6 +134,26 @@ impl ConnectorDraft {
             email: person.email,
         });
         Ok(ConnectorTestReport { users, sample: sample.collect() })
+    }
+
+    /// Refuses allowed groups without any member, which would make everybody a leaver.
+    async fn check_admission(
+        &self,
+        directory: &LdapDirectory,
+        users: &[LdapEntry],
+        now_micros: u64,
+    ) -> Result<(), ConnectorError> {
+        let allowed = &self.settings.allowed_groups;
+        if allowed.is_empty() || users.is_empty() {
+            return Ok(());
+        }
+        for batch in users.chunks(limits::DIRECTORY_REQUESTS) {
+            let people = directory.people(batch, now_micros).await?;
+            if people.iter().any(|person| person.is_in(allowed)) {
+                return Ok(());
+            }
+        }
+        Err(ConnectorError::NobodyAllowed)
     }
 
     /// Checks the caller and the draft. A stored secret is never sent to another server.

@@ -127,6 +127,7 @@ test('wrong settings are explained and not saved @long', async () => {
     ['--group-base-dn', 'dc=other', 'has no entry dc=other'],
     ['--user-filter', '(sn=', 'not valid in an LDAP filter'],
     ['--user-filter', '(sn=nobody)', 'shows no user'],
+    ['--allowed-group', 'staf', 'no user is in an allowed group'],
     ['--id-attribute', 'objectGUID', 'no readable objectGUID'],
     ['--url', 'localhost', 'expected ldaps://'],
     ['--url', directory.tlsUrl, 'enter it again'],
