@@ -38,6 +38,11 @@ impl Office {
         Self::on(Node::start().await).await
     }
 
+    /// Opens an office for a test that needs all homes in one group.
+    async fn unspread() -> Self {
+        Self::on(Node::start_unspread(skep_api::app::AppOptions::default()).await).await
+    }
+
     async fn on(node: Node) -> Self {
         let ana =
             node.person_with("ana", json!({"Attributes": {"displayName": "Ana Keller"}})).await;

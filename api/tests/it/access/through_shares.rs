@@ -156,6 +156,8 @@ async fn each_step_of_a_batch_has_the_reach_of_its_own_workspace() {
     for (steps, status) in
         [(json!([own, delete("hidden/b.txt")]), 404), (json!([delete("a.txt"), own]), 200)]
     {
+        let crosses_parts = node.home_group(&bob.id) != node.home_group(&office.ana.id);
+        let status = if crosses_parts { 400 } else { status };
         assert_eq!(
             node.status_as(bob, "POST", "/a/tree/batch", json!({"Operations": steps})).await,
             status

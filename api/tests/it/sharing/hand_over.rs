@@ -76,7 +76,7 @@ async fn a_disabled_owner_closes_links_but_not_cells() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn links_end_at_a_hand_over_until_the_heir_opens_them() {
-    let office = Office::open().await;
+    let office = Office::unspread().await;
     let (link, cell) = (office.link(PLAN, json!({})).await, office.cell(&[]).await);
     let past = format!("/a/tree/stat/{}?at={}", cell.slug, crate::shortcuts::now());
     office.administer("DELETE", "/a/user/ana?heir=bob", Value::Null).await;

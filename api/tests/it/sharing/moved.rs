@@ -171,7 +171,7 @@ async fn versions_and_links_that_change_during_the_move_arrive_changed() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_share_closes_if_its_owners_whole_folder_is_moved_away() {
-    let office = Office::open().await;
+    let office = Office::unspread().await;
     let link = office.link(PLAN, json!({})).await;
     let roots = json!({"RootNodes": {"all": {"Path": "personal/"}}, "AllowOverlap": true,
         "Attributes": "{\"DEFAULT_RIGHTS\":\"rw\"}"});

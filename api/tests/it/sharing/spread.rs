@@ -48,7 +48,7 @@ impl Office {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn existing_homes_stay_and_clients_see_no_parts() {
-    let office = Office::on(Node::start_unspread(AppOptions::default()).await).await;
+    let office = Office::unspread().await;
     office.node.spread().await;
     let (admin, eva) = (office.node.admin().await, office.node.person("eva").await);
     assert_ne!(office.node.home_group(&eva.id), office.node.home_group(&office.ana.id));
