@@ -41,11 +41,14 @@ pub(crate) async fn place_of_uuid(caller: &Caller, uuid: EntryId) -> Result<Plac
         by_datasource.entry(root.place.datasource()).or_default().push(root);
     }
     let context = caller.context();
+    // A silent group must not use up the deadline for an entry in another one. Only the id of the
+    // top exists in several groups, so it is looked up in order.
+    let at_once = if uuid == EntryId::ROOT { 1 } else { limits::DATASOURCE_LOOKUPS };
     let mut answers = stream::iter(by_datasource)
         .map(|(datasource, roots)| async move {
             (caller.service().locate(datasource, uuid, context).await, roots)
         })
-        .buffered(limits::DATASOURCE_LOOKUPS);
+        .buffer_unordered(at_once);
     let mut silent = None;
     while let Some((located, roots)) = answers.next().await {
         match located {
