@@ -247,9 +247,9 @@ impl<'a> StagedCopy<'a> {
         let is_recycled = |walked: &WalkEntry| walked.is_of_bin() && !is_bin(walked);
         if self.endpoints.removal.is_some()
             && !self.carries_bins()
-            && page.entries.iter().any(is_recycled)
+            && let Some(recycled) = page.entries.iter().find(|walked| is_recycled(walked))
         {
-            return Err(bin_is_fixed());
+            return Err(bin_is_fixed(&[folder, recycled.names.as_slice()].concat()));
         }
         page.entries.retain(|walked| self.carries_bins() || !walked.is_of_bin());
         for walked in &mut page.entries {
@@ -303,7 +303,7 @@ impl<'a> StagedCopy<'a> {
 
     async fn folder(&self, names: &[String], source: &Entry, mtime: u64) -> Result<(), Failure> {
         if source.is_bin() && self.endpoints.removal.is_some() && !self.carries_bins() {
-            return Err(bin_is_fixed());
+            return Err(bin_is_fixed(names));
         }
         let command = CreateFolder {
             path: Some(self.built_path(names)),
@@ -458,7 +458,8 @@ fn is_bin(walked: &WalkEntry) -> bool {
 }
 
 /// Refuses to move recycled entries, which would lose the restrictions of their former folders.
-fn bin_is_fixed() -> Failure {
-    let why = "a recycle bin cannot move to another datasource; empty it first";
+fn bin_is_fixed(names: &[String]) -> Failure {
+    let path = names.join("/");
+    let why = format!("a recycle bin cannot move there; empty it first ({path})");
     Failure::new(ErrorCode::Conflict, why)
 }

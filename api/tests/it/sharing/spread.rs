@@ -169,6 +169,23 @@ async fn moves_and_bookmarks_cross_parts() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_refused_move_names_the_recycled_item() {
+    let office = Office::spread().await;
+    let (worker, bob) = (office.node.start_worker(), &office.bob);
+    office.send(bob, "MKCOL", "/dav/personal-files/team").await;
+    let members = [(office.ana.id.as_str(), "rw")];
+    let team =
+        office.node.create_cell(&bob.token, "Team", &["personal-files/team"], &members).await;
+    let own = office.cell(&[(&bob.id, "rw")]).await;
+    assert_eq!(office.on_plan(bob, "DELETE", &own).await, 204);
+    let (source, target) = (format!("/dav/{PLANS}"), format!("/dav/{}/plans", team.slug));
+    let said = office.send_with("MOVE", &source, ("destination", &target), "").await.text();
+    assert!(said.contains("recycle_bin/plan.txt"), "{said}");
+    worker.stop().await;
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_workspace_above_the_homes_shows_all_parts() {
     let office = Office::spread().await;
     let (node, admin) = (&office.node, office.node.admin().await);
