@@ -42,7 +42,7 @@ test('a directory is set up in the console, and its people sign in', async ({
   await fill('Name', 'Office');
   await fill('Servers', directory.startTlsUrl);
   await fill('Base DN', BASE);
-  await fill('Service account (bind DN)', dnOf('reader'));
+  await fill('Service account (DN)', dnOf('reader'));
   await fill('Password', PASSWORD);
   await page.getByRole('button', { name: 'Test connection' }).click();
   await expect(page.getByRole('alert')).toContainText('certificate is not trusted');

@@ -81,7 +81,7 @@
   {/if}
   <div class="two">
     {#if isProvider}<TextField label={t`Client ID`} required bind:value={settings.ClientId} />
-    {:else}<TextField label={t`Service account (bind DN)`} bind:value={settings.BindDn} />{/if}
+    {:else}<TextField label={t`Service account (DN)`} bind:value={settings.BindDn} />{/if}
     <TextField
       label={isProvider ? t`Client secret` : t`Password`}
       type="password"

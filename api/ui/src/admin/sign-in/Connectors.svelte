@@ -54,7 +54,7 @@
         {menu}
         empty={t`Add a connector for OpenID Connect, LDAP or Active Directory.`}
       >
-        {#snippet cells(row)}
+        {#snippet cells(row: Connector)}
           <td>
             <button class="row-link strong" onclick={() => edit(row)}>{labelOf(row)}</button>
             <span class="detail">{row.Settings.Url}</span>

@@ -39,7 +39,7 @@
   {onclose}
 >
   <Loaded resource={plan}>
-    {#snippet children(report)}
+    {#snippet children(report: Schema<'ConnectorSyncReport'>)}
       {#each LISTS.filter(([list]) => report[list].length) as [list, title] (list)}
         {const shown = $derived(report[list].slice(0, NAMES_SHOWN))}
         <div class="anywhere">

@@ -25,7 +25,7 @@
       </Outcome>
       {#if Sample.length}
         <Table label={t`Examples`} columns={[t`Examples`, t`Access`, t`Roles`]} rows={Sample}>
-          {#snippet cells(person)}
+          {#snippet cells(person: Schema<'SamplePerson'>)}
             <td>{person.Name}<span class="detail">{person.Login}</span></td>
             <td>{accessOf(person)}</td>
             <td>{(person.Admitted && person.Roles.join(', ')) || '–'}</td>
