@@ -1,5 +1,7 @@
 //! Turns a connector's statements about people into commands for the system group.
 
+use std::collections::BTreeSet;
+
 use skep_metadata::state::limits::ROLES_PER_USER_MAX;
 use skep_metadata::state::name::folded_login;
 use skep_metadata::system_view::SystemView;
@@ -42,8 +44,9 @@ impl ConnectorAccounts<'_> {
             return Err(refusal);
         }
         check_storable(&statement)?;
-        let confirm = What::Confirm(statement.clone());
+        let mut confirm = What::Confirm(statement.clone());
         if !self.is_current(user.as_ref(), &statement)? {
+            self.label_apart(&mut confirm, &self.role_labels()?);
             self.store(confirm).await?;
         } else if !self.connector.settings.is_directory() {
             // Only the time changes, so the audit log needs no line.
@@ -84,6 +87,28 @@ impl ConnectorAccounts<'_> {
         statement: &ConfirmPerson,
     ) -> Result<bool, Failure> {
         Ok(user.map_or(Ok(false), |user| self.view.is_up_to_date(user, statement))?)
+    }
+
+    /// Returns the labels of all roles, in lowercase.
+    pub(super) fn role_labels(&self) -> Result<BTreeSet<String>, Failure> {
+        let mut labels = BTreeSet::new();
+        for role in self.view.each_role() {
+            let role = role?;
+            if !role.is_team {
+                labels.insert(role.label.to_lowercase());
+            }
+        }
+        Ok(labels)
+    }
+
+    /// Adds the connector's name to labels that are taken. Only a new role uses its label.
+    pub(super) fn label_apart(&self, change: &mut What, taken: &BTreeSet<String>) {
+        let What::Confirm(statement) = change else { return };
+        for role in &mut statement.roles {
+            if taken.contains(&role.label.to_lowercase()) {
+                role.label = one_line(&format!("{} ({})", role.label, self.connector.record.name));
+            }
+        }
     }
 
     pub(super) fn leaver(&self, user: &UserRecord) -> Result<What, Failure> {

@@ -142,6 +142,10 @@ impl SyncPlan {
             plan.add(accounts, person, &mut missing)?;
             tokio::task::coop::consume_budget().await;
         }
+        let labels = accounts.role_labels()?;
+        for (_, _, change) in &mut plan.changes {
+            accounts.label_apart(change, &labels);
+        }
         plan.report.needs_force = missing.len() > limits::LEAVERS_UNSUSPECTED.max(enabled / 10)
             || (people.is_empty() && enabled > 0);
         for user in missing.values() {

@@ -1,6 +1,6 @@
 // Sign-in through a real OpenLDAP. Each test builds on the one before.
 import { execFileSync } from 'node:child_process';
-import { createHash } from 'node:crypto';
+import { createHash, randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { accountOf, connector, davStatus, sparePort } from './support/connectors';
 import * as ldap from './support/directory';
@@ -160,6 +160,17 @@ test('accounts follow the person, and not the name @long', async ({ page, admin 
   await admin.call('PUT', '/a/user/taken', { Attributes: { locks: '["logout"]' } });
   await sync();
   expect(await davStatus('taken', PASSWORD)).toBe(403);
+});
+
+test('a group does not pass for a role of the same name @long', async ({ admin }) => {
+  for (const Label of ['Legal', 'sales'])
+    await admin.call('PUT', `/a/role/${randomUUID()}`, { Label });
+  directory.change(group('legal', 'bob'));
+  await sync();
+  directory.change(group('sales', 'bob'));
+  expect(await davStatus('bob', PASSWORD)).toBe(207);
+  const { roles } = await accountOf(admin, 'bob');
+  expect(roles).toEqual(['legal (office)', 'sales (office)', 'staff']);
 });
 
 test('a directory is read in pages, and a mass exit must be confirmed @long', async ({
