@@ -84,6 +84,8 @@ fn explained(mut error: &(dyn Error + 'static)) -> String {
         "its certificate is not trusted; add it, or that of its authority".to_owned()
     } else if text.contains("unsupported extended operation") {
         "it does not offer StartTLS".to_owned()
+    } else if text.contains("handshake eof") || text.contains("InvalidContentType") {
+        "it does not answer with TLS; check the port, and that it has a certificate".to_owned()
     } else if error.is::<tokio::time::error::Elapsed>() {
         "it did not answer in time".to_owned()
     } else {

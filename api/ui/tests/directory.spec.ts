@@ -136,6 +136,8 @@ test('wrong settings are explained and not saved @long', async () => {
     expect(await set(flag, value)).toMatch(new RegExp(`^failed.*${message}`));
   const pinned = ['--authority-file', `${directory.folder}/server.pem`];
   const secret = ['--secret-file', `${directory.folder}/secret`];
+  const plainPort = directory.startTlsUrl.replace('ldap:', 'ldaps:');
+  expect(await set('--url', plainPort, ...secret)).toMatch(/does not answer with TLS|reset/);
   expect(await set('--url', directory.tlsUrl, ...pinned, ...secret)).toContain('saved');
 });
 
