@@ -2,6 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { createHash, randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
+import { binary, Cluster } from './support/cluster';
 import { accountOf, connector, davStatus, sparePort } from './support/connectors';
 import * as ldap from './support/directory';
 import { expect, signIn, test } from './support/fixture';
@@ -157,6 +158,8 @@ test('accounts follow the person, and not the name @long', async ({ page, admin 
   await page.getByRole('button', { name: 'Link to Office' }).click();
   await expect(page.getByRole('dialog')).toBeHidden();
   await inspect(page, 'people');
+  const list = ['user', 'list', '--config', new Cluster().nodes[0].config];
+  expect(String(execFileSync(binary(), list))).toMatch(/taken +user +through office/);
   expect(await davStatus('taken', 'a local password')).toBe(401);
   expect(await davStatus('taken', PASSWORD)).toBe(207);
   await admin.call('PUT', '/a/user/taken', { Attributes: { locks: '["logout"]' } });

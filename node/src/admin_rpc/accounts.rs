@@ -35,6 +35,7 @@ impl AdminParts {
             admin: user.admin,
             disabled: user.disabled,
             has_password: !user.password_phc.is_empty(),
+            connector: user.connected.map(|link| link.connector).unwrap_or_default(),
             created_at: user.created_at,
             quota_bytes: user.quota_bytes,
             quota_entries: user.quota_entries,

@@ -203,10 +203,12 @@ fn list(target: &RestTarget) -> Result<(), CliError> {
     })?;
     let rows = users.into_iter().map(|user| {
         let kind = if user.admin { "admin" } else { "user" };
+        let through = format!("through {}", user.connector);
         let state = match (user.disabled, user.has_password) {
             (true, _) => "disabled",
             (false, true) => "active",
-            (false, false) => "no password",
+            (false, false) if user.connector.is_empty() => "no password",
+            (false, false) => through.as_str(),
         };
         let created = output::moment(user.created_at);
         let quota = match (user.quota_bytes, user.quota_entries) {
