@@ -7,6 +7,7 @@ tests:
     input_series:
       - { series: 'up{job="skep"}', values: 1+0x420 }
       - { series: 'skep_group_has_leader{job="skep"}', values: 1+0x420 }
+      - { series: 'skep_pool_readable{job="skep"}', values: 1+0x420 }
       - { series: 'skep_group_unreadable_chunks{job="skep"}', values: 0+0x420 }
       - { series: 'skep_group_full_redundancy{job="skep"}', values: 1+0x420 }
       - { series: 'skep_data_folder_room_bytes{job="skep"}', values: 9e9+0x420 }
@@ -35,6 +36,7 @@ tests:
     input_series:
       - { series: 'up{job="skep"}', values: 0+0x420 }
       - { series: 'skep_group_has_leader{job="skep"}', values: 0+0x420 }
+      - { series: 'skep_pool_readable{job="skep"}', values: 0+0x420 }
       - { series: 'skep_group_unreadable_chunks{job="skep"}', values: 1+0x420 }
       - { series: 'skep_group_full_redundancy{job="skep"}', values: 0+0x420 }
       - { series: 'skep_data_folder_room_bytes{job="skep"}', values: 9e8+0x420 }
@@ -57,4 +59,4 @@ tests:
     promql_expr_test:
       - eval_time: 28h
         expr: count(count by (alertname) (ALERTS{alertstate="firing"}))
-        exp_samples: [{ labels: "{}", value: 21 }]
+        exp_samples: [{ labels: "{}", value: 22 }]

@@ -27,6 +27,16 @@ groups:
             voters: bring a majority of them back. Use `skep recover` only if they are gone for
             good.
 
+      - alert: SkepTooManyDevicesDown
+        expr: max by (job, pool) (skep_pool_readable) == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "More devices of pool {{ $labels.pool }} are down than it survives"
+          description: >-
+            Some files cannot be read. Remove and wipe no disk. Bring back the nodes and devices
+            that `skep status` names.
+
       - alert: SkepUnreadableChunks
         expr: max by (job, group) (skep_group_unreadable_chunks) > 0
         for: 1m

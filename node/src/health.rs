@@ -49,6 +49,7 @@ impl MetricsSource {
             gauge!(names::NODE_READY).set(f64::from(readiness.ready));
             self.record_node(status);
             record_hardware(status);
+            record_pools(status);
             groups.record();
         });
         [self.recorded.render(), recorder.handle().render(), process::render()].concat()
@@ -79,6 +80,22 @@ fn record_hardware(status: &StatusSource) {
             gauge!(names::DEVICE_SIZE, "device" => id.clone()).set(number(usage.total_bytes));
             gauge!(names::DEVICE_ROOM, "device" => id.clone()).set(number(usage.room_bytes()));
             gauge!(names::DEVICE_STORED, "device" => id).set(number(usage.live_bytes));
+        }
+    }
+}
+
+/// Chunks count as unreadable only after their devices' grace period. This shows an outage at once.
+fn record_pools(status: &StatusSource) {
+    let map = status.maps.current();
+    let devices = map.view.devices().map(|device| device.id);
+    let silent: Vec<_> = devices.filter(|device| !status.health.answers(*device)).collect();
+    for (id, pool) in &map.pools {
+        if map.datasources.values().any(|source| source.pool == *id) {
+            let parity = usize::from(pool.profile.code.parity());
+            let is_readable = pool.groups.iter().all(|group| {
+                group.acting.iter().filter(|device| silent.contains(device)).count() <= parity
+            });
+            gauge!(names::POOL_READABLE, "pool" => id.0.to_string()).set(f64::from(is_readable));
         }
     }
 }

@@ -11,6 +11,7 @@ pub(super) const DEVICE_UP: &str = "skep_device_up";
 pub(super) const DEVICE_SIZE: &str = "skep_device_size_bytes";
 pub(super) const DEVICE_ROOM: &str = "skep_device_room_bytes";
 pub(super) const DEVICE_STORED: &str = "skep_device_stored_bytes";
+pub(super) const POOL_READABLE: &str = "skep_pool_readable";
 pub(super) const GROUP_HAS_LEADER: &str = "skep_group_has_leader";
 pub(super) const GROUP_REDUNDANT: &str = "skep_group_full_redundancy";
 pub(super) const GROUP_REPAIR_QUEUE: &str = "skep_group_repair_queue_chunks";
@@ -35,6 +36,7 @@ pub(crate) fn describe() {
     describe_gauge!(DEVICE_SIZE, "Size of a working device's file system.");
     describe_gauge!(DEVICE_ROOM, "Free space of a working device, without its reserve.");
     describe_gauge!(DEVICE_STORED, "Bytes of the shards on a working device.");
+    describe_gauge!(POOL_READABLE, "0 if more of a pool's devices are down than it survives, else 1.");
     describe_gauge!(
         GROUP_HAS_LEADER,
         "1 if this node reaches a group's leader and a majority of its voters, else 0."

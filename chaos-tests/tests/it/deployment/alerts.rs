@@ -151,6 +151,7 @@ async fn prometheus_reports_a_failed_disk_and_dead_nodes() {
     cluster.kill(1);
     assert_eq!(check_status(&cluster).0, 2);
     prometheus.wait_for_series(r#"count(ALERTS{alertname="SkepGroupWithoutLeader"}) == 3"#).await;
+    prometheus.wait_for_series(r#"ALERTS{alertname="SkepTooManyDevicesDown"}"#).await;
     prometheus.check_queries().await;
 
     cluster.kill(0);
