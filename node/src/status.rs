@@ -377,7 +377,7 @@ fn warn_about_chunks(status: &mut ClusterStatus, silent_chunks: u64) {
     }
     if silent_chunks > 0 {
         status.warnings.push(format!(
-            "{silent_chunks} of these have shards on devices that do not answer: if the \
+            "{silent_chunks} chunks have shards on devices that do not answer: if the \
              devices are permanently gone, run `skep node remove` or `skep device remove` to \
              rebuild the shards"
         ));

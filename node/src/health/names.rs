@@ -36,7 +36,10 @@ pub(crate) fn describe() {
     describe_gauge!(DEVICE_SIZE, "Size of a working device's file system.");
     describe_gauge!(DEVICE_ROOM, "Free space of a working device, without its reserve.");
     describe_gauge!(DEVICE_STORED, "Bytes of the shards on a working device.");
-    describe_gauge!(POOL_READABLE, "0 if more of a pool's devices are down than it survives, else 1.");
+    describe_gauge!(
+        POOL_READABLE,
+        "0 if more of a pool's devices are down than it survives, else 1."
+    );
     describe_gauge!(
         GROUP_HAS_LEADER,
         "1 if this node reaches a group's leader and a majority of its voters, else 0."
