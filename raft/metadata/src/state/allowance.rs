@@ -37,7 +37,7 @@ impl DatasourceLimits {
     }
 }
 
-/// What a command leaves of a part's allowance. A part does not know the usage of the others, so
+/// The rest of a part's allowance after a command. A part does not know the usage of the others, so
 /// only this much of the quota is certain to be free.
 #[derive(Clone, Copy)]
 pub(super) struct PartRoom {
