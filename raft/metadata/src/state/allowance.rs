@@ -79,6 +79,7 @@ pub(crate) fn set(transaction: &mut Transaction<'_>, command: &SetAllowance) -> 
             return Err(refuse(RejectionCode::Stale, "another division of the quota has begun"));
         }
     };
+    limits.awaits_raise = matches!(command.step, Some(Step::Lower(_)));
     transaction.put(&LimitsKey {}, &DatasourceLimits { allowance: Some(is), ..limits });
     let used = transaction.totals();
     let numbers = vec![is.stored_bytes.max(used.stored_bytes), is.entries.max(used.entries)];

@@ -15,14 +15,19 @@ use skep_metadata::wire::meta::v1::{
 };
 use skep_placement::ids::{DatasourceId, GroupId};
 use tokio::sync::Mutex;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::Instant;
 
 use super::{division, unavailable};
 use crate::consensus::context::Context;
 use crate::errors::ProposeError;
 
-/// The pause after a round has lost to that of another node. It grows with each attempt.
-const BACKOFF: Duration = Duration::from_millis(20);
+/// The pause between two looks at a round that is under way.
+const PAUSE: Duration = Duration::from_millis(40);
+/// The time after which the round of another node is overtaken, because that node may have died.
+const OTHER_ROUND_WAIT: Duration = Duration::from_secs(1);
+/// The distance between the numbers of successive rounds. Each node adds its own id, so that one of
+/// two rounds that begin together wins in all parts.
+const ROUND_STEP: u64 = 1_024;
 
 /// Stored bytes and entries.
 type Amounts = [u64; 2];
@@ -69,9 +74,8 @@ async fn propose_until_it_fits(
             }
             _ => return Ok(answered),
         };
-        let _turn = timeout_at(deadline, turn.lock()).await.map_err(unavailable)?;
         // Without room, the command is sent once more, so that the part audits its refusal.
-        command.can_raise_allowance = round.make_room(group, wanted).await?;
+        command.can_raise_allowance = round.make_room(turn, group, wanted).await?;
     }
 }
 
@@ -83,24 +87,39 @@ pub(super) struct DivisionRound<'a> {
 
 impl DivisionRound<'_> {
     /// Returns false if the whole datasource has no room for `wanted`.
-    async fn make_room(&self, group: GroupId, wanted: Amounts) -> Result<bool, ProposeError> {
-        // Nodes wait for different times, so that one of them gets through.
-        let step = BACKOFF + Duration::from_millis(self.context.options.node.0 * 7 % 40);
-        let mut pause = step;
-        while Instant::now() + pause < self.deadline {
-            match self.divide(group, wanted).await {
-                Err(ProposeError::Rejected(_overtaken)) => tokio::time::sleep(pause).await,
+    async fn make_room(
+        &self,
+        turn: &Mutex<()>,
+        group: GroupId,
+        wanted: Amounts,
+    ) -> Result<bool, ProposeError> {
+        let yields_until = Instant::now() + OTHER_ROUND_WAIT;
+        while Instant::now() + PAUSE < self.deadline {
+            match self.divide(turn, group, wanted, yields_until).await {
+                Ok(Some(fits)) => return Ok(fits),
+                Ok(None) | Err(ProposeError::Rejected(_)) => tokio::time::sleep(PAUSE).await,
                 // Whatever became of a step, the caller's own command has had no effect.
-                divided => return divided.map_err(unavailable),
+                Err(error) => {
+                    tracing::debug!(%group, %error, "a quota could not be divided");
+                    break;
+                }
             }
-            pause += step;
         }
-        Err(unavailable("the quota of the datasource is being divided among its parts"))
+        Err(unavailable("the parts of the datasource could not share out its quota in time"))
     }
 
-    async fn divide(&self, group: GroupId, wanted: Amounts) -> Result<bool, ProposeError> {
+    /// Makes one attempt. Returns `None` if another round is under way.
+    async fn divide(
+        &self,
+        turn: &Mutex<()>,
+        group: GroupId,
+        wanted: Amounts,
+        yields_until: Instant,
+    ) -> Result<Option<bool>, ProposeError> {
         let parts = self.parts(group).await?;
-        let Some(own) = parts.first().filter(|it| it.has_divided_quota()) else { return Ok(false) };
+        let Some(own) = parts.first().filter(|it| it.has_divided_quota()) else {
+            return Ok(Some(false));
+        };
         let quota = [own.quota_bytes, own.quota_entries];
         let mut reads = Vec::new();
         for part in &parts {
@@ -108,15 +127,25 @@ impl DivisionRound<'_> {
         }
         let found = try_join_all(reads).await?;
         if found.first().is_some_and(|own| has_room(own, quota, wanted)) {
-            return Ok(true);
+            return Ok(Some(true));
         }
-        let round = 1 + found.iter().map(|it| allowance_of(it).round).max().unwrap_or(0);
+        let last = found.iter().map(|it| allowance_of(it).round).max().unwrap_or(0);
+        let round = (last / ROUND_STEP + 1) * ROUND_STEP + self.context.options.node.0 % ROUND_STEP;
         let used: (Vec<u64>, Vec<u64>) =
             found.iter().map(|it| (it.stored_bytes, it.entries)).unzip();
         let bytes = division::targets(quota[0], &used.0, wanted[0]);
         let Some(targets) = bytes.zip(division::targets(quota[1], &used.1, wanted[1])) else {
-            return Ok(false);
+            return Ok(Some(false));
         };
+        if Instant::now() < yields_until
+            && found.iter().any(|it| {
+                allowance_of(it).round == last
+                    && it.limits.is_some_and(|limits| limits.awaits_raise)
+            })
+        {
+            return Ok(None);
+        }
+        let Ok(_turn) = turn.try_lock() else { return Ok(None) };
         let held = self.set_all(&parts, Step::Lower, round, &targets).await?;
         // A part that has opened meanwhile may have an allowance that this round has not counted.
         if basis(&self.parts(group).await?) == basis(&parts) {
@@ -126,7 +155,7 @@ impl DivisionRound<'_> {
             );
             self.set_all(&parts, Step::Raise, round, &raised).await?;
         }
-        Ok(true)
+        Ok(Some(true))
     }
 
     /// Returns all parts of a datasource, beginning with `group`.

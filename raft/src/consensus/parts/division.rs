@@ -3,14 +3,14 @@
 //! Each list has one number per part, and begins with the part that asks for more.
 
 /// Returns the allowances to aim for, or `None` if the quota has no room for `wanted` more. The
-/// asking part gets half of what is left then, so that a busy part seldom asks.
+/// asking part gets a quarter of what is left then, and all share the rest equally.
 pub(super) fn targets(quota: u64, used: &[u64], wanted: u64) -> Option<Vec<u64>> {
     if quota == 0 {
         return Some(vec![0; used.len()]);
     }
     let spare = quota.saturating_sub(used.iter().sum()).checked_sub(wanted)?;
     let count = used.len() as u64;
-    let each = spare.checked_div(2 * count)?;
+    let each = (spare - spare / 4).checked_div(count)?;
     let mut targets: Vec<u64> = used.iter().map(|used| used + each).collect();
     *targets.first_mut()? += wanted + spare - each * count;
     Some(targets)
