@@ -13,6 +13,7 @@ use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{
     ChangeKind, ChangesPage, ChangesQuery, EntryKind, EntryPlace, FeedChange, answer, query,
 };
@@ -39,18 +40,14 @@ pub struct FeedPosition {
     generation: u64,
     index: u64,
     sub: u32,
-}
-
-impl FeedPosition {
-    /// Returns the position after all changes of a log entry.
-    fn after(generation: u64, index: u64) -> Self {
-        Self { generation, index, sub: u32::MAX }
-    }
+    /// The group, for the feed of a share, because its root can move to another one.
+    group: Option<u64>,
 }
 
 impl fmt::Display for FeedPosition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}.{}.{}", self.generation, self.index, self.sub)
+        write!(f, "{}.{}.{}", self.generation, self.index, self.sub)?;
+        self.group.map_or(Ok(()), |group| write!(f, "-{group}"))
     }
 }
 
@@ -58,7 +55,9 @@ impl FromStr for FeedPosition {
     type Err = Failure;
 
     fn from_str(text: &str) -> Result<Self, Failure> {
-        let mut parts = text.split('.');
+        let (numbers, group) = text.split_once('-').unzip();
+        let group = group.map(str::parse::<u64>).transpose();
+        let mut parts = numbers.unwrap_or(text).split('.');
         let mut number = || {
             parts
                 .next()
@@ -67,9 +66,9 @@ impl FromStr for FeedPosition {
                 .ok()
         };
         let read = (number(), number(), number().and_then(|sub| u32::try_from(sub).ok()));
-        match (read, parts.next()) {
-            ((Some(generation), Some(index), Some(sub)), None) => {
-                Ok(Self { generation, index, sub })
+        match (read, parts.next(), group) {
+            ((Some(generation), Some(index), Some(sub)), None, Ok(group)) => {
+                Ok(Self { generation, index, sub, group })
             }
             _malformed => Err(Failure::new(
                 ErrorCode::BadRequest,
@@ -215,8 +214,12 @@ impl Service {
             );
             return Err(Failure::new(ErrorCode::BadRequest, why));
         }
-        let begin =
-            position.unwrap_or(FeedPosition { generation: 0, index: u64::MAX, sub: u32::MAX });
+        let begin = position.unwrap_or(FeedPosition {
+            generation: 0,
+            index: u64::MAX,
+            sub: u32::MAX,
+            group: None,
+        });
         let mut follower = Follower {
             service: self.clone(),
             checked_at: proof.index(),
@@ -229,7 +232,7 @@ impl Service {
         };
         if position.is_none() {
             let page = follower.query_page(begin, 1).await?;
-            follower.position = FeedPosition::after(page.generation, page.end_index);
+            follower.position = follower.end_of(&page);
         }
         Ok(follower)
     }
@@ -310,6 +313,10 @@ impl Follower {
                 Some((service, id)) => service.scan_turns().query_feed(id, query).await?,
                 None => query.await?,
             };
+            if position.group.is_some_and(|group| group != self.place().datasource().0) {
+                self.position = self.end_of(&page);
+                return Ok(FeedPoll::ResyncRequired);
+            }
             if page.generation == position.generation && position.index > page.end_index {
                 let why = format!(
                     "position: {position} is ahead of this datasource, whose last index is {}",
@@ -325,17 +332,14 @@ impl Follower {
                 return Err(Failure::new(ErrorCode::BadRequest, why));
             }
             if page.too_old || page.generation != position.generation {
-                self.position = FeedPosition::after(page.generation, page.end_index);
+                self.position = self.end_of(&page);
                 return Ok(FeedPoll::ResyncRequired);
             }
-            position = FeedPosition {
-                generation: page.generation,
-                index: page.last_index,
-                sub: page.last_sub,
-            };
+            position =
+                FeedPosition { index: page.last_index, sub: page.last_sub, ..self.end_of(&page) };
             let events = page.changes.into_iter().filter(|shown| self.may_see(shown));
             let events =
-                events.filter_map(|shown| event_of(self.place(), page.generation, shown)).collect();
+                events.filter_map(|shown| event_of(self.place(), position, shown)).collect();
             changes.extend(self.readable(events).await?);
             pages += 1;
             let is_full = u32::try_from(changes.len()).is_ok_and(|count| count >= limit)
@@ -347,6 +351,13 @@ impl Follower {
                 return Ok(FeedPoll::Changes { changes, more: page.more });
             }
         }
+    }
+
+    /// Returns the position after all changes that the group had when it answered.
+    fn end_of(&self, page: &ChangesPage) -> FeedPosition {
+        let can_move = self.place().is_share() && self.service.metadata().level() >= Level::TWO;
+        let group = can_move.then_some(self.place().datasource().0);
+        FeedPosition { generation: page.generation, index: page.end_index, sub: u32::MAX, group }
     }
 
     async fn query_page(
@@ -426,7 +437,7 @@ impl Follower {
 }
 
 /// Converts a stored change into an event, or returns `None` if the follower cannot see it.
-fn event_of(place: &Place, generation: u64, shown: FeedChange) -> Option<FeedEvent> {
+fn event_of(place: &Place, page_end: FeedPosition, shown: FeedChange) -> Option<FeedEvent> {
     let change = shown.change?;
     let is_folder = change.entry_kind == i32::from(EntryKind::Folder);
     // Changes to the root itself are reported under the root's path.
@@ -459,7 +470,7 @@ fn event_of(place: &Place, generation: u64, shown: FeedChange) -> Option<FeedEve
         if is_root { root.to_string() } else { format!("{root}/{}", names.join("/")) }
     };
     Some(FeedEvent {
-        position: FeedPosition { generation, index: shown.index, sub: shown.sub },
+        position: FeedPosition { index: shown.index, sub: shown.sub, ..page_end },
         kind,
         entry: EntryId::try_from(change.entry.as_ref()).unwrap_or_default(),
         is_folder,
@@ -489,9 +500,10 @@ mod tests {
 
     #[test]
     fn positions_are_read_as_they_are_written() {
-        let position = FeedPosition { generation: 1, index: 77, sub: 3 };
+        let position = FeedPosition { generation: 1, index: 77, sub: 3, group: None };
         assert_eq!(position.to_string(), "1.77.3");
         assert_eq!("1.77.3".parse(), Ok(position));
+        assert_eq!("1.77.3-5".parse(), Ok(FeedPosition { group: Some(5), ..position }));
         for bad in
             ["", "1", "1.2", "1.2.3.4", "1.-2.3", "1.+2.3", "1.2.4294967296", "a.b.c", "1.2. 3"]
         {

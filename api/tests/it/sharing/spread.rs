@@ -102,12 +102,19 @@ async fn a_hand_over_takes_shares_and_bins_to_the_part_of_the_heir() {
     office.write("personal-files/plans/old.txt", "old").await;
     let deleted = office.send(&eva, "DELETE", &format!("/dav/{}/old.txt", cell.slug)).await;
     assert_eq!(deleted.status, 204);
+    let feed = format!("/a/changes?workspace={}", cell.slug);
+    let before = office.send(&eva, "GET", &feed).await.json();
     for _ in 0..2 {
         let choice = json!({"Heir": "bob", "KeepLinks": true});
         office.administer("POST", "/a/skep/user/ana/hand-over", choice).await;
     }
     assert_eq!(office.node.names(&office.bob.token, "personal-files").await, ["Files of ana"]);
     assert_eq!(office.on_plan(&eva, "GET", &cell).await, 200);
+    let resumed = |position: &Value| format!("{feed}&position={}", position.as_str().unwrap());
+    let gone = office.send(&eva, "GET", &resumed(&before["Position"])).await;
+    assert_eq!(gone.status, 410, "a position of the former part was accepted");
+    let anew = resumed(&gone.json()["Meta"]["position"]);
+    assert_eq!(office.send(&eva, "GET", &anew).await.status, 200);
     let page = office.stranger("GET", &link, "").await;
     assert!(page.status == 200 && !page.text().contains("recycle_bin"), "{}", page.text());
     let recycled = json!({"Nodes": [{"Path": format!("{}/recycle_bin/old.txt", cell.slug)}]});
