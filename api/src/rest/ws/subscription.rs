@@ -145,12 +145,18 @@ impl Subscription {
         roots.shrink_to_fit();
         let wanted: BTreeSet<_> = roots.iter().map(|root| key_of(root.subject())).collect();
         self.followed.retain(|key, root| wanted.contains(key) && !root.task.is_finished());
+        // The socket delivers nothing meanwhile, so it waits only once for each silent group.
+        let mut silent = BTreeSet::<DatasourceId>::new();
         for root in roots {
             let key = key_of(root.subject());
             if self.followed.contains_key(&key) {
                 continue;
             }
             let slug = slug_of(&root);
+            if silent.contains(&key.1) {
+                unfollowed.insert(slug);
+                continue;
+            }
             match self.follow(root).await {
                 Ok(followed) => {
                     self.followed.insert(key, followed);
@@ -158,6 +164,9 @@ impl Subscription {
                 // Retry this root at the next refresh, and follow the others in the meantime.
                 Err(failure) => {
                     tracing::debug!(workspace = %key.0, %failure, "cannot follow a root");
+                    if failure.code == ErrorCode::Unavailable {
+                        silent.insert(key.1);
+                    }
                     unfollowed.insert(slug);
                 }
             }
