@@ -281,10 +281,14 @@ async fn apply(caller: &Caller, changes: Vec<NoteUpdate>) -> Result<(), Failure>
             caller.service().set_content_lock(proof, &context).await?;
         }
     }
-    // The caller cannot know which items are in the same part of a spread datasource.
+    // The caller cannot know which items are in the same part of a spread datasource. Items
+    // in several datasources stay one batch, which is refused as a whole.
+    let whole = |step: &Step| caller.view().whole_of(step.final_place().datasource());
+    let wholes = steps.iter().map(whole).collect::<Result<Vec<_>, _>>()?;
+    let splits = wholes.windows(2).all(|pair| pair[0] == pair[1]);
     let mut by_part = BTreeMap::<_, Vec<Step>>::new();
     for step in steps {
-        by_part.entry(step.final_place().datasource()).or_default().push(step);
+        by_part.entry(splits.then(|| step.final_place().datasource())).or_default().push(step);
     }
     for steps in by_part.into_values() {
         caller.service().batch(steps, &caller.context().continued()).await?;
