@@ -69,7 +69,8 @@ impl Study {
             "commit": commit, "date": date, "machine": machine, "figures": self.figures,
         });
         let record = format!("{record:#}\n");
-        output::line(&if options.json { record.clone() } else { format!("{heading}{tables}") });
+        let text = format!("{heading}{tables}");
+        output::line(if options.json { &record } else { &text });
         let Some(folder) = &options.results else { return Ok(()) };
         let word = self.name.to_lowercase();
         let page = format!(

@@ -21,6 +21,7 @@ pub mod wire {
         clippy::allow_attributes,
         clippy::allow_attributes_without_reason,
         clippy::missing_errors_doc,
+        clippy::too_many_lines,
         reason = "generated; documented in the proto file"
     )]
     tonic::include_proto!("skep.join.v1");

@@ -33,7 +33,8 @@ async fn enter(office: &Office, workspace: &str, node: &str, rows: &str) {
 
 /// Stores the row `read=1` for Bob, as level 1 does for a workspace and for its only root.
 async fn let_read_at_level_1(office: &Office, workspace: &str) {
-    let id = |text: &str| bytes::Bytes::copy_from_slice(&text.parse::<RecordId>().unwrap().0);
+    let id =
+        |text: &str| bytes::Bytes::copy_from_slice(&text.parse::<RecordId>().expect("an id").0);
     let (user, workspace, rights) = (id(&office.bob.id), id(workspace), Some(bits::READING));
     let put = vec![GrantRecord { user, workspace, rights, ..GrantRecord::default() }];
     let what = Some(identity_command::What::PutGrants(PutGrants { put, ..PutGrants::default() }));

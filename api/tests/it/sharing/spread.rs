@@ -19,7 +19,11 @@ impl Office {
         let node = Node::start_unspread(AppOptions::default()).await;
         node.spread().await;
         let office = Self::on(node).await;
-        assert_ne!(office.node.home_group(&office.ana.id), office.node.home_group(&office.bob.id));
+        assert_ne!(
+            office.node.home_group(&office.ana.id),
+            office.node.home_group(&office.bob.id),
+            "the homes share a part"
+        );
         office
     }
 
