@@ -9,7 +9,10 @@ const SAMPLE_ROWS = 50;
 /** Prefers the separator that splits most rows equally. Commas come last: numbers have them too. */
 function separatorOf(text: string) {
   const scored = ['\t', ';', '|', ','].map((delimiter) => {
-    const widths = Papa.parse<string[]>(withRegularQuotes(text, delimiter), { delimiter, preview: SAMPLE_ROWS })
+    const widths = Papa.parse<string[]>(withRegularQuotes(text, delimiter), {
+      delimiter,
+      preview: SAMPLE_ROWS,
+    })
       .data.map((row) => row.length)
       .filter((width) => width > 1);
     const counts = widths.map((width) => widths.filter((other) => other === width).length);
@@ -36,7 +39,9 @@ export function readCsv(
   const lines = text.replace(/\r\n?/g, '\n').replace(/\n$/, '');
   const [hint = '', named] = /^sep=(.)\n/i.exec(lines) ?? [];
   const delimiter = named ?? (extension === 'tsv' ? '\t' : separatorOf(lines));
-  const { data } = Papa.parse<string[]>(withRegularQuotes(lines.slice(hint.length), delimiter), { delimiter });
+  const { data } = Papa.parse<string[]>(withRegularQuotes(lines.slice(hint.length), delimiter), {
+    delimiter,
+  });
   if (data.length > ROWS_MAX || data.some((row) => row.length > COLUMNS_MAX)) omissions.add('rest');
   const cellOf = (text: string) => ({ text, isNumber: /^[-+]?\d[\d.,]*$/.test(text) });
   return { name, rows: data.slice(0, ROWS_MAX).map((row) => row.map(cellOf)) };
