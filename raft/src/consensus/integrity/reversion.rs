@@ -4,6 +4,8 @@
 //! counting those entries and sends them again, which restores the quorum sooner than a new member
 //! would. This module only makes the event known.
 
+use std::sync::{Mutex, PoisonError};
+
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
 use skep_placement::ids::NodeId;
 
@@ -12,27 +14,41 @@ use crate::consensus::limits;
 use crate::metrics as names;
 use crate::types::{TypeConfig, Vote};
 
-/// The highest index that a follower has acknowledged on one connection, and to which leader.
+/// The highest index that a follower has acknowledged, and to which leader.
+///
+/// All connections to the follower share it: a heartbeat may be the first to miss entries that
+/// another connection has delivered.
 #[derive(Debug, Default)]
-pub(crate) struct AcknowledgedIndex(Option<(Vote, u64)>);
+pub(crate) struct AcknowledgedIndex(Mutex<Option<(Vote, u64)>>);
 
 impl AcknowledgedIndex {
+    /// Returns true if the follower must have the entry that precedes an append. Ask before
+    /// sending it, because a later acknowledgement says nothing about its reply.
+    pub(crate) fn covers(&self, append: &AppendEntriesRequest<TypeConfig>) -> bool {
+        let known = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        known
+            .zip(append.prev_log_id)
+            .is_some_and(|((vote, index), previous)| vote == append.vote && previous.index <= index)
+    }
+
     /// Records a reply. Returns true if it denies an entry that an earlier one acknowledged.
     pub(crate) fn is_reverted_by(
-        &mut self,
+        &self,
         append: &AppendEntriesRequest<TypeConfig>,
+        was_covered: bool,
         reply: &AppendEntriesResponse<TypeConfig>,
     ) -> bool {
-        let known = self.0.filter(|(vote, _)| *vote == append.vote).map(|(_, index)| index);
-        let previous = append.prev_log_id.map(|id| id.index);
+        let mut highest = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         match reply {
             AppendEntriesResponse::Success => {
+                let known = highest.filter(|(vote, _)| *vote == append.vote).map(|it| it.1);
+                let previous = append.prev_log_id.map(|id| id.index);
                 let last = append.entries.last().map(|entry| entry.log_id.index);
-                self.0 = known.max(previous).max(last).map(|index| (append.vote, index));
+                *highest = known.max(previous).max(last).map(|index| (append.vote, index));
                 false
             }
-            AppendEntriesResponse::Conflict if previous.is_some() && previous <= known => {
-                self.0 = None;
+            AppendEntriesResponse::Conflict if was_covered => {
+                *highest = None;
                 true
             }
             _ => false,

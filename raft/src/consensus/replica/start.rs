@@ -1,5 +1,6 @@
 //! Opens a replica and spawns its tasks.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -62,7 +63,8 @@ pub(crate) async fn start_replica(
         writes: context.space.recent_writes.clone(),
     };
     let config = config(&context.options, group).map_err(|error| wrong(error.to_string()))?;
-    let network = Network { context: Arc::clone(context), group, raft: id };
+    let network =
+        Network { context: Arc::clone(context), group, raft: id, acknowledged: BTreeMap::new() };
     let raft = Raft::build(id.0, config, network, log, machine)
         .await
         .map_err(|error| wrong(error.to_string()))?;

@@ -3,6 +3,7 @@
 //! The channel verifies the node's certificate and the envelope names the member, so a call can
 //! never reach the wrong placement. Every call has a deadline.
 
+use std::collections::BTreeMap;
 use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
@@ -42,19 +43,21 @@ pub(crate) struct Network {
     pub(crate) context: Arc<Context>,
     pub(crate) group: GroupId,
     pub(crate) raft: RaftId,
+    pub(crate) acknowledged: BTreeMap<u64, Arc<AcknowledgedIndex>>,
 }
 
 impl RaftNetworkFactory<TypeConfig> for Network {
     type Network = MemberClient;
 
     async fn new_client(&mut self, target: u64, node: &MemberNode) -> MemberClient {
+        self.acknowledged.retain(|_member, index| Arc::strong_count(index) > 1);
         MemberClient {
             context: Arc::clone(&self.context),
             group: self.group,
             from: self.raft,
             to: RaftId(target),
             node: node.node(),
-            acknowledged: AcknowledgedIndex::default(),
+            acknowledged: Arc::clone(self.acknowledged.entry(target).or_default()),
         }
     }
 }
@@ -66,7 +69,7 @@ pub(crate) struct MemberClient {
     pub(super) from: RaftId,
     pub(super) to: RaftId,
     pub(super) node: NodeId,
-    acknowledged: AcknowledgedIndex,
+    acknowledged: Arc<AcknowledgedIndex>,
 }
 
 impl MemberClient {
@@ -124,6 +127,7 @@ impl RaftNetworkV2<TypeConfig> for MemberClient {
         // A heartbeat's timeout is too short for a large entry on a slow disk, and each failure
         // restarts the replication. openraft itself gives up on a heartbeat sooner.
         let timeout = limits::APPEND_DEADLINE.max(option.hard_ttl());
+        let was_covered = self.acknowledged.covers(&rpc);
         let request = codec::append_request(&rpc, self.envelope());
         let sent = async {
             if request.entries.iter().map(Bytes::len).sum::<usize>() <= limits::LINE_CALL_BYTES_MAX
@@ -147,7 +151,7 @@ impl RaftNetworkV2<TypeConfig> for MemberClient {
         };
         let reply = self.call(RPCTypes::AppendEntries, timeout, sent).await?;
         let response = codec::read_append_reply(&reply).map_err(malformed)?;
-        if self.acknowledged.is_reverted_by(&rpc, &response) {
+        if self.acknowledged.is_reverted_by(&rpc, was_covered, &response) {
             reversion::report(&self.context.warnings, self.node);
         }
         Ok(response)
