@@ -14,7 +14,7 @@ use skep_metadata::wire::meta::v1::{
     SetAllowance, TreeCommand, answer, command, outcome, query, tree_command,
 };
 use skep_placement::ids::{DatasourceId, GroupId};
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, MutexGuard};
 use tokio::time::Instant;
 
 use super::{division, unavailable};
@@ -64,8 +64,13 @@ async fn propose_until_it_fits(
 ) -> Result<Outcome, ProposeError> {
     let round = DivisionRound { context, deadline };
     command.can_raise_allowance = true;
+    let mut room = Room::Found;
     loop {
-        let answered = context.propose(group, command.clone(), deadline).await?;
+        let answered = context.propose(group, command.clone(), deadline).await;
+        if let Room::Made(open) = room {
+            round.finish(open).await;
+        }
+        let answered = answered?;
         let wanted = match &answered.what {
             Some(outcome::What::Rejection(it))
                 if it.exceeds_allowance() && command.can_raise_allowance =>
@@ -74,8 +79,44 @@ async fn propose_until_it_fits(
             }
             _ => return Ok(answered),
         };
+        room = round.make_room(turn, group, wanted).await?;
         // Without room, the command is sent once more, so that the part audits its refusal.
-        command.can_raise_allowance = round.make_room(turn, group, wanted).await?;
+        command.can_raise_allowance = !matches!(room, Room::Lacking);
+    }
+}
+
+/// The result of asking for a larger allowance.
+enum Room<'t> {
+    /// The whole datasource has too little.
+    Lacking,
+    /// The command is worth another try.
+    Found,
+    Made(OpenRound<'t>),
+}
+
+/// A round that has raised only the asking part. Other gateways wait for its end, so they do not
+/// take the room away before the command has used it.
+struct OpenRound<'t> {
+    number: u64,
+    others: Vec<DatasourceRecord>,
+    raised: (Vec<u64>, Vec<u64>),
+    _turn: MutexGuard<'t, ()>,
+}
+
+/// The newest round that a gateway has seen, and since when.
+struct SeenRound(u64, Instant);
+
+impl SeenRound {
+    /// Returns true if round `last` is under way, and too young to be overtaken.
+    fn must_yield(&mut self, last: u64, found: &[AllowanceAnswer]) -> bool {
+        if self.0 != last {
+            *self = Self(last, Instant::now());
+        }
+        self.1.elapsed() < OTHER_ROUND_WAIT
+            && found.iter().any(|it| {
+                allowance_of(it).round == last
+                    && it.limits.is_some_and(|limits| limits.awaits_raise)
+            })
     }
 }
 
@@ -86,17 +127,16 @@ pub(super) struct DivisionRound<'a> {
 }
 
 impl DivisionRound<'_> {
-    /// Returns false if the whole datasource has no room for `wanted`.
-    async fn make_room(
+    async fn make_room<'t>(
         &self,
-        turn: &Mutex<()>,
+        turn: &'t Mutex<()>,
         group: GroupId,
         wanted: Amounts,
-    ) -> Result<bool, ProposeError> {
-        let yields_until = Instant::now() + OTHER_ROUND_WAIT;
+    ) -> Result<Room<'t>, ProposeError> {
+        let mut seen = SeenRound(0, Instant::now());
         while Instant::now() + PAUSE < self.deadline {
-            match self.divide(turn, group, wanted, yields_until).await {
-                Ok(Some(fits)) => return Ok(fits),
+            match self.divide(turn, group, wanted, &mut seen).await {
+                Ok(Some(room)) => return Ok(room),
                 Ok(None) | Err(ProposeError::Rejected(_)) => tokio::time::sleep(PAUSE).await,
                 // Whatever became of a step, the caller's own command has had no effect.
                 Err(error) => {
@@ -109,16 +149,16 @@ impl DivisionRound<'_> {
     }
 
     /// Makes one attempt. Returns `None` if another round is under way.
-    async fn divide(
+    async fn divide<'t>(
         &self,
-        turn: &Mutex<()>,
+        turn: &'t Mutex<()>,
         group: GroupId,
         wanted: Amounts,
-        yields_until: Instant,
-    ) -> Result<Option<bool>, ProposeError> {
-        let parts = self.parts(group).await?;
+        seen: &mut SeenRound,
+    ) -> Result<Option<Room<'t>>, ProposeError> {
+        let mut parts = self.parts(group).await?;
         let Some(own) = parts.first().filter(|it| it.has_divided_quota()) else {
-            return Ok(Some(false));
+            return Ok(Some(Room::Lacking));
         };
         let quota = [own.quota_bytes, own.quota_entries];
         let mut reads = Vec::new();
@@ -127,7 +167,7 @@ impl DivisionRound<'_> {
         }
         let found = try_join_all(reads).await?;
         if found.first().is_some_and(|own| has_room(own, quota, wanted)) {
-            return Ok(Some(true));
+            return Ok(Some(Room::Found));
         }
         let last = found.iter().map(|it| allowance_of(it).round).max().unwrap_or(0);
         let round = (last / ROUND_STEP + 1) * ROUND_STEP + self.context.options.node.0 % ROUND_STEP;
@@ -135,27 +175,32 @@ impl DivisionRound<'_> {
             found.iter().map(|it| (it.stored_bytes, it.entries)).unzip();
         let bytes = division::targets(quota[0], &used.0, wanted[0]);
         let Some(targets) = bytes.zip(division::targets(quota[1], &used.1, wanted[1])) else {
-            return Ok(Some(false));
+            return Ok(Some(Room::Lacking));
         };
-        if Instant::now() < yields_until
-            && found.iter().any(|it| {
-                allowance_of(it).round == last
-                    && it.limits.is_some_and(|limits| limits.awaits_raise)
-            })
-        {
+        if seen.must_yield(last, &found) {
             return Ok(None);
         }
-        let Ok(_turn) = turn.try_lock() else { return Ok(None) };
+        let Ok(turn) = turn.try_lock() else { return Ok(None) };
         let held = self.set_all(&parts, Step::Lower, round, &targets).await?;
         // A part that has opened meanwhile may have an allowance that this round has not counted.
-        if basis(&self.parts(group).await?) == basis(&parts) {
-            let raised = (
-                division::raised(quota[0], &held.0, &targets.0),
-                division::raised(quota[1], &held.1, &targets.1),
-            );
-            self.set_all(&parts, Step::Raise, round, &raised).await?;
+        if basis(&self.parts(group).await?) != basis(&parts) {
+            return Ok(Some(Room::Found));
         }
-        Ok(Some(true))
+        let mut first = (
+            division::raised(quota[0], &held.0, &targets.0),
+            division::raised(quota[1], &held.1, &targets.1),
+        );
+        let (others, raised) = (parts.split_off(1), (first.0.split_off(1), first.1.split_off(1)));
+        self.set_all(&parts, Step::Raise, round, &first).await?;
+        Ok(Some(Room::Made(OpenRound { number: round, others, raised, _turn: turn })))
+    }
+
+    /// Raises the other parts. If that fails, their room stays unassigned until the next round.
+    async fn finish(&self, open: OpenRound<'_>) {
+        let raised = self.set_all(&open.others, Step::Raise, open.number, &open.raised).await;
+        if let Err(error) = raised {
+            tracing::debug!(%error, "the division of a quota was not finished");
+        }
     }
 
     /// Returns all parts of a datasource, beginning with `group`.

@@ -63,7 +63,8 @@ pub(crate) async fn start_replica(
         writes: context.space.recent_writes.clone(),
     };
     let config = config(&context.options, group).map_err(|error| wrong(error.to_string()))?;
-    let network = Network { context: Arc::clone(context), group, raft: id, acknowledged: BTreeMap::new() };
+    let network =
+        Network { context: Arc::clone(context), group, raft: id, acknowledged: BTreeMap::new() };
     let raft = Raft::build(id.0, config, network, log, machine)
         .await
         .map_err(|error| wrong(error.to_string()))?;
