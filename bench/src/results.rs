@@ -115,16 +115,28 @@ impl RowResult {
             Some(Aim::PerLogSyncAbove(_)) => summary.and_then(|summary| summary.units_per_log_sync),
             Some(Aim::P99Below(_)) => summary.map(|summary| summary.p99_ms),
             Some(Aim::Below(_)) => self.value,
+            Some(Aim::P99TimesOfLimit(_)) => {
+                summary.zip(self.side(LIMIT)).map(|(own, limit)| own.p99_ms / limit.p99_ms)
+            }
         };
+        self.judge_figure(aim, found);
+    }
+
+    /// Records whether a figure in the aim's own unit meets it. Does nothing without a figure.
+    pub(crate) fn judge_figure(&mut self, aim: Option<Aim>, found: Option<f64>) {
         let Some((aim, found)) = aim.zip(found) else { return };
         let (text, met) = match aim {
             Aim::PercentOfLimit(least) => (format!("≥ {least:.0} %"), found >= least),
+            Aim::TimesOfBase(most) if self.sides.is_empty() => {
+                (format!("≤ {most} × base ({found:.1})"), found <= most)
+            }
             Aim::TimesOfBase(most) => (format!("≤ {most} × base"), found <= most),
             Aim::RateAtLeast(least) => (format!("≥ {least:.0}/s"), found >= least),
             Aim::PerLogSyncAbove(least) => {
                 (format!("> {least:.0} per log sync ({found:.1})"), found > least)
             }
             Aim::P99Below(most) => (format!("p99 < {most:.0} ms"), found < most),
+            Aim::P99TimesOfLimit(most) => (format!("p99 ≤ {most} × limit"), found <= most),
             Aim::Below(most) if self.unit == Unit::Memory => {
                 (format!("< {:.0} MiB", most / 1_048_576.0), found < most)
             }
@@ -188,6 +200,8 @@ pub(crate) mod tests {
         assert_eq!(judged(Aim::PercentOfLimit(50.0)), ("≥ 50 %".into(), false));
         assert_eq!(judged(Aim::PercentOfLimit(40.0)), ("≥ 40 %".into(), true));
         assert_eq!(judged(Aim::RateAtLeast(300.0)), ("≥ 300/s".into(), true));
+        assert_eq!(judged(Aim::P99TimesOfLimit(1.0)), ("p99 ≤ 1 × limit".into(), true));
+        assert!(!judged(Aim::P99TimesOfLimit(0.9)).1);
         assert!(!judged(Aim::P99Below(4.0)).1);
         assert_eq!(judged(Aim::PerLogSyncAbove(7.0)), ("> 7 per log sync (8.0)".into(), true));
         assert!(!judged(Aim::PerLogSyncAbove(8.0)).1);

@@ -105,6 +105,8 @@ pub enum Aim {
     P99Below(f64),
     /// A value below this many bytes or seconds.
     Below(f64),
+    /// A 99th percentile latency of at most this multiple of the limit program's.
+    P99TimesOfLimit(f64),
 }
 
 /// The cluster a row runs on.

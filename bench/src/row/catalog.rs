@@ -1,4 +1,4 @@
-//! All rows, and which of them a run measures.
+//! All rows, and which of them a run measures. `bench/README.md` derives the aims.
 
 use super::{Aim, Family, Row, S3Work, Setting, TransferSize, Workload};
 use crate::fault::Fault;
@@ -127,17 +127,17 @@ fn of_setting(setting: Setting) -> Vec<Row> {
         Family::Tree,
         Workload::CreateFiles(1),
         64,
-        aim_on_three(setting, Aim::RateAtLeast(5_000.0)),
+        aim_on_three(setting, Aim::PercentOfLimit(16.0)),
     );
     row(
         Family::Tree,
         Workload::CreateFiles(100),
         16,
-        aim_on_three(setting, Aim::RateAtLeast(20_000.0)),
+        aim_on_three(setting, Aim::PercentOfLimit(2.0)),
     );
     row(Family::Tree, Workload::CreateFolder, 64, aim_on_three(setting, Aim::PerLogSyncAbove(8.0)));
     row(Family::Tree, Workload::Stat, 1, None);
-    row(Family::Tree, Workload::Stat, 64, aim_on_three(setting, Aim::RateAtLeast(15_000.0)));
+    row(Family::Tree, Workload::Stat, 64, aim_on_three(setting, Aim::PercentOfLimit(33.0)));
     for (work, clients, aim) in folder_of(10_000, setting) {
         row(Family::Tree, work, clients, aim);
     }
@@ -171,7 +171,7 @@ fn add_final_rows(setting: Setting, mut row: impl FnMut(Family, Workload, usize,
             Family::History,
             Workload::Restore { entries: 100_000 },
             1,
-            aim_on_three(setting, Aim::Below(5.0)),
+            aim_on_three(setting, Aim::TimesOfBase(12.0)),
         );
         row(
             Family::Node,
@@ -209,8 +209,8 @@ fn add_final_rows(setting: Setting, mut row: impl FnMut(Family, Workload, usize,
 fn folder_of(entries: u64, setting: Setting) -> [(Workload, usize, Option<Aim>); 2] {
     let list = Workload::List { entries, page: 1_000 };
     [
-        (list, 16, aim_on_three(setting, Aim::RateAtLeast(200_000.0))),
-        (Workload::RenameFolder { entries }, 1, Some(Aim::P99Below(10.0))),
+        (list, 16, aim_on_three(setting, Aim::PercentOfLimit(14.0))),
+        (Workload::RenameFolder { entries }, 1, Some(Aim::P99TimesOfLimit(16.0))),
     ]
 }
 
@@ -266,22 +266,22 @@ fn is_long(row: &Row) -> bool {
     }
 }
 
-/// Applies an aim only to the healthy three-node cluster, for which absolute aims are defined.
+/// Applies an aim only to the healthy three-node cluster.
 fn aim_on_three(setting: Setting, aim: Aim) -> Option<Aim> {
     (setting == SETTINGS[0]).then_some(aim)
 }
 
 fn put_aim(setting: Setting, size: u64, clients: usize) -> Option<Aim> {
     match (size, clients) {
-        (4096, 64) => aim_on_three(setting, Aim::RateAtLeast(3_000.0)),
-        (16_384, 64) => aim_on_three(setting, Aim::RateAtLeast(2_000.0)),
+        (4096, 64) => aim_on_three(setting, Aim::PercentOfLimit(21.0)),
+        (16_384, 64) => aim_on_three(setting, Aim::PercentOfLimit(25.0)),
         _no_aim => None,
     }
 }
 
 fn get_aim(setting: Setting, size: u64, clients: usize) -> Option<Aim> {
     if (size, clients) == (4096, 64) {
-        aim_on_three(setting, Aim::RateAtLeast(10_000.0))
+        aim_on_three(setting, Aim::PercentOfLimit(39.0))
     } else {
         None
     }
@@ -325,7 +325,7 @@ pub fn select(rows: Vec<Row>, filter: Option<&str>, long: bool) -> Result<Vec<Ro
 mod tests {
     use std::collections::BTreeSet;
 
-    use super::{DEFAULT_ELSEWHERE, LEFT_OUT, SETTINGS, all, select};
+    use super::{Aim, DEFAULT_ELSEWHERE, Family, LEFT_OUT, SETTINGS, all, select};
 
     fn ids(filter: Option<&str>, long: bool) -> Vec<String> {
         select(all(), filter, long).unwrap().iter().map(super::Row::id).collect()
@@ -409,6 +409,15 @@ mod tests {
                 && names.contains(&"6n/put/4k/c64".to_owned())
         );
         assert!(names.len() < 77, "{} rows take more than a quarter of an hour", names.len());
+    }
+
+    #[test]
+    fn only_memory_and_recovery_have_absolute_aims() {
+        for row in all().iter().filter(|row| row.family != Family::Node) {
+            let is_absolute =
+                matches!(row.aim, Some(Aim::RateAtLeast(_) | Aim::P99Below(_) | Aim::Below(_)));
+            assert!(!is_absolute, "{}", row.id());
+        }
     }
 
     #[test]

@@ -199,7 +199,9 @@ impl<'a> Stage<'a> {
             }
             Workload::Restart { .. } => self.restart(row, result).await,
             Workload::Restore { entries } => {
-                result.value = Some(restore(&self.skep.side(), entries).await?.as_secs_f64());
+                let [changing, restoring] = restore(&self.skep.side(), entries).await?;
+                result.value = Some(restoring.as_secs_f64());
+                result.judge_figure(row.aim, Some(restoring.div_duration_f64(changing)));
                 Ok(())
             }
             Workload::Get { cold: true, .. } if !can_drop_page_cache() => {

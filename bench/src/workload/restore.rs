@@ -21,17 +21,20 @@ const PAUSE_POLL: Duration = Duration::from_secs(1);
 const THEN: &str = "then";
 const LATER: &str = "changed later";
 
-/// Returns how long the restore job takes, and checks that every file has its original length.
+/// Returns how long the changes took, and how long the job that undoes them. Checks that every
+/// file has its original length.
 ///
 /// # Errors
 /// If a request fails or a file was not restored.
-pub(crate) async fn restore(side: &Side, entries: u64) -> Result<Duration, Fault> {
+pub(crate) async fn restore(side: &Side, entries: u64) -> Result<[Duration; 2], Fault> {
     let folder = format!("restored-{entries}");
     create_folders(side, vec![folder.clone()]).await?;
     write_files(side, &folder, (0..entries).collect(), THEN).await?;
     let at = instant_now().await;
+    let begun = Instant::now();
     write_files(side, &folder, (0..entries).filter(|number| number % 10 == 0).collect(), LATER)
         .await?;
+    let changing = begun.elapsed();
     let took =
         job::run(side, "restore-instant", &json!({"node": rest_path(&folder), "at": at})).await?;
     let mut connection = side.connection(1);
@@ -46,7 +49,7 @@ pub(crate) async fn restore(side: &Side, entries: u64) -> Result<Duration, Fault
         listed.map_err(|fault| fault.at("after the restoration"))?;
     }
     wait_out_pause(side, &folder).await?;
-    Ok(took)
+    Ok([changing, took])
 }
 
 /// Skep makes an account pause after a change this large. The next row must not pay for that.
