@@ -17,9 +17,12 @@ use crate::cli::RunOptions;
 use crate::fault::Fault;
 use crate::machine::Machine;
 use crate::results::{Results, RowResult, tally};
-use crate::row::{Family, Row, all, select};
+use crate::row::{Family, Row, Workload, all, select};
 use crate::{output, report, table, work_folder};
 use stage::Stage;
+
+/// The file size from which a row of writes fills gigabytes.
+const BULKY_FILE_BYTES: u64 = 100 << 10;
 
 /// Runs the selected rows and prints the results.
 ///
@@ -34,7 +37,7 @@ pub fn run(options: &RunOptions) -> Result<ExitCode, Fault> {
         rows.iter().for_each(|row| output::line(&row.id()));
         return Ok(ExitCode::SUCCESS);
     }
-    let (rows, run) = supervised(options, options.rows.is_none(), measure(options, &rows))?;
+    let (rows, run) = supervised(options, measure(options, &rows))?;
     let results = Results { rows, ..run };
     show(&results, options.json)?;
     if let Some(folder) = &options.results {
@@ -50,12 +53,11 @@ pub fn run(options: &RunOptions) -> Result<ExitCode, Fault> {
 /// Does the work in the locked folder, unless a signal ends it. Also describes the run.
 fn supervised<T>(
     options: &RunOptions,
-    all_rows: bool,
     work: impl Future<Output = Result<T, Fault>>,
 ) -> Result<(T, Results), Fault> {
     options.parent.map_or(Ok(()), exit_with_parent)?;
     let _own = work_folder::take(&options.dir)?;
-    work_folder::check_room(&options.dir, all_rows)?;
+    work_folder::check_room_for(options)?;
     let machine = Machine::detect(&options.dir)?;
     // A single thread leaves the other cores to the servers. It also ties children to the main
     // thread, since the kernel signals them when the spawning thread exits.
@@ -96,7 +98,7 @@ async fn measure(options: &RunOptions, rows: &[Row]) -> Result<Vec<RowResult>, F
     bar.enable_steady_tick(Duration::from_millis(200));
     let mut found = Vec::with_capacity(rows.len());
     let mut peaks = BTreeMap::new();
-    for group in rows.chunk_by(|one, other| stage_of(one) == stage_of(other)) {
+    for group in rows.chunk_by(share_stage) {
         let Some(first) = group.first() else { continue };
         let nodes = first.setting.nodes;
         bar.set_message(format!("starting {nodes} nodes"));
@@ -118,10 +120,15 @@ async fn measure(options: &RunOptions, rows: &[Row]) -> Result<Vec<RowResult>, F
     Ok(found)
 }
 
-/// Returns the key by which consecutive rows share clusters. Large files get their own clusters,
-/// because written data uses disk space until its cluster is deleted.
-fn stage_of(row: &Row) -> (usize, bool) {
-    (row.setting.nodes, row.family == Family::Large)
+/// Returns whether consecutive rows run on the same clusters. A row that writes gigabytes gets its
+/// own, because written data uses disk space until its cluster is deleted.
+fn share_stage(one: &Row, next: &Row) -> bool {
+    // A killed node must miss the writes of its rows, so that its restart has to catch up.
+    let is_bulky = |row: &Row| {
+        row.family == Family::Large
+            || (matches!(row.work, Workload::Put(BULKY_FILE_BYTES..)) && !row.setting.one_dead)
+    };
+    one.setting.nodes == next.setting.nodes && !is_bulky(one) && !is_bulky(next)
 }
 
 fn show(results: &Results, as_json: bool) -> Result<(), Fault> {

@@ -7,14 +7,17 @@ use std::path::Path;
 use rustix::fs::{FlockOperation, flock};
 use tempfile::TempDir;
 
+use crate::cli::RunOptions;
 use crate::fault::Fault;
 
 /// The name prefix of cluster folders.
 const PREFIX: &str = "skep-bench-";
 /// The free space needed for a few rows, in addition to the nodes' reserve.
 const FREE_BYTES_MIN: u64 = 10 << 30;
-/// The free space needed for a full run. Space is not reclaimed until a cluster is deleted.
-const FREE_BYTES_MIN_OF_ALL: u64 = 54 << 30;
+/// The free space needed for the largest stage of a default run.
+const FREE_BYTES_MIN_OF_ALL: u64 = 28 << 30;
+/// The free space needed for all rows with `--long` or with a second binary.
+const FREE_BYTES_MIN_OF_LONG: u64 = 54 << 30;
 /// Nodes reject writes when the free space falls below `disk size / LEFT_FREE_PART`.
 const LEFT_FREE_PART: u64 = 20;
 
@@ -44,11 +47,25 @@ pub fn take(folder: &Path) -> Result<File, Fault> {
 /// # Errors
 /// If there is too little.
 pub fn check_room(folder: &Path, all_rows: bool) -> Result<(), Fault> {
+    check_free(folder, if all_rows { FREE_BYTES_MIN_OF_ALL } else { FREE_BYTES_MIN })
+}
+
+/// Checks the free disk space for a run with these options.
+pub(crate) fn check_room_for(options: &RunOptions) -> Result<(), Fault> {
+    let all_rows = options.rows.is_none() && !options.scale;
+    if all_rows && (options.long || options.before.is_some()) {
+        check_free(&options.dir, FREE_BYTES_MIN_OF_LONG)
+    } else {
+        check_room(&options.dir, all_rows)
+    }
+}
+
+fn check_free(folder: &Path, bytes: u64) -> Result<(), Fault> {
     let cannot = |error: &dyn std::fmt::Display| Fault::io("inspect", folder.display(), error);
     let stat = rustix::fs::statvfs(folder).map_err(|error| cannot(&error))?;
     let free = stat.f_bavail.saturating_mul(stat.f_frsize);
     let left_free = stat.f_blocks.saturating_mul(stat.f_frsize) / LEFT_FREE_PART;
-    let wanted = left_free + if all_rows { FREE_BYTES_MIN_OF_ALL } else { FREE_BYTES_MIN };
+    let wanted = left_free + bytes;
     if free < wanted {
         let why = format!(
             "{} GiB are free in {}, but {} are needed",

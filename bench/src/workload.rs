@@ -27,6 +27,10 @@ use crate::measure::{Latencies, Round};
 use crate::row::{Row, Workload};
 use crate::side::Side;
 
+/// A round ends early when it has written this much for each second of its planned length, so
+/// that a faster machine does not need a larger disk. This is nearly 2 GiB in a default round.
+const WRITTEN_BYTES_PER_SECOND_MAX: f64 = 1.4e9;
+
 /// One client's measurements for a round.
 #[derive(Debug, Default)]
 struct ClientTotals {
@@ -70,12 +74,14 @@ async fn requests(side: &Side, mut steps: Steps, seconds: f64) -> Result<Round, 
     }
     let meter = Meter::start(side).await;
     let until = meter.end_after(seconds);
+    let client_bytes_max = WRITTEN_BYTES_PER_SECOND_MAX * seconds / steps.clients() as f64;
     let running = connections.into_iter().enumerate().map(|(client, mut connection)| {
         let (side, steps) = (side.clone(), Arc::clone(&steps));
         let task = tokio::spawn(async move {
             let mut done = ClientTotals::default();
             let mut state = steps.client(client);
             while Instant::now() < until
+                && done.logical_written_bytes < client_bytes_max
                 && let Some(step) = steps.next(&mut state)
             {
                 let sent = Instant::now();

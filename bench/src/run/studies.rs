@@ -15,8 +15,8 @@ pub(super) fn run(options: &RunOptions) -> Result<ExitCode, Fault> {
         return Ok(ExitCode::SUCCESS);
     }
     let (study, run) = match &options.rivals {
-        Some(programs) => supervised(options, false, rivals::study(options, programs, &rows))?,
-        None => supervised(options, false, scale::study(options, &rows))?,
+        Some(programs) => supervised(options, rivals::study(options, programs, &rows))?,
+        None => supervised(options, scale::study(options, &rows))?,
     };
     study.publish(&run, options)?;
     Ok(ExitCode::SUCCESS)
