@@ -21,15 +21,15 @@ use crate::workload::{PreparedData, round, s3};
 use cluster::RivalCluster;
 use stores::Rival;
 
-/// The rows, and the multiple of the best rival's rate that Skep aims at.
-const AIMS: [(&str, f64); 7] = [
-    ("3n/put/4k/c64", 4.0),
-    ("3n/get/4k/c64", 4.2),
-    ("3n/stat/c64", 1.3),
-    ("3n/mixed/16k/c64", 1.6),
-    ("3n/get/1m/c16", 1.2),
-    ("3n/put/64m/c16", 1.3),
-    ("3n/get/64m/c16", 1.0),
+/// The rows, their titles, and the multiple of the best rival's rate that Skep aims at.
+const AIMS: [(&str, &str, f64); 7] = [
+    ("3n/put/4k/c64", "4 KiB PUT", 4.0),
+    ("3n/get/4k/c64", "4 KiB GET", 4.2),
+    ("3n/stat/c64", "stat", 1.3),
+    ("3n/mixed/16k/c64", "mixed 16 KiB", 1.6),
+    ("3n/get/1m/c16", "1 MiB GET", 1.2),
+    ("3n/put/64m/c16", "64 MiB PUT", 1.3),
+    ("3n/get/64m/c16", "64 MiB GET", 1.0),
 ];
 
 /// One row, measured on Skep and on one rival in alternating rounds.
@@ -46,7 +46,7 @@ struct Duel {
 
 /// Returns the names of the study's rows.
 pub(crate) fn row_names() -> Vec<String> {
-    AIMS.iter().map(|(name, _aim)| (*name).to_owned()).collect()
+    AIMS.iter().map(|(name, ..)| (*name).to_owned()).collect()
 }
 
 /// Measures the named rows. The rivals' programs are in the folder `programs`.

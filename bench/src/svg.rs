@@ -11,7 +11,7 @@ use crate::table::amount;
 
 pub(crate) const WIDTH: f64 = 900.0;
 pub(crate) const LEFT: f64 = 270.0;
-pub(crate) const RIGHT: f64 = 190.0;
+const RIGHT: f64 = 190.0;
 pub(crate) const BAR: f64 = 14.0;
 pub(crate) const GAP: f64 = 10.0;
 pub(crate) const TOP: f64 = 56.0;

@@ -26,7 +26,8 @@ pub(super) fn study(duels: &[Duel], versions: &[String]) -> Study {
             rates(duels),
         ],
         plot: RatioPlot {
-            title: "Skep's rate as a multiple of each rival's",
+            title: "Skep's rate (WebDAV, REST) as a multiple of each rival's (S3). Log scale; \
+                    left of the line, Skep loses.",
             series: Rival::ALL.map(Rival::name).to_vec(),
             groups: native.into_iter().map(|found| (found.row.to_owned(), found.ratios)).collect(),
         },
@@ -35,8 +36,8 @@ pub(super) fn study(duels: &[Duel], versions: &[String]) -> Study {
 }
 
 fn ratios(duels: &[Duel], ours: fn(&Duel) -> &Summary) -> Vec<RowRatios> {
-    let rows = AIMS.into_iter().map(|(row, aim)| {
-        let duels = duels.iter().filter(|duel| duel.row == row);
+    let rows = AIMS.into_iter().map(|(name, row, aim)| {
+        let duels = duels.iter().filter(|duel| duel.row == name);
         let ratios = duels.map(|duel| ours(duel).rate / duel.theirs.rate).collect();
         RowRatios { row, aim, ratios }
     });

@@ -36,7 +36,12 @@ pub(crate) fn run(options: &BenchOptions) -> Result<ExitCode, Fault> {
         .arg(&folder)
         .args(["--parent", &std::process::id().to_string()]);
     if options.rivals {
-        command.arg("--rivals").arg(rivals::programs()?);
+        // Listing the rows starts no rival, so it installs none.
+        command.arg("--rivals").arg(if options.list {
+            folder.clone()
+        } else {
+            rivals::programs()?
+        });
     }
     if !options.list {
         output::heading("Building");
