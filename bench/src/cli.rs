@@ -63,6 +63,9 @@ pub struct RunOptions {
     /// Compare with MinIO, SeaweedFS and Garage, whose programs are in this folder
     #[arg(long, value_name = "DIR", conflicts_with_all = ["before", "target", "long"])]
     pub rivals: Option<PathBuf>,
+    /// Count the instructions and allocations of small requests with valgrind
+    #[arg(long, conflicts_with_all = ["scale", "rivals", "target", "long"])]
+    pub counts: bool,
     /// List the selected rows and exit
     #[arg(long)]
     pub list: bool,

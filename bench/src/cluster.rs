@@ -275,7 +275,7 @@ pub struct KilledNode {
     /// The node's index in the cluster.
     place: usize,
     address: Arc<Address>,
-    config: PathBuf,
+    pub(crate) config: PathBuf,
 }
 
 /// The node that leads the group of the first datasource, which holds the workspace that the bench

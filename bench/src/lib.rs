@@ -15,6 +15,7 @@ pub mod child;
 pub mod cli;
 pub mod cluster;
 pub mod content;
+mod counts;
 pub mod fault;
 pub mod http_client;
 pub mod limit;

@@ -29,7 +29,7 @@ const BULKY_FILE_BYTES: u64 = 100 << 10;
 /// # Errors
 /// If the run as a whole fails. Failed rows appear in the results and set the exit code.
 pub fn run(options: &RunOptions) -> Result<ExitCode, Fault> {
-    if options.scale || options.rivals.is_some() {
+    if options.scale || options.counts || options.rivals.is_some() {
         return studies::run(options);
     }
     let rows = select(all(), options.rows.as_deref(), options.long)?;

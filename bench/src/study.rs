@@ -73,13 +73,13 @@ impl Study {
         output::line(if options.json { &record } else { &text });
         let Some(folder) = &options.results else { return Ok(()) };
         let word = self.name.to_lowercase();
-        let page = format!(
-            "{heading}\n[The method](README.md#{word}).\n\n![{}](results/{word}.svg)\n{tables}",
-            self.plot.title
-        );
-        store(folder, &format!("{}.md", word.to_uppercase()), &page)?;
-        store(&folder.join("results"), &format!("{word}.json"), &record)?;
-        store(&folder.join("results"), &format!("{word}.svg"), &self.plot.svg())
+        let mut page = format!("{heading}\n[The method](README.md#{word}).\n");
+        if !self.plot.groups.is_empty() {
+            page += &format!("\n![{}](results/{word}.svg)\n", self.plot.title);
+            store(&folder.join("results"), &format!("{word}.svg"), &self.plot.svg())?;
+        }
+        store(folder, &format!("{}.md", word.to_uppercase()), &(page + &tables))?;
+        store(&folder.join("results"), &format!("{word}.json"), &record)
     }
 }
 

@@ -18,6 +18,8 @@ const FREE_BYTES_MIN: u64 = 10 << 30;
 const FREE_BYTES_MIN_OF_ALL: u64 = 28 << 30;
 /// The free space needed for all rows with `--long` or with a second binary.
 const FREE_BYTES_MIN_OF_LONG: u64 = 54 << 30;
+/// The free space needed for the single node of `--counts`.
+const FREE_BYTES_MIN_OF_COUNTS: u64 = 2 << 30;
 /// Nodes reject writes when the free space falls below `disk size / LEFT_FREE_PART`.
 const LEFT_FREE_PART: u64 = 20;
 
@@ -53,7 +55,9 @@ pub fn check_room(folder: &Path, all_rows: bool) -> Result<(), Fault> {
 /// Checks the free disk space for a run with these options.
 pub(crate) fn check_room_for(options: &RunOptions) -> Result<(), Fault> {
     let all_rows = options.rows.is_none() && !options.scale;
-    if all_rows && (options.long || options.before.is_some()) {
+    if options.counts {
+        check_free(&options.dir, FREE_BYTES_MIN_OF_COUNTS)
+    } else if all_rows && (options.long || options.before.is_some()) {
         check_free(&options.dir, FREE_BYTES_MIN_OF_LONG)
     } else {
         check_room(&options.dir, all_rows)

@@ -16,8 +16,8 @@ use std::time::Instant;
 
 use futures_util::future::try_join_all;
 
-pub(crate) use data::write_set;
 pub use data::{PreparedData, list_whole, prepare};
+pub(crate) use data::{fresh_seed, write_set};
 use meter::Meter;
 pub(crate) use restore::restore;
 use steps::Steps;

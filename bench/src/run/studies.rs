@@ -1,14 +1,18 @@
-//! Runs the study that `--scale` or `--rivals` asks for.
+//! Runs the study that `--scale`, `--counts` or `--rivals` asks for.
 
 use std::process::ExitCode;
 
 use super::supervised;
 use crate::cli::RunOptions;
 use crate::fault::Fault;
-use crate::{output, rivals, scale};
+use crate::{counts, output, rivals, scale};
 
 pub(super) fn run(options: &RunOptions) -> Result<ExitCode, Fault> {
-    let all = if options.scale { scale::row_names() } else { rivals::row_names() };
+    let all = match options.rivals {
+        Some(_) => rivals::row_names(),
+        None if options.counts => counts::row_names(),
+        None => scale::row_names(),
+    };
     let rows = selected(all, options.rows.as_deref())?;
     if options.list {
         rows.iter().for_each(|row| output::line(row));
@@ -16,6 +20,7 @@ pub(super) fn run(options: &RunOptions) -> Result<ExitCode, Fault> {
     }
     let (study, run) = match &options.rivals {
         Some(programs) => supervised(options, rivals::study(options, programs, &rows))?,
+        None if options.counts => supervised(options, counts::study(options, &rows))?,
         None => supervised(options, scale::study(options, &rows))?,
     };
     study.publish(&run, options)?;

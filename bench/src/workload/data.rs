@@ -58,7 +58,7 @@ pub(super) fn folder_of(entries: u64) -> String {
 }
 
 /// A seed that no other content of this process has.
-pub(super) fn fresh_seed() -> u64 {
+pub(crate) fn fresh_seed() -> u64 {
     static NEXT: AtomicU64 = AtomicU64::new(1_000);
     NEXT.fetch_add(1, Ordering::Relaxed)
 }

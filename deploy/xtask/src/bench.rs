@@ -131,6 +131,7 @@ pub(crate) fn described(root: &Path) -> Result<String, Fault> {
             "--porcelain",
             "--",
             ".",
+            ":!bench/COUNTS.md",
             ":!bench/RESULTS.md",
             ":!bench/RESULTS.json",
             ":!bench/RIVALS.md",

@@ -26,6 +26,10 @@ pub(crate) struct BenchOptions {
     /// and writes bench/RIVALS.md
     #[arg(long, conflicts_with_all = ["compare", "target", "long"])]
     pub(crate) rivals: bool,
+    /// Count the instructions and allocations of small requests instead; needs valgrind and writes
+    /// bench/COUNTS.md
+    #[arg(long, conflicts_with_all = ["scale", "rivals", "target", "long"])]
+    pub(crate) counts: bool,
     /// Run the microbenchmarks (codec, checksums, keys, state machine, log, shard frames) instead,
     /// or only those that match FILTER
     #[arg(long, value_name = "FILTER", num_args = 0..=1, default_missing_value = "")]
@@ -108,14 +112,17 @@ impl BenchOptions {
             ("--list", self.list),
             ("--json", self.json),
             ("--scale", self.scale),
+            ("--counts", self.counts),
         ];
         words.extend(flags.iter().filter(|(_, given)| *given).map(|(name, _)| (*name).to_owned()));
         words
     }
 
     /// Returns whether this is an unfiltered run of Skep alone, which replaces the stored results.
+    /// Counts are stored with their comparison.
     pub(super) fn is_full_run(&self) -> bool {
-        self.rows.is_none() && self.compare.is_none() && self.peer.target.is_none() && !self.list
+        let is_alone = self.compare.is_none() && self.peer.target.is_none();
+        self.rows.is_none() && (is_alone || self.counts) && !self.list
     }
 }
 
