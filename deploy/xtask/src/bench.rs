@@ -82,7 +82,7 @@ fn run_micro(filter: &str) -> Result<ExitCode, Fault> {
 }
 
 /// Builds the load generator and the limit program, the minimal server that Skep is compared with.
-fn build_bench() -> Result<PathBuf, Fault> {
+pub(crate) fn build_bench() -> Result<PathBuf, Fault> {
     let mut command = target::cargo()?;
     command.args(["build", "--release", "--quiet", "--package", "skep-bench"]);
     succeed(&mut command, "the benchmark cannot be built")?;

@@ -36,8 +36,8 @@ pub(crate) enum Command {
     Dist(crate::dist::DistOptions),
     /// Benchmark clusters against this machine's limits and write bench/RESULTS.md
     Bench(Box<BenchOptions>),
-    /// Count the instructions of the microbenchmarks with valgrind and compare them with
-    /// bench/instructions.toml
+    /// Count the instructions of the microbenchmarks and of whole requests with valgrind, and
+    /// compare them with bench/instructions.toml
     Instructions(InstructionsOptions),
 }
 

@@ -1,5 +1,5 @@
-//! `cargo xtask instructions`: compares the microbenchmarks' instruction counts with the baseline
-//! in the repository.
+//! `cargo xtask instructions`: compares the counts of the microbenchmarks and of whole requests
+//! with the baseline in the repository.
 //!
 //! Counts do not depend on machine load, so they reveal regressions that timing cannot. They do
 //! depend on the compiler, so the comparison is skipped if the baseline came from a different one.
@@ -9,6 +9,7 @@ mod baseline;
 mod binaries;
 mod callgrind;
 mod compare;
+mod requests;
 
 use crate::cli::InstructionsOptions;
 use crate::fault::Fault;
@@ -60,8 +61,7 @@ pub(crate) fn check() -> Result<InstructionCheck, Fault> {
              and run `cargo xtask instructions --update`"
         )));
     }
-    let counted = binaries::count_all(&callgrind)?;
-    let comparisons = compare::compare(&baseline.instructions, &counted);
+    let comparisons = compare::compare(&baseline.cases(), &count(&callgrind)?.cases());
     show(&comparisons);
     advise(&comparisons);
     let broken = comparisons.iter().filter(|comparison| comparison.verdict.is_broken()).count();
@@ -73,16 +73,20 @@ fn update() -> Result<ExitCode, Fault> {
         Fault::new("counting instructions requires valgrind: sudo apt-get install valgrind")
     })?;
     let path = Baseline::path();
-    let before =
-        if path.exists() { Baseline::read(&path)?.instructions } else { Default::default() };
-    let baseline = Baseline {
-        compiler: binaries::compiler()?,
-        instructions: binaries::count_all(&callgrind)?,
-    };
-    show(&compare::compare(&before, &baseline.instructions));
+    let before = if path.exists() { Baseline::read(&path)?.cases() } else { Default::default() };
+    let baseline = count(&callgrind)?;
+    show(&compare::compare(&before, &baseline.cases()));
     baseline.write(&path)?;
-    output::good(&format!("{} counts written to {}", baseline.instructions.len(), path.display()));
+    output::good(&format!("{} counts written to {}", baseline.cases().len(), path.display()));
     Ok(ExitCode::SUCCESS)
+}
+
+fn count(callgrind: &Callgrind) -> Result<Baseline, Fault> {
+    Ok(Baseline {
+        compiler: binaries::compiler()?,
+        instructions: binaries::count_all(callgrind)?,
+        requests: requests::count_all()?,
+    })
 }
 
 fn show(comparisons: &[Comparison]) {

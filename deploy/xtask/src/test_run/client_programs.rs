@@ -31,6 +31,7 @@ const LONG: &[DebianPackage] = &[
     DebianPackage::client("s3cmd", || on_path("s3cmd").is_some()),
     DebianPackage::client("vim", || on_path("vim").is_some()),
     DebianPackage::client("libreoffice-writer-nogui", || on_path("soffice").is_some()),
+    DebianPackage::client("valgrind", || on_path("valgrind").is_some()),
     DebianPackage::client("npm", || on_path("npm").is_some()),
 ];
 

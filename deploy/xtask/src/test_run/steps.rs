@@ -31,7 +31,7 @@ pub(crate) enum StepAction {
     Tidy,
     /// Runs ruff on the scripts that drive client programs.
     PythonLints,
-    /// Compares the instruction counts of the microbenchmarks.
+    /// Compares the instruction counts of the microbenchmarks and of whole requests.
     Instructions,
     /// Builds or tests the web page.
     Page(PageStep),
