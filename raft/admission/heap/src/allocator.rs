@@ -1,5 +1,5 @@
-//! Allocates small objects with mimalloc, and tunes the C library's allocator for buffers and for
-//! RocksDB.
+//! Allocates small objects with mimalloc and chunks with [`LargeBlocks`], and tunes the C library's
+//! allocator for other buffers and for RocksDB.
 //!
 //! A request allocates hundreds of small objects, for which glibc took a fifth of a node's CPU
 //! time. mimalloc is much faster at that, but keeps too much memory if it also serves buffers.
@@ -18,6 +18,7 @@ use std::{ptr, thread};
 
 use mimalloc::MiMalloc;
 
+use crate::large_blocks::LargeBlocks;
 use crate::tally::{Tag, charge, credit};
 
 /// The size of the largest block that mimalloc serves, with its tag.
@@ -25,7 +26,7 @@ const SMALL_BYTES_MAX: usize = 1 << 10;
 
 const ARENAS_PER_CORE: usize = 2;
 
-/// Allocations up to this size always come from the heap, so the memory of chunks is reused.
+/// Allocations up to this size always come from the heap, so their memory is reused.
 const REUSED_BYTES_MAX: usize = 8 << 20;
 
 /// The total free memory that glibc may keep at the ends of its arenas instead of returning it to
@@ -33,7 +34,9 @@ const REUSED_BYTES_MAX: usize = 8 << 20;
 /// exceed this total.
 const KEPT_BYTES_MAX: usize = 256 << 20;
 
-/// The global allocator. It chooses between mimalloc and the C library by an object's size, and
+static LARGE_BLOCKS: LargeBlocks = LargeBlocks::new();
+
+/// The global allocator. It chooses between three allocators by an object's size, and
 /// appends a [`Tag`] to each block.
 #[derive(Debug)]
 pub struct Allocator;
@@ -94,7 +97,7 @@ fn is_small(whole: Layout) -> bool {
 }
 
 fn allocator_for(whole: Layout) -> &'static dyn GlobalAlloc {
-    if is_small(whole) { &MiMalloc } else { &System }
+    if is_small(whole) { &MiMalloc } else if LargeBlocks::serves(whole) { &LARGE_BLOCKS } else { &System }
 }
 
 /// Counts a new block and writes its tag.
@@ -126,7 +129,10 @@ unsafe fn tag_of(block: *mut u8, size: usize) -> Tag {
 /// The requirements are those of [`GlobalAlloc::realloc`].
 #[expect(unsafe_code, reason = "an allocator cannot be written in safe code")]
 unsafe fn resize(block: *mut u8, old: Layout, new: Layout) -> *mut u8 {
-    if is_small(old) == is_small(new) {
+    if LargeBlocks::are_alike([old, new]) {
+        return block;
+    }
+    if is_small(old) == is_small(new) && !LargeBlocks::serves(old) && !LargeBlocks::serves(new) {
         // SAFETY: Both sizes belong to the allocator that made the block.
         return unsafe { allocator_for(old).realloc(block, old, new.size()) };
     }
@@ -141,9 +147,10 @@ unsafe fn resize(block: *mut u8, old: Layout, new: Layout) -> *mut u8 {
     moved
 }
 
-/// Tunes the C library's allocator. Must be called before any thread starts. Does nothing unless
-/// that library is glibc.
+/// Tunes the allocators for Linux and glibc. Must be called before any thread starts.
 pub fn tune() {
+    #[cfg(target_os = "linux")]
+    crate::large_blocks::allow_huge_pages();
     let cores = thread::available_parallelism().map_or(1, usize::from);
     let arenas = cores.saturating_mul(ARENAS_PER_CORE);
     set_limits(arenas, (KEPT_BYTES_MAX / arenas).max(REUSED_BYTES_MAX));
@@ -180,7 +187,7 @@ mod tests {
 
     #[test]
     fn a_block_keeps_its_bytes_when_it_changes_its_allocator() {
-        let sizes = [1, SMALL_BYTES_MAX - 4, SMALL_BYTES_MAX - 3, 1 << 20];
+        let sizes = [1, SMALL_BYTES_MAX - 4, SMALL_BYTES_MAX - 3, 1_000_000, 1 << 20, 2 << 20];
         let pattern = |size| (0..=250_u8).cycle().take(size);
         for (from, to) in sizes.into_iter().flat_map(|from| sizes.map(|to| (from, to))) {
             let mut block: Vec<u8> = pattern(from).collect();
