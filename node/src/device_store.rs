@@ -12,6 +12,7 @@ mod aligned;
 mod allocation;
 mod appender;
 mod batch;
+mod cached_read;
 mod compaction;
 mod errors;
 mod events;
@@ -219,6 +220,10 @@ impl DeviceStore {
         blocks: Range<u32>,
         check: BlockCheck,
     ) -> Result<ShardBlocks, ReadError> {
+        let is_open = self.queues.read().unwrap_or_else(PoisonError::into_inner).is_some();
+        if is_open && let Some(found) = cached_read::read(&self.shared, key, &blocks, check) {
+            return Ok(found);
+        }
         self.ask(|answer| ReaderRequest::Read { key, blocks, check, answer }).await
     }
 

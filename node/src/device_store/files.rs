@@ -2,7 +2,7 @@
 
 use std::fmt;
 use std::fs::{File, OpenOptions};
-use std::io;
+use std::io::{self, IoSliceMut};
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::Path;
@@ -10,7 +10,7 @@ use std::sync::{Arc, OnceLock};
 
 use rustix::buffer::spare_capacity;
 use rustix::fs::{Advice, FallocateFlags, Mode, OFlags};
-use rustix::io::{pread, retry_on_intr};
+use rustix::io::{ReadWriteFlags, pread, preadv2, retry_on_intr};
 
 /// A segment file. It has no cursor; every read and write takes an offset.
 pub trait SegmentFile: Send + Sync + fmt::Debug {
@@ -28,6 +28,11 @@ pub trait SegmentFile: Send + Sync + fmt::Debug {
         let mut bytes = vec![0; length];
         self.read_exact_at(&mut bytes, offset)?;
         Ok(bytes)
+    }
+
+    /// Fills `parts` from `offset` without waiting for the disk. Returns false if it cannot.
+    fn read_cached_at(&self, _parts: &mut [IoSliceMut<'_>], _offset: u64) -> bool {
+        false
     }
 
     /// Writes all of `bytes`. After an error, any part of them may have been written.
@@ -190,6 +195,11 @@ impl SegmentFile for SystemFile {
         }
         bytes.truncate(length);
         Ok(bytes)
+    }
+
+    fn read_cached_at(&self, parts: &mut [IoSliceMut<'_>], offset: u64) -> bool {
+        let length: usize = parts.iter().map(|part| part.len()).sum();
+        preadv2(&self.file, parts, offset, ReadWriteFlags::NOWAIT) == Ok(length)
     }
 
     fn write_uncached_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {

@@ -63,6 +63,11 @@ pub trait IndexBackend: Send + Sync + fmt::Debug {
     /// [`IndexError::Backend`].
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, IndexError>;
 
+    /// Returns the value of a key if it can be found without reading the disk.
+    fn get_cached(&self, _key: &[u8]) -> Option<Vec<u8>> {
+        None
+    }
+
     /// Returns up to `limit` pairs in key order, from `from` to `to` (exclusive).
     ///
     /// # Errors
@@ -138,6 +143,11 @@ impl ShardIndex {
     pub(super) fn get(&self, key: ShardKey) -> Result<Option<IndexEntry>, IndexError> {
         let Some(value) = self.backend.get(&entry::shard_key(key))? else { return Ok(None) };
         IndexEntry::decode(key, &value).map(Some).ok_or(IndexError::Damaged)
+    }
+
+    /// Looks up a shard without reading the disk. `None` does not mean that it is absent.
+    pub(super) fn get_cached(&self, key: ShardKey) -> Option<IndexEntry> {
+        IndexEntry::decode(key, &self.backend.get_cached(&entry::shard_key(key))?)
     }
 
     /// Returns up to `limit` shards of an instance.

@@ -11,6 +11,9 @@ pub const LARGE_BYTES_MIN: u32 = 64 * 1024;
 /// files stay in it, because they are often read again soon.
 pub const UNCACHED_CHUNK_BYTES_MIN: u32 = 4 * 1024 * 1024;
 
+/// The longest payload that is read without a reader thread if it is in the page cache.
+pub const CACHED_READ_BYTES_MAX: u32 = 512 * 1024;
+
 /// The alignment of large records and of their payloads.
 pub const LARGE_ALIGNMENT: u64 = 4096;
 

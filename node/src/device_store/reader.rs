@@ -10,7 +10,7 @@ use super::errors::{IndexError, ReadError};
 use super::index::IndexEntry;
 use super::limits::LIST_LIMIT_MAX;
 use super::metrics;
-use super::record::RecordKind;
+use super::record::{RecordHeader, RecordKind};
 use super::requests::ReaderRequest;
 use super::segment::{RecordBlocks, RecordFault};
 use super::shard::{BlockCheck, ShardBlocks, ShardKey};
@@ -123,8 +123,12 @@ pub(super) fn read_entry(
         BlockCheck::Verify => segment.read_record(offset, blocks.start, blocks.end)?,
         BlockCheck::Skip => segment.read_unverified(offset, blocks.start, blocks.end)?,
     };
-    let is_ours = found.header.kind == RecordKind::Shard
-        && found.header.device == shared.identity.device
-        && found.header.shard == entry.header;
-    if is_ours { Ok(found) } else { Err(RecordFault::Header) }
+    if is_record_of(shared, entry, &found.header) { Ok(found) } else { Err(RecordFault::Header) }
+}
+
+/// Returns true if a header belongs to the record that `entry` describes.
+pub(super) fn is_record_of(shared: &DeviceContext, entry: &IndexEntry, header: &RecordHeader) -> bool {
+    header.kind == RecordKind::Shard
+        && header.device == shared.identity.device
+        && header.shard == entry.header
 }

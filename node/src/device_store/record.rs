@@ -175,11 +175,7 @@ impl RecordHeader {
 
     /// Returns the payload's offset from the start of the record.
     pub(super) fn payload_at(&self, class: SegmentClass) -> u64 {
-        let front = (HEADER_LENGTH + self.table_length()) as u64;
-        match class {
-            SegmentClass::Large => front.next_multiple_of(LARGE_ALIGNMENT),
-            SegmentClass::Small => front,
-        }
+        payload_offset(&self.shard, class)
     }
 
     /// Returns the length of the whole record, including padding.
@@ -197,6 +193,15 @@ impl SegmentClass {
             SegmentClass::Small => SMALL_ALIGNMENT,
         }
     }
+}
+
+/// Returns the offset of a shard's payload from the start of its record.
+pub(super) fn payload_offset(shard: &ShardHeader, class: SegmentClass) -> u64 {
+        let front = (HEADER_LENGTH + 4 * shard.blocks() as usize) as u64;
+        match class {
+            SegmentClass::Large => front.next_multiple_of(LARGE_ALIGNMENT),
+            SegmentClass::Small => front,
+        }
 }
 
 /// Encodes a checksum table.

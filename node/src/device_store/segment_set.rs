@@ -55,6 +55,14 @@ struct OpenSegment {
 }
 
 impl SegmentSetState {
+    /// Returns an open segment, and marks it as the most recently used.
+    fn use_open(&mut self, number: u64) -> Option<Arc<Segment>> {
+        let open = self.open.get_mut(&number)?;
+        self.uses += 1;
+        open.last_use = self.uses;
+        Some(Arc::clone(&open.segment))
+    }
+
     fn next_number(&self) -> u64 {
         let newest = self.known.last_key_value().map_or(0, |(number, _class)| *number);
         newest.max(self.used_before) + 1
@@ -132,12 +140,9 @@ impl SegmentSet {
     /// Returns a segment, opening its file if necessary.
     pub(super) fn get(&self, number: u64) -> Result<Arc<Segment>, RecordFault> {
         let mut state = self.state();
-        state.uses += 1;
-        let last_use = state.uses;
-        if let Some(open) = state.open.get_mut(&number) {
-            open.last_use = last_use;
-            return Ok(Arc::clone(&open.segment));
-        }
+        if let Some(segment) = state.use_open(number) {
+ return Ok(segment);
+}
         let class = *state.known.get(&number).ok_or(RecordFault::Segment)?;
         drop(state);
         let segment = Segment::open(&*self.files, &self.folder.join(segment_name(class, number)))?;
@@ -148,6 +153,11 @@ impl SegmentSet {
             return Err(RecordFault::Segment);
         }
         Ok(self.keep(Arc::new(segment)))
+    }
+
+    /// Returns a segment if its file is open. It does not wait for a thread that closes a file.
+    pub(super) fn get_if_open(&self, number: u64) -> Option<Arc<Segment>> {
+        self.state.try_lock().ok()?.use_open(number)
     }
 
     /// Returns true if a segment cannot be opened because both its headers are damaged. This

@@ -9,7 +9,7 @@ use std::path::Path;
 
 use rocksdb::{
     BlockBasedIndexType, BlockBasedOptions, Cache, DB, DBCompressionType, Direction, IteratorMode,
-    Options, ReadOptions, WriteBatch, WriteBufferManager, WriteOptions,
+    Options, ReadOptions, ReadTier, WriteBatch, WriteBufferManager, WriteOptions,
 };
 
 use super::{Change, IndexBackend, IndexError, IndexProvider, KeyValue};
@@ -72,7 +72,9 @@ impl IndexProvider for RocksIndexes {
         let db = DB::open(&self.options(), folder).map_err(failed)?;
         let mut unlogged = WriteOptions::default();
         unlogged.disable_wal(true);
-        Ok(Box::new(RocksIndex { db, unlogged }))
+        let mut cached = ReadOptions::default();
+        cached.set_read_tier(ReadTier::BlockCache);
+        Ok(Box::new(RocksIndex { db, unlogged, cached }))
     }
 
     fn destroy(&self, folder: &Path) -> Result<(), IndexError> {
@@ -88,6 +90,7 @@ impl IndexProvider for RocksIndexes {
 struct RocksIndex {
     db: DB,
     unlogged: WriteOptions,
+    cached: ReadOptions,
 }
 
 impl fmt::Debug for RocksIndex {
@@ -99,6 +102,10 @@ impl fmt::Debug for RocksIndex {
 impl IndexBackend for RocksIndex {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, IndexError> {
         self.db.get(key).map_err(failed)
+    }
+
+    fn get_cached(&self, key: &[u8]) -> Option<Vec<u8>> {
+        self.db.get_opt(key, &self.cached).ok().flatten()
     }
 
     fn scan(

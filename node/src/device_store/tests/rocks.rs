@@ -116,3 +116,27 @@ fn copy_folder(from: &Path, to: &Path) {
         std::fs::copy(file.path(), to.join(file.file_name())).expect("copied");
     }
 }
+
+/// Only the real index and the real files can be read without a reader thread.
+#[tokio::test]
+async fn reads_from_the_caches_notice_damage_deletion_and_closing() {
+    for (class, length) in [("small", 2_000), ("large", 70_000)] {
+        let (bench, written) = (TestDevice::new(), shard(1, length));
+        let real = DeviceOptions { files: Arc::new(SystemFiles), ..options(&bench) };
+        let store = DeviceStore::open(real).expect("the device opens");
+        store.put(written.clone()).await.expect("stored");
+        let (path, start) = (bench.segment_path(class), segment::DATA_START);
+        let end = std::fs::metadata(&path).expect("the segment").len();
+        for byte in [start + 20, start + record::HEADER_LENGTH as u64, end - 1] {
+            assert_stored(&store, &written).await;
+            flip_bit(&path, 8 * byte);
+            assert!(matches!(read_all(&store, key(1)).await, Err(ReadError::Corrupt(_))));
+            flip_bit(&path, 8 * byte);
+        }
+        assert_eq!(store.delete(key(1)).await, Ok(true));
+        assert!(matches!(read_all(&store, key(1)).await, Err(ReadError::NotFound)));
+        store.put(written).await.expect("stored");
+        store.close().await.expect("closed");
+        assert!(matches!(read_all(&store, key(1)).await, Err(ReadError::Closed)));
+    }
+}
