@@ -9,8 +9,19 @@ use super::limits::LARGE_ALIGNMENT;
 pub(super) struct AlignedBuffer(Vec<u8>);
 
 impl AlignedBuffer {
+    /// Returns the bytes of a padded record as parts with aligned addresses and lengths. The length
+    /// of `front` must be aligned. Of a payload at an aligned address, only the end is copied.
+    pub(super) fn align<'a>(&'a mut self, front: &[u8], payload: &'a [u8]) -> [&'a [u8]; 3] {
+        let alignment = usize::try_from(LARGE_ALIGNMENT).expect("an alignment is small");
+        let is_aligned = payload.as_ptr().addr().is_multiple_of(alignment);
+        let in_place = if is_aligned { payload.len() / alignment * alignment } else { 0 };
+        let (pages, rest) = payload.split_at(in_place);
+        let (front, rest) = self.join(front, rest).split_at(front.len());
+        [front, pages, rest]
+    }
+
     /// Joins the two parts and pads them with zeros. The result's address and length are aligned.
-    pub(super) fn join(&mut self, front: &[u8], payload: &[u8]) -> &[u8] {
+    fn join(&mut self, front: &[u8], payload: &[u8]) -> &[u8] {
         let alignment = usize::try_from(LARGE_ALIGNMENT).expect("an alignment is small");
         let end = front.len() + payload.len();
         let length = end.next_multiple_of(alignment);
@@ -36,6 +47,23 @@ impl fmt::Debug for AlignedBuffer {
 mod tests {
     use super::*;
     use crate::device_store::files::{DeviceFiles, SystemFiles};
+
+    #[test]
+    fn a_record_is_the_same_wherever_its_payload_lies() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = SystemFiles.create(&folder.path().join("segment")).unwrap();
+        let (mut buffer, mut memory) = (AlignedBuffer::default(), AlignedBuffer::default());
+        let memory = memory.join(&[], &(0..=250).collect::<Vec<u8>>().repeat(100));
+        for (range, in_place) in [(0..8_192, 8_192), (16..9_000, 0), (0..9_000, 8_192), (0..9, 0)] {
+            let (front, payload) = ([1_u8; 4096], &memory[range]);
+            let parts = buffer.align(&front, payload);
+            assert_eq!(parts[1].len(), in_place);
+            file.write_parts_uncached_at(parts, 4096).unwrap();
+            let mut expected = [front.as_slice(), payload].concat();
+            expected.resize(expected.len().next_multiple_of(4096), 0);
+            assert!(file.read_vec_at(expected.len(), 4096).unwrap() == expected);
+        }
+    }
 
     #[test]
     fn cached_and_uncached_writes_alternate_and_padding_holds_no_old_bytes() {

@@ -158,12 +158,9 @@ impl Appender {
         let file = &segment.file;
         let is_bulk = header.shard.plaintext_length >= UNCACHED_CHUNK_BYTES_MIN;
         let written = if is_bulk && class == SegmentClass::Large {
-            file.write_uncached_at(self.buffer.join(&front, payload), offset)
+            file.write_parts_uncached_at(self.buffer.align(&front, payload), offset)
         } else {
-            file.write_all_at(&front, offset).and_then(|()| match payload {
-                [] => Ok(()),
-                _ => file.write_all_at(payload, offset + front.len() as u64),
-            })
+            file.write_parts_at([front.as_slice(), payload], offset)
         };
         if let Err(error) = written {
             // Truncate the partial record, so that no garbage follows the last record.

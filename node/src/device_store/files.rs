@@ -2,7 +2,7 @@
 
 use std::fmt;
 use std::fs::{File, OpenOptions};
-use std::io::{self, IoSliceMut};
+use std::io::{self, IoSlice, IoSliceMut};
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::Path;
@@ -10,7 +10,7 @@ use std::sync::{Arc, OnceLock};
 
 use rustix::buffer::spare_capacity;
 use rustix::fs::{Advice, FallocateFlags, Mode, OFlags};
-use rustix::io::{ReadWriteFlags, pread, preadv2, retry_on_intr};
+use rustix::io::{ReadWriteFlags, pread, preadv2, pwritev, retry_on_intr};
 
 /// A segment file. It has no cursor; every read and write takes an offset.
 pub trait SegmentFile: Send + Sync + fmt::Debug {
@@ -48,6 +48,26 @@ pub trait SegmentFile: Send + Sync + fmt::Debug {
     /// Any file system error.
     fn write_uncached_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
         self.write_all_at(bytes, offset)
+    }
+
+    /// Writes `parts` one behind the other, like [`Self::write_all_at`].
+    ///
+    /// # Errors
+    /// Any file system error.
+    fn write_parts_at(&self, parts: [&[u8]; 2], mut offset: u64) -> io::Result<()> {
+        for part in parts.into_iter().filter(|part| !part.is_empty()) {
+            self.write_all_at(part, offset)?;
+            offset += part.len() as u64;
+        }
+        Ok(())
+    }
+
+    /// Writes `parts` one behind the other, like [`Self::write_uncached_at`].
+    ///
+    /// # Errors
+    /// Any file system error.
+    fn write_parts_uncached_at(&self, parts: [&[u8]; 3], offset: u64) -> io::Result<()> {
+        self.write_uncached_at(&parts.concat(), offset)
     }
 
     /// Makes everything written so far durable.
@@ -203,11 +223,18 @@ impl SegmentFile for SystemFile {
     }
 
     fn write_uncached_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
-        match self.direct().unwrap_or(&self.file).write_all_at(bytes, offset) {
+        self.write_parts_uncached_at([bytes, &[], &[]], offset)
+    }
+
+    fn write_parts_at(&self, parts: [&[u8]; 2], offset: u64) -> io::Result<()> {
+        write_vectored_at(&self.file, &mut parts.map(IoSlice::new), offset)
+    }
+
+    fn write_parts_uncached_at(&self, parts: [&[u8]; 3], offset: u64) -> io::Result<()> {
+        let write = |file: &File| write_vectored_at(file, &mut parts.map(IoSlice::new), offset);
+        match write(self.direct().unwrap_or(&self.file)) {
             // The file system needs a larger alignment.
-            Err(error) if error.kind() == io::ErrorKind::InvalidInput => {
-                self.file.write_all_at(bytes, offset)
-            }
+            Err(error) if error.kind() == io::ErrorKind::InvalidInput => write(&self.file),
             written => written,
         }
     }
@@ -236,6 +263,18 @@ impl SegmentFile for SystemFile {
     fn forget_cached(&self) -> io::Result<()> {
         Ok(rustix::fs::fadvise(&self.file, 0, None, Advice::DontNeed)?)
     }
+}
+
+fn write_vectored_at(file: &File, mut parts: &mut [IoSlice<'_>], mut offset: u64) -> io::Result<()> {
+    while parts.iter().any(|part| !part.is_empty()) {
+        let written = retry_on_intr(|| pwritev(file, parts, offset))?;
+        if written == 0 {
+            return Err(io::ErrorKind::WriteZero.into());
+        }
+        IoSlice::advance_slices(&mut parts, written);
+        offset += written as u64;
+    }
+    Ok(())
 }
 
 /// Makes file creations, renames and removals in a folder durable.
