@@ -20,7 +20,7 @@ use tonic::transport::{Channel, Endpoint};
 
 use crate::chunk_rpc::client::{ShardDialer, ShardStream};
 use crate::tls::session::handshake_name;
-use crate::tls::socket::{BufferedSocket, buffered};
+use crate::tls::socket::{BufferedSocket, SHARD_WRITE_BYTES, buffered};
 use crate::tls::verify::Expected;
 use crate::tls::{Alpn, NodeTls, TlsError};
 
@@ -165,7 +165,9 @@ impl NodePeers {
     /// # Cancel safety
     /// Dropping the future closes the connection.
     pub async fn dial_shards(&self, node: NodeId) -> Result<TlsStream<BufferedSocket>, DialError> {
-        self.shared.dial(node, Alpn::Shard).await
+        let mut stream = self.shared.dial(node, Alpn::Shard).await?;
+        stream.get_mut().1.set_buffer_limit(Some(SHARD_WRITE_BYTES));
+        Ok(stream)
     }
 }
 

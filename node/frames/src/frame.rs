@@ -5,7 +5,7 @@
 
 use std::io;
 
-use bytes::{Bytes, BytesMut};
+use bytes::{Buf, Bytes, BytesMut};
 use prost::Message;
 use skep_placement::limits::PAYLOAD_LENGTH_BYTES_MAX;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
@@ -35,8 +35,7 @@ where
     head.extend_from_slice(&header_length.to_be_bytes());
     head.extend_from_slice(&payload_length.to_be_bytes());
     head.extend_from_slice(&header);
-    writer.write_all(&head).await?;
-    writer.write_all(payload).await?;
+    writer.write_all_buf(&mut Buf::chain(head.as_slice(), &payload[..])).await?;
     writer.flush().await
 }
 

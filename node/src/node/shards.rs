@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 use crate::chunk_io::Chunks;
 use crate::chunk_rpc::server::LocalDevices;
 use crate::rpc_server::ShardConnectionHandler;
-use crate::tls::socket::BufferedSocket;
+use crate::tls::socket::{BufferedSocket, SHARD_WRITE_BYTES};
 
 /// Serves shards once it is given the devices.
 #[derive(Debug, Default)]
@@ -32,9 +32,10 @@ impl ShardConnectionHandler for DeferredShardHandler {
     fn serve(
         &self,
         peer: NodeId,
-        connection: TlsStream<BufferedSocket>,
+        mut connection: TlsStream<BufferedSocket>,
         stop: CancellationToken,
     ) -> BoxFuture<'static, ()> {
+        connection.get_mut().1.set_buffer_limit(Some(SHARD_WRITE_BYTES));
         let devices = self.devices.get().cloned();
         Box::pin(async move {
             let Some((devices, chunks)) = devices else {
