@@ -19,7 +19,7 @@ use skep_placement::ids::{ChunkId, DatasourceId, DeviceId, GroupId, InstanceId};
 use skep_placement::profile::Code;
 use tokio::time::Instant;
 
-use super::encoded::run_cpu_bound;
+use super::encoded::run_vector_pass;
 use super::limits::{METADATA_DEADLINE, REFETCHES_MAX};
 use super::range_read::RangeRead;
 use super::{ChunkIoContext, instance_id, instance_record, shard_search};
@@ -133,7 +133,7 @@ pub(super) async fn read_range(
             Err(error @ ChunkReadError::TooFewShards { .. }) => error,
             other => return other,
         };
-        let Some(record) = fetch_record(shared, datasource, chunk).await? else {
+        let Some(record) = Box::pin(fetch_record(shared, datasource, chunk)).await? else {
             return Err(missed);
         };
         let now = ChunkSource::of_record(datasource, chunk, &record)?;
@@ -192,9 +192,9 @@ async fn read_pieces(
         let pieces = RangeRead::new(shared, source, range.clone(), check).run().await?;
         let expected = source.blake3;
         let verify = move || expected.matches(&pieces).then_some(pieces);
-        if let Some(pieces) = run_cpu_bound(source.length, verify).await {
+        if let Some(pieces) = run_vector_pass(source.length, verify).await {
             return Ok(pieces);
         }
     }
-    Ok(vec![shard_search::read_whole(shared, source).await?])
+    Ok(vec![Box::pin(shard_search::read_whole(shared, source)).await?])
 }

@@ -308,7 +308,7 @@ impl ContentRead {
     /// before those in flight have been sent.
     async fn begin_fetch(&mut self) -> Result<bool, BodyError> {
         if self.chunks.is_empty() {
-            self.fetch_page().await?;
+            Box::pin(self.fetch_page()).await?;
         }
         let Some(placed) = self.chunks.front() else {
             return Err(BodyError::Unreadable("its manifest ends before the file does".into()));

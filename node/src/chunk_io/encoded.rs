@@ -13,6 +13,9 @@ use crate::device_store::{ShardHeader, ShardRecord};
 /// Larger inputs are hashed and encoded on a blocking thread.
 const INLINE_WORK_BYTES_MAX: usize = 64 << 10;
 
+/// The same limit for a single pass of vector code, which takes a fraction of a millisecond.
+const INLINE_PASS_BYTES_MAX: usize = 1 << 20;
+
 /// The header fields shared by all shards of an instance.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct InstanceHeader {
@@ -91,4 +94,12 @@ pub(super) async fn run_cpu_bound<T: Send + 'static>(
         Ok(done) => done,
         Err(error) => std::panic::resume_unwind(error.into_panic()),
     }
+}
+
+/// Runs one pass of BLAKE3 or the codec, on a blocking thread if `bytes` is very large.
+pub(super) async fn run_vector_pass<T: Send + 'static>(
+    bytes: usize,
+    pass: impl FnOnce() -> T + Send + 'static,
+) -> T {
+    if bytes <= INLINE_PASS_BYTES_MAX { pass() } else { run_cpu_bound(bytes, pass).await }
 }

@@ -17,7 +17,7 @@ use skep_placement::limits::CHECKSUM_BLOCK_LENGTH_BYTES;
 use tokio::time::{Instant, sleep_until};
 
 use super::chunk_reader::{ChunkReadError, ChunkSource};
-use super::encoded::run_cpu_bound;
+use super::encoded::run_vector_pass;
 use super::metrics::{
     AGAIN, ASKED, BLOCKS_READ, DAMAGED_SHARDS, DEGRADED_READS, FIRST, HEDGED_READS,
 };
@@ -139,6 +139,7 @@ impl<'a> RangeRead<'a> {
                 return Err(self.too_few());
             }
             tokio::select! {
+                biased;
                 Some(arrived) = self.asked.next() => self.take(arrived),
                 () = sleep_until(hedge_at) => {
                     hedge_at = Instant::now() + self.shared.times.hedge_after;
@@ -416,7 +417,7 @@ impl<'a> RangeRead<'a> {
                 Some(Vec::from(part))
             })
             .collect();
-        let rebuilt = run_cpu_bound(self.range.len(), move || {
+        let rebuilt = run_vector_pass(self.range.len(), move || {
             let indexes: Vec<u8> = wanted.keys().copied().collect();
             let rebuilt = reconstruct_shards(code, &indexes, shards).ok()?;
             let parts = rebuilt.into_iter().zip(wanted.values()).map(|(bytes, range)| {
