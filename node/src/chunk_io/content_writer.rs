@@ -197,8 +197,8 @@ impl ContentWrite {
         // A client that has filled every chunk in time will probably fill this one too.
         let is_fast = self.size > 0 && self.size.is_multiple_of(full);
         loop {
-            if is_fast && !self.rest.is_empty() {
-                chunk.expect_full();
+            if is_fast && chunk.is_empty() && !self.rest.is_empty() {
+                Box::pin(chunk.expect_full()).await;
             }
             let taken = chunk.fill(&mut self.rest).await?;
             // If the chunk is full and the declared length ends here, keep reading: the body must

@@ -131,10 +131,23 @@ impl FillingChunk {
     }
 
     /// Allocates a full chunk at once if memory is plentiful, which saves copying a growing buffer.
-    pub(super) fn expect_full(&mut self) {
-        if self.held.is_none()
-            && let Some(held) = self.budget.take_if_free(&self.user, 2 * CHUNK_LENGTH_BYTES_MAX)
-        {
+    ///
+    /// If the user's other chunks are about to release theirs, it waits for that. Uploads that all
+    /// began without enough would end in partial chunks.
+    pub(super) async fn expect_full(&mut self) {
+        if self.held.is_some() {
+            return;
+        }
+        let (user, bytes) = (&self.user, 2 * CHUNK_LENGTH_BYTES_MAX);
+        let storing = self.storing.as_ref().map_or(0, |storing| storing.held_by(user));
+        let taken = if storing < CHUNKS_STORING_MIN {
+            self.budget.take_if_free(user, bytes)
+        } else {
+            // The budget would count a timeout of its own as a refusal.
+            let taking = self.budget.take(user, bytes, BUDGET_WAIT_MAX);
+            timeout(SHORT_WAIT_MAX, taking).await.ok().flatten()
+        };
+        if let Some(held) = taken {
             (self.held, self.is_prepaid) = (Some(held), true);
             uncounted(|| self.buffer.reserve(CHUNK_LENGTH_BYTES_MAX));
         }
@@ -225,6 +238,19 @@ mod tests {
         let filled = chunk.fill(&mut Bytes::from(vec![0; CHUNK_LENGTH_BYTES_MAX])).await;
         assert!(matches!(filled, Ok(FillOutcome::NoMemory)), "{filled:?}");
         (chunk, began.elapsed())
+    }
+
+    #[tokio::test]
+    async fn a_fast_upload_waits_for_a_whole_chunk_while_others_are_being_stored() {
+        let (memory, user) = (Memory::new(40 << 20, Duration::MAX), User::from_static(b"ana"));
+        let [mut first, mut second, mut third] = [(); 3].map(|()| memory.chunk_of(&user, None));
+        for chunk in [&mut first, &mut second, &mut third] {
+            chunk.expect_full().await;
+        }
+        assert!(second.is_prepaid && !third.is_prepaid);
+        let storing = [first.finish(), second.finish()];
+        tokio::join!(third.expect_full(), async { drop(storing) });
+        assert!(third.is_prepaid);
     }
 
     #[tokio::test]

@@ -42,8 +42,8 @@ pub(super) fn read(
     }
     let checksums = decode_table(table);
     if check == BlockCheck::Verify {
- verify_blocks(key.address(), 0, &payload, &checksums).ok()?;
-}
+        verify_blocks(key.address(), 0, &payload, &checksums).ok()?;
+    }
     shared.count(&shared.counts.blocks_read, SHARD_BLOCKS_READ, shard.blocks().into());
     Some(ShardBlocks { header: shard, first_block: 0, payload: payload.into(), checksums })
 }

@@ -265,7 +265,11 @@ impl SegmentFile for SystemFile {
     }
 }
 
-fn write_vectored_at(file: &File, mut parts: &mut [IoSlice<'_>], mut offset: u64) -> io::Result<()> {
+fn write_vectored_at(
+    file: &File,
+    mut parts: &mut [IoSlice<'_>],
+    mut offset: u64,
+) -> io::Result<()> {
     while parts.iter().any(|part| !part.is_empty()) {
         let written = retry_on_intr(|| pwritev(file, parts, offset))?;
         if written == 0 {

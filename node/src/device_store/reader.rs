@@ -127,7 +127,11 @@ pub(super) fn read_entry(
 }
 
 /// Returns true if a header belongs to the record that `entry` describes.
-pub(super) fn is_record_of(shared: &DeviceContext, entry: &IndexEntry, header: &RecordHeader) -> bool {
+pub(super) fn is_record_of(
+    shared: &DeviceContext,
+    entry: &IndexEntry,
+    header: &RecordHeader,
+) -> bool {
     header.kind == RecordKind::Shard
         && header.device == shared.identity.device
         && header.shard == entry.header

@@ -197,11 +197,11 @@ impl SegmentClass {
 
 /// Returns the offset of a shard's payload from the start of its record.
 pub(super) fn payload_offset(shard: &ShardHeader, class: SegmentClass) -> u64 {
-        let front = (HEADER_LENGTH + 4 * shard.blocks() as usize) as u64;
-        match class {
-            SegmentClass::Large => front.next_multiple_of(LARGE_ALIGNMENT),
-            SegmentClass::Small => front,
-        }
+    let front = (HEADER_LENGTH + 4 * shard.blocks() as usize) as u64;
+    match class {
+        SegmentClass::Large => front.next_multiple_of(LARGE_ALIGNMENT),
+        SegmentClass::Small => front,
+    }
 }
 
 /// Encodes a checksum table.

@@ -141,8 +141,8 @@ impl SegmentSet {
     pub(super) fn get(&self, number: u64) -> Result<Arc<Segment>, RecordFault> {
         let mut state = self.state();
         if let Some(segment) = state.use_open(number) {
- return Ok(segment);
-}
+            return Ok(segment);
+        }
         let class = *state.known.get(&number).ok_or(RecordFault::Segment)?;
         drop(state);
         let segment = Segment::open(&*self.files, &self.folder.join(segment_name(class, number)))?;

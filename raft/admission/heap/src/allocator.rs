@@ -97,7 +97,13 @@ fn is_small(whole: Layout) -> bool {
 }
 
 fn allocator_for(whole: Layout) -> &'static dyn GlobalAlloc {
-    if is_small(whole) { &MiMalloc } else if LargeBlocks::serves(whole) { &LARGE_BLOCKS } else { &System }
+    if is_small(whole) {
+        &MiMalloc
+    } else if LargeBlocks::serves(whole) {
+        &LARGE_BLOCKS
+    } else {
+        &System
+    }
 }
 
 /// Counts a new block and writes its tag.
