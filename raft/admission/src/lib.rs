@@ -23,3 +23,4 @@ pub mod slots;
 pub mod time_shares;
 
 pub use limit::{Limit, LimitKind};
+pub use skep_heap::boxed;

@@ -4,7 +4,9 @@
 
 mod allocator;
 mod large_blocks;
+mod in_place;
 mod tally;
 
 pub use allocator::{Allocator, tune};
+pub use in_place::boxed;
 pub use tally::{Tally, ThreadGrowth, uncounted};
