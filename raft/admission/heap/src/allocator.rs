@@ -49,7 +49,7 @@ unsafe impl GlobalAlloc for Allocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         let Some(whole) = with_tag(layout.size(), layout) else { return ptr::null_mut() };
         // SAFETY: The size is not zero.
-        let block = unsafe { allocator_for(whole).alloc(whole) };
+        let block = unsafe { allocate(whole) };
         // SAFETY: The block has room for the tag.
         unsafe { tag(block, layout.size()) }
     }
@@ -63,11 +63,13 @@ unsafe impl GlobalAlloc for Allocator {
     }
 
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
-        let Some(whole) = with_tag(layout.size(), layout) else { return };
+        let size = layout.size().wrapping_add(size_of::<Tag>());
+        // SAFETY: `with_tag` accepted this size and alignment when the block was allocated.
+        let whole = unsafe { Layout::from_size_align_unchecked(size, layout.align()) };
         // SAFETY: The block was tagged at this offset.
         credit(unsafe { tag_of(block, layout.size()) }, layout.size());
         // SAFETY: The same layout chose the allocator that made the block.
-        unsafe { allocator_for(whole).dealloc(block, whole) }
+        unsafe { free(block, whole) }
     }
 
     unsafe fn realloc(&self, block: *mut u8, layout: Layout, new_size: usize) -> *mut u8 {
@@ -89,7 +91,8 @@ unsafe impl GlobalAlloc for Allocator {
 
 /// Returns the layout for `size` bytes and a tag, aligned like `aligned`.
 fn with_tag(size: usize, aligned: Layout) -> Option<Layout> {
-    Layout::from_size_align(size.saturating_add(size_of::<Tag>()), aligned.align()).ok()
+    // The sum cannot wrap, because no size exceeds `isize::MAX`.
+    Layout::from_size_align(size.wrapping_add(size_of::<Tag>()), aligned.align()).ok()
 }
 
 fn is_small(whole: Layout) -> bool {
@@ -103,6 +106,38 @@ fn allocator_for(whole: Layout) -> &'static dyn GlobalAlloc {
         &LARGE_BLOCKS
     } else {
         &System
+    }
+}
+
+/// Takes a block from the allocator for its size. The call for a small block is direct.
+///
+/// # Safety
+/// The requirements are those of [`GlobalAlloc::alloc`].
+#[expect(unsafe_code, reason = "an allocator cannot be written in safe code")]
+#[inline]
+unsafe fn allocate(whole: Layout) -> *mut u8 {
+    if is_small(whole) {
+        // SAFETY: The caller guarantees that the size is not zero.
+        unsafe { MiMalloc.alloc(whole) }
+    } else {
+        // SAFETY: The size is not zero.
+        unsafe { allocator_for(whole).alloc(whole) }
+    }
+}
+
+/// Returns a block to the allocator for its size.
+///
+/// # Safety
+/// The requirements are those of [`GlobalAlloc::dealloc`].
+#[expect(unsafe_code, reason = "an allocator cannot be written in safe code")]
+#[inline]
+unsafe fn free(block: *mut u8, whole: Layout) {
+    if is_small(whole) {
+        // SAFETY: All small blocks come from mimalloc.
+        unsafe { MiMalloc.dealloc(block, whole) }
+    } else {
+        // SAFETY: The same layout chose the allocator that made the block.
+        unsafe { allocator_for(whole).dealloc(block, whole) }
     }
 }
 
@@ -129,7 +164,7 @@ unsafe fn tag_of(block: *mut u8, size: usize) -> Tag {
     unsafe { block.wrapping_add(size).cast::<Tag>().read_unaligned() }
 }
 
-/// Resizes a block, and moves it to the other allocator if necessary.
+/// Resizes a block. A small one is always moved, which costs less than mimalloc's `realloc`.
 ///
 /// # Safety
 /// The requirements are those of [`GlobalAlloc::realloc`].
@@ -138,17 +173,17 @@ unsafe fn resize(block: *mut u8, old: Layout, new: Layout) -> *mut u8 {
     if LargeBlocks::are_alike([old, new]) {
         return block;
     }
-    if is_small(old) == is_small(new) && !LargeBlocks::serves(old) && !LargeBlocks::serves(new) {
+    if !is_small(old) && !is_small(new) && !LargeBlocks::serves(old) && !LargeBlocks::serves(new) {
         // SAFETY: Both sizes belong to the allocator that made the block.
         return unsafe { allocator_for(old).realloc(block, old, new.size()) };
     }
     // SAFETY: The caller guarantees that the new size is not zero.
-    let moved = unsafe { allocator_for(new).alloc(new) };
+    let moved = unsafe { allocate(new) };
     if !moved.is_null() {
         // SAFETY: The blocks are separate, and both have at least this length.
         unsafe { ptr::copy_nonoverlapping(block, moved, old.size().min(new.size())) };
         // SAFETY: The block has this layout, and the caller no longer uses it.
-        unsafe { allocator_for(old).dealloc(block, old) };
+        unsafe { free(block, old) };
     }
     moved
 }
