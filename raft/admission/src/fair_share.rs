@@ -203,13 +203,14 @@ impl Meter {
         }
         let polled =
             count_memory(shares, holding.as_ref(), || METER.sync_scope(self.clone(), poll));
-        let length = shares.now().saturating_sub(started);
+        let now = shares.now();
+        let length = now.saturating_sub(started);
         METERED_NANOS.set(metered + length);
         match share.get() {
             Some(share) => {
                 share.turns.note_poll(length);
                 let earlier = uncharged_nanos.swap(0, Relaxed);
-                shares.charge(share, started.saturating_sub(earlier), WorkKind::Poll);
+                shares.charge_until_now(share, started.saturating_sub(earlier)..now, WorkKind::Poll);
             }
             None => {
                 uncharged_nanos.fetch_add(length, Relaxed);

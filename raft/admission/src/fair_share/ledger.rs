@@ -67,6 +67,8 @@ pub(super) struct AccountShare {
     pub(super) peer_calls: PeerCallQueues,
     /// The time at which all work so far will have been paid off.
     paid_at: AtomicU64,
+    /// The time of a recent charge. It is never in the future.
+    charged_at: AtomicU64,
     /// The queue of the account's paused tasks.
     paused: tokio::sync::Mutex<()>,
     /// The share of all networks together, or `None` if this is not the share of a network.
@@ -142,9 +144,13 @@ impl FairShares {
     /// Records that an account is active. While only one account is active, this writes to no
     /// shared memory.
     pub fn note_active(&self, account: RecordId) {
+        self.note_active_at(account, || self.now());
+    }
+
+    fn note_active_at(&self, account: RecordId, now: impl FnOnce() -> u64) {
         let digest = digest_of(account);
         if self.0.latest.load(Relaxed) != digest && self.0.latest.swap(digest, Relaxed) != 0 {
-            self.0.contended_until.store(self.now() + nanos(limits::ACCOUNT_ACTIVE), Relaxed);
+            self.0.contended_until.store(now() + nanos(limits::ACCOUNT_ACTIVE), Relaxed);
         }
     }
 
@@ -190,16 +196,22 @@ impl FairShares {
 
     /// Charges the time from `started` until now.
     pub(super) fn charge(&self, share: &AccountShare, started: u64, kind: WorkKind) {
-        let now = self.now();
+        self.charge_until_now(share, started..self.now(), kind);
+    }
+
+    /// Like [`Self::charge`], for a caller that has just read the clock.
+    pub(super) fn charge_until_now(&self, share: &AccountShare, time: std::ops::Range<u64>, kind: WorkKind) {
+        let now = time.end;
+        share.charged_at.store(now, Relaxed);
         if matches!(kind, WorkKind::Poll | WorkKind::Blocking) {
-            self.note_active(share.account);
+            self.note_active_at(share.account, || now);
             // Write rarely, because all threads read this value.
             let active = nanos(limits::ACCOUNT_ACTIVE);
             if self.0.active_until.load(Relaxed) < now + active / 2 {
                 self.0.active_until.store(now + active, Relaxed);
             }
         }
-        self.charge_between(share, started..now, kind);
+        self.charge_between(share, time, kind);
     }
 
     pub(super) fn charge_between(
@@ -255,6 +267,11 @@ impl FairShares {
 
     /// Returns the time until the account is within its share again.
     pub(super) fn debt(&self, share: &AccountShare) -> Duration {
+        // Time only pays a debt off, so an earlier time can prove that there is none.
+        let free_until = share.charged_at.load(Relaxed) + nanos(limits::ACCOUNT_BURST);
+        if share.crowd.is_none() && share.paid_at.load(Relaxed) <= free_until {
+            return Duration::ZERO;
+        }
         let now = self.now();
         let of_crowd = share.crowd.as_ref().map(|crowd| crowd.debt_at(now));
         share.debt_at(now).max(of_crowd.unwrap_or_default())
@@ -323,6 +340,7 @@ impl AccountShare {
             turns: TurnQueue::new(processors),
             peer_calls: PeerCallQueues::default(),
             paid_at: AtomicU64::new(0),
+            charged_at: AtomicU64::new(0),
             paused: tokio::sync::Mutex::default(),
             crowd,
             passed_until: AtomicU64::new(0),
