@@ -1,9 +1,13 @@
 //! The names and units of this crate's metrics. Each label has a fixed set of values.
+//!
+//! The metrics of every request keep their handles, so the recorder must be installed before the
+//! first request.
 
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use metrics::{
-    Unit, counter, describe_counter, describe_gauge, describe_histogram, gauge, histogram,
+    Counter, Histogram, Unit, counter, describe_counter, describe_gauge, describe_histogram, gauge, histogram,
 };
 use skep_placement::ids::GroupId;
 
@@ -18,6 +22,8 @@ const JOBS_ENDED: &str = "skep_api_jobs_ended_total";
 const THUMBNAILS: &str = "skep_api_thumbnails_made_total";
 const REFUSALS: &str = "skep_api_refusals_total";
 const AUDITED_READS: &str = "skep_api_audited_reads_total";
+
+const STATUS_CLASSES: [&str; 5] = ["1xx", "2xx", "3xx", "4xx", "5xx"];
 
 /// Registers the help text of every metric. The node calls this once.
 pub fn describe() {
@@ -59,15 +65,18 @@ pub enum Interface {
 }
 
 impl Interface {
+    /// The number of variants, counted up to the last one.
+    const COUNT: usize = Self::S3 as usize + 1;
+
     /// Returns the interface that serves a URL path.
     #[must_use]
     pub fn of_path(path: &str) -> Self {
-        match path.split('/').nth(1) {
-            Some("a") => Self::Rest,
-            Some("dav" | "remote.php") => Self::Dav,
-            Some("" | "web") => Self::Web,
-            Some("io") => Self::S3,
-            Some("ws") => Self::Socket,
+        match path.as_bytes().split(|byte| *byte == b'/').nth(1) {
+            Some(b"a") => Self::Rest,
+            Some(b"dav" | b"remote.php") => Self::Dav,
+            Some(b"" | b"web") => Self::Web,
+            Some(b"io") => Self::S3,
+            Some(b"ws") => Self::Socket,
             _ => Self::Other,
         }
     }
@@ -86,15 +95,17 @@ impl Interface {
 
 /// Records the status and latency of a request.
 pub(crate) fn request(interface: Interface, status: u16, took: Duration) {
-    let class = match status {
-        0..=199 => "1xx",
-        200..=299 => "2xx",
-        300..=399 => "3xx",
-        400..=499 => "4xx",
-        _ => "5xx",
-    };
-    counter!(REQUESTS, "face" => interface.label(), "status" => class).increment(1);
-    histogram!(REQUEST_SECONDS, "face" => interface.label()).record(took.as_secs_f64());
+    static COUNTS: [[OnceLock<Counter>; STATUS_CLASSES.len()]; Interface::COUNT] =
+        [const { [const { OnceLock::new() }; STATUS_CLASSES.len()] }; _];
+    static TIMES: [OnceLock<Histogram>; Interface::COUNT] = [const { OnceLock::new() }; _];
+    let class = usize::from(status / 100).clamp(1, STATUS_CLASSES.len()) - 1;
+    let (face, status) = (interface.label(), STATUS_CLASSES[class]);
+    COUNTS[interface as usize][class]
+        .get_or_init(|| counter!(REQUESTS, "face" => face, "status" => status))
+        .increment(1);
+    TIMES[interface as usize]
+        .get_or_init(|| histogram!(REQUEST_SECONDS, "face" => face))
+        .record(took.as_secs_f64());
 }
 
 /// Counts an image that was scaled down or found unsuitable.
@@ -104,12 +115,14 @@ pub(crate) fn thumbnail_made() {
 
 /// Counts uploaded content bytes.
 pub(crate) fn received(bytes: u64) {
-    counter!(BYTES_IN).increment(bytes);
+    static BYTES: OnceLock<Counter> = OnceLock::new();
+    BYTES.get_or_init(|| counter!(BYTES_IN)).increment(bytes);
 }
 
 /// Counts downloaded content bytes.
 pub(crate) fn sent(bytes: u64) {
-    counter!(BYTES_OUT).increment(bytes);
+    static BYTES: OnceLock<Counter> = OnceLock::new();
+    BYTES.get_or_init(|| counter!(BYTES_OUT)).increment(bytes);
 }
 
 /// A guard that counts a connection as open until it is dropped.
@@ -131,8 +144,14 @@ impl Drop for OpenConnection {
 
 /// Counts an authentication attempt.
 pub(crate) fn sign_in(kind: &'static str, accepted: bool) {
-    counter!(SIGN_INS, "kind" => kind, "result" => if accepted { "accepted" } else { "refused" })
-        .increment(1);
+    static TOKENS: OnceLock<Counter> = OnceLock::new();
+    let result = if accepted { "accepted" } else { "refused" };
+    let look_up = || counter!(SIGN_INS, "kind" => kind, "result" => result);
+    if accepted && kind == "token" {
+        TOKENS.get_or_init(look_up).increment(1);
+    } else {
+        look_up().increment(1);
+    }
 }
 
 /// A guard that counts a job as running on this node until it is dropped.
