@@ -9,6 +9,7 @@ pub mod context;
 pub(crate) mod cookies;
 pub(crate) mod dav_address;
 pub(crate) mod facts;
+pub(crate) mod headers;
 pub(crate) mod read_ahead;
 pub mod transfer_retry;
 pub(crate) mod upload_buffers;

@@ -15,6 +15,9 @@ const FORWARDED_FOR: &str = "x-forwarded-for";
 pub(crate) fn client_address(peer: IpAddr, headers: &HeaderMap, trusted: &[IpNet]) -> IpAddr {
     let is_trusted = |address: &IpAddr| trusted.iter().any(|network| network.contains(address));
     let mut client = peer.to_canonical();
+    if !is_trusted(&client) {
+        return client;
+    }
     // Each proxy appends the address of its own peer.
     let named: Vec<&str> = headers
         .get_all(FORWARDED_FOR)

@@ -9,6 +9,7 @@ use skep_metadata::wire::meta::v1::{Command, StateList, TreeCommand, command, tr
 
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
+use crate::request::headers::find;
 
 /// The header in which non-WebDAV clients submit lock tokens, separated by commas.
 pub const LOCK_TOKEN_HEADER: &str = "x-skep-lock-token";
@@ -36,6 +37,9 @@ impl RequestConditions {
     pub fn of_headers(headers: &HeaderMap) -> Result<Self, Failure> {
         let bad = |why: String| Failure::new(ErrorCode::BadRequest, why);
         let mut conditions = Self::default();
+        if find(headers, LOCK_TOKEN_HEADER).is_none() && find(headers, FENCE_HEADER).is_none() {
+            return Ok(conditions);
+        }
         for value in headers.get_all(LOCK_TOKEN_HEADER) {
             let text = value.to_str().unwrap_or_default();
             for token in text.split(',').map(str::trim) {

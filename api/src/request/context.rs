@@ -362,7 +362,8 @@ pub fn request_id(sent: Option<&str>, random: &dyn Random) -> Arc<str> {
         _ => {
             let mut bytes = [0; 16];
             random.fill(&mut bytes);
-            uuid::Builder::from_random_bytes(bytes).into_uuid().to_string().into()
+            let id = uuid::Builder::from_random_bytes(bytes).into_uuid().hyphenated();
+            Arc::from(&*id.encode_lower(&mut [0; uuid::fmt::Hyphenated::LENGTH]))
         }
     }
 }

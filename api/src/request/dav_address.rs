@@ -35,7 +35,8 @@ pub(crate) struct DavAddress<'a> {
 impl<'a> DavAddress<'a> {
     /// Splits a path, in which repeated slashes count as one.
     pub(crate) fn of(path: &'a str) -> Option<Self> {
-        PREFIXES.into_iter().find_map(|(names, area)| {
+        let start = path.trim_start_matches('/');
+        PREFIXES.iter().filter(|(names, _)| start.starts_with(names[0])).find_map(|&(names, area)| {
             let (mut below, mut owner) = (path, None);
             for expected in names {
                 let rest = below.strip_prefix('/')?.trim_start_matches('/');

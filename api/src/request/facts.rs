@@ -7,6 +7,7 @@ use std::borrow::Cow;
 use std::net::IpAddr;
 
 use axum::extract::Request;
+use http::Version;
 use http::header::{CONTENT_TYPE, HOST, HeaderName, USER_AGENT};
 use percent_encoding::percent_decode_str;
 use skep_metadata::wire::meta::v1::RequestFacts;
@@ -25,16 +26,36 @@ pub(crate) fn facts_of(request: &Request, remote: IpAddr) -> RequestFacts {
         value.map(|value| bounded(&String::from_utf8_lossy(value.as_bytes()))).unwrap_or_default()
     };
     let (method, path) = equivalent(request);
+    let decoded = path.contains('%').then(|| percent_decode_str(&path).decode_utf8_lossy());
     RequestFacts {
-        address: remote.to_canonical().to_string(),
+        address: address_text(remote),
         method: bounded(method),
-        path: path_fact(&percent_decode_str(&path).decode_utf8_lossy()),
+        path: path_fact(decoded.as_ref().unwrap_or(&path)),
         user_agent: header(USER_AGENT),
         host: header(HOST),
         content_type: header(CONTENT_TYPE),
         cookies: foreign_cookies(request),
-        protocol: format!("{:?}", request.version()),
+        protocol: match request.version() {
+            Version::HTTP_11 => "HTTP/1.1".to_owned(),
+            other => format!("{other:?}"),
+        },
     }
+}
+
+/// Writes an address in its canonical form. `Display` is slow for the four numbers of IPv4.
+fn address_text(address: IpAddr) -> String {
+    let IpAddr::V4(address) = address.to_canonical() else { return address.to_string() };
+    let mut text = String::with_capacity("255.255.255.255.".len());
+    for octet in address.octets() {
+        for unit in [100, 10, 1] {
+            if octet >= unit || unit == 1 {
+                text.push(char::from(b'0' + octet / unit % 10));
+            }
+        }
+        text.push('.');
+    }
+    text.pop();
+    text
 }
 
 /// Returns the method and path of a request. For a sync client, they are those of the plain request
@@ -86,7 +107,8 @@ fn foreign_cookies(request: &Request) -> String {
 
 /// Replaces the link hash or reset token in a path or URL with `*`.
 pub(crate) fn path_without_secrets(text: &str) -> Cow<'_, str> {
-    let path = match text.split_once("://").filter(|_| !text.starts_with('/')) {
+    let url = if text.starts_with('/') { None } else { text.split_once("://") };
+    let path = match url {
         Some((_scheme, rest)) => rest.find('/').map_or("", |slash| &rest[slash..]),
         None => text,
     };
@@ -101,4 +123,17 @@ pub(crate) fn path_without_secrets(text: &str) -> Cow<'_, str> {
 
 fn bounded(text: &str) -> String {
     text[..text.floor_char_boundary(limits::FACT_BYTES)].to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{IpAddr, address_text};
+
+    #[test]
+    fn addresses_have_their_standard_form() {
+        let wide = ["2001:db8::1", "::ffff:192.0.2.1"].map(|it| it.parse::<IpAddr>().unwrap());
+        for address in (0..=u8::MAX).map(|octet| IpAddr::from([octet; 4])).chain(wide) {
+            assert_eq!(address_text(address), address.to_canonical().to_string());
+        }
+    }
 }
