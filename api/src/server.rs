@@ -24,6 +24,7 @@ use self::connection::ConnectionHandler;
 use self::middleware::around_request;
 use self::socket::client_socket::ClientSocket;
 use self::socket::paced_socket::PacedSocket;
+use self::when_woken::when_woken;
 use crate::app::App;
 use crate::metrics::OpenConnection;
 use crate::pages::web;
@@ -44,6 +45,7 @@ mod pooled_request;
 mod protocols;
 mod response_budget;
 pub mod socket;
+mod when_woken;
 
 // These paths are part of release 0.1.0.
 pub use self::socket::receive_buffer;
@@ -246,7 +248,7 @@ impl Server {
             tokio::select! {
                 biased;
                 () = &mut serving => {}
-                () = evicted.cancelled() => {}
+                () = when_woken(evicted.cancelled()) => {}
             }
             drop(serving);
             evicted.run_until_cancelled(closer.close(limits::SEND_WAIT, &ending)).await;

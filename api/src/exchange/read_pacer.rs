@@ -152,11 +152,13 @@ impl ReadPacer {
     }
 
     fn payer(&self) -> Payer {
+ if let Some(account) = self.client.account() {
+ return Payer::Account(account);
+}
         let is_opening = !self.is_past_opening.load(Relaxed)
             && self.total_bytes.load(Relaxed) < limits::OPENING_BYTES;
         let work = if is_opening { StrangerWork::Opening } else { StrangerWork::Serving };
-        let stranger = self.client.visitors().map_or(Payer::Network(work), Payer::Visitors);
-        self.client.account().map_or(stranger, Payer::Account)
+        self.client.visitors().map_or(Payer::Network(work), Payer::Visitors)
     }
 
     fn meter(&self, peer: IpAddr, payer: Payer) -> ConnectionMeter {

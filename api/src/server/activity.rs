@@ -5,12 +5,13 @@
 
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
 use axum::BoxError;
 use bytes::Buf;
+use http::Version;
 use http_body::{Body, Frame, SizeHint};
 use tokio::time::{Instant, sleep_until};
 
@@ -40,6 +41,7 @@ pub(super) struct Activity {
     /// The number of frames with data that HTTP/2 requests have read.
     read_frames: AtomicUsize,
     begun_requests: AtomicUsize,
+    is_http1: AtomicBool,
 }
 
 /// A guard for an in-flight request, held by its body, its handler and its response.
@@ -57,6 +59,7 @@ impl Activity {
             sent_bytes: AtomicUsize::new(0),
             read_frames: AtomicUsize::new(0),
             begun_requests: AtomicUsize::new(0),
+is_http1: AtomicBool::new(false),
         }
     }
 
@@ -68,10 +71,16 @@ impl Activity {
     }
 
     /// Like [`Self::begin`], for a request of the client rather than for a write that is blocked.
-    pub(super) fn begin_request(self: &Arc<Self>) -> Arc<RequestInFlight> {
+    pub(super) fn begin_request(self: &Arc<Self>, version: Version) -> Arc<RequestInFlight> {
+self.is_http1.store(version != Version::HTTP_2, Ordering::Relaxed);
         let request = self.begin();
         self.begun_requests.fetch_add(1, Ordering::AcqRel);
         request
+    }
+
+    /// Returns true once an HTTP/1 request has begun. The connection can never become HTTP/2.
+    pub(super) fn is_http1(&self) -> bool {
+        self.is_http1.load(Ordering::Relaxed)
     }
 
     /// Records that the connection has made progress.
@@ -94,7 +103,9 @@ impl Activity {
     }
 
     pub(super) fn record_received(&self, bytes: usize) {
-        self.unclaimed_bytes.fetch_add(bytes, Ordering::AcqRel);
+if !self.is_http1() {
+self.unclaimed_bytes.fetch_add(bytes, Ordering::AcqRel);
+}
     }
 
     /// Returns the number of bytes received, minus the bytes that HTTP/2 requests have read.

@@ -31,6 +31,7 @@ use super::ServerOptions;
 use super::activity::{Activity, CountedBody, ProgressTimeouts};
 use super::pooled_request::PooledRequest;
 use super::protocols::Protocols;
+use super::when_woken::when_woken;
 use crate::exchange::charged_response::hold_until_sent;
 use crate::exchange::read_pacer::ReadPacer;
 use crate::limits;
@@ -118,7 +119,7 @@ impl ConnectionHandler {
             let unsent = (request.version() == Version::HTTP_2).then(|| Arc::clone(&unsent));
             let has_frames = unsent.is_some() && !request.body().is_end_stream();
             let watch = has_frames.then(|| watcher.watch());
-            let open = counted.begin_request();
+            let open = counted.begin_request(request.version());
             let count = |body| CountedBody::new(body, Arc::clone(&open), watch);
             let mut request = request.map(|body| Body::new(count(body)));
             let pooled = PooledRequest::watch(&mut request, &client);
@@ -147,8 +148,8 @@ impl ConnectionHandler {
         // otherwise never fire.
         let mut ended = tokio::select! {
             biased;
-            () = wait_for_drain(&ending, &first_request) => None,
-            () = activity.timed_out() => None,
+            () = when_woken(wait_for_drain(&ending, &first_request)) => None,
+            () = when_woken(activity.timed_out()) => None,
             ended = pacer.run(connection.as_mut()) => Some(ended),
             () = unread.exceeded(&activity) => return,
         };

@@ -3,7 +3,7 @@
 //! `hyper-util` can do this too, but it has no setting for the size of the HPACK table.
 
 use std::convert::Infallible;
-use std::io::{self, Cursor};
+use std::io;
 use std::pin::{Pin, pin};
 use std::time::Duration;
 
@@ -18,6 +18,8 @@ use tokio_util::sync::CancellationToken;
 
 use crate::limits;
 use crate::server::http2::header_blocks::PREFACE;
+use crate::server::socket::rewound::Rewound;
+use crate::server::when_woken::when_woken;
 
 /// The settings of both protocols.
 #[derive(Clone)]
@@ -63,8 +65,8 @@ impl Protocols {
     {
         let start = closing.run_until_cancelled(read_start(&mut stream)).await;
         let Some(start) = start.transpose()? else { return Ok(()) };
-        let (is_http2, (reader, writer)) = (start == PREFACE, tokio::io::split(stream));
-        let stream = TokioIo::new(tokio::io::join(Cursor::new(start).chain(reader), writer));
+        let is_http2 = start == PREFACE;
+        let stream = TokioIo::new(Rewound { start, stream });
         Ok(if is_http2 {
             let connection = self.http2.serve_connection(stream, service);
             run(connection, closing, |it| it.graceful_shutdown()).await
@@ -96,7 +98,7 @@ async fn run<C: Future>(
     let mut connection = pin!(connection);
     tokio::select! {
         biased;
-        () = closing.cancelled() => shut_down(connection.as_mut()),
+        () = when_woken(closing.cancelled()) => shut_down(connection.as_mut()),
         ended = connection.as_mut() => return ended,
     }
     connection.await

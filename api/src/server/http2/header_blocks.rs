@@ -76,6 +76,11 @@ impl HeaderBlocks {
         self.arrived
     }
 
+    /// Returns true once the client's first bytes have differed from the preface of HTTP/2.
+    pub(in crate::server) fn is_http1(&self) -> bool {
+        self.is_http1
+    }
+
     /// Returns true once the client has sent the preface of HTTP/2.
     pub(in crate::server) fn is_http2(&self) -> bool {
         !self.is_http1 && self.preface_bytes == PREFACE.len()

@@ -103,6 +103,9 @@ impl<S: AsyncRead + Unpin> AsyncRead for HeaderGuard<S> {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
+        if self.blocks.is_http1() {
+            return Pin::new(&mut self.stream).poll_read(context, buffer);
+        }
         if self.pacer.must_yield() {
             return yield_now(context);
         }
@@ -160,7 +163,9 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for HeaderGuard<S> {
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         ready!(Pin::new(&mut self.stream).poll_flush(context))?;
-        self.unsent.flushed();
+        if !self.blocks.is_http1() {
+ self.unsent.flushed();
+}
         Poll::Ready(Ok(()))
     }
 

@@ -90,7 +90,7 @@ impl UnreadBytes {
     /// Completes when the peer has exceeded its share. This never wakes its task, and must be
     /// polled after each poll of the connection.
     pub(in crate::server) async fn exceeded(&self, activity: &Activity) {
-        let fits = || self.charge(activity.unclaimed_bytes());
+        let fits = || activity.is_http1() || self.charge(activity.unclaimed_bytes());
         poll_fn(|_context| if fits() { Poll::Pending } else { Poll::Ready(()) }).await;
         tracing::debug!(network = %self.network, "too much was sent that has not been read");
     }

@@ -8,7 +8,6 @@
 //!
 //! Source: RFC 9112, section 3.2.
 
-use std::hash::{DefaultHasher, Hasher};
 use std::io::{self, IoSlice};
 use std::pin::Pin;
 use std::sync::Arc;
@@ -25,13 +24,16 @@ pub(in crate::server) struct Fragments(Arc<AtomicU64>);
 impl Fragments {
     /// Returns true if the target of `request` had a fragment, and clears the stored hash.
     pub(in crate::server) fn had_fragment<B>(&self, request: &Request<B>) -> bool {
-        let mut line = DefaultHasher::new();
-        // Hash one byte at a time, as the scanner does. Other piece sizes could give another hash.
-        format!("{} {}", request.method(), request.uri())
-            .bytes()
-            .for_each(|byte| line.write(&[byte]));
-        self.0.swap(0, Ordering::Relaxed) == line.finish()
+        let found = self.0.swap(0, Ordering::Relaxed);
+        let line = || format!("{} {}", request.method(), request.uri());
+        found != 0 && found == line().bytes().fold(0, extend_hash)
     }
+}
+
+/// Adds a byte to a hash, as FNV-1a does. A collision can only refuse a request that the same
+/// client could also have had refused by sending its text. The result is never 0.
+fn extend_hash(hash: u64, byte: u8) -> u64 {
+    (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3) | (1 << 63)
 }
 
 /// A stream that scans request lines for fragments.
@@ -45,7 +47,7 @@ pub(in crate::server) struct FragmentScanner<S> {
 
 #[derive(Clone, Debug, Default)]
 struct LineScan {
-    hasher: DefaultHasher,
+    hash: u64,
     spaces: usize,
 }
 
@@ -67,7 +69,7 @@ impl<S> FragmentScanner<S> {
         for byte in bytes {
             match byte {
                 b'#' if line.spaces == 1 => {
-                    self.fragments.0.store(line.hasher.finish(), Ordering::Relaxed);
+                    self.fragments.0.store(line.hash, Ordering::Relaxed);
                     self.line = None;
                     return;
                 }
@@ -81,7 +83,7 @@ impl<S> FragmentScanner<S> {
                 _ => {}
             }
             if !matches!(byte, b'\r' | b'\n') {
-                line.hasher.write(&[*byte]);
+                line.hash = extend_hash(line.hash, *byte);
             }
         }
     }
