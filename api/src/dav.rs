@@ -50,13 +50,13 @@ pub(crate) fn routes() -> Router<App> {
     Router::new()
         .route("/dav", any(handle))
         .route("/dav/", any(handle))
-        .route("/dav/{*path}", any(handle))
         .route("//dav/{*path}", any(handle))
         // `GET /` belongs to the web UI. WebDAV handles the other methods.
         .route("/", MethodRouter::new().fallback(handle_root))
 }
 
-async fn handle(State(app): State<App>, request: Request) -> Response {
+/// Answers a request. The server calls this directly for the paths below `/dav/`.
+pub(crate) async fn handle(State(app): State<App>, request: Request) -> Response {
     let method = request.method().clone();
     match dispatch(app, request).await {
         Ok(response) => response,

@@ -3,14 +3,15 @@
 //!
 //! It limits every resource that a client can hold, and drains in-flight requests at shutdown.
 
+use std::convert::Infallible;
 use std::net::{IpAddr, SocketAddr};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
-use axum::extract::DefaultBodyLimit;
-use axum::middleware::{from_fn, from_fn_with_state};
+use axum::extract::Request;
+use futures_util::FutureExt;
 use skep_admission::Limit;
 use skep_admission::budget::Budget;
 use skep_admission::slots::{Slot, Slots};
@@ -21,16 +22,15 @@ use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 
 use self::connection::ConnectionHandler;
-use self::middleware::around_request;
+use self::middleware::Middleware;
+use self::responder::{RequestSource, Responder};
 use self::socket::client_socket::ClientSocket;
 use self::socket::paced_socket::PacedSocket;
 use self::when_woken::when_woken;
 use crate::app::App;
+use crate::limits;
 use crate::metrics::OpenConnection;
-use crate::pages::web;
 use crate::request::context::Transport;
-use crate::rest::{self, openapi, ws};
-use crate::{dav, limits};
 
 mod activity;
 mod connection;
@@ -43,7 +43,11 @@ mod operator;
 mod peers;
 mod pooled_request;
 mod protocols;
+mod random_stock;
+pub mod request_span;
+mod responder;
 mod response_budget;
+mod routing;
 pub mod socket;
 mod when_woken;
 
@@ -87,35 +91,12 @@ pub enum Drained {
 
 /// Builds the router for all client interfaces.
 pub fn routes(app: App) -> Router {
-    let rest = rest::routes()
-        .route_layer(from_fn_with_state(app.clone(), rest::cells_fields::trim_answer))
-        .fallback(rest::unknown)
-        .method_not_allowed_fallback(rest::wrong_method);
-    Router::new()
-        .nest("/a", rest)
-        .nest(
-            "/n",
-            rest::versions::routes()
-                .fallback(rest::unknown)
-                .method_not_allowed_fallback(rest::wrong_method),
-        )
-        .merge(dav::routes())
-        .merge(crate::sync::routes())
-        .merge(
-            web::routes()
-                .merge(crate::pages::sign_in::routes())
-                .merge(crate::pages::public::routes())
-                .route_layer(from_fn_with_state(app.clone(), crate::pages::organisation::provide))
-                .route_layer(from_fn(crate::pages::language::negotiate)),
-        )
-        .merge(crate::pages::page::routes())
-        .merge(ws::routes())
-        .merge(health::routes())
-        .merge(openapi::routes())
-        .fallback(web::unknown)
-        .layer(DefaultBodyLimit::disable())
-        .layer(from_fn_with_state((app.clone(), Arc::default()), around_request))
-        .with_state(app)
+    let middleware = Middleware::new(app);
+    Router::new().fallback_service(tower::service_fn(move |mut request: Request| {
+        let peer = request.extensions().get::<SocketAddr>().map(SocketAddr::ip);
+        let source = RequestSource { peer, connection: request.extensions_mut().remove() };
+        Arc::clone(&middleware).respond(request, source).map(Ok::<_, Infallible>)
+    }))
 }
 
 /// Serves requests until `shutdown` is cancelled. Then stops accepting connections, finishes
@@ -130,8 +111,13 @@ pub async fn serve(
     let ending = CancellationToken::new();
     let shares = app.service().metadata().shares().clone();
     let server = Server {
-        handler: ConnectionHandler::new(&options, routes(app.clone()), shares, ending.clone())
-            .trusting(&app.options().trusted_proxies),
+        handler: ConnectionHandler::new(
+            &options,
+            Middleware::new(app.clone()),
+            shares,
+            ending.clone(),
+        )
+        .trusting(&app.options().trusted_proxies),
         tls: tls.map(TlsAcceptor::from),
         slots: Slots::new(options.connections, limits::CONNECTIONS_MODEST)
             .named(Limit::Connections),

@@ -12,12 +12,15 @@ use std::time::Duration;
 use metrics::{Unit, describe_gauge, gauge};
 use metrics_exporter_prometheus::{Matcher, PrometheusBuilder, PrometheusHandle};
 use skep_placement::ids::BootNumber;
+use tracing::level_filters::LevelFilter;
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
+mod in_request;
 mod log_lines;
 
+use in_request::InRequest;
 use log_lines::LogLines;
 
 /// Always 1. Its labels identify the running binary.
@@ -99,18 +102,27 @@ pub fn init_logging(options: &LoggingOptions) -> Result<(), InvalidFilter> {
     let registry = tracing_subscriber::registry().with(filter);
     let lines = tracing_subscriber::fmt::layer();
     let begun = match options.format {
-        LogFormat::Text if std::io::stderr().is_terminal() => {
-            registry.with(lines.with_writer(LogLines::Coloured)).try_init()
-        }
-        LogFormat::Text => {
-            registry.with(lines.with_ansi(false).with_writer(LogLines::Plain)).try_init()
-        }
-        LogFormat::Json => {
-            registry.with(lines.json().flatten_event(true).with_writer(LogLines::Json)).try_init()
-        }
+        LogFormat::Text if std::io::stderr().is_terminal() => registry
+            .with(lines.with_writer(LogLines::Coloured).map_event_format(InRequest))
+            .try_init(),
+        LogFormat::Text => registry
+            .with(lines.with_ansi(false).with_writer(LogLines::Plain).map_event_format(InRequest))
+            .try_init(),
+        LogFormat::Json => registry
+            .with(
+                lines
+                    .json()
+                    .flatten_event(true)
+                    .with_writer(LogLines::Json)
+                    .map_event_format(InRequest),
+            )
+            .try_init(),
     };
     if begun.is_err() {
         tracing::debug!("logging was already initialised");
+    } else if LevelFilter::current() <= LevelFilter::INFO && !options.filter.contains('[') {
+        // Finer levels nest other spans in that of a request, and `[` selects lines by their span.
+        skep_api::server::request_span::defer();
     }
     Ok(())
 }

@@ -152,9 +152,9 @@ impl ReadPacer {
     }
 
     fn payer(&self) -> Payer {
- if let Some(account) = self.client.account() {
- return Payer::Account(account);
-}
+        if let Some(account) = self.client.account() {
+            return Payer::Account(account);
+        }
         let is_opening = !self.is_past_opening.load(Relaxed)
             && self.total_bytes.load(Relaxed) < limits::OPENING_BYTES;
         let work = if is_opening { StrangerWork::Opening } else { StrangerWork::Serving };

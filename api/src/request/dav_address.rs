@@ -36,20 +36,22 @@ impl<'a> DavAddress<'a> {
     /// Splits a path, in which repeated slashes count as one.
     pub(crate) fn of(path: &'a str) -> Option<Self> {
         let start = path.trim_start_matches('/');
-        PREFIXES.iter().filter(|(names, _)| start.starts_with(names[0])).find_map(|&(names, area)| {
-            let (mut below, mut owner) = (path, None);
-            for expected in names {
-                let rest = below.strip_prefix('/')?.trim_start_matches('/');
-                let (name, after) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
-                if *expected == "*" && !name.is_empty() {
-                    owner = Some(name);
-                } else if name != *expected {
-                    return None;
+        PREFIXES.iter().filter(|(names, _)| start.starts_with(names[0])).find_map(
+            |&(names, area)| {
+                let (mut below, mut owner) = (path, None);
+                for expected in names {
+                    let rest = below.strip_prefix('/')?.trim_start_matches('/');
+                    let (name, after) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
+                    if *expected == "*" && !name.is_empty() {
+                        owner = Some(name);
+                    } else if name != *expected {
+                        return None;
+                    }
+                    below = after;
                 }
-                below = after;
-            }
-            Some(Self { area, prefix: path.strip_suffix(below)?, owner, below })
-        })
+                Some(Self { area, prefix: path.strip_suffix(below)?, owner, below })
+            },
+        )
     }
 }
 

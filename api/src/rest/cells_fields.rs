@@ -3,8 +3,6 @@
 //! The tables list what Cells 4 has, so a field that Skep gains later is left out by itself.
 
 use axum::body::{Body, to_bytes};
-use axum::extract::{Request, State};
-use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use http::header::CONTENT_LENGTH;
 use http::{Method, StatusCode};
@@ -15,7 +13,7 @@ use crate::request::cells_client::{MOBILE_CLIENT, is_java_sdk};
 use crate::request::context::RequestContext;
 
 /// The fields of a message.
-struct Shape {
+pub(crate) struct Shape {
     /// The names of those that are passed on as they are.
     plain: &'static str,
     /// Those that hold a message or a list of messages. The name `*` stands for any key of a map.
@@ -69,8 +67,8 @@ const SHARES: Shape = Shape { plain: "Limit Offset Total", nested: &[("Resources
 
 impl Shape {
     /// Returns the answer of a call below `/a`, if Skep adds fields to it.
-    fn of(method: &Method, path: &str) -> Option<&'static Self> {
-        let mut names = path.split('/').skip(1);
+    pub(crate) fn of(method: &Method, path: &str) -> Option<&'static Self> {
+        let mut names = path.strip_prefix('/')?.split('/');
         match (names.next()?, names.next()) {
             _ if method == Method::DELETE => None,
             ("frontend", Some("session")) => Some(&SESSION),
@@ -101,16 +99,18 @@ impl Shape {
     }
 }
 
-/// The middleware for the routes below `/a`.
-pub(crate) async fn trim_answer(State(app): State<App>, request: Request, next: Next) -> Response {
-    let watched = Shape::of(request.method(), request.uri().path())
-        .and_then(|shape| Some((shape, request.extensions().get::<RequestContext>()?.clone())));
-    let response = next.run(request).await;
-    let watched = watched.filter(|_| response.status() == StatusCode::OK);
-    let Some((shape, _)) = watched.filter(|(_, context)| is_strict(&app, context)) else {
+/// Trims an answer to its shape, if the client needs that.
+pub(crate) async fn trim_answer(
+    app: &App,
+    context: &RequestContext,
+    shape: &Shape,
+    response: Response,
+) -> Response {
+    if response.status() != StatusCode::OK || !is_strict(app, context) {
         return response;
-    };
+    }
     let (mut parts, body) = response.into_parts();
+    parts.headers.remove(CONTENT_LENGTH);
     // The handler has bounded the size of its answer.
     let Ok(bytes) = to_bytes(body, usize::MAX).await else {
         return StatusCode::SERVICE_UNAVAILABLE.into_response();
@@ -119,7 +119,6 @@ pub(crate) async fn trim_answer(State(app): State<App>, request: Request, next: 
         return Response::from_parts(parts, Body::from(bytes));
     };
     shape.trim(&mut message);
-    parts.headers.remove(CONTENT_LENGTH);
     Response::from_parts(parts, Body::from(message.to_string()))
 }
 

@@ -2,7 +2,7 @@
 //!
 //! The signature selects S3, not the path, so a bucket may have the name of any other route.
 
-use axum::extract::{MatchedPath, Request};
+use axum::extract::Request;
 use http::Uri;
 use percent_encoding::percent_decode_str;
 use s3s::S3ErrorCode as Code;
@@ -13,6 +13,7 @@ use super::failure::{S3Failure, S3Result};
 use super::left_out::is_form;
 use crate::app::{App, Caller};
 use crate::error_code::{ErrorCode, Failure};
+use crate::request::headers::find;
 use crate::service::objects::{ObjectPath, buckets};
 use crate::service::paths::name::check_name;
 
@@ -30,8 +31,12 @@ pub(crate) struct Address {
 
 impl Address {
     /// Returns the address of an S3 request, or `None` for another protocol.
-    pub(crate) fn of(app: &App, request: &Request) -> Option<Self> {
-        if !is_s3(request) {
+    pub(crate) fn of(
+        app: &App,
+        request: &Request,
+        is_route: impl FnOnce(&Uri) -> bool,
+    ) -> Option<Self> {
+        if !is_s3(request, is_route) {
             return None;
         }
         let path = percent_decode_str(request.uri().path()).decode_utf8_lossy();
@@ -110,22 +115,25 @@ impl Address {
     }
 }
 
-fn is_s3(request: &Request) -> bool {
+fn is_s3(request: &Request, is_route: impl FnOnce(&Uri) -> bool) -> bool {
     let (uri, headers) = (request.uri(), request.headers());
     let is_key =
         |it: &str| it.starts_with("X-Amz-Credential=") || it.starts_with("AWSAccessKeyId=");
-    header(headers, "authorization").is_some_and(|value| value.starts_with("AWS"))
+    let has = |name| find(headers, name).is_some();
+    let text = |name| str::from_utf8(find(headers, name)?.as_bytes()).ok();
+    let first = uri.path().as_bytes().split(|byte| *byte == b'/').nth(1);
+    text("authorization").is_some_and(|value| value.starts_with("AWS"))
         || uri.query().is_some_and(|query| query.split('&').any(is_key))
-        || uri.path().split('/').nth(1).is_some_and(|first| JOINT_BUCKETS.contains(&first))
-        || header(headers, "access-control-request-headers").is_some_and(|it| it.contains("x-amz-"))
+        || JOINT_BUCKETS.iter().any(|bucket| first == Some(bucket.as_bytes()))
+        || text("access-control-request-headers").is_some_and(|it| it.contains("x-amz-"))
         // An SDK without credentials should get an error that it understands.
-        || headers.contains_key("amz-sdk-invocation-id")
-        || (headers.contains_key("x-amz-date")
-            && header(headers, "authorization").is_none_or(str::is_empty))
+        || has("amz-sdk-invocation-id")
+        || (has("x-amz-date")
+            && text("authorization").is_none_or(str::is_empty))
         // The signature of a form is in its body. It is posted to a bucket, which is no route.
         || (is_form(request.method(), headers)
             && !uri.path().trim_matches('/').contains('/')
-            && request.extensions().get::<MatchedPath>().is_none())
+            && !is_route(uri))
 }
 
 fn bucket_in_host<'a>(app: &App, request: &'a Request) -> Option<&'a str> {

@@ -33,8 +33,8 @@ pub(super) fn operation(call: &Call) -> S3Result {
 }
 
 pub(super) fn is_form(method: &Method, headers: &HeaderMap) -> bool {
-    let kind = header(headers, "content-type").unwrap_or_default();
-    *method == Method::POST && kind.to_ascii_lowercase().contains("multipart/form-data")
+    let kind = || header(headers, "content-type").unwrap_or_default();
+    *method == Method::POST && kind().to_ascii_lowercase().contains("multipart/form-data")
 }
 
 pub(super) fn check_headers(headers: &HeaderMap) -> S3Result<()> {

@@ -59,7 +59,7 @@ impl Activity {
             sent_bytes: AtomicUsize::new(0),
             read_frames: AtomicUsize::new(0),
             begun_requests: AtomicUsize::new(0),
-is_http1: AtomicBool::new(false),
+            is_http1: AtomicBool::new(false),
         }
     }
 
@@ -72,7 +72,7 @@ is_http1: AtomicBool::new(false),
 
     /// Like [`Self::begin`], for a request of the client rather than for a write that is blocked.
     pub(super) fn begin_request(self: &Arc<Self>, version: Version) -> Arc<RequestInFlight> {
-self.is_http1.store(version != Version::HTTP_2, Ordering::Relaxed);
+        self.is_http1.store(version != Version::HTTP_2, Ordering::Relaxed);
         let request = self.begin();
         self.begun_requests.fetch_add(1, Ordering::AcqRel);
         request
@@ -103,9 +103,9 @@ self.is_http1.store(version != Version::HTTP_2, Ordering::Relaxed);
     }
 
     pub(super) fn record_received(&self, bytes: usize) {
-if !self.is_http1() {
-self.unclaimed_bytes.fetch_add(bytes, Ordering::AcqRel);
-}
+        if !self.is_http1() {
+            self.unclaimed_bytes.fetch_add(bytes, Ordering::AcqRel);
+        }
     }
 
     /// Returns the number of bytes received, minus the bytes that HTTP/2 requests have read.

@@ -13,9 +13,9 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::BoxError;
 use axum::body::Body;
 use axum::response::IntoResponse;
-use axum::{BoxError, Router};
 use http::header::UPGRADE;
 use http::{HeaderMap, StatusCode, Version};
 use hyper::body::{Body as _, Incoming};
@@ -31,6 +31,7 @@ use super::ServerOptions;
 use super::activity::{Activity, CountedBody, ProgressTimeouts};
 use super::pooled_request::PooledRequest;
 use super::protocols::Protocols;
+use super::responder::{RequestSource, Responder};
 use super::when_woken::when_woken;
 use crate::exchange::charged_response::hold_until_sent;
 use crate::exchange::read_pacer::ReadPacer;
@@ -45,11 +46,11 @@ use crate::server::socket::write_timeout::WriteTimeout;
 
 const NO_FRAGMENTS: &str = "the URL must not have a fragment: write # in a name as %23\n";
 
-/// The router and HTTP settings that all connections share.
+/// The responder and HTTP settings that all connections share.
 #[derive(Clone)]
 pub(super) struct ConnectionHandler {
     protocols: Protocols,
-    router: Router,
+    responder: Arc<dyn Responder>,
     head_wait: Duration,
     /// The memory of open HTTP/2 requests, counted per client network.
     streams: Budget<IpAddr>,
@@ -62,13 +63,13 @@ pub(super) struct ConnectionHandler {
 impl ConnectionHandler {
     pub(super) fn new(
         options: &ServerOptions,
-        router: Router,
+        responder: Arc<dyn Responder>,
         shares: FairShares,
         ending: CancellationToken,
     ) -> Self {
         let (protocols, streams) = (Protocols::new(options.head_wait), stream_budget::for_node());
         let (head_wait, trusted_proxies) = (options.head_wait, Arc::default());
-        Self { protocols, router, head_wait, streams, shares, trusted_proxies, ending }
+        Self { protocols, responder, head_wait, streams, shares, trusted_proxies, ending }
     }
 
     /// Counts the connections of these proxies for their clients, and paces only their WebSockets.
@@ -95,7 +96,7 @@ impl ConnectionHandler {
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
         let client = pacer.client.clone();
-        let Self { protocols, router, head_wait, streams, ending, trusted_proxies, .. } = self;
+        let Self { protocols, responder, head_wait, streams, ending, trusted_proxies, .. } = self;
         let timeouts = ProgressTimeouts { idle: head_wait, open: limits::REQUEST_SILENCE };
         let activity = Arc::new(Activity::new(timeouts));
         let (paced, counted) = (Arc::clone(&pacer), Arc::clone(&activity));
@@ -110,9 +111,9 @@ impl ConnectionHandler {
             first.cancel();
             let sender = note_sender(&client, remote.ip(), request.headers(), &trusted_proxies);
             let has_fragment = fragments.had_fragment(&request);
-            request.extensions_mut().insert(remote);
             request.extensions_mut().insert(transport);
-            request.extensions_mut().insert(client.clone());
+            let source =
+                RequestSource { peer: Some(remote.ip()), connection: Some(client.clone()) };
             if request.version() == Version::HTTP_2 || request.headers().contains_key(UPGRADE) {
                 request.extensions_mut().insert(Arc::clone(&paced));
             }
@@ -123,13 +124,13 @@ impl ConnectionHandler {
             let count = |body| CountedBody::new(body, Arc::clone(&open), watch);
             let mut request = request.map(|body| Body::new(count(body)));
             let pooled = PooledRequest::watch(&mut request, &client);
-            let (router, streams) = (router.clone(), streams.clone());
+            let (responder, streams) = (Arc::clone(&responder), streams.clone());
             async move {
                 let answer = pin!(async {
                     if has_fragment {
                         return (StatusCode::BAD_REQUEST, NO_FRAGMENTS).into_response();
                     }
-                    stream_budget::answer_within(streams, sender, router, request).await
+                    stream_budget::answer_within(streams, sender, responder, request, source).await
                 });
                 let mut response = match pooled {
                     Some(pooled) => pooled.answer(answer).await,
@@ -219,13 +220,14 @@ async fn wait_for_close(activity: &Activity, ending: &CancellationToken) {
 
 #[cfg(test)]
 mod tests {
+    use axum::Router;
     use axum::routing::get;
     use futures_util::FutureExt;
     use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
 
     use super::{
-        Budget, CancellationToken, ClientConnection, ConnectionHandler, Duration, FairShares,
-        IpAddr, Router, ServerOptions, SocketAddr, Transport, limits,
+        Arc, Budget, CancellationToken, ClientConnection, ConnectionHandler, Duration, FairShares,
+        IpAddr, ServerOptions, SocketAddr, Transport, limits,
     };
     use crate::request::context::REQUEST_ID_HEADER;
     use crate::server::http2::header_blocks::tests::{frame, opening};
@@ -250,7 +252,8 @@ mod tests {
     ) -> (DuplexStream, Budget<IpAddr>) {
         let options = ServerOptions { head_wait: Duration::from_millis(200), ..Default::default() };
         let ending = CancellationToken::new();
-        let handler = ConnectionHandler::new(&options, router, FairShares::default(), ending);
+        let handler =
+            ConnectionHandler::new(&options, Arc::new(router), FairShares::default(), ending);
         let ((mut client, server), budget) = (duplex(buffer_bytes), handler.streams.clone());
         client.write_all(sent).await.expect("it is open");
         let (remote, transport) =

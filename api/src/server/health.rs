@@ -2,9 +2,9 @@
 //!
 //! They reveal no secrets and need no authentication, unless the metrics are configured as private.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 
-use axum::extract::{Request, State};
+use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Json, Router};
@@ -26,9 +26,9 @@ pub(crate) fn routes() -> Router<App> {
 /// Returns true for a health check that `client` has sent itself, not through a proxy. It must not
 /// queue behind other strangers, or a load balancer would take a working node out of service. A
 /// flood of them is still slowed down, by the pacing of its connections.
-pub(crate) fn is_probe(request: &Request, client: IpAddr) -> bool {
-    let peer = request.extensions().get::<SocketAddr>().map(|peer| peer.ip().to_canonical());
-    matches!(request.uri().path(), "/healthz" | "/readyz") && peer == Some(client.to_canonical())
+pub(crate) fn is_probe(path: &str, peer: Option<IpAddr>, client: IpAddr) -> bool {
+    matches!(path, "/healthz" | "/readyz")
+        && peer.is_some_and(|peer| peer.to_canonical() == client.to_canonical())
 }
 
 /// Reports that the process is alive.

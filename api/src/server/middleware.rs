@@ -1,21 +1,27 @@
 //! Gives each request its context, its meter and its span, and records its outcome.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::extract::{Request, State};
-use axum::middleware::Next;
+use axum::body::HttpBody;
+use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
+use futures_util::future::BoxFuture;
 use http::header::{CONNECTION, HOST, X_CONTENT_TYPE_OPTIONS};
-use http::{HeaderValue, Method, StatusCode, Uri, Version};
+use http::{HeaderName, HeaderValue, Method, StatusCode, Uri, Version};
 use percent_encoding::percent_decode;
+use skep_admission::boxed;
 use skep_admission::budget::id_of_network;
 use skep_admission::fair_share::Meter;
 use skep_admission::log_allowance::LogAllowance;
 use tokio::time::Instant;
-use tracing::Instrument;
 
+use super::random_stock::RandomStock;
+use super::request_span::SpanFields;
+use super::responder::{RequestSource, Responder};
+use super::routing::{Routes, state_length};
 use super::{early_body, health, long_location, response_budget};
 use crate::app::refusals::Refused;
 use crate::app::{App, remote_or_unspecified};
@@ -29,100 +35,148 @@ use crate::ports::protocols::ProtocolMeter;
 use crate::request::client_address::client_address;
 use crate::request::conditions::RequestConditions;
 use crate::request::context::{
-    IdempotentRequest, REQUEST_ID_HEADER, RequestContext, Transport, request_id,
+    IDEMPOTENCY_KEY_HEADER, IdempotentRequest, REQUEST_ID_HEADER, RequestContext, Transport,
+    request_id,
 };
 use crate::request::facts::{facts_of, path_fact, path_without_secrets};
+use crate::request::headers::find;
 use crate::request::read_ahead::ReadAhead;
 use crate::{limits, metrics, s3};
 
-/// The middleware of all routes. There is only one, because each clones those inside it for every
-/// request.
-pub(super) async fn around_request(
-    State((app, allowance)): State<(App, Arc<LogAllowance>)>,
-    request: Request,
-    next: Next,
-) -> Response {
-    let answer = |request| with_context(&app, &allowance, request, next);
-    let mut response = allow_peers(&app, request, answer).await;
-    long_location::remove(&mut response);
-    response
+static REQUEST_ID: HeaderName = HeaderName::from_static(REQUEST_ID_HEADER);
+
+/// The steps that all requests pass, whatever their protocol.
+pub(super) struct Middleware {
+    app: App,
+    routes: Routes,
+    allowance: LogAllowance,
+    random: RandomStock,
 }
 
-/// Gives a request a context and a tracing span, and records its metrics.
-async fn with_context(
-    app: &App,
-    allowance: &LogAllowance,
-    mut request: Request,
-    next: Next,
-) -> Response {
-    let started = Instant::now();
-    let version = request.version();
-    let sent = request.headers().get(REQUEST_ID_HEADER).and_then(|value| value.to_str().ok());
-    let id = request_id(sent, app.random());
-    let peer = remote_or_unspecified(request.extensions().get::<SocketAddr>().map(SocketAddr::ip));
-    let remote = client_address(peer, request.headers(), &app.options().trusted_proxies);
-    let (method, uri, target) =
-        (request.method().clone(), request.uri().clone(), destination(&request).to_vec());
-    let repeatable = idempotency_of(&request);
-    let stated =
-        check_single_host(&request).and_then(|()| RequestConditions::of_headers(request.headers()));
-    fill_host_header(&mut request);
-    let mut facts = facts_of(&request, remote);
-    let mut interface = Interface::of_path(uri.path());
-    if let Some(address) = s3::Address::of(app, &request) {
-        (facts.path, interface) = (path_fact(&address.gate_path()), Interface::S3);
-        facts.method = method.as_str().chars().take(limits::FACT_BYTES).collect();
-        request.extensions_mut().insert(address);
+impl Responder for Middleware {
+    fn respond(
+        self: Arc<Self>,
+        request: Request,
+        source: RequestSource,
+    ) -> BoxFuture<'static, Response> {
+        boxed(|| self.around_request(request, source))
     }
-    let mut context = match repeatable.and_then(|repeatable| Ok((repeatable, stated?))) {
-        Ok((repeatable, stated)) => RequestContext::with_facts(Arc::clone(&id), remote, facts)
-            .repeatable(repeatable)
-            .with_conditions(stated),
-        Err(failure) => return RestFailure(failure).into_response(),
-    };
-    context.operator = request.extensions_mut().remove();
-    context.connection = request.extensions_mut().remove();
-    let service = app.service();
-    context.read_ahead = ReadAhead::begin(&service.group_guesses, service.metadata(), &request);
-    context.has_early_body = early_body::receive(&mut request).await;
-    request.extensions_mut().insert(context.clone());
-    let shown = path_without_secrets(uri.path());
-    let shown = &shown[..shown.floor_char_boundary(limits::PATH_LOGGED_BYTES)];
-    let span = tracing::info_span!("request", request_id = %id, %method, path = %shown, %remote);
-    let admitted = admit_stranger(app, &context).map_err(RestFailure);
-    let mut response = async {
-        let protocol = app.service().node().protocols().get(interface);
-        let _open = protocol.map(ProtocolMeter::open);
-        let response = match admitted {
-            Ok(()) => run_metered(app, remote, request, next).await,
-            Err(refusal) => refusal.into_response(),
-        };
-        let (status, took) = (response.status().as_u16(), started.elapsed());
-        log_answer(allowance, status, took);
-        metrics::request(interface, status, took);
-        protocol.inspect(|protocol| count_response(protocol, &response));
+}
+
+impl Middleware {
+    pub(super) fn new(app: App) -> Arc<Self> {
+        let (routes, random) = (Routes::new(app.clone()), RandomStock::new(app.clone()));
+        Arc::new(Self { app, routes, allowance: LogAllowance::default(), random })
+    }
+
+    async fn around_request(self: Arc<Self>, request: Request, source: RequestSource) -> Response {
+        let method = request.method().clone();
+        let answer = |request| self.with_context(request, source);
+        let mut response = allow_peers(&self.app, request, answer).await;
+        long_location::remove(&mut response);
+        // A handler's answer to `HEAD` has already lost its body, whose length may be unknown.
+        if method != Method::HEAD || !response.body().is_end_stream() {
+            state_length(&method, &mut response);
+        }
         response
     }
-    .instrument(span)
-    .await;
-    if let Some(Refused(failure)) = response.extensions_mut().remove() {
-        app.refusals().note(&failure, &context, subject_of(&method, &uri, &target));
+
+    /// Gives a request a context and a tracing span, and records its metrics.
+    async fn with_context(&self, mut request: Request, source: RequestSource) -> Response {
+        let (app, started, version) = (&self.app, Instant::now(), request.version());
+        let (mut context, s3_address) = match self.read_head(&mut request, source.peer) {
+            Ok(read) => read,
+            Err(failure) => return RestFailure(failure).into_response(),
+        };
+        context.connection = source.connection;
+        context.has_early_body = early_body::receive(&mut request).await;
+        let target = destination(&request).to_vec();
+        let fields = Arc::new(SpanFields {
+            id: Arc::clone(&context.request_id),
+            method: request.method().clone(),
+            uri: request.uri().clone(),
+            remote: context.remote,
+        });
+        let path = fields.uri.path();
+        let interface = if s3_address.is_some() { Interface::S3 } else { Interface::of_path(path) };
+        let admitted = admit_stranger(app, &context).map_err(RestFailure);
+        let peer = source.peer;
+        let answer = async {
+            let protocol = app.service().node().protocols().get(interface);
+            let _open = protocol.map(ProtocolMeter::open);
+            let response = match admitted {
+                Ok(()) => {
+                    let handler = || self.routes.answer(request, s3_address, &context);
+                    run_metered(app, &context, &fields, peer, handler).await
+                }
+                Err(refusal) => refusal.into_response(),
+            };
+            let (status, took) = (response.status().as_u16(), started.elapsed());
+            log_answer(&self.allowance, status, took);
+            metrics::request(interface, status, took);
+            protocol.inspect(|protocol| count_response(protocol, &response));
+            response
+        };
+        let mut response = Arc::clone(&fields).around(answer).await;
+        if let Some(Refused(failure)) = response.extensions_mut().remove() {
+            let subject = subject_of(&fields.method, &fields.uri, &target);
+            app.refusals().note(&failure, &context, subject);
+        }
+        add_common_headers(app, version, &fields.id, &mut response);
+        response
     }
+
+    /// Returns the context of a request, and its address if it is for S3.
+    fn read_head(
+        &self,
+        request: &mut Request,
+        peer: Option<IpAddr>,
+    ) -> Result<(RequestContext, Option<s3::Address>), Failure> {
+        let (app, headers) = (&self.app, request.headers());
+        let sent = find(headers, REQUEST_ID_HEADER).and_then(|value| value.to_str().ok());
+        let id = request_id(sent, &self.random);
+        let proxies = &app.options().trusted_proxies;
+        let remote = client_address(remote_or_unspecified(peer), headers, proxies);
+        let repeatable = idempotency_of(request)?;
+        check_single_host(request)?;
+        let stated = RequestConditions::of_headers(headers)?;
+        fill_host_header(request);
+        let mut facts = facts_of(request, remote);
+        let s3_address = s3::Address::of(app, request, |uri| self.routes.has_top_level(uri));
+        if let Some(address) = &s3_address {
+            facts.path = path_fact(&address.gate_path());
+            facts.method = request.method().as_str().chars().take(limits::FACT_BYTES).collect();
+        }
+        let mut context = RequestContext::with_facts(id, remote, facts);
+        context.repeatable = repeatable.map(Arc::new);
+        if stated != *context.conditions {
+            context.conditions = Arc::new(stated);
+        }
+        context.operator = request.extensions_mut().remove();
+        let service = app.service();
+        context.read_ahead = ReadAhead::begin(&service.group_guesses, service.metadata(), request);
+        Ok((context, s3_address))
+    }
+}
+
+fn add_common_headers(app: &App, version: Version, id: &str, response: &mut Response) {
     let is_switching = response.status() == StatusCode::SWITCHING_PROTOCOLS;
     let headers = response.headers_mut();
     if app.draining().is_cancelled() && version <= Version::HTTP_11 && !is_switching {
         // Make keep-alive clients reconnect to another node in time. HTTP/2 uses GOAWAY for this.
         headers.insert(CONNECTION, HeaderValue::from_static("close"));
     }
-    if let Ok(value) = HeaderValue::from_str(&id) {
-        headers.insert(REQUEST_ID_HEADER, value);
+    if let Ok(value) = HeaderValue::from_str(id) {
+        headers.insert(&REQUEST_ID, value);
     }
-    headers.insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
-    response
+    headers.insert(X_CONTENT_TYPE_OPTIONS, const { HeaderValue::from_static("nosniff") });
 }
 
 /// Reads the idempotency key, and ties it to everything in the head that says what to do.
 fn idempotency_of(request: &Request) -> Result<Option<IdempotentRequest>, Failure> {
+    if find(request.headers(), IDEMPOTENCY_KEY_HEADER).is_none() {
+        return Ok(None);
+    }
     let header = |name: &str| request.headers().get(name).map(HeaderValue::as_bytes);
     let (uri, depth) = (request.uri().to_string(), header("depth").unwrap_or_default());
     let mut parts =
@@ -154,35 +208,29 @@ fn count_response(protocol: &ProtocolMeter, response: &Response) {
 
 /// Runs a request while measuring its work. Then charges the response to the caller's account,
 /// which is known only after the handler has authenticated the request.
-async fn run_metered(app: &App, remote: IpAddr, request: Request, next: Next) -> Response {
-    let (shares, method) = (app.service().metadata().shares(), request.method().clone());
-    let meter = Meter::of_network(shares, id_of_network(remote));
-    let is_probe = health::is_probe(&request, remote);
-    let context = request.extensions().get::<RequestContext>();
-    let connection = context.and_then(|context| context.connection.clone());
-    let answered = meter.run_while_it_fits(std::pin::pin!(route(app, request, next))).await;
-    let response = answered.unwrap_or_else(|ended| response_budget::refuse(&method, ended));
+async fn run_metered<F: Future<Output = Response>>(
+    app: &App,
+    context: &RequestContext,
+    fields: &SpanFields,
+    peer: Option<IpAddr>,
+    handler: impl FnOnce() -> F,
+) -> Response {
+    let (shares, method) = (app.service().metadata().shares(), &fields.method);
+    let meter = Meter::of_network(shares, id_of_network(context.remote));
+    let answered = meter.run_while_it_fits(pin!(handler())).await;
+    let response = answered.unwrap_or_else(|ended| response_budget::refuse(method, ended));
     let Some(account) = meter.account() else {
-        if !is_probe {
+        if !health::is_probe(fields.uri.path(), peer, context.remote) {
             meter.settle_as_stranger().await;
         }
         return response;
     };
-    let for_response = || meter.for_response(connection.unwrap_or_default().evicted());
+    let for_response =
+        || meter.for_response(context.connection.clone().unwrap_or_default().evicted());
     if meter.holds_much() && response_budget::is_file(&response) {
         return response_budget::keep_counted(for_response(), response);
     }
-    response_budget::charge(app.responses(), (for_response, account), &method, response)
-}
-
-/// Passes a request to its handler. S3 has no routes, because its paths overlap all others.
-async fn route(app: &App, mut request: Request, next: Next) -> Response {
-    if let Some(address) = request.extensions_mut().remove::<s3::Address>()
-        && let Some(context) = request.extensions_mut().remove::<RequestContext>()
-    {
-        return Box::pin(s3::serve(app, address, request, &context)).await;
-    }
-    next.run(request).await
+    response_budget::charge(app.responses(), (for_response, account), method, response)
 }
 
 /// Formats a request's method and path for the audit log. The query string is omitted, because it
@@ -200,7 +248,7 @@ fn subject_of(method: &Method, uri: &Uri, target: &[u8]) -> String {
 
 /// Returns the WebDAV `Destination` header, or an empty slice.
 fn destination(request: &Request) -> &[u8] {
-    request.headers().get("destination").map_or(&[], HeaderValue::as_bytes)
+    find(request.headers(), "destination").map_or(&[], HeaderValue::as_bytes)
 }
 
 /// Rejects a missing or repeated `Host` header, which a proxy could interpret differently. Source:
@@ -208,9 +256,10 @@ fn destination(request: &Request) -> &[u8] {
 fn check_single_host(request: &Request) -> Result<(), Failure> {
     let hosts = request.headers().get_all(HOST).iter().count();
     // In-process requests have no `Transport` and need no host.
-    let must_name =
-        request.version() == Version::HTTP_11 && request.extensions().get::<Transport>().is_some();
-    if hosts > 1 || (hosts == 0 && must_name) {
+    let must_name = || {
+        request.version() == Version::HTTP_11 && request.extensions().get::<Transport>().is_some()
+    };
+    if hosts > 1 || (hosts == 0 && must_name()) {
         return Err(Failure::new(
             ErrorCode::BadRequest,
             format!("Host: expected exactly one header, got {hosts}"),

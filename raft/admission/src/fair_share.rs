@@ -210,7 +210,11 @@ impl Meter {
             Some(share) => {
                 share.turns.note_poll(length);
                 let earlier = uncharged_nanos.swap(0, Relaxed);
-                shares.charge_until_now(share, started.saturating_sub(earlier)..now, WorkKind::Poll);
+                shares.charge_until_now(
+                    share,
+                    started.saturating_sub(earlier)..now,
+                    WorkKind::Poll,
+                );
             }
             None => {
                 uncharged_nanos.fetch_add(length, Relaxed);

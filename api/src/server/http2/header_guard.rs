@@ -164,8 +164,8 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for HeaderGuard<S> {
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         ready!(Pin::new(&mut self.stream).poll_flush(context))?;
         if !self.blocks.is_http1() {
- self.unsent.flushed();
-}
+            self.unsent.flushed();
+        }
         Poll::Ready(Ok(()))
     }
 

@@ -7,19 +7,18 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
 use http::header::RETRY_AFTER;
 use http::{StatusCode, Version};
 use skep_admission::Limit;
 use skep_admission::budget::{Budget, network_of};
-use tower::ServiceExt;
 
 use super::unsent_pieces;
 use crate::exchange::charged_response::hold_until_sent;
 use crate::exchange::read_pacer::ReadPacer;
 use crate::limits;
+use crate::server::responder::{RequestSource, Responder};
 
 /// The estimated memory of a request without its head.
 const REQUEST_BYTES: usize = 32 * 1024;
@@ -36,26 +35,26 @@ const HTTP1_BYTES_FREE: usize = 3 * REQUEST_BYTES;
 pub(in crate::server) async fn answer_within(
     budget: Budget<IpAddr>,
     peer: IpAddr,
-    router: Router,
+    responder: Arc<dyn Responder>,
     request: Request,
+    source: RequestSource,
 ) -> Response {
     let bytes = estimated_bytes(&request);
     if request.version() != Version::HTTP_2 && bytes <= HTTP1_BYTES_FREE {
-        let Ok(response) = router.oneshot(request).await;
-        return response;
+        return responder.respond(request, source).await;
     }
     let Some(permit) = budget.try_take_or_reclaim(&network_of(peer), bytes) else {
         // The refusal has no body, because a body would stay in memory for as long as the client
         // does not read it.
         return (StatusCode::SERVICE_UNAVAILABLE, [(RETRY_AFTER, "1")]).into_response();
     };
-    let permit = permit.lent_to(request.extensions().get());
+    let permit = permit.lent_to(source.connection.as_ref());
     let pacer = request.extensions().get::<Arc<ReadPacer>>().cloned();
-    let Ok(response) = match pacer.filter(|_| request.version() == Version::HTTP_2) {
-        Some(pacer) => {
-            Box::pin(pacer.run_stream(router.oneshot(request))).await.map(unsent_pieces::limit)
-        }
-        None => router.oneshot(request).await,
+    let pacer = pacer.filter(|_| request.version() == Version::HTTP_2);
+    let answer = responder.respond(request, source);
+    let response = match pacer {
+        Some(pacer) => unsent_pieces::limit(Box::pin(pacer.run_stream(answer)).await),
+        None => answer.await,
     };
     hold_until_sent(response, permit)
 }
@@ -79,20 +78,24 @@ pub(in crate::server) fn for_node() -> Budget<IpAddr> {
 
 #[cfg(test)]
 mod tests {
+    use axum::Router;
     use axum::body::Body;
 
-    use super::{Budget, IpAddr, REQUEST_BYTES, Request, Response, Router, Version, answer_within};
+    use super::{
+        Arc, Budget, IpAddr, REQUEST_BYTES, Request, RequestSource, Response, Version,
+        answer_within,
+    };
     use skep_admission::client_connection::ClientConnection;
 
     async fn ask(budget: &Budget<IpAddr>, host: u8, headers: usize) -> Response {
         let mut request = Request::new(Body::empty());
         *request.version_mut() = Version::HTTP_2;
-        request.extensions_mut().insert(ClientConnection::default());
+        let source = RequestSource { peer: None, connection: Some(ClientConnection::default()) };
         for _ in 0..headers {
             request.headers_mut().append("a", http::HeaderValue::from_static(""));
         }
         let peer = IpAddr::from([192, 0, 2, host]);
-        answer_within(budget.clone(), peer, Router::new(), request).await
+        answer_within(budget.clone(), peer, Arc::new(Router::<()>::new()), request, source).await
     }
 
     #[tokio::test]
@@ -101,7 +104,8 @@ mod tests {
             let request = Request::builder().header("host", "h".repeat(length));
             let request = request.body(Body::empty()).expect("a request");
             let (budget, peer) = (Budget::new(1, 0), IpAddr::from([192, 0, 2, 1]));
-            let response = answer_within(budget, peer, Router::new(), request).await;
+            let (router, source) = (Arc::new(Router::<()>::new()), RequestSource::default());
+            let response = answer_within(budget, peer, router, request, source).await;
             assert_eq!(response.status(), status);
         }
     }

@@ -3,8 +3,8 @@
 //! This crate only measures. The limit and its enforcement are in `skep_raft::fair_share`.
 
 mod allocator;
-mod large_blocks;
 mod in_place;
+mod large_blocks;
 mod tally;
 
 pub use allocator::{Allocator, tune};

@@ -200,7 +200,12 @@ impl FairShares {
     }
 
     /// Like [`Self::charge`], for a caller that has just read the clock.
-    pub(super) fn charge_until_now(&self, share: &AccountShare, time: std::ops::Range<u64>, kind: WorkKind) {
+    pub(super) fn charge_until_now(
+        &self,
+        share: &AccountShare,
+        time: std::ops::Range<u64>,
+        kind: WorkKind,
+    ) {
         let now = time.end;
         share.charged_at.store(now, Relaxed);
         if matches!(kind, WorkKind::Poll | WorkKind::Blocking) {
