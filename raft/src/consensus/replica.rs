@@ -13,6 +13,7 @@ pub(crate) mod replica_state;
 pub(crate) mod replicated;
 #[cfg(feature = "rocksdb")]
 pub mod rocks;
+mod row_cache;
 pub mod snapshot;
 pub(crate) mod snapshot_receiver;
 pub(crate) mod snapshot_sender;

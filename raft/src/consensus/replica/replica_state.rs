@@ -20,6 +20,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::checkpoint_slot::CheckpointSlot;
+use super::row_cache::RowCache;
 use super::snapshot::{BuiltSnapshot, SnapshotFolder, build, read_applied, sync_parent};
 use super::state_checksum::StateChecksum;
 use crate::format::raft_types::encode_snapshot_meta;
@@ -51,6 +52,7 @@ pub(crate) struct ReplicaState {
     /// The latest known stamp, and when it was applied or loaded.
     last_stamp: Mutex<(u64, Instant)>,
     checksum: Mutex<StateChecksum>,
+    pub(super) recent_rows: RowCache,
     /// The checkpoint that waits to be hashed and compared.
     pub(crate) unchecked: CheckpointSlot,
     /// The folders of replaced states, each with a handle that shows whether it is still in use.
@@ -115,6 +117,7 @@ impl ReplicaState {
             shared: Mutex::new(None),
             last_stamp: Mutex::new((stamp, Instant::now())),
             checksum: Mutex::new(checksum),
+            recent_rows: RowCache::default(),
             unchecked: CheckpointSlot::default(),
             replaced: Mutex::new(Vec::new()),
             commands: AtomicU64::new(0),
@@ -206,7 +209,9 @@ impl ReplicaState {
         );
         changes.put(Family::Meta, skep_metadata::keys::applied(), encode_snapshot_meta(&position));
         fail::fail_point!("apply-before-commit");
-        self.store().commit(changes).map_err(io::Error::other)?;
+        self.recent_rows.update(&changes);
+        let written = self.store().commit(changes);
+        written.inspect_err(|_| self.recent_rows.clear()).map_err(io::Error::other)?;
         fail::fail_point!("apply-after-commit");
         self.checksum().set(position.last_log_id.map_or(0, |last| last.index), checksum);
         self.set_applied_position(position);
@@ -302,6 +307,7 @@ impl ReplicaState {
             .unwrap_or_else(PoisonError::into_inner)
             .push((old_folder, Arc::downgrade(&old.store)));
         drop(old);
+        self.recent_rows.clear();
         self.record_stamp(stamp);
         *self.checksum() = checksum;
         self.set_applied_position(position);

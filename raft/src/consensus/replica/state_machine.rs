@@ -19,7 +19,6 @@ use skep_metadata::apply::apply_batch;
 use skep_metadata::level::{EntryError, decode_entry};
 use skep_metadata::state::{ApplyPosition, GroupKind};
 use skep_metadata::store::Changes;
-use skep_metadata::store::cached::CachedState;
 use skep_metadata::wire::meta::v1::{Batch, command, scrub_command};
 use tokio::time::Instant;
 
@@ -280,9 +279,8 @@ pub(crate) fn apply_entry(
             );
             state.bytes.fetch_add(bytes, Ordering::Relaxed);
             let entry_position = ApplyPosition { index, term: entry.log_id.leader_id.term };
-            // Cache reads, because an entry's commands often use the same folders, sums and
-            // sessions.
-            let remembered = CachedState::over(state.snapshot());
+            let snapshot = state.snapshot();
+            let remembered = state.recent_rows.over(snapshot.as_ref());
             let (changes, outcomes) =
                 apply_batch(&remembered, kind, entry_position, &batch).map_err(io::Error::other)?;
             assert_eq!(
