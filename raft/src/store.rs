@@ -28,6 +28,14 @@ pub trait ReplicaStore: Send + Sync {
     /// The store failed; the replica must stop.
     fn commit(&self, changes: Changes) -> Result<(), StateError>;
 
+    /// Like [`Self::commit`], but does not wait for a flush or a compaction.
+    ///
+    /// # Errors
+    /// After [`StateError::NotInMemory`], nothing has changed. Otherwise the replica must stop.
+    fn commit_at_once(&self, _changes: Changes) -> Result<(), StateError> {
+        Err(StateError::NotInMemory)
+    }
+
     /// Makes the state durable, and copies or links it into a new folder. Both then contain
     /// everything that was committed before the call.
     ///

@@ -4,7 +4,9 @@
 //! applies committed entries to the `replica_state`, which is stored in `rocks` or [`memory`].
 
 mod append_times;
+pub(crate) mod apply;
 pub(crate) mod batcher;
+mod brief_apply;
 mod checkpoint_slot;
 mod config;
 pub mod memory;

@@ -232,6 +232,34 @@ impl RocksStore {
         Ok(Self { db: Arc::new(db) })
     }
 
+    /// Commits changes, or fails with [`StateError::NotInMemory`] while writes are stalled.
+    pub(crate) fn commit_at_once(&self, changes: &Changes) -> Result<(), StateError> {
+        let mut options = WriteOptions::default();
+        options.set_no_slowdown(true);
+        self.write(changes, options)
+    }
+
+    fn write(&self, changes: &Changes, mut options: WriteOptions) -> Result<(), StateError> {
+        // Besides its key and value, each row stores its family and two lengths.
+        let bytes = changes
+            .iter()
+            .map(|(_, key, value)| key.len() + value.map_or(0, Bytes::len) + 12)
+            .sum::<usize>();
+        let mut batch = WriteBatch::with_capacity_bytes(bytes + 12);
+        for (family, key, value) in changes.iter() {
+            let handle = handle(&self.db, family)?;
+            match value {
+                Some(value) if family == Family::Inline => {
+                    batch.put_cf(handle, key, inline_value(value));
+                }
+                Some(value) => batch.put_cf(handle, key, value),
+                None => batch.delete_cf(handle, key),
+            }
+        }
+        options.disable_wal(true);
+        self.db.write_opt(batch, &options).map_err(failed)
+    }
+
     /// Blocks until all changes so far are durable.
     ///
     /// # Errors
@@ -276,25 +304,7 @@ impl StateStore for RocksStore {
     }
 
     fn commit(&self, changes: Changes) -> Result<(), StateError> {
-        // Besides its key and value, each row stores its family and two lengths.
-        let bytes = changes
-            .iter()
-            .map(|(_, key, value)| key.len() + value.map_or(0, Bytes::len) + 12)
-            .sum::<usize>();
-        let mut batch = WriteBatch::with_capacity_bytes(bytes + 12);
-        for (family, key, value) in changes.iter() {
-            let handle = handle(&self.db, family)?;
-            match value {
-                Some(value) if family == Family::Inline => {
-                    batch.put_cf(handle, key, inline_value(value));
-                }
-                Some(value) => batch.put_cf(handle, key, value),
-                None => batch.delete_cf(handle, key),
-            }
-        }
-        let mut options = WriteOptions::default();
-        options.disable_wal(true);
-        self.db.write_opt(batch, &options).map_err(failed)
+        self.write(&changes, WriteOptions::default())
     }
 }
 

@@ -33,7 +33,7 @@ use crate::consensus::context::Context;
 use crate::consensus::leadership::recent_writes::RecentWrites;
 use crate::consensus::limits;
 use crate::consensus::replica::replica_state::ReplicaState;
-use crate::consensus::replica::state_machine::apply_entry;
+use crate::consensus::replica::apply::apply_entry;
 use crate::log::{GroupKey, GroupLog};
 use crate::store::StoreFactory;
 use crate::types::{LeaderId, LogId, MemberNode, Membership, SnapshotMeta, StoredMembership, Vote};

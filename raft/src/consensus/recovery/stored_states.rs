@@ -23,7 +23,7 @@ use crate::consensus::integrity::{diverged, log_opening, remove_folder};
 use crate::consensus::leadership::recent_writes::RecentWrites;
 use crate::consensus::replica::replica_state::{self, ReplicaState};
 use crate::consensus::replica::snapshot::SnapshotFolder;
-use crate::consensus::replica::state_machine::apply_entry;
+use crate::consensus::replica::apply::apply_entry;
 use crate::log::salvage::{SalvagedGroup, SalvagedLog};
 use crate::log::{GroupKey, LogPosition, decode};
 use crate::options::MetadataOptions;

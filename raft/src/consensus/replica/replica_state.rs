@@ -15,7 +15,7 @@ use prost::Message;
 use skep_metadata::keys::{ChecksumKey, StampKey, StateKey};
 use skep_metadata::state::read;
 use skep_metadata::store::cached::CachedState;
-use skep_metadata::store::{Changes, Family, ReadState};
+use skep_metadata::store::{Changes, Family, ReadState, StateError};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -196,7 +196,18 @@ impl ReplicaState {
     }
 
     /// Atomically commits an entry's changes and the new applied position. Blocks.
-    pub(crate) fn commit(&self, mut changes: Changes, position: SnapshotMeta) -> io::Result<()> {
+    pub(crate) fn commit(&self, changes: Changes, position: SnapshotMeta) -> io::Result<()> {
+        self.commit_by(changes, position, |store, changes| store.commit(changes))
+            .map_err(io::Error::other)
+    }
+
+    /// Like [`Self::commit`], but lets `write` pass the changes to the store.
+    pub(super) fn commit_by(
+        &self,
+        mut changes: Changes,
+        position: SnapshotMeta,
+        write: impl FnOnce(&dyn ReplicaStore, Changes) -> Result<(), StateError>,
+    ) -> Result<(), StateError> {
         let index = |position: &SnapshotMeta| position.last_log_id.map(|last| last.index);
         let previous = index(&self.position.lock().unwrap_or_else(PoisonError::into_inner));
         let next = index(&position);
@@ -210,8 +221,7 @@ impl ReplicaState {
         changes.put(Family::Meta, skep_metadata::keys::applied(), encode_snapshot_meta(&position));
         fail::fail_point!("apply-before-commit");
         self.recent_rows.update(&changes);
-        let written = self.store().commit(changes);
-        written.inspect_err(|_| self.recent_rows.clear()).map_err(io::Error::other)?;
+        write(self.store().as_ref(), changes).inspect_err(|_| self.recent_rows.clear())?;
         fail::fail_point!("apply-after-commit");
         self.checksum().set(position.last_log_id.map_or(0, |last| last.index), checksum);
         self.set_applied_position(position);

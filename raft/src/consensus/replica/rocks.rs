@@ -42,6 +42,10 @@ impl ReplicaStore for RocksReplica {
         self.0.commit(changes)
     }
 
+    fn commit_at_once(&self, changes: Changes) -> Result<(), StateError> {
+        self.0.commit_at_once(&changes)
+    }
+
     fn checkpoint(&self, folder: &Path) -> Result<(), StateError> {
         self.0.checkpoint(folder)
     }

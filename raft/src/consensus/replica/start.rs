@@ -12,6 +12,7 @@ use skep_placement::ids::{GroupId, RaftId};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
+use super::brief_apply::BriefApply;
 use super::Replica;
 use super::batcher::{Packer, Stamps, batcher};
 use super::config::config;
@@ -61,6 +62,7 @@ pub(crate) async fn start_replica(
         alarm: context.alarm(group, id),
         latest: Arc::clone(&latest),
         writes: context.space.recent_writes.clone(),
+        brief: BriefApply::default(),
     };
     let config = config(&context.options, group).map_err(|error| wrong(error.to_string()))?;
     let network =

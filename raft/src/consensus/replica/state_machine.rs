@@ -2,26 +2,25 @@
 //! its log id and the membership.
 //!
 //! Store operations run on blocking threads, with several entries per task and one commit per
-//! entry. openraft uses one worker per group, so changes to a state never overlap. Any failure
-//! halts the replica, because the state on disk is then unknown.
+//! entry. Only small uploads are applied without that hand-off; see `brief_apply.rs`. openraft uses
+//! one worker per group, so changes to a state never overlap. Any failure halts the replica,
+//! because the state on disk is then unknown.
 
 use std::io;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures_util::{FutureExt, Stream, StreamExt};
-use openraft::storage::{ApplyResponder, EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
+use openraft::storage::{EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend};
-use prost::Message;
-use skep_metadata::apply::apply_batch;
-use skep_metadata::level::{EntryError, decode_entry};
-use skep_metadata::state::{ApplyPosition, GroupKind};
-use skep_metadata::store::Changes;
-use skep_metadata::wire::meta::v1::{Batch, command, scrub_command};
+use skep_metadata::level::EntryError;
+use skep_metadata::state::GroupKind;
 use tokio::time::Instant;
 
+use super::apply::apply_entry;
+use super::brief_apply::BriefApply;
 use super::replica_state::ReplicaState;
 use super::snapshot::{BuiltSnapshot, SnapshotFolder};
 use crate::consensus::integrity::damage::{DamageAlarm, Severity};
@@ -30,7 +29,7 @@ use crate::consensus::limits;
 use crate::log::GroupLog;
 use crate::metrics as names;
 use crate::options::OnFatal;
-use crate::types::{Applied, Entry, LogId, SnapshotMeta, StoredMembership, TypeConfig};
+use crate::types::{Entry, LogId, SnapshotMeta, StoredMembership, TypeConfig};
 
 /// The snapshot type that openraft passes around.
 pub(crate) type Snapshot =
@@ -47,6 +46,7 @@ pub(crate) struct StateMachine {
     pub(crate) alarm: DamageAlarm,
     pub(crate) latest: Arc<LatestSnapshot>,
     pub(crate) writes: RecentWrites,
+    pub(super) brief: BriefApply,
 }
 
 /// The most recent snapshot, cached so that several receivers and retries can share it.
@@ -117,15 +117,42 @@ impl StateMachine {
         let state = Arc::clone(&self.state);
         let done = tokio::task::spawn_blocking(move || work(&state)).await;
         let done = done.map_err(|panicked| self.fatal(action, io::Error::other(panicked)))?;
-        done.map_err(|error| {
-            // An entry of a newer release is not damage, and a rebuild would not help.
-            let cause = error.get_ref().and_then(|cause| cause.downcast_ref::<EntryError>());
-            if matches!(cause, Some(EntryError::Newer(_))) {
-                return self.fatal(action, error);
-            }
-            self.alarm.raise(Severity::Halted, format!("cannot {action}: {error}"));
-            error
+        done.map_err(|error| self.halt(action, error))
+    }
+
+    fn halt(&self, action: &str, error: io::Error) -> io::Error {
+        // An entry of a newer release is not damage, and a rebuild would not help.
+        let cause = error.get_ref().and_then(|cause| cause.downcast_ref::<EntryError>());
+        if matches!(cause, Some(EntryError::Newer(_))) {
+            return self.fatal(action, error);
+        }
+        self.alarm.raise(Severity::Halted, format!("cannot {action}: {error}"));
+        error
+    }
+
+    /// Applies entries whose payloads have `bytes` in all.
+    async fn apply_all(
+        &mut self,
+        mut entries: Vec<EntryResponder<TypeConfig>>,
+        bytes: usize,
+    ) -> io::Result<()> {
+        let (action, kind) = ("apply an entry to the state", self.kind);
+        if bytes <= limits::BRIEF_APPLY_BYTES_MAX {
+            let brief = || self.brief.apply(&self.state, kind, &mut entries, &self.writes);
+            catch_unwind(AssertUnwindSafe(brief))
+                .map_err(|_panic| self.fatal(action, io::Error::other("the task panicked")))?
+                .map_err(|error| self.halt(action, error))?;
+        }
+        if entries.is_empty() {
+            return Ok(());
+        }
+        let writes = self.writes.clone();
+        self.blocking(action, move |state| {
+            entries.into_iter().try_for_each(|(entry, responder)| {
+                apply_entry(state, kind, entry, responder, &writes)
+            })
         })
+        .await
     }
 
     async fn build(&self) -> io::Result<BuiltSnapshot> {
@@ -171,14 +198,8 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
                 bytes += payload_bytes(&next.0);
                 taken.push(next);
             }
-            let (kind, writes) = (self.kind, self.writes.clone());
             let count = u64::try_from(taken.len()).expect("the count fits in u64");
-            self.blocking("apply an entry to the state", move |state| {
-                taken.into_iter().try_for_each(|(entry, responder)| {
-                    apply_entry(state, kind, entry, responder, &writes)
-                })
-            })
-            .await?;
+            self.apply_all(taken, bytes).await?;
             metrics::counter!(names::APPLIED_ENTRIES_TOTAL, "group" => self.label.to_string())
                 .increment(count);
         }
@@ -242,79 +263,4 @@ fn payload_bytes(entry: &Entry) -> usize {
         EntryPayload::Normal(proposal) => proposal.payload.len(),
         EntryPayload::Blank | EntryPayload::Membership(_) => 0,
     }
-}
-
-/// Applies and commits one entry, and only then answers its proposer. Blocks.
-pub(crate) fn apply_entry(
-    state: &ReplicaState,
-    kind: GroupKind,
-    entry: Entry,
-    responder: Option<ApplyResponder<TypeConfig>>,
-    writes: &RecentWrites,
-) -> io::Result<()> {
-    let mut position = state.applied_position();
-    let index = entry.log_id.index;
-    if position.last_log_id.is_some_and(|last| last.index >= index) {
-        return Err(io::Error::other(format!(
-            "cannot apply entry {index}: entry {:?} is already applied",
-            position.last_log_id
-        )));
-    }
-    position.last_log_id = Some(entry.log_id);
-    let mut is_compared = false;
-    let (changes, answer) = match entry.payload {
-        EntryPayload::Blank => (Changes::default(), Bytes::new()),
-        EntryPayload::Membership(membership) => {
-            position.last_membership = StoredMembership::new(Some(entry.log_id), membership);
-            (Changes::default(), Bytes::new())
-        }
-        EntryPayload::Normal(proposal) => {
-            let bytes = u64::try_from(proposal.payload.len()).expect("a length fits");
-            let batch = decode_entry(proposal.payload)
-                .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
-            is_compared = compares_replicas(&batch);
-            state.commands.fetch_add(
-                u64::try_from(batch.proposals.len()).expect("a count fits"),
-                Ordering::Relaxed,
-            );
-            state.bytes.fetch_add(bytes, Ordering::Relaxed);
-            let entry_position = ApplyPosition { index, term: entry.log_id.leader_id.term };
-            let snapshot = state.snapshot();
-            let remembered = state.recent_rows.over(snapshot.as_ref());
-            let (changes, outcomes) =
-                apply_batch(&remembered, kind, entry_position, &batch).map_err(io::Error::other)?;
-            assert_eq!(
-                outcomes.outcomes.len(),
-                batch.proposals.len(),
-                "entry {index} must have one outcome per command"
-            );
-            // Look at every outcome's stamp, not only the last. A retried command returns its saved
-            // outcome, which has an old stamp.
-            outcomes.outcomes.iter().for_each(|outcome| state.record_stamp(outcome.stamp));
-            writes.add_entry(&batch, &outcomes);
-            // Only the leader has a caller to answer.
-            let answer = if responder.is_some() {
-                Bytes::from(outcomes.encode_to_vec())
-            } else {
-                Bytes::new()
-            };
-            (changes, answer)
-        }
-    };
-    state.commit(changes, position)?;
-    if let Some(responder) = responder {
-        responder.send(Applied { payload: answer });
-    }
-    if is_compared { state.begin_check() } else { Ok(()) }
-}
-
-fn compares_replicas(batch: &Batch) -> bool {
-    batch.proposals.iter().any(|proposal| {
-        match proposal.command.as_ref().and_then(|command| command.what.as_ref()) {
-            Some(command::What::Scrub(scrub)) => {
-                matches!(scrub.what, Some(scrub_command::What::CompareReplicas(_)))
-            }
-            _ => false,
-        }
-    })
 }
