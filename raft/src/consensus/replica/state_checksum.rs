@@ -18,6 +18,8 @@ use crate::wire::raft::v1::StateMark;
 const ENTRIES_PER_MARK: u64 = 128;
 /// The maximum number of past checksums kept.
 const MARKS_MAX: usize = 32;
+/// The number of bytes of short rows that are hashed together, because each call has a fixed cost.
+const GATHERED_BYTES: usize = 2_048;
 
 /// The checksum of a replica.
 #[derive(Clone, Debug, Default)]
@@ -39,13 +41,22 @@ impl StateChecksum {
     /// Returns the checksum after further changes.
     pub(crate) fn after(&self, changes: &Changes) -> u32 {
         let length = |bytes: &[u8]| u64::try_from(bytes.len()).unwrap_or(u64::MAX).to_le_bytes();
-        changes.iter().fold(self.last.checksum, |value, (family, key, new)| {
-            let value = crc32c::crc32c_append(value, &[u8::from(new.is_some()), family as u8]);
-            let new = new.map(AsRef::as_ref).unwrap_or_default();
-            [&length(key)[..], key, &length(new)[..], new]
-                .into_iter()
-                .fold(value, crc32c::crc32c_append)
-        })
+        let mut checksum = self.last.checksum;
+        let mut gathered = Vec::with_capacity(2 * GATHERED_BYTES);
+        for (family, key, new) in changes.iter() {
+            let value: &[u8] = new.map(AsRef::as_ref).unwrap_or_default();
+            gathered.extend_from_slice(&[u8::from(new.is_some()), family as u8]);
+            gathered.extend_from_slice(&length(key));
+            gathered.extend_from_slice(key);
+            gathered.extend_from_slice(&length(value));
+            if gathered.len() + value.len() <= GATHERED_BYTES {
+                gathered.extend_from_slice(value);
+            } else {
+                checksum = crc32c::crc32c_append(crc32c::crc32c_append(checksum, &gathered), value);
+                gathered.clear();
+            }
+        }
+        crc32c::crc32c_append(checksum, &gathered)
     }
 
     /// Records the checksum after an entry.
@@ -81,6 +92,19 @@ mod tests {
             }
         }
         changes
+    }
+
+    #[test]
+    fn the_checksum_is_that_of_all_rows_in_one_piece() {
+        let (mut changes, mut whole) = (Changes::new(), Vec::new());
+        for key in 0..100_u8 {
+            let value = vec![key; usize::from(key) * 37];
+            whole.extend([1, 2, 1, 0, 0, 0, 0, 0, 0, 0, key]);
+            whole.extend((value.len() as u64).to_le_bytes());
+            whole.extend_from_slice(&value);
+            changes.put(Family::Data, vec![key].into(), value.into());
+            assert_eq!(StateChecksum::default().after(&changes), crc32c::crc32c(&whole));
+        }
     }
 
     #[test]
