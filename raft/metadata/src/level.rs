@@ -14,7 +14,7 @@ mod schema;
 
 use std::fmt;
 
-pub use self::entry::{EntryError, decode_entry, encode_entry};
+pub use self::entry::{EntryError, decode_entry, encode_entry, encode_entry_with};
 use crate::keys::FormatKey;
 use crate::state::read;
 use crate::store::{ReadState, StateError};

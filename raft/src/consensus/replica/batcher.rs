@@ -15,7 +15,7 @@ use openraft::errors::ClientWriteError;
 use openraft::impls::ProgressResponder;
 use openraft::raft::ClientWriteResponse;
 use prost::Message;
-use skep_metadata::level::encode_entry;
+use skep_metadata::level::encode_entry_with;
 use skep_metadata::wire::meta::v1::{Batch, Outcome, Outcomes, Proposal};
 use skep_placement::ids::{NodeId, RecordId};
 use tokio::sync::{mpsc, oneshot, watch};
@@ -49,7 +49,7 @@ pub(crate) enum NoOutcome {
 
 /// A command waiting to be packed into an entry.
 struct QueuedCommand {
-    proposal: Box<Proposal>,
+    proposal: Arc<Proposal>,
     bytes: usize,
     answer: oneshot::Sender<Result<Outcome, NoOutcome>>,
     /// The command's share of the queue's byte budget, released when it is answered.
@@ -108,7 +108,7 @@ impl Batcher {
     /// The command may still be applied after the future is dropped.
     pub(crate) async fn propose(
         &self,
-        proposal: Box<Proposal>,
+        proposal: Arc<Proposal>,
         disk_room: LargeWrite,
     ) -> Result<Outcome, NoOutcome> {
         let bytes = proposal.encoded_len();
@@ -141,13 +141,17 @@ impl Packer {
                 self.stamps.clocks.wait_until_known().await;
                 // Yield once, so that commands that are about to arrive join this entry.
                 tokio::task::yield_now().await;
-                let (mut batch, callers) = self.pack(&mut pending);
+                let (taken, bytes) = self.pack(&mut pending);
+                let mut batch = self.stamps.entry();
                 // In a contended batch, the state machine limits each account's work more strictly.
                 // A slow entry shows that the group is overloaded, so it counts as contention even
                 // if only one account is active.
                 batch.contended = self.shares.is_contended() || !slow.is_empty();
-                let (began, commands) = (Instant::now(), callers.len());
-                let proposing = propose_entry(self.raft.clone(), batch, callers);
+                let (began, commands) = (Instant::now(), taken.len());
+                let proposals: Vec<&Proposal> = taken.iter().map(|it| &*it.proposal).collect();
+                let data = EntryData { payload: encode_entry_with(&batch, &proposals, bytes) };
+                let callers = taken.into_iter().map(|it| (it.answer, it.room)).collect();
+                let proposing = propose_entry(self.raft.clone(), data, callers);
                 in_flight
                     .push(proposing.map(move |it| (it, gather_time(commands, began.elapsed()))));
                 continue;
@@ -175,18 +179,17 @@ impl Packer {
         }
     }
 
-    /// Packs as many waiting commands as fit into one entry.
-    fn pack(&mut self, pending: &mut VecDeque<QueuedCommand>) -> (Batch, EntryCallers) {
-        let mut batch = self.stamps.entry();
-        let mut callers = Vec::new();
+    /// Takes as many waiting commands as fit into one entry, and returns their size too.
+    fn pack(&mut self, pending: &mut VecDeque<QueuedCommand>) -> (Vec<QueuedCommand>, usize) {
+        let mut taken = Vec::with_capacity(pending.len());
         let mut bytes = 0;
-        while batch.proposals.len() < limits::ENTRY_COMMANDS_MAX {
+        while taken.len() < limits::ENTRY_COMMANDS_MAX {
             let Some(next) = pending.pop_front().or_else(|| self.queue.try_recv().ok()) else {
                 break;
             };
             // Protobuf framing adds at most ten bytes per command.
             let framed = next.bytes + 10;
-            if !batch.proposals.is_empty() && bytes + framed > limits::ENTRY_BYTES_MAX {
+            if !taken.is_empty() && bytes + framed > limits::ENTRY_BYTES_MAX {
                 pending.push_front(next);
                 break;
             }
@@ -195,16 +198,15 @@ impl Packer {
             if let Some(Ok(account)) = account.map(RecordId::try_from) {
                 self.shares.note_active(account);
             }
-            batch.proposals.push(*next.proposal);
-            callers.push((next.answer, next.room));
+            taken.push(next);
         }
         let label = self.label.to_string();
-        let size = f64::from(u32::try_from(callers.len()).unwrap_or(u32::MAX));
+        let size = f64::from(u32::try_from(taken.len()).unwrap_or(u32::MAX));
         metrics::histogram!(names::ENTRY_COMMANDS, "group" => label.clone()).record(size);
         metrics::histogram!(names::ENTRY_BATCH_SIZE).record(size);
         let waiting = u32::try_from(self.queue.len() + pending.len()).unwrap_or(u32::MAX);
         metrics::gauge!(names::WAITING_COMMANDS, "group" => label).set(f64::from(waiting));
-        (batch, callers)
+        (taken, bytes)
     }
 }
 
@@ -234,10 +236,9 @@ fn justifies_parallel_send(pending: &VecDeque<QueuedCommand>) -> bool {
 /// the job, so that the entry no longer counts as in flight.
 async fn propose_entry(
     raft: Raft<StateMachine>,
-    batch: Batch,
+    data: EntryData,
     callers: EntryCallers,
 ) -> Option<BoxFuture<'static, ()>> {
-    let data = EntryData { payload: encode_entry(&batch) };
     let (responder, answer) = ProgressResponder::<TypeConfig, _>::complete_only();
     if let Err(fatal) = raft.client_write_ff(data, Some(responder)).await {
         fail_all(callers, &NoOutcome::Unknown(fatal.to_string()));
@@ -270,17 +271,13 @@ fn complete<E>(result: EntryWriteResult<E>, callers: EntryCallers) {
 }
 
 fn distribute(payload: &[u8], callers: EntryCallers) {
+    let mut all = Outcomes { outcomes: Vec::with_capacity(callers.len()), ..Outcomes::default() };
     // Decoding from a slice copies each field, so no caller keeps the outcomes of the others alive.
-    let Outcomes { outcomes, .. } = match Outcomes::decode(payload) {
-        Ok(all) if all.outcomes.len() == callers.len() => all,
-        Ok(_) | Err(_) => {
-            return fail_all(
-                callers,
-                &NoOutcome::Unknown("the outcomes do not match the entry's commands".to_owned()),
-            );
-        }
-    };
-    for ((caller, _room), outcome) in callers.into_iter().zip(outcomes) {
+    if all.merge(payload).is_err() || all.outcomes.len() != callers.len() {
+        let why = "the outcomes do not match the entry's commands";
+        return fail_all(callers, &NoOutcome::Unknown(why.to_owned()));
+    }
+    for ((caller, _room), outcome) in callers.into_iter().zip(all.outcomes) {
         // The caller may have stopped waiting.
         let _gone = caller.send(Ok(outcome));
     }
@@ -298,7 +295,7 @@ mod tests {
 
     fn waiting(bytes: usize) -> QueuedCommand {
         let room = QueueRoom::default().take(&Proposal::default(), 1).expect("it is empty");
-        QueuedCommand { proposal: Box::default(), bytes, answer: oneshot::channel().0, room }
+        QueuedCommand { proposal: Arc::default(), bytes, answer: oneshot::channel().0, room }
     }
 
     #[test]

@@ -94,7 +94,7 @@ async fn propose_one(
     proposal: Box<Proposal>,
     until: Instant,
 ) -> ProposalReply {
-    match tokio::time::timeout_at(until, context.propose_at_leader(group, proposal)).await {
+    match tokio::time::timeout_at(until, context.propose_at_leader(group, proposal.into())).await {
         Ok(Ok(outcome)) => ProposalReply { outcome: Some(outcome), ..status_reply(Status::Ok) },
         Ok(Err(NoOutcome::NotLeader(leader))) => {
             ProposalReply { leader_node: number(leader), ..status_reply(Status::NotLeader) }

@@ -41,20 +41,30 @@ enum ProposalAttempt {
 
 impl Context {
     /// Proposes a command in this process's session.
-    pub(crate) async fn propose(
+    pub(crate) fn propose(
         self: &Arc<Self>,
         group: GroupId,
         command: Command,
         deadline: Instant,
+    ) -> impl Future<Output = Result<Outcome, ProposeError>> {
+        // A command is large, so the futures and the leader's queue share one copy.
+        let proposal = Arc::new(Proposal { command: Some(command), ..Proposal::default() });
+        self.propose_and_count(group, proposal, deadline)
+    }
+
+    async fn propose_and_count(
+        self: &Arc<Self>,
+        group: GroupId,
+        mut proposal: Arc<Proposal>,
+        deadline: Instant,
     ) -> Result<Outcome, ProposeError> {
-        let mut proposal = Proposal { command: Some(command), ..Proposal::default() };
         if let Some(why) = self.removal.get() {
             return Err(ProposeError::unavailable(why));
         }
         let started = Instant::now();
         let result = self.propose_in_session(group, &mut proposal, deadline).await;
         let label = group.to_string();
-        let kind = match &result {
+        let kind = match result.as_deref() {
             Ok(Outcome { what: Some(outcome::What::Rejection(_)), .. }) => "rejected",
             Ok(_) => "done",
             Err(ProposeError::Unavailable { .. }) => "unavailable",
@@ -69,15 +79,15 @@ impl Context {
             .increment(1);
         metrics::histogram!(names::COMMAND_SECONDS, "group" => label)
             .record(started.elapsed().as_secs_f64());
-        result
+        result.map(|outcome| *outcome)
     }
 
     async fn propose_in_session(
         self: &Arc<Self>,
         group: GroupId,
-        proposal: &mut Proposal,
+        proposal: &mut Arc<Proposal>,
         deadline: Instant,
-    ) -> Result<Outcome, ProposeError> {
+    ) -> Result<Box<Outcome>, ProposeError> {
         let bytes = proposal.command.as_ref().map_or(0, Message::encoded_len);
         if bytes > limits::COMMAND_BYTES_MAX {
             let number = |bytes: usize| u64::try_from(bytes).unwrap_or(u64::MAX);
@@ -94,7 +104,7 @@ impl Context {
             }
             Err(QueryError::TooLarge) => return Err(ProposeError::TooBusy),
         }
-        if let Some(command) = &mut proposal.command {
+        if let Some(command) = &mut Arc::make_mut(proposal).command {
             self.admit_command(command, deadline).await?;
         }
         // An account's command is turned away without effect if the account has had its share of a
@@ -124,14 +134,15 @@ impl Context {
     async fn propose_with_new_number(
         self: &Arc<Self>,
         group: GroupId,
-        proposal: &mut Proposal,
+        proposal: &mut Arc<Proposal>,
         deadline: Instant,
-    ) -> Result<Outcome, ProposeError> {
+    ) -> Result<Box<Outcome>, ProposeError> {
         let _urgency = Urgency::begin();
         let ticket =
             self.sessions.allocate(group, || Box::pin(self.open_session(group, deadline))).await?;
-        (proposal.session, proposal.number) = (ticket.id, ticket.number);
-        proposal.lowest_unanswered = ticket.lowest_unanswered;
+        let numbered = Arc::make_mut(proposal);
+        (numbered.session, numbered.number) = (ticket.id, ticket.number);
+        numbered.lowest_unanswered = ticket.lowest_unanswered;
         let outcome = self.propose_with_retries(group, proposal, deadline).await?;
         match outcome.what {
             Some(outcome::What::SessionExpired(_)) => {
@@ -182,17 +193,17 @@ impl Context {
     ) -> Result<Outcome, ProposeError> {
         self.admit_command(&mut command, deadline).await?;
         let proposal =
-            Proposal { session: 0, number: 0, lowest_unanswered: 0, command: Some(command) };
-        self.propose_with_retries(group, &proposal, deadline).await
+            Arc::new(Proposal { command: Some(command), ..Proposal::default() });
+        self.propose_with_retries(group, &proposal, deadline).await.map(|outcome| *outcome)
     }
 
     /// Retries until there is an outcome or the deadline passes.
     async fn propose_with_retries(
         self: &Arc<Self>,
         group: GroupId,
-        proposal: &Proposal,
+        proposal: &Arc<Proposal>,
         deadline: Instant,
-    ) -> Result<Outcome, ProposeError> {
+    ) -> Result<Box<Outcome>, ProposeError> {
         let mut route = LeaderSearch::default();
         let mut maybe_proposed = None;
         let mut hops = 0;
@@ -204,7 +215,7 @@ impl Context {
             .await;
             let mut pause = Instant::now() + limits::RETRY_PAUSE;
             let why = match tried {
-                Ok(ProposalAttempt::Outcome(outcome)) => return Ok(*outcome),
+                Ok(ProposalAttempt::Outcome(outcome)) => return Ok(outcome),
                 Ok(ProposalAttempt::Redirect(node)) => {
                     hops += 1;
                     if hops % limits::HOPS_MAX != 0 {
@@ -247,7 +258,7 @@ impl Context {
     async fn try_once(
         self: &Arc<Self>,
         group: GroupId,
-        proposal: &Proposal,
+        proposal: &Arc<Proposal>,
         route: &mut LeaderSearch,
         deadline: Instant,
     ) -> ProposalAttempt {
@@ -256,9 +267,9 @@ impl Context {
             return ProposalAttempt::NotProposed("the group has no leader".to_owned());
         };
         let tried = if target == self.options.node {
-            self.propose_local(group, Box::new(proposal.clone())).await
+            self.propose_local(group, Arc::clone(proposal)).await
         } else {
-            self.propose_remote(target, group, proposal, deadline).await
+            Box::pin(self.propose_remote(target, group, proposal, deadline)).await
         };
         match &tried {
             ProposalAttempt::Outcome(_) => self.set_leader_hint(group, Some(target)),
@@ -273,7 +284,7 @@ impl Context {
         tried
     }
 
-    async fn propose_local(&self, group: GroupId, proposal: Box<Proposal>) -> ProposalAttempt {
+    async fn propose_local(&self, group: GroupId, proposal: Arc<Proposal>) -> ProposalAttempt {
         match self.propose_at_leader(group, proposal).await {
             Ok(outcome) => ProposalAttempt::Outcome(Box::new(outcome)),
             Err(NoOutcome::NotLeader(Some(node))) if node != self.options.node => {
@@ -288,12 +299,11 @@ impl Context {
         }
     }
 
-    /// Proposes a command if the local replica leads its group. The box saves copying 2 KB into
-    /// each future and queue on its way.
+    /// Proposes a command if the local replica leads its group.
     pub(crate) async fn propose_at_leader(
         &self,
         group: GroupId,
-        proposal: Box<Proposal>,
+        proposal: Arc<Proposal>,
     ) -> Result<Outcome, NoOutcome> {
         let replica = self.replica(group).filter(|replica| !replica.alarm.is_halted());
         let replica = replica.ok_or(NoOutcome::NoReplica)?;
@@ -364,7 +374,7 @@ impl Context {
             Err(ForwardError::Busy) => return ProposalAttempt::Refused(ProposeError::TooBusy),
         };
         let status = reply.status();
-        let said = format!(
+        let said = || format!(
             "node {node}: {}",
             if reply.detail.is_empty() { status.as_str_name() } else { &reply.detail }
         );
@@ -372,7 +382,7 @@ impl Context {
             (Status::Ok, Some(outcome)) => ProposalAttempt::Outcome(Box::new(outcome)),
             (Status::NotLeader, _) => match optional_node(reply.leader_node) {
                 Some(leader) if leader != node => ProposalAttempt::Redirect(leader),
-                _ => ProposalAttempt::NotProposed(said),
+                _ => ProposalAttempt::NotProposed(said()),
             },
             (Status::TooBusy, _) => ProposalAttempt::Refused(ProposeError::TooBusy),
             (Status::NoSpace, _) => ProposalAttempt::Refused(ProposeError::NoSpace),
@@ -382,9 +392,9 @@ impl Context {
                 | Status::WrongGeneration
                 | Status::TooLarge,
                 _,
-            ) => ProposalAttempt::NotProposed(said),
+            ) => ProposalAttempt::NotProposed(said()),
             (Status::Ok | Status::Unknown | Status::Unspecified, _) => {
-                ProposalAttempt::MaybeProposed(said)
+                ProposalAttempt::MaybeProposed(said())
             }
         }
     }
