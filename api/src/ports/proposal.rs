@@ -17,13 +17,13 @@ type Renewal = dyn Fn(Command) -> BoxFuture<'static, Option<Command>> + Send + S
 /// A command that is reauthorized and retried if it was rejected only because its account must
 /// pause or rights have changed.
 pub struct Proposal {
-    command: Command,
+    command: Box<Command>,
     renewal: Option<Box<Renewal>>,
 }
 
 impl Proposal {
     pub(crate) fn renewable(
-        command: Command,
+        command: Box<Command>,
         renewal: impl Fn(Command) -> BoxFuture<'static, Option<Command>> + Send + Sync + 'static,
     ) -> Self {
         Self { command, renewal: Some(Box::new(renewal)) }
@@ -31,8 +31,9 @@ impl Proposal {
 
     /// Inserts content into the command, as [`with_content`](super::with_content) does.
     #[must_use]
-    pub fn with_content(self, content: NewContent) -> Self {
-        Self { command: super::with_content(self.command, content), ..self }
+    pub fn with_content(mut self, content: NewContent) -> Self {
+        *self.command = super::with_content(*self.command, content);
+        self
     }
 
     /// Proposes the command. It is retried only after a rejection that had no effect, so the result
@@ -45,30 +46,28 @@ impl Proposal {
         F: Future<Output = Result<Proposed, ProposeError>>,
     {
         let Self { mut command, renewal } = self;
-        let Some(renewal) = renewal else { return propose(command).await };
+        let Some(renewal) = renewal else { return propose(*command).await };
         loop {
-            match propose(command.clone()).await {
+            let passing = match propose(Command::clone(&command)).await {
                 Err(ProposeError::Rejected(passing))
                     if matches!(
                         passing.code(),
                         RejectionCode::RightsStale | RejectionCode::TooFrequent
-                    ) =>
-                {
-                    if passing.code() == RejectionCode::TooFrequent {
-                        Limit::CommandPace.count_wait();
-                        tokio::time::sleep(limits::PAUSED_COMMIT_INTERVAL).await;
-                    }
-                    command = renewal(command).await.ok_or(ProposeError::Rejected(passing))?;
-                }
+                    ) => passing,
                 answer => return answer,
+            };
+            if passing.code() == RejectionCode::TooFrequent {
+                Limit::CommandPace.count_wait();
+                tokio::time::sleep(limits::PAUSED_COMMIT_INTERVAL).await;
             }
+            *command = renewal(*command).await.ok_or(ProposeError::Rejected(passing))?;
         }
     }
 }
 
 impl From<Command> for Proposal {
     fn from(command: Command) -> Self {
-        Self { command, renewal: None }
+        Self { command: Box::new(command), renewal: None }
     }
 }
 

@@ -4,6 +4,8 @@
 //! rights, then reference the bytes in one command. Until then [`Written`] owns the bytes, so an
 //! early return deletes them.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use futures_util::StreamExt;
 use skep_metadata::wire::meta::v1::{Absence, Entry, Precondition, PutFile};
@@ -104,7 +106,9 @@ impl Service {
             ));
         }
         super::sharing::uploads::check_file(proof.subject(), proof.who())?;
-        if let Some(put) = self.earlier_upload(&proof, &mut body, context).await? {
+        // The steps that a small upload skips are boxed, so that its future stays small.
+        if context.repeatable.is_some()
+            && let Some(put) = Box::pin(self.earlier_upload(&proof, &mut body, context)).await? {
             return Ok(put);
         }
         self.ensure_home(&mut proof, context).await?;
@@ -119,34 +123,7 @@ impl Service {
                 pin = UploadPin::of(proof.subject(), &found);
             }
         } else {
-            let found =
-                self.stat_creating_home(&mut proof, StatRequest::default(), context).await?;
-            pin = UploadPin::of(proof.subject(), &found);
-            let growth = if proof.who().identity().link {
-                Box::pin(self.check_not_used_up(proof.subject().workspace(), context.deadline()))
-                    .await?;
-                Growth { entries: 1, ..Growth::default() }
-            } else {
-                match refuse_early(&proof, &request, &found) {
-                    // A retry may have broken its own condition. Only the commit can tell.
-                    Err(failure)
-                        if failure.code == ErrorCode::PreconditionFailed
-                            && context.repeatable.is_some() =>
-                    {
-                        Growth::default()
-                    }
-                    checked => checked?,
-                }
-            };
-            self.refuse_over_quota(
-                &mut proof,
-                Growth { bytes: request.expected_length, ..growth },
-                context,
-            )
-            .await?;
-            if request.expected_length.is_none() {
-                body = self.within_quota(&proof, growth, body)?;
-            }
+            (pin, body) = Box::pin(self.check_before_body(&mut proof, &request, body, context)).await?;
         }
         if extras.implicit_parents && pin.folder.is_some() {
             pin = Box::pin(self.loosened(pin, proof.subject(), context)).await?;
@@ -165,7 +142,55 @@ impl Service {
             md5: md5_bytes(&written),
             ..self.put_command(proof.subject(), &request, extras)
         };
-        self.commit(proof, put, written, &context).await
+        let proof = Arc::new(proof);
+        let proposed = self.commit_content(Arc::clone(&proof), put, written, &context).await;
+        let place = proof.subject();
+        let proposed = proposed.map_err(|failure| failure.at(&place.path().to_string()))?;
+        let created = proposed.done.created;
+        let mut entry = crate::service::files::tree::entry_of(proposed, place)?;
+        if place.workspace().link.is_some() {
+            Box::pin(self.after_visitor_upload(place, &mut entry)).await;
+        }
+        Ok(PutResult { entry, created })
+    }
+
+    /// Refuses a long upload that cannot succeed. Limits a body of unknown length to the quota.
+    async fn check_before_body(
+        &self,
+        proof: &mut Authorized<WriteContent, Place>,
+        request: &PutRequest,
+        mut body: ByteStream,
+        context: &RequestContext,
+    ) -> Result<(UploadPin, ByteStream), Failure> {
+            let found =
+                self.stat_creating_home(proof, StatRequest::default(), context).await?;
+            let pin = UploadPin::of(proof.subject(), &found);
+            let growth = if proof.who().identity().link {
+                Box::pin(self.check_not_used_up(proof.subject().workspace(), context.deadline()))
+                    .await?;
+                Growth { entries: 1, ..Growth::default() }
+            } else {
+                match refuse_early(proof, request, &found) {
+                    // A retry may have broken its own condition. Only the commit can tell.
+                    Err(failure)
+                        if failure.code == ErrorCode::PreconditionFailed
+                            && context.repeatable.is_some() =>
+                    {
+                        Growth::default()
+                    }
+                    checked => checked?,
+                }
+            };
+            self.refuse_over_quota(
+                proof,
+                Growth { bytes: request.expected_length, ..growth },
+                context,
+            )
+            .await?;
+            if request.expected_length.is_none() {
+                body = self.within_quota(proof, growth, body)?;
+            }
+        Ok((pin, body))
     }
 
     async fn write_body<A: Action>(
@@ -194,25 +219,6 @@ impl Service {
                  send the file again",
             )
         })
-    }
-
-    /// Commits the written content as a new version.
-    async fn commit(
-        &self,
-        proof: Authorized<WriteContent, Place>,
-        put: PutFile,
-        written: Written,
-        context: &RequestContext,
-    ) -> Result<PutResult, Failure> {
-        let place = proof.subject().clone();
-        let proposed = self.commit_content(proof, put, written, context).await;
-        let proposed = proposed.map_err(|failure| failure.at(&place.path().to_string()))?;
-        let created = proposed.done.created;
-        let mut entry = crate::service::files::tree::entry_of(proposed, &place)?;
-        if place.workspace().link.is_some() {
-            Box::pin(self.after_visitor_upload(&place, &mut entry)).await;
-        }
-        Ok(PutResult { entry, created })
     }
 
     /// Builds the command for a write, without its content, size and hashes.

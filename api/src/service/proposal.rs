@@ -128,36 +128,46 @@ impl Service {
 
     /// Commits written content. A change of rights that does not concern the caller never makes the
     /// upload fail.
-    pub(crate) async fn commit_content<A: Action>(
+    pub(crate) fn commit_content<A: Action>(
         &self,
-        proof: Authorized<A, Place>,
+        proof: Arc<Authorized<A, Place>>,
         put: PutFile,
         written: Written,
         context: &RequestContext,
-    ) -> Result<Proposed, Failure> {
+    ) -> impl Future<Output = Result<Proposed, Failure>> {
         let what = TreeCommand { what: Some(tree_command::What::PutFile(put)) };
-        self.commit_written(proof, command::What::Tree(what), written, context).await
+        self.commit_written(proof, command::What::Tree(what), written, context)
     }
 
     /// Like [`Service::commit_content`], for any command that takes a content.
-    pub(super) async fn commit_written<A: Action>(
+    pub(super) fn commit_written<A: Action>(
         &self,
-        proof: Authorized<A, Place>,
+        proof: Arc<Authorized<A, Place>>,
         what: command::What,
         written: Written,
         context: &RequestContext,
+    ) -> impl Future<Output = Result<Proposed, Failure>> {
+        // A command is large, so it is boxed before any future holds it.
+        let command = Box::new(self.command_for(&proof, what, context));
+        self.commit_command(proof, command, written, context)
+    }
+
+    async fn commit_command<A: Action>(
+        &self,
+        proof: Arc<Authorized<A, Place>>,
+        mut command: Box<Command>,
+        written: Written,
+        context: &RequestContext,
     ) -> Result<Proposed, Failure> {
-        let mut command = self.command_for(&proof, what, context);
         self.add_device_room(&mut command, proof.subject());
-        Box::pin(self.prepare_save(&proof, &mut command, context)).await?;
+        self.prepare_save(&proof, &mut command, context).await?;
         let deadline = context.deadline();
         // The view behind the proof was read after an early body, so it is fresh enough.
         let local = context.has_early_body.then(|| self.metadata().system_stale());
         match local.filter(|view| view.index().is_ok_and(|index| index >= proof.index())) {
             Some(view) => self.authorize_in(view, &proof, &mut command, deadline).await?,
-            None => self.authorize(&proof, &mut command, deadline).await?,
+            None => Box::pin(self.authorize(&proof, &mut command, deadline)).await?,
         };
-        let proof = Arc::new(proof);
         let owned = (self.clone(), Arc::clone(&proof));
         let proposal = Proposal::renewable(command, move |mut command| {
             let (service, proof) = owned.clone();
@@ -172,7 +182,8 @@ impl Service {
         };
         if rejection_code(&error) == Some(RejectionCode::RightsStale) {
             // Authorize again to get the error that explains why the command was not retried.
-            self.authorize(&proof, &mut Command::default(), deadline).await?;
+            let mut empty = Box::<Command>::default();
+            Box::pin(self.authorize(&proof, &mut empty, deadline)).await?;
         }
         Err(failure_for(&proof, error))
     }

@@ -8,6 +8,8 @@
 
 mod completion;
 
+use std::sync::Arc;
+
 use futures_util::future::join_all;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use skep_metadata::wire::meta::v1::multipart_query::What as Asked;
@@ -176,7 +178,7 @@ pub(crate) async fn put_part(
         target: Some(proof.subject().entry()),
     });
     let context = caller.context().aside().after_transfer(begun.elapsed());
-    let stored = service.commit_written(proof, on_content(put), written, &context).await?;
+    let stored = service.commit_written(Arc::new(proof), on_content(put), written, &context).await?;
     fail::fail_point!("multipart-part-stored");
     Ok(PartRecord { content: stored.done.number, stored_at: service.now_micros(), ..part })
 }

@@ -83,7 +83,17 @@ impl Service {
             What::DeleteEntry(delete) => vec![&delete.path],
             _ => return Ok(Vec::new()),
         };
-        let paths: Vec<EntryPath> = paths.into_iter().flatten().cloned().collect();
+        let paths = paths.into_iter().flatten().cloned().collect();
+        Box::pin(self.locate_files_of_save(place, what, paths, context)).await
+    }
+
+    async fn locate_files_of_save(
+        &self,
+        place: &Place,
+        what: &What,
+        paths: Vec<EntryPath>,
+        context: &RequestContext,
+    ) -> Result<Vec<Bytes>, Failure> {
         let wanted = LocateManyQuery {
             paths,
             without_names: true,
