@@ -41,7 +41,7 @@ pub(crate) fn written(
     parts: &Parts,
     put: &PutResult,
 ) -> Result<Response, Failure> {
-    let etag = format!("\"{}\"", put.entry.etag);
+    let etag = ["\"", put.entry.etag.as_str(), "\""].concat();
     let mut headers = vec![("etag", etag.clone())];
     if matches!(Mount::of(parts.uri.path()).area, DavArea::Sync | DavArea::Uploads) {
         let id = file_id(&caller.place(path.clone())?.workspace().id, &put.entry.entry);

@@ -74,7 +74,12 @@ pub(crate) struct DescribedUpload {
 impl DescribedUpload {
     pub(crate) fn of(headers: &HeaderMap) -> Result<Self, Failure> {
         let mut upload = Self::default();
+        // A request has few headers, so comparing their names is cheaper than a lookup per row.
+        let sent: Vec<&str> = headers.keys().map(http::HeaderName::as_str).collect();
         for (name, meaning) in HEADERS {
+            if !sent.iter().any(|sent| sent.eq_ignore_ascii_case(name)) {
+                continue;
+            }
             for (repeats, value) in headers.get_all(name).iter().enumerate() {
                 let text = String::from_utf8_lossy(value.as_bytes());
                 let code = match meaning {
