@@ -218,9 +218,7 @@ impl SystemView {
 
     /// Looks up a built-in or custom versioning policy by id.
     pub fn policy(&self, id: RecordId) -> Result<Option<VersioningPolicyRecord>, StateError> {
-        let built_in = policy::built_in_at(self.level()?)
-            .into_iter()
-            .find(|policy| policy.id.as_ref() == id.0.as_slice());
+        let built_in = policy::find_built_in(self.level()?, &id.0).cloned();
         if built_in.is_some() { Ok(built_in) } else { self.one(&PolicyKey { policy: id }) }
     }
 

@@ -9,6 +9,7 @@
 //! could not be evaluated one file at a time. Datasource quotas serve that purpose.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::LazyLock;
 
 use crate::level::Level;
 use crate::state::limits;
@@ -339,6 +340,15 @@ pub fn seconds_of(text: &str) -> Option<u64> {
 /// Returns the policies that are built in at a level.
 pub(crate) fn built_in_at(level: Level) -> Vec<VersioningPolicyRecord> {
     built_in().into_iter().chain((level >= Level::TWO).then(keep_until_deleted)).collect()
+}
+
+/// Looks up one of the policies that are built in at a level, without building the others.
+pub(crate) fn find_built_in(level: Level, id: &[u8]) -> Option<&'static VersioningPolicyRecord> {
+    static POLICIES: LazyLock<[Vec<VersioningPolicyRecord>; 2]> =
+        LazyLock::new(|| [Level::ONE, Level::TWO].map(built_in_at));
+    let [first, later] = &*POLICIES;
+    let policies = if level >= Level::TWO { later } else { first };
+    policies.iter().find(|policy| policy.id.as_ref() == id)
 }
 
 /// Returns the policy of new clusters. A file keeps all its versions until it has been permanently
