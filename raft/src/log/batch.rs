@@ -25,58 +25,72 @@ pub(crate) enum BatchCopy {
 }
 
 /// The encoded records of a batch that has no number or file offset yet.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct BatchBody {
-    pub(crate) records: Vec<u8>,
+    /// Room for the head, followed by the records.
+    bytes: Vec<u8>,
     /// True if the batch contains a vote and must be written twice.
     pub(crate) twice: bool,
 }
 
 impl BatchBody {
+    /// Creates an empty batch that can take `bytes` of records and padding without growing.
+    pub(crate) fn with_capacity(bytes: usize) -> Self {
+        let mut bytes = Vec::with_capacity(HEAD_BYTES + bytes);
+        bytes.put_bytes(0, HEAD_BYTES);
+        Self { bytes, twice: false }
+    }
+
+    pub(crate) fn records(&self) -> &[u8] {
+        &self.bytes[HEAD_BYTES..]
+    }
+
     /// Appends a record and returns its offset from the start of the batch.
     pub(crate) fn push(&mut self, key: GroupKey, record: &Record) -> usize {
-        let start = HEAD_BYTES + self.records.len();
-        record.encode(key, &mut self.records);
+        let start = self.bytes.len();
+        record.encode(key, &mut self.bytes);
         self.twice |= matches!(record, Record::Vote(_));
         start
     }
 
     /// Returns the batch's size on disk.
     pub(crate) fn stored_bytes(&self, sector: u32) -> u64 {
-        padded_bytes(self.records.len(), sector) * if self.twice { 2 } else { 1 }
+        padded_bytes(self.records().len(), sector) * if self.twice { 2 } else { 1 }
     }
 
     /// Encodes the batch for writing, as one or two padded copies.
-    pub(crate) fn frame(&self, number: u64, salt: u32, sector: u32) -> Vec<u8> {
+    pub(crate) fn frame(self, number: u64, salt: u32, sector: u32) -> Vec<u8> {
         let copies: &[BatchCopy] =
             if self.twice { &[BatchCopy::First, BatchCopy::Second] } else { &[BatchCopy::Only] };
-        let padded = usize::try_from(padded_bytes(self.records.len(), sector))
-            .expect("a batch fits into memory");
-        let mut bytes = Vec::with_capacity(padded * copies.len());
-        for (place, copy) in copies.iter().enumerate() {
-            let start = bytes.len();
-            bytes.put_slice(MAGIC);
-            bytes.put_u32_le(
-                u32::try_from(self.records.len()).expect("a batch is at most a few MiB"),
-            );
-            bytes.put_u64_le(number);
-            bytes.put_slice(&[*copy as u8, 0, 0, 0]);
-            let checksum = checksum(salt, &bytes[start..], &self.records);
-            bytes.put_u32_le(checksum);
-            bytes.put_slice(&self.records);
-            bytes.resize(padded * (place + 1), 0);
+        let length = self.records().len();
+        let padded =
+            usize::try_from(padded_bytes(length, sector)).expect("a batch fits into memory");
+        let mut bytes = self.bytes;
+        bytes.resize(padded, 0);
+        if self.twice {
+            bytes.extend_from_within(..);
+        }
+        for (frame, copy) in bytes.chunks_exact_mut(padded).zip(copies) {
+            let (head, records) = frame.split_at_mut(HEAD_BYTES);
+            let (fields, stored) = head.split_at_mut(HEAD_BYTES - 4);
+            let mut unwritten = &mut *fields;
+            unwritten.put_slice(MAGIC);
+            unwritten.put_u32_le(u32::try_from(length).expect("a batch is at most a few MiB"));
+            unwritten.put_u64_le(number);
+            unwritten.put_slice(&[*copy as u8, 0, 0, 0]);
+            stored.copy_from_slice(&checksum(salt, fields, &records[..length]).to_le_bytes());
         }
         bytes
     }
 
     /// Decodes the records, each with its offset in the batch and its length.
     pub(crate) fn decode(&self) -> Result<Vec<PlacedRecord>, FormatError> {
-        let mut fields = Fields::new(&self.records);
+        let mut fields = Fields::new(self.records());
         let mut placed = Vec::new();
         while fields.left() > 0 {
-            let start = self.records.len() - fields.left();
+            let start = self.records().len() - fields.left();
             let (key, record) = take_record(&mut fields)?;
-            let length = self.records.len() - fields.left() - start;
+            let length = self.records().len() - fields.left() - start;
             placed.push(PlacedRecord { key, record, start: HEAD_BYTES + start, length });
         }
         Ok(placed)
@@ -108,7 +122,8 @@ impl FoundBatch<'_> {
 
     /// Copies the records into an owned body.
     pub(crate) fn to_body(self) -> BatchBody {
-        BatchBody { records: self.records.to_vec(), twice: self.copy != BatchCopy::Only }
+        let bytes = [[0; HEAD_BYTES].as_slice(), self.records].concat();
+        BatchBody { bytes, twice: self.copy != BatchCopy::Only }
     }
 }
 
@@ -160,7 +175,7 @@ mod tests {
     fn body() -> BatchBody {
         let key = GroupKey { group: GroupId(1), raft: RaftId(2) };
         let position = LogPosition { term: 3, leader: 4, index: 5 };
-        let mut body = BatchBody::default();
+        let mut body = BatchBody::with_capacity(0);
         for record in [
             Record::Vote(StoredVote { term: 6, leader: 7, committed: true }),
             Record::Entry(LogEntry { position, payload: Bytes::from_static(b"abc") }),
@@ -177,7 +192,7 @@ mod tests {
     #[test]
     fn version_1_is_frozen() {
         let frame = body().frame(9, SALT, 512);
-        let hex: String = frame[..HEAD_BYTES + body().records.len()]
+        let hex: String = frame[..HEAD_BYTES + body().records().len()]
             .iter()
             .map(|byte| format!("{byte:02x}"))
             .collect();
@@ -213,7 +228,7 @@ mod tests {
     #[test]
     fn every_damaged_byte_is_noticed() {
         let frame = body().frame(9, SALT, 512);
-        for at in 0..HEAD_BYTES + body().records.len() {
+        for at in 0..HEAD_BYTES + body().records().len() {
             let mut damaged = frame.clone();
             damaged[at] ^= 0x10;
             assert!(find_batch(&damaged, SALT).is_none(), "byte {at}");

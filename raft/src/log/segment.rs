@@ -63,7 +63,7 @@ pub(crate) fn create(
     let mut bytes = header.encode();
     let start = u64::try_from(bytes.len()).expect("a length fits into 64 bits");
     if let Some(body) = repeat {
-        bytes.extend(body.frame(header.first, header.salt, header.sector));
+        bytes.extend(body.clone().frame(header.first, header.salt, header.sector));
     }
     let file = write_with_space(files, || files.create(&temporary))
         .map_err(|error| LogError::io("create", &temporary, error))?;

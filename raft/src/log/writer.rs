@@ -183,7 +183,7 @@ impl LogWriter {
 
     fn write(&mut self, taken: Vec<QueuedWrite>, unproven: bool) -> Result<(), LogError> {
         let (body, batched, done) = self.encode_batch(taken);
-        let written = self.write_batch(&body);
+        let written = self.write_batch(body);
         match written {
             Ok(offset) => {
                 self.unproven = unproven;
@@ -210,7 +210,9 @@ impl LogWriter {
             taken.is_sorted_by_key(|request| request.sequence),
             "requests must reach the disk in submission order"
         );
-        let mut body = BatchBody::default();
+        let bytes: usize = taken.iter().flat_map(|it| &it.record).map(Record::length).sum();
+        // One further sector is for the padding, and one for the commit positions.
+        let mut body = BatchBody::with_capacity(bytes + 2 * self.segment.sector as usize);
         let mut batched = Vec::with_capacity(taken.len());
         let mut done = Vec::new();
         let committed = self.shared.memory().take_committed();
@@ -232,7 +234,7 @@ impl LogWriter {
     }
 
     /// Writes and syncs a batch. Returns its offset in the segment.
-    fn write_batch(&mut self, body: &BatchBody) -> Result<u64, LogError> {
+    fn write_batch(&mut self, body: BatchBody) -> Result<u64, LogError> {
         let full =
             self.segment.end + body.stored_bytes(self.segment.sector) > self.segment_bytes_max;
         if (full && self.segment.end > self.segment.start) || self.is_retired(self.segment.number) {
