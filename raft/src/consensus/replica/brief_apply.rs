@@ -124,3 +124,6 @@ impl ReadState for BriefReads<'_> {
         }
     }
 }
+
+#[cfg(all(test, feature = "rocksdb"))]
+mod tests;
