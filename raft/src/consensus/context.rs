@@ -23,6 +23,7 @@ use super::leadership::space::SpaceGauge;
 use super::placement::directory::Directory;
 use super::recovery::order::RecoveryOrder;
 use super::replica::Replica;
+use super::requests::command_metrics::CommandMetrics;
 use super::requests::forward::Forwards;
 use super::requests::remote_reads::RemoteReads;
 use super::requests::sessions::Sessions;
@@ -63,6 +64,7 @@ pub(crate) struct Context {
     /// Wakes the task that starts replicas, after a damaged one was stopped.
     pub(crate) replicas_changed: tokio::sync::Notify,
     pub(crate) sessions: Sessions,
+    pub(crate) command_metrics: CommandMetrics,
     pub(crate) workers: Workers,
     pub(crate) shares: FairShares,
     pub(crate) space: SpaceGauge,
@@ -133,6 +135,7 @@ impl Context {
             lifecycle: tokio::sync::Mutex::default(),
             replicas_changed: tokio::sync::Notify::new(),
             sessions: Sessions::default(),
+            command_metrics: CommandMetrics::default(),
             workers: Workers::default(),
             shares: FairShares::default(),
             space,

@@ -5,6 +5,7 @@
 //! both for other nodes.
 
 mod brief_state;
+pub(crate) mod command_metrics;
 pub(crate) mod confirmation;
 pub(crate) mod early_read;
 pub(crate) mod forward;

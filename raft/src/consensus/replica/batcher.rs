@@ -70,6 +70,14 @@ pub(crate) struct Packer {
     stamps: Stamps,
     shares: FairShares,
     label: Arc<str>,
+    /// The series are registered with the first entry, so only a leader has them.
+    series: Option<EntrySeries>,
+}
+
+struct EntrySeries {
+    commands: metrics::Histogram,
+    batch_size: metrics::Histogram,
+    waiting: metrics::Gauge,
 }
 
 /// The sources from which a leader stamps its entries.
@@ -98,7 +106,8 @@ pub(crate) fn batcher(
 ) -> (Batcher, Packer) {
     let (sender, queue) = mpsc::channel(limits::WAITING_COMMANDS_MAX);
     let room = QueueRoom::default();
-    (Batcher { queue: sender, room }, Packer { queue, raft, stamps, shares: shares.clone(), label })
+    let packer = Packer { queue, raft, stamps, shares: shares.clone(), label, series: None };
+    (Batcher { queue: sender, room }, packer)
 }
 
 impl Batcher {
@@ -200,12 +209,17 @@ impl Packer {
             }
             taken.push(next);
         }
-        let label = self.label.to_string();
+        let label = &self.label;
+        let series = self.series.get_or_insert_with(|| EntrySeries {
+            commands: metrics::histogram!(names::ENTRY_COMMANDS, "group" => label.to_string()),
+            batch_size: metrics::histogram!(names::ENTRY_BATCH_SIZE),
+            waiting: metrics::gauge!(names::WAITING_COMMANDS, "group" => label.to_string()),
+        });
         let size = f64::from(u32::try_from(taken.len()).unwrap_or(u32::MAX));
-        metrics::histogram!(names::ENTRY_COMMANDS, "group" => label.clone()).record(size);
-        metrics::histogram!(names::ENTRY_BATCH_SIZE).record(size);
+        series.commands.record(size);
+        series.batch_size.record(size);
         let waiting = u32::try_from(self.queue.len() + pending.len()).unwrap_or(u32::MAX);
-        metrics::gauge!(names::WAITING_COMMANDS, "group" => label).set(f64::from(waiting));
+        series.waiting.set(f64::from(waiting));
         (taken, bytes)
     }
 }

@@ -63,6 +63,7 @@ pub(crate) async fn start_replica(
         latest: Arc::clone(&latest),
         writes: context.space.recent_writes.clone(),
         brief: BriefApply::default(),
+        applied_entries: None,
     };
     let config = config(&context.options, group).map_err(|error| wrong(error.to_string()))?;
     let network =

@@ -47,6 +47,8 @@ pub(crate) struct StateMachine {
     pub(crate) latest: Arc<LatestSnapshot>,
     pub(crate) writes: RecentWrites,
     pub(super) brief: BriefApply,
+    /// The series is registered with the first entry.
+    pub(super) applied_entries: Option<metrics::Counter>,
 }
 
 /// The most recent snapshot, cached so that several receivers and retries can share it.
@@ -200,8 +202,10 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             }
             let count = u64::try_from(taken.len()).expect("the count fits in u64");
             self.apply_all(taken, bytes).await?;
-            metrics::counter!(names::APPLIED_ENTRIES_TOTAL, "group" => self.label.to_string())
-                .increment(count);
+            let label = &self.label;
+            let register =
+                || metrics::counter!(names::APPLIED_ENTRIES_TOTAL, "group" => label.to_string());
+            self.applied_entries.get_or_insert_with(register).increment(count);
         }
         Ok(())
     }

@@ -23,7 +23,6 @@ use crate::consensus::replica::leader_of;
 use crate::consensus::transport::codec::optional_node;
 use crate::errors::{ProposeError, QueryError};
 use crate::fair_share::{Urgency, wait_for_turn};
-use crate::metrics as names;
 use crate::wire::raft::v1::Status;
 
 /// The result of one attempt.
@@ -63,7 +62,6 @@ impl Context {
         }
         let started = Instant::now();
         let result = self.propose_in_session(group, &mut proposal, deadline).await;
-        let label = group.to_string();
         let kind = match result.as_deref() {
             Ok(Outcome { what: Some(outcome::What::Rejection(_)), .. }) => "rejected",
             Ok(_) => "done",
@@ -75,10 +73,7 @@ impl Context {
             }
             Err(_) => "other",
         };
-        metrics::counter!(names::COMMANDS_TOTAL, "group" => label.clone(), "result" => kind)
-            .increment(1);
-        metrics::histogram!(names::COMMAND_SECONDS, "group" => label)
-            .record(started.elapsed().as_secs_f64());
+        self.command_metrics.record(group, kind, started.elapsed());
         result.map(|outcome| *outcome)
     }
 
