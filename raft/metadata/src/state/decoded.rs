@@ -52,7 +52,8 @@ impl<K: Ord + Copy, V: Copy> Decoded<K, V> {
 
     /// Sets a savepoint: the changes so far can no longer be rolled back.
     pub(crate) fn mark(&mut self) {
-        self.undo.clear();
+        // Unlike `clear`, this keeps the map's memory for the next command.
+        while self.undo.pop_last().is_some() {}
     }
 
     /// Undoes all changes since the last savepoint.

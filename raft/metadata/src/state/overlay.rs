@@ -25,6 +25,9 @@ use crate::state::limits;
 use crate::store::{Changes, Direction, Family, ReadState, Rows, StateError, is_nonempty_range};
 use crate::wire::meta::v1::{FolderSums, GroupTotals};
 
+/// The initial room of the undo log, which is enough for most commands.
+const UNDO_ROWS: usize = 12;
+
 /// A key's previous pending change: `None` if there was none, `Some(None)` for a deletion.
 type PreviousChange = Option<Option<Bytes>>;
 
@@ -53,7 +56,7 @@ impl<'a> Overlay<'a> {
         Self {
             base,
             changes: Changes::new(),
-            undo: Vec::new(),
+            undo: Vec::with_capacity(UNDO_ROWS),
             written_bytes: 0,
             earlier_bytes: 0,
             reads: AtomicUsize::new(0),
