@@ -53,7 +53,10 @@ impl Proposal {
                     if matches!(
                         passing.code(),
                         RejectionCode::RightsStale | RejectionCode::TooFrequent
-                    ) => passing,
+                    ) =>
+                {
+                    passing
+                }
                 answer => return answer,
             };
             if passing.code() == RejectionCode::TooFrequent {

@@ -108,7 +108,8 @@ impl Service {
         super::sharing::uploads::check_file(proof.subject(), proof.who())?;
         // The steps that a small upload skips are boxed, so that its future stays small.
         if context.repeatable.is_some()
-            && let Some(put) = Box::pin(self.earlier_upload(&proof, &mut body, context)).await? {
+            && let Some(put) = Box::pin(self.earlier_upload(&proof, &mut body, context)).await?
+        {
             return Ok(put);
         }
         self.ensure_home(&mut proof, context).await?;
@@ -123,7 +124,8 @@ impl Service {
                 pin = UploadPin::of(proof.subject(), &found);
             }
         } else {
-            (pin, body) = Box::pin(self.check_before_body(&mut proof, &request, body, context)).await?;
+            (pin, body) =
+                Box::pin(self.check_before_body(&mut proof, &request, body, context)).await?;
         }
         if extras.implicit_parents && pin.folder.is_some() {
             pin = Box::pin(self.loosened(pin, proof.subject(), context)).await?;
@@ -162,34 +164,29 @@ impl Service {
         mut body: ByteStream,
         context: &RequestContext,
     ) -> Result<(UploadPin, ByteStream), Failure> {
-            let found =
-                self.stat_creating_home(proof, StatRequest::default(), context).await?;
-            let pin = UploadPin::of(proof.subject(), &found);
-            let growth = if proof.who().identity().link {
-                Box::pin(self.check_not_used_up(proof.subject().workspace(), context.deadline()))
-                    .await?;
-                Growth { entries: 1, ..Growth::default() }
-            } else {
-                match refuse_early(proof, request, &found) {
-                    // A retry may have broken its own condition. Only the commit can tell.
-                    Err(failure)
-                        if failure.code == ErrorCode::PreconditionFailed
-                            && context.repeatable.is_some() =>
-                    {
-                        Growth::default()
-                    }
-                    checked => checked?,
+        let found = self.stat_creating_home(proof, StatRequest::default(), context).await?;
+        let pin = UploadPin::of(proof.subject(), &found);
+        let growth = if proof.who().identity().link {
+            Box::pin(self.check_not_used_up(proof.subject().workspace(), context.deadline()))
+                .await?;
+            Growth { entries: 1, ..Growth::default() }
+        } else {
+            match refuse_early(proof, request, &found) {
+                // A retry may have broken its own condition. Only the commit can tell.
+                Err(failure)
+                    if failure.code == ErrorCode::PreconditionFailed
+                        && context.repeatable.is_some() =>
+                {
+                    Growth::default()
                 }
-            };
-            self.refuse_over_quota(
-                proof,
-                Growth { bytes: request.expected_length, ..growth },
-                context,
-            )
-            .await?;
-            if request.expected_length.is_none() {
-                body = self.within_quota(proof, growth, body)?;
+                checked => checked?,
             }
+        };
+        self.refuse_over_quota(proof, Growth { bytes: request.expected_length, ..growth }, context)
+            .await?;
+        if request.expected_length.is_none() {
+            body = self.within_quota(proof, growth, body)?;
+        }
         Ok((pin, body))
     }
 

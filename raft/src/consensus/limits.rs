@@ -131,11 +131,11 @@ pub const APPLY_ENTRIES_MAX: usize = 64;
 pub const APPLY_BYTES_MAX: usize = 8 * 1024 * 1024;
 
 /// The maximum payload size of the entries that are applied at once on a thread of the runtime.
-pub(crate) const BRIEF_APPLY_BYTES_MAX: usize = 96 * 1024;
+pub const BRIEF_APPLY_BYTES_MAX: usize = 96 * 1024;
 /// The maximum number of rows that those entries may read.
-pub(crate) const BRIEF_APPLY_READS_MAX: usize = 512;
+pub const BRIEF_APPLY_READS_MAX: usize = 512;
 /// The most rounds in a row that go straight to a blocking thread after such attempts have failed.
-pub(crate) const BRIEF_APPLY_SKIPS_MAX: u32 = 32;
+pub const BRIEF_APPLY_SKIPS_MAX: u32 = 32;
 
 /// The maximum span of unanswered sequence numbers in a session. This must stay below the state
 /// machine's session window.

@@ -178,7 +178,8 @@ pub(crate) async fn put_part(
         target: Some(proof.subject().entry()),
     });
     let context = caller.context().aside().after_transfer(begun.elapsed());
-    let stored = service.commit_written(Arc::new(proof), on_content(put), written, &context).await?;
+    let stored =
+        service.commit_written(Arc::new(proof), on_content(put), written, &context).await?;
     fail::fail_point!("multipart-part-stored");
     Ok(PartRecord { content: stored.done.number, stored_at: service.now_micros(), ..part })
 }

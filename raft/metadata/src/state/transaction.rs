@@ -172,5 +172,4 @@ impl<'a> Transaction<'a> {
     pub(crate) fn delete_bytes(&mut self, family: Family, key: Bytes) {
         self.overlay.set(family, key, None);
     }
-
 }

@@ -12,9 +12,9 @@ use skep_placement::ids::{GroupId, RaftId};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use super::brief_apply::BriefApply;
 use super::Replica;
 use super::batcher::{Packer, Stamps, batcher};
+use super::brief_apply::BriefApply;
 use super::config::config;
 use super::replica_state::ReplicaState;
 use super::spare_progress::SpareProgress;

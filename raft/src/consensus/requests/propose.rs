@@ -187,8 +187,7 @@ impl Context {
         deadline: Instant,
     ) -> Result<Outcome, ProposeError> {
         self.admit_command(&mut command, deadline).await?;
-        let proposal =
-            Arc::new(Proposal { command: Some(command), ..Proposal::default() });
+        let proposal = Arc::new(Proposal { command: Some(command), ..Proposal::default() });
         self.propose_with_retries(group, &proposal, deadline).await.map(|outcome| *outcome)
     }
 
@@ -369,10 +368,12 @@ impl Context {
             Err(ForwardError::Busy) => return ProposalAttempt::Refused(ProposeError::TooBusy),
         };
         let status = reply.status();
-        let said = || format!(
-            "node {node}: {}",
-            if reply.detail.is_empty() { status.as_str_name() } else { &reply.detail }
-        );
+        let said = || {
+            format!(
+                "node {node}: {}",
+                if reply.detail.is_empty() { status.as_str_name() } else { &reply.detail }
+            )
+        };
         match (status, reply.outcome) {
             (Status::Ok, Some(outcome)) => ProposalAttempt::Outcome(Box::new(outcome)),
             (Status::NotLeader, _) => match optional_node(reply.leader_node) {

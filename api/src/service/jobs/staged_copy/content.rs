@@ -133,7 +133,8 @@ impl StagedCopy<'_> {
             ..Default::default()
         };
         let context = self.running.context().until(Instant::now() + limits::JOB_STEP_WAIT);
-        match self.running.service().commit_content(Arc::new(target), put, written, &context).await {
+        match self.running.service().commit_content(Arc::new(target), put, written, &context).await
+        {
             // An earlier attempt already staged the file.
             Err(failure) if failure.code == ErrorCode::PreconditionFailed => Ok(()),
             other => other.map(|_done| ()),
