@@ -35,6 +35,7 @@ use crate::request::context::Transport;
 mod activity;
 mod connection;
 mod early_body;
+mod head_timer;
 pub mod health;
 mod http2;
 mod long_location;

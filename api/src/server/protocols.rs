@@ -17,6 +17,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
 use tokio_util::sync::CancellationToken;
 
 use crate::limits;
+use crate::server::head_timer::HeadTimer;
 use crate::server::http2::header_blocks::PREFACE;
 use crate::server::socket::rewound::Rewound;
 use crate::server::when_woken::when_woken;
@@ -32,7 +33,6 @@ impl Protocols {
     pub(super) fn new(head_wait: Duration) -> Self {
         let mut http1 = http1::Builder::new();
         http1
-            .timer(TokioTimer::new())
             .header_read_timeout(head_wait)
             .max_buf_size(limits::HEAD_BYTES)
             .keep_alive(true);
@@ -52,7 +52,7 @@ impl Protocols {
 
     /// Serves a connection. Once `closing` is cancelled, it ends after the requests in flight.
     pub(super) async fn serve<I, S, B>(
-        self,
+        mut self,
         mut stream: I,
         service: S,
         closing: &CancellationToken,
@@ -71,6 +71,7 @@ impl Protocols {
             let connection = self.http2.serve_connection(stream, service);
             run(connection, closing, |it| it.graceful_shutdown()).await
         } else {
+            self.http1.timer(HeadTimer::default());
             let connection = self.http1.serve_connection(stream, service).with_upgrades();
             run(connection, closing, |it| it.graceful_shutdown()).await
         }?)
