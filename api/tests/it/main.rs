@@ -45,6 +45,7 @@ mod recycle;
 mod rest;
 mod restore;
 mod resumable;
+mod routing;
 mod same_entry;
 mod search;
 mod security;

@@ -43,6 +43,7 @@ mod programs;
 mod prune;
 mod recovery;
 mod refusals;
+mod request_log;
 mod resumable;
 mod retention;
 mod s3;
