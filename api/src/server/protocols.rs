@@ -32,10 +32,7 @@ pub(super) struct Protocols {
 impl Protocols {
     pub(super) fn new(head_wait: Duration) -> Self {
         let mut http1 = http1::Builder::new();
-        http1
-            .header_read_timeout(head_wait)
-            .max_buf_size(limits::HEAD_BYTES)
-            .keep_alive(true);
+        http1.header_read_timeout(head_wait).max_buf_size(limits::HEAD_BYTES).keep_alive(true);
         // The server sends no keep-alive pings. A ping waits behind the data that a slow client has
         // yet to read, so a late answer does not mean that the client is gone.
         let mut http2 = http2::Builder::new(TokioExecutor::new());

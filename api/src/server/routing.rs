@@ -3,16 +3,17 @@
 //! The protocols that carry files are chosen here, not by a router. Each layer of a router, even
 //! `nest`, clones and boxes everything inside it for every request.
 
-use axum::Router;
 use axum::body::{Body, HttpBody};
-use axum::extract::{DefaultBodyLimit, MatchedPath, Request, State};
+use axum::extract::{DefaultBodyLimit, MatchedPath, Path, Query, Request, State};
 use axum::middleware::{Next, from_fn, from_fn_with_state};
-use axum::response::Response;
+use axum::response::{IntoResponse, Response};
+use axum::{Extension, Router};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use http::header::CONTENT_LENGTH;
 use http::uri::PathAndQuery;
-use http::{HeaderValue, Method, StatusCode, Uri};
+use http::{HeaderMap, HeaderValue, Method, StatusCode, Uri};
+use percent_encoding::percent_decode_str;
 use skep_admission::boxed;
 use tower::Service;
 
@@ -21,6 +22,7 @@ use crate::app::App;
 use crate::pages::{self, web};
 use crate::request::context::RequestContext;
 use crate::rest::cells_fields::{Shape, trim_answer};
+use crate::rest::tree::InstantQuery;
 use crate::rest::{self, openapi, ws};
 use crate::{dav, s3, sync};
 
@@ -79,6 +81,9 @@ impl Routes {
         let (app, method) = (&self.app, request.method().clone());
         let handler: BoxFuture<'_, Response> = if let Some(address) = s3_address {
             boxed(|| s3::serve(app, address, request, context))
+        } else if let Some(path) = path_to_stat(&request) {
+            let headers = std::mem::take(request.headers_mut());
+            boxed(|| stat(app, context, headers, path))
         } else {
             request.extensions_mut().insert(context.clone());
             if !is_below(request.uri(), "/dav") {
@@ -128,6 +133,22 @@ pub(super) fn state_length(method: &Method, response: &mut Response) {
     if method == Method::HEAD {
         *response.body_mut() = Body::empty();
     }
+}
+
+/// Returns the path of a well-formed stat of the current state. Cells' clients send one for each
+/// file, and it does so little that a router and its extractors would add much to it.
+fn path_to_stat(request: &Request) -> Option<String> {
+    let path = request.uri().path().strip_prefix("/a/tree/stat/")?;
+    if path.is_empty() || request.method() != Method::GET || request.uri().query().is_some() {
+        return None;
+    }
+    Some(percent_decode_str(path).decode_utf8().ok()?.into_owned())
+}
+
+async fn stat(app: &App, context: &RequestContext, headers: HeaderMap, path: String) -> Response {
+    let (app, context) = (State(app.clone()), Extension(context.clone()));
+    let current = Query(InstantQuery::default());
+    rest::tree::stat(app, context, headers, Path(path), current).await.into_response()
 }
 
 fn is_below(uri: &Uri, prefix: &str) -> bool {
