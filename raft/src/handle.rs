@@ -31,8 +31,8 @@ use crate::consensus::leadership::{clock_monitor, full_leader, pulse};
 use crate::consensus::parts::{allowances, growth};
 use crate::consensus::placement::{first_voters, groups, reconciler, system_placement};
 use crate::consensus::replica::{recount, replicated, status};
-use crate::consensus::requests::forwarder;
 use crate::consensus::requests::read::wait_until_fresh;
+use crate::consensus::requests::{forwarder, read_rounds};
 use crate::consensus::transport::line;
 use crate::consensus::{EarlyRead, Leadership, MetadataService, RaftService, limits};
 use crate::errors::{ProposeError, QueryError, StartError};
@@ -105,6 +105,8 @@ impl Metadata {
     }
 
     async fn start_replicas(&self) -> Result<(), StartError> {
+        let rounds = read_rounds::run(Arc::clone(&self.context));
+        self.tasks.lock().unwrap_or_else(PoisonError::into_inner).spawn(rounds);
         system_placement::start(&self.context).await?;
         groups::start_known(&self.context).await?;
         let mut tasks = self.tasks.lock().unwrap_or_else(PoisonError::into_inner);
@@ -262,8 +264,8 @@ impl Metadata {
         self.context.query(group, query, deadline).await
     }
 
-    /// Begins a linearizable read whose query is not known yet. Returns `None` unless this node has
-    /// a replica that can serve it.
+    /// Begins a linearizable read whose query is not known yet. Returns `None` while this node has
+    /// no state of the system group.
     #[must_use]
     pub fn begin_read(&self, group: GroupId) -> Option<EarlyRead> {
         EarlyRead::begin(&self.context, group)

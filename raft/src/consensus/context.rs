@@ -25,6 +25,7 @@ use super::recovery::order::RecoveryOrder;
 use super::replica::Replica;
 use super::requests::command_metrics::CommandMetrics;
 use super::requests::forward::Forwards;
+use super::requests::read_id::ReaderQueue;
 use super::requests::remote_reads::RemoteReads;
 use super::requests::sessions::Sessions;
 use super::transport::line::Lines;
@@ -71,6 +72,7 @@ pub(crate) struct Context {
     pub(crate) clocks: Arc<Clocks>,
     /// The queue of commands for leaders on other nodes.
     pub(crate) forwards: Forwards,
+    pub(crate) readers: ReaderQueue,
     /// The *lines*: one long-lived stream to each peer, which carries all small calls to it.
     pub(crate) lines: Arc<Lines>,
     /// Becomes true when incoming lines (multiplexed call streams) must close.
@@ -123,6 +125,7 @@ impl Context {
         let system_generation = watch::Sender::new(options.system_generation);
         let clocks = Arc::new(Clocks::new(&options));
         let progress = ProgressLedger::new(options.salt, rollback::on_reverted(&options));
+        let lines = Arc::new(Lines::new(Arc::clone(&peers), progress));
         Self {
             options,
             peers,
@@ -141,7 +144,8 @@ impl Context {
             space,
             clocks,
             forwards: Forwards::default(),
-            lines: Arc::new(Lines::new(progress)),
+            readers: ReaderQueue::default(),
+            lines,
             lines_end: watch::Sender::new(false),
             system_applied: watch::Sender::new(0),
             orders,

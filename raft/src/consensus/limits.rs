@@ -156,26 +156,35 @@ pub const DEFAULT_DEADLINE: Duration = Duration::from_secs(4);
 /// The pause between attempts to reach a leader.
 pub const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
-/// The maximum number of times that the read id fetcher yields to let more readers join.
+/// The maximum number of times that a read round yields to let more readers join.
 pub const READERS_TURNS_MAX: usize = 8;
 
-/// The time after which a leader that waits for a confirmation also asks its other voters.
-pub const CONFIRMATION_HEDGE_AFTER: Duration = Duration::from_millis(50);
+/// The maximum number of readers waiting for a node's next read round.
+pub const ROUND_READERS_MAX: usize = 4 * WAITING_READERS_MAX;
 
-/// The interval at which a leader asks all voters for a confirmation, to find the fastest.
-pub const CONFIRMERS_KEPT: Duration = Duration::from_secs(1);
+/// The time after which a read round passes its remaining readers on.
+pub const ROUND_DEADLINE: Duration = Duration::from_millis(50);
 
-/// The number of voters up to which the leader and one other voter are a quorum.
-pub const WITNESSED_VOTERS_MAX: usize = 3;
+/// The time from which a reply in a round counts as slow.
+pub const ROUND_REPLY_SLOW: Duration = Duration::from_millis(10);
 
-/// The number of readers and nodes in one confirmation from which a larger group pauses after it.
-pub const PACED_READERS_MIN: usize = 3;
+/// The number of slow replies in a row after which rounds avoid a node.
+pub const ROUND_SLOW_REPLIES_MAX: u32 = 32;
 
-/// The ratio of that pause to the time that the confirmation took.
-pub const CONFIRMATION_PAUSE_FACTOR: u32 = 3;
+/// The longest time for which rounds avoid a node before they try it again.
+pub const NODE_AVOIDED_MAX: Duration = Duration::from_secs(10);
+
+/// The number of calls in a round from which a pause may follow it.
+pub const PACED_CALLS_MIN: usize = 3;
+
+/// The number of active readers from which it does. A request may count twice.
+pub const PACED_READERS_MIN: usize = 5;
+
+/// The ratio of that pause to the time that the round took.
+pub const ROUND_PAUSE_FACTOR: u32 = 3;
 
 /// The longest such pause.
-pub const CONFIRMATION_PAUSE_MAX: Duration = Duration::from_millis(6);
+pub const ROUND_PAUSE_MAX: Duration = Duration::from_millis(6);
 
 /// The longest time for which a follower without readers is not told of a datasource's commit.
 pub const COMMIT_NOTICE_DELAY: Duration = Duration::from_millis(20);

@@ -52,6 +52,7 @@ use super::integrity::damage::DamageAlarm;
 use super::limits;
 use super::requests::read_id::ReadIds;
 use super::transport::commit_notices::CommitNotices;
+use crate::log::GroupLog;
 use crate::types::{MemberNode, Raft};
 use crate::wire::raft::v1::StateHash;
 
@@ -63,10 +64,13 @@ pub(crate) struct Replica {
     pub(crate) label: Arc<str>,
     pub(crate) raft: Raft<StateMachine>,
     pub(crate) state: Arc<ReplicaState>,
+    pub(crate) log: GroupLog,
     pub(crate) latest: Arc<LatestSnapshot>,
     pub(crate) batcher: Batcher,
     pub(crate) read_ids: ReadIds,
     pub(crate) commit_notices: CommitNotices,
+    /// The highest commit index that this replica has sent to another.
+    pub(crate) announced_commit: Arc<AtomicU64>,
     pub(crate) alarm: DamageAlarm,
     pub(crate) timeline: ReplicaTimeline,
     pub(crate) spare: SpareProgress,

@@ -6,7 +6,6 @@
 
 mod brief_state;
 pub(crate) mod command_metrics;
-pub(crate) mod confirmation;
 pub(crate) mod early_read;
 pub(crate) mod forward;
 pub(crate) mod forwarder;
@@ -17,6 +16,8 @@ pub(crate) mod queue_room;
 pub(crate) mod read;
 pub(crate) mod read_id;
 pub(crate) mod read_id_fetcher;
+pub(crate) mod read_rounds;
 mod remote_query;
 pub(crate) mod remote_reads;
 pub(crate) mod sessions;
+pub(crate) mod standing;

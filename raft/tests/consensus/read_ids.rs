@@ -1,8 +1,10 @@
 //! A minority gives no read id, although its members still vote for the same leader.
 
+use bytes::Bytes;
+use skep_metadata::wire::meta::v1::{EntryPath, Query, StatQuery, answer, query};
 use skep_placement::ids::{GroupId, NodeId};
 
-use crate::harness::{Cluster, Settings, has_folder, later, make_folder, soon};
+use crate::harness::{Cluster, DATA, Settings, has_folder, later, make_folder, soon};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_and_one_follower_of_five_confirm_no_rights() {
@@ -29,6 +31,24 @@ async fn every_node_reads_a_write_as_soon_as_it_is_acknowledged() {
         let (name, writer, reader) = (format!("f{number}"), 1 + number % 4, 1 + number / 8);
         make_folder(cluster.node(writer), &name, u128::from(number) + 1, later()).await.unwrap();
         assert!(has_folder(cluster.node(reader), &name, later()).await.unwrap(), "{name}");
+    }
+    // One of the nodes has no replica. An early read may fail, but must never be stale.
+    for (id, node) in &cluster.nodes {
+        let mut answered = None;
+        for attempt in 0..1_000 {
+            let (name, number) = (format!("early{id}-{attempt}"), 1_000 * id.0 + attempt);
+            make_folder(cluster.node(1), &name, number.into(), later()).await.unwrap();
+            let path = Some(EntryPath { base: Bytes::from(vec![0; 16]), names: vec![name] });
+            let what = Some(query::What::Stat(StatQuery { path, ..StatQuery::default() }));
+            let read = node.metadata.begin_read(DATA).unwrap();
+            answered = read.finish(Query { what, ..Query::default() }, later()).await;
+            if answered.is_some() {
+                break;
+            }
+            // An ordinary query finds the leader.
+            has_folder(node, "f0", later()).await.unwrap();
+        }
+        assert!(!matches!(answered.unwrap().what, None | Some(answer::What::Absence(_))));
     }
     cluster.close().await;
 }

@@ -53,7 +53,7 @@ async fn ask(context: &Context, node: NodeId) -> Option<Vec<ReplicaStatus>> {
     }
     let channel = context.peers.channel(node).ok()?;
     let envelope = context.envelope(GroupId::SYSTEM, RaftId(0), RaftId(0));
-    match context.lines.led_groups(node, channel.clone(), envelope.clone()).await {
+    match context.lines.led_groups(node, envelope.clone()).await {
         // Release 0.1.0 can only report all its replicas.
         Err(refusal) if refusal.code() == tonic::Code::InvalidArgument => {}
         replied => return Some(replied.ok()?.replicas),

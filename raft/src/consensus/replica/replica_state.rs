@@ -168,6 +168,11 @@ impl ReplicaState {
         position.last_membership.log_id().map_or(0, |written| written.index)
     }
 
+    /// Returns true if the entry at `index` has been applied.
+    pub(crate) fn has_applied(&self, index: u64) -> bool {
+        *self.applied.borrow() >= index
+    }
+
     /// Subscribes to the index of the last applied entry.
     pub(crate) fn applied(&self) -> watch::Receiver<u64> {
         self.applied.subscribe()

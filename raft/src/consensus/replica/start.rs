@@ -1,6 +1,5 @@
 //! Opens a replica and spawns its tasks.
 
-use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -66,15 +65,14 @@ pub(crate) async fn start_replica(
         applied_entries: None,
     };
     let config = config(&context.options, group).map_err(|error| wrong(error.to_string()))?;
-    let network =
-        Network { context: Arc::clone(context), group, raft: id, acknowledged: BTreeMap::new() };
-    let raft = Raft::build(id.0, config, network, log, machine)
+    let network = Network::new(Arc::clone(context), group, id);
+    let announced_commit = Arc::clone(&network.announced);
+    let raft = Raft::build(id.0, config, network, log.clone(), machine)
         .await
         .map_err(|error| wrong(error.to_string()))?;
     let stamps = Stamps { clocks: Arc::clone(&context.clocks), state: Arc::clone(&state) };
     let (batcher, packer) = batcher(raft.clone(), stamps, &context.shares, Arc::clone(&label));
-    let (read_ids, fetcher) =
-        read_ids(Arc::clone(context), group, raft.clone(), Arc::clone(&label));
+    let (read_ids, fetcher) = read_ids(Arc::clone(context), group, raft.clone(), &label);
     let replica = Arc::new(Replica {
         group,
         id,
@@ -82,9 +80,11 @@ pub(crate) async fn start_replica(
         label,
         raft,
         state,
+        log,
         latest,
         batcher,
         read_ids,
+        announced_commit,
         commit_notices: CommitNotices::default(),
         alarm: context.alarm(group, id),
         timeline: ReplicaTimeline::default(),

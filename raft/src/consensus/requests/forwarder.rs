@@ -117,7 +117,7 @@ async fn call(
         // A small call travels on the node's *line*, a long-lived stream that all small calls to
         // that node share. A large call gets its own RPC, so that it does not delay them.
         if is_small {
-            return context.lines.propose(node, channel, request).await;
+            return context.lines.propose(node, request).await;
         }
         let client = MetadataClient::new(channel);
         let mut client = client

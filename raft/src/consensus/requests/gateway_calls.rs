@@ -15,7 +15,8 @@ use skep_placement::ids::{Generation, GroupId, NodeId, RaftId, RecordId};
 use tokio::time::Instant;
 use tonic::{Request, Response};
 
-use super::confirmation;
+use super::read::catch_up;
+use super::read_id::{PendingReadId, ReadId};
 use crate::consensus::context::Context;
 use crate::consensus::integrity::rejoin;
 use crate::consensus::integrity::state_copy::{self, StateParts};
@@ -40,7 +41,7 @@ use crate::wire::raft::v1::{
     AdoptSystemReply, AdoptSystemRequest, ChangeMemberReply, ChangeMemberRequest, ClockReply,
     ClockRequest, CopyStateRequest, Envelope, GroupStatusReply, GroupStatusRequest, HandOverReply,
     HandOverRequest, ProposalReply, ProposeReply, ProposeRequest, QueryReply, QueryRequest,
-    ReadIdReply, ReadIdRequest, ReadWitness, RecoverSystemReply, RecoverSystemRequest, RejoinReply,
+    ReadIdReply, ReadIdRequest, RecoverSystemReply, RecoverSystemRequest, RejoinReply,
     RejoinRequest, Status, SurveyReply, SurveyRequest,
 };
 
@@ -76,7 +77,7 @@ impl MetadataService {
 /// Returns true if the caller knows a different generation of the group, or is unknown to a node
 /// that believes it is alone and may be an old copy. Either side may be stale, so calls are
 /// rejected until they agree.
-fn views_differ(context: &Context, caller: AdmittedPeer) -> bool {
+pub(super) fn views_differ(context: &Context, caller: AdmittedPeer) -> bool {
     let directory = context.directory();
     let system = directory.groups.get(&GroupId::SYSTEM);
     let is_alone = system.is_some_and(|system| system.members.len() == 1);
@@ -151,7 +152,6 @@ pub(crate) async fn read_id(
     context: &Context,
     identity: Option<PeerIdentity>,
     request: &ReadIdRequest,
-    witness: Option<ReadWitness>,
 ) -> Result<ReadIdReply, tonic::Status> {
     let caller = admit(context, identity, request.envelope.as_ref())?;
     let reply = |status: Status, index, leader| ReadIdReply {
@@ -169,13 +169,8 @@ pub(crate) async fn read_id(
         return Ok(reply(Status::NotLeader, 0, leader_node(context, caller.group)));
     }
     let until = deadline(request.timeout_ms);
-    let witnessed = confirmation::witnessed(context, &replica, caller.node, witness);
-    let confirmed = match tokio::time::timeout_at(until, witnessed).await {
-        Ok(Some(index)) => Ok(index),
-        Ok(None) | Err(_) => replica.read_ids.get(until).await,
-    };
-    Ok(match confirmed {
-        Ok(index) => {
+    Ok(match replica.read_id(until).wait(until).await {
+        Ok(ReadId { index, .. }) => {
             replica.commit_notices.demand(caller.node, index);
             reply(Status::Ok, index, None)
         }
@@ -213,7 +208,12 @@ async fn query(
     let meter = RecordId::try_from(&request.account[..])
         .map_or_else(|_no_account| Meter::new(shares), |id| Meter::of_account(shares, id));
     let until = deadline(request.timeout_ms);
-    let answering = Box::pin(context.query_local(&replica, Arc::new(query), until));
+    let read_id = request.read_id.map_or_else(|| replica.read_id(until), PendingReadId::Known);
+    let generation = context.generation(caller.group);
+    let answering = Box::pin(async {
+        catch_up(&replica, read_id, until).await?;
+        context.answer(&replica, Arc::new(query), generation, until).await
+    });
     Ok(match meter.run(answering).await {
         Ok(answer) => QueryReply { answer: answer.encode_to_vec().into(), ..reply(Status::Ok) },
         Err(QueryError::Unavailable { .. }) => reply(Status::Unavailable),
@@ -253,9 +253,7 @@ impl MetadataCalls for MetadataService {
         &self,
         request: Request<ReadIdRequest>,
     ) -> Result<Response<ReadIdReply>, tonic::Status> {
-        read_id(&self.context, identity_of(&request), request.get_ref(), None)
-            .await
-            .map(Response::new)
+        read_id(&self.context, identity_of(&request), request.get_ref()).await.map(Response::new)
     }
 
     async fn query(

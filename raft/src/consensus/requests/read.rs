@@ -19,6 +19,7 @@ use skep_placement::ids::{Generation, GroupId};
 use tokio::time::Instant;
 
 use super::brief_state::BriefState;
+use super::read_id::PendingReadId;
 use crate::consensus::context::Context;
 use crate::consensus::integrity::damage::Severity;
 use crate::consensus::limits;
@@ -250,23 +251,32 @@ pub(crate) async fn wait_until_fresh(
     replica: &Replica,
     deadline: Instant,
 ) -> Result<(), QueryError> {
+    let read_id = replica.read_id(deadline);
+    catch_up(replica, read_id, deadline).await
+}
+
+/// Waits until a replica has applied a read id. Fails as soon as the replica is halted.
+pub(super) async fn catch_up(
+    replica: &Replica,
+    read_id: PendingReadId,
+    deadline: Instant,
+) -> Result<(), QueryError> {
+    let applied = async {
+        let index = read_id.wait(deadline).await.map_err(QueryError::unavailable)?.index;
+        if replica.state.has_applied(index) {
+            return Ok(());
+        }
+        Box::pin(wait_for_index(replica, index, deadline)).await
+    };
     let halted = || Err(QueryError::unavailable("the local replica is damaged"));
     tokio::select! {
         biased;
-        fresh = catch_up(replica, deadline) => {
-            if replica.alarm.is_halted() { halted() } else { fresh }
-        }
+        fresh = applied => if replica.alarm.is_halted() { halted() } else { fresh },
         () = replica.alarm.halted() => halted(),
     }
 }
 
-async fn catch_up(replica: &Replica, deadline: Instant) -> Result<(), QueryError> {
-    let index = replica.read_ids.get(deadline).await.map_err(QueryError::unavailable)?;
-    wait_for_index(replica, index, deadline).await
-}
-
-/// Waits until a replica has applied the entry at `index`.
-pub(super) async fn wait_for_index(
+async fn wait_for_index(
     replica: &Replica,
     index: u64,
     deadline: Instant,

@@ -1,17 +1,17 @@
-//! The task that fetches read ids from a group's leader.
+//! The task that fetches read ids from a group's leader, for the readers that a round could not
+//! serve. It retries, and follows elections.
 //!
 //! Only one fetch per group is in flight. A reader that arrives meanwhile waits for the next one,
 //! because the current fetch may predate its request. Fetchers on other nodes queue as readers at
-//! the leader, so one quorum confirmation serves the readers of all nodes. Under load, the
-//! leader pauses between confirmations, so that their number stops growing with the requests.
+//! the leader, so one quorum confirmation serves the readers of all nodes.
 //!
 //! A fetch starts again as soon as this node learns of a new leader. During a transfer of the
 //! leadership, the fetchers of the old and the new leader could otherwise wait for each other.
 
 use std::pin::pin;
 use std::sync::Arc;
-use std::time::Duration;
 
+use metrics::Counter;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{LinearizableReadError, RaftError};
 use openraft::{LinearizerOption, ReadPolicy};
@@ -19,8 +19,7 @@ use skep_placement::ids::{GroupId, NodeId, RaftId};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
-use super::confirmation::{self, Confirmers};
-use super::read_id::{ReadIds, WaitingReader};
+use super::read_id::{ReadId, ReadIds, WaitingReader};
 use crate::consensus::context::Context;
 use crate::consensus::limits;
 use crate::consensus::replica::leader_of;
@@ -36,8 +35,7 @@ pub(crate) struct ReadIdFetcher {
     context: Arc<Context>,
     group: GroupId,
     raft: Raft<StateMachine>,
-    label: Arc<str>,
-    confirmers: Confirmers,
+    obtained: Counter,
 }
 
 /// Creates a queue of readers and the task that serves it.
@@ -45,11 +43,13 @@ pub(crate) fn read_ids(
     context: Arc<Context>,
     group: GroupId,
     raft: Raft<StateMachine>,
-    label: Arc<str>,
+    label: &str,
 ) -> (ReadIds, ReadIdFetcher) {
-    let (sender, queue) = mpsc::channel(limits::WAITING_READERS_MAX);
-    let confirmers = Confirmers::default();
-    (ReadIds { queue: sender }, ReadIdFetcher { queue, context, group, raft, label, confirmers })
+    let (fetcher, queue) = mpsc::channel(limits::WAITING_READERS_MAX);
+    let obtained = metrics::counter!(names::READ_IDS_TOTAL, "group" => label.to_owned());
+    let ids =
+        ReadIds { rounds: context.readers.sender.clone(), fetcher, obtained: obtained.clone() };
+    (ids, ReadIdFetcher { queue, context, group, raft, obtained })
 }
 
 impl ReadIdFetcher {
@@ -64,42 +64,23 @@ impl ReadIdFetcher {
             };
             let Some(first) = first else { return };
             let mut readers = vec![first];
-            // Yield while more readers keep arriving, so that they share this fetch.
-            for _turn in 0..limits::READERS_TURNS_MAX {
-                let before = readers.len();
-                tokio::task::yield_now().await;
-                while let Ok(next) = self.queue.try_recv() {
-                    readers.push(next);
-                }
-                if readers.len() == before {
-                    break;
-                }
+            while let Ok(next) = self.queue.try_recv() {
+                readers.push(next);
             }
-            let (began, served) = (Instant::now(), readers.len());
             let fetched = tokio::select! {
                 biased;
                 _ = stop.wait_for(|stop| *stop) => return,
-                fetched = self.fetch(&readers) => fetched,
+                found = self.fetch(&readers) => found.map(|index| ReadId { index, holder: None }),
             };
             for reader in readers {
                 // The reader may have stopped waiting.
                 let _gone = reader.answer.send(fetched.clone());
             }
-            if let Some(pause) = pause_after(served + self.queue.len(), began.elapsed())
-                && self.leads_large_group()
-            {
-                tokio::time::sleep(pause).await;
-            }
         }
     }
 
-    fn leads_large_group(&self) -> bool {
-        leader_of(&self.raft).is_some_and(|(_, node)| node == self.context.options.node)
-            && !confirmation::is_small(&self.raft)
-    }
-
     /// Retries until it has a read id or no reader is waiting any more.
-    async fn fetch(&mut self, readers: &[WaitingReader]) -> Result<u64, String> {
+    async fn fetch(&self, readers: &[WaitingReader]) -> Result<u64, String> {
         let latest =
             readers.iter().map(|reader| reader.deadline).max().unwrap_or_else(Instant::now);
         // Stop early, so that the readers learn the reason before they time out.
@@ -120,8 +101,7 @@ impl ReadIdFetcher {
             };
             let (why, leader) = match tried {
                 Ok(index) => {
-                    metrics::counter!(names::READ_IDS_TOTAL, "group" => self.label.to_string())
-                        .increment(1);
+                    self.obtained.increment(1);
                     return Ok(index);
                 }
                 Err(missed) => missed,
@@ -144,37 +124,32 @@ impl ReadIdFetcher {
 
     /// Makes one attempt, at the redirect target or else at the known leader.
     async fn try_fetch(
-        &mut self,
+        &self,
         hint: Option<NodeId>,
         deadline: Instant,
     ) -> Result<u64, (String, Option<NodeId>)> {
         let leader = hint.or_else(|| leader_of(&self.raft).map(|(_, node)| node));
         let Some(leader) = leader else { return Err(("the group has no leader".to_owned(), None)) };
         if leader == self.context.options.node {
-            let asking = self.confirmers.confirm(&self.context, self.group, &self.raft);
-            if let Ok(Some(index)) = tokio::time::timeout_at(deadline, asking).await {
-                return Ok(index);
-            }
             return confirm(&self.raft, deadline).await;
         }
-        let channel =
-            self.context.peers.channel(leader).map_err(|error| (error.to_string(), None))?;
         let left = deadline.saturating_duration_since(Instant::now());
         let request = ReadIdRequest {
             envelope: Some(self.context.envelope(self.group, RaftId(0), RaftId(0))),
             timeout_ms: u64::try_from(left.as_millis()).unwrap_or(u64::MAX),
         };
-        let witness = confirmation::witness(&self.context, self.group, leader);
-        let reply = match tokio::time::timeout_at(
-            deadline,
-            self.context.lines.read_id(leader, channel, request, witness),
-        )
-        .await
-        {
-            Ok(Ok(reply)) => reply,
-            Ok(Err(status)) => return Err((format!("node {leader}: {}", status.message()), None)),
-            Err(_elapsed) => return Err((format!("node {leader} did not answer in time"), None)),
-        };
+        let reply =
+            match tokio::time::timeout_at(deadline, self.context.lines.read_id(leader, request))
+                .await
+            {
+                Ok(Ok(reply)) => reply,
+                Ok(Err(status)) => {
+                    return Err((format!("node {leader}: {}", status.message()), None));
+                }
+                Err(_elapsed) => {
+                    return Err((format!("node {leader} did not answer in time"), None));
+                }
+            };
         match reply.status() {
             Status::Ok => Ok(reply.index),
             Status::NotLeader => {
@@ -183,13 +158,6 @@ impl ReadIdFetcher {
             status => Err((format!("node {leader}: {}", status.as_str_name()), None)),
         }
     }
-}
-
-/// Returns the pause after a confirmation that `took` that long, during which `readers` waited.
-/// Confirmations get slower as the nodes get busier, so a cluster with time to spare barely pauses.
-fn pause_after(readers: usize, took: Duration) -> Option<Duration> {
-    let pause = (took * limits::CONFIRMATION_PAUSE_FACTOR).min(limits::CONFIRMATION_PAUSE_MAX);
-    (readers >= limits::PACED_READERS_MIN).then_some(pause)
 }
 
 /// Waits until a leader is known that differs from the one at the time of this call.

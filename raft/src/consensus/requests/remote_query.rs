@@ -3,7 +3,8 @@
 //! A follower has to ask the leader for a read id, which costs the leader as much as a lookup. So a
 //! lone lookup goes to the leader. Scans, and lookups that are frequent enough to share read ids,
 //! go to the replica that [`holders`](crate::consensus::placement::directory::Directory::holders)
-//! puts first, which differs from gateway to gateway.
+//! puts first, which differs from gateway to gateway. A lookup that began early brings its own read
+//! id, and goes to a replica that is known to have it.
 
 use std::fmt::Display;
 use std::sync::Arc;
@@ -16,9 +17,9 @@ use skep_placement::ids::{GroupId, NodeId, RaftId};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tonic::Code;
-use tonic::transport::Channel;
 
 use super::read::is_cheap_query;
+use super::read_id::ReadId;
 use crate::consensus::context::Context;
 use crate::consensus::limits;
 use crate::consensus::transport::codec::optional_node;
@@ -28,6 +29,23 @@ use crate::wire::raft::v1::metadata_client::MetadataClient;
 use crate::wire::raft::v1::{QueryReply, QueryRequest, Status};
 
 impl Context {
+    /// Sends a lookup to the holder of its read id, once it is the account's turn.
+    pub(super) async fn look_up_at(
+        &self,
+        read_id: ReadId,
+        group: GroupId,
+        query: Query,
+        deadline: Instant,
+    ) -> Option<Answer> {
+        let _turn = tokio::time::timeout_at(deadline, PeerCall::Lookup(group).turn()).await.ok()?;
+        let node = read_id.holder.filter(|node| !self.remote_reads.is_slow(*node))?;
+        let answer = self.query_remote(node, group, query, Some(read_id.index), deadline).await;
+        if answer.is_err() && Instant::now() >= deadline {
+            self.remote_reads.mark_slow(node);
+        }
+        answer.ok()
+    }
+
     /// Asks other nodes once it is the account's turn. This runs in a task of its own, so that a
     /// response that a slow client has stopped reading does not keep the turn.
     pub(super) async fn query_in_turn(
@@ -76,7 +94,7 @@ impl Context {
         let (mut why, mut unanswered) = (String::new(), Vec::new());
         loop {
             if let Some(node) = nodes.next() {
-                let call = self.query_remote(node, group, query.clone(), deadline);
+                let call = self.query_remote(node, group, query.clone(), None, deadline);
                 calls.push(async move { (node, call.await) });
                 unanswered.push(node);
             }
@@ -103,22 +121,23 @@ impl Context {
         node: NodeId,
         group: GroupId,
         query: Query,
+        read_id: Option<u64>,
         deadline: Instant,
     ) -> Result<Answer, QueryError> {
         let failed = |why: &dyn Display| QueryError::unavailable(format!("node {node}: {why}"));
-        let channel = self.peers.channel_for_clients(node).map_err(|error| failed(&error))?;
         let left = deadline.saturating_duration_since(Instant::now());
         let request = QueryRequest {
             envelope: Some(self.envelope(group, RaftId(0), RaftId(0))),
             query: Some(query),
             timeout_ms: u64::try_from(left.as_millis()).unwrap_or(u64::MAX),
             hops: 1,
+            read_id,
             account: fair_share::current_account()
                 .map(|id| id.0.to_vec())
                 .unwrap_or_default()
                 .into(),
         };
-        let sent = self.send_query(node, channel, request);
+        let sent = self.send_query(node, request);
         let reply = match tokio::time::timeout_at(deadline, sent).await {
             Ok(Ok(reply)) => reply,
             Ok(Err(status)) => return Err(failed(&status.message())),
@@ -140,19 +159,20 @@ impl Context {
     async fn send_query(
         &self,
         node: NodeId,
-        channel: Channel,
         request: QueryRequest,
     ) -> Result<QueryReply, tonic::Status> {
         if request.query.as_ref().is_some_and(is_cheap_query)
             && request.encoded_len() <= limits::LINE_CALL_BYTES_MAX
         {
-            match self.lines.lookup(node, channel.clone(), request.encode_to_vec().into()).await {
+            match self.lines.lookup(node, request.encode_to_vec().into()).await {
                 // The node runs release 0.1.0, or the answer is too large for a line.
                 Err(status)
                     if matches!(status.code(), Code::InvalidArgument | Code::OutOfRange) => {}
                 replied => return replied,
             }
         }
+        let channel = self.peers.channel_for_clients(node);
+        let channel = channel.map_err(|error| tonic::Status::unavailable(error.to_string()))?;
         let mut client =
             MetadataClient::new(channel).max_decoding_message_size(limits::MESSAGE_BYTES_MAX);
         let reply = Box::pin(client.query(request)).await?;

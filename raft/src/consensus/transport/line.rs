@@ -17,20 +17,22 @@ use skep_placement::ids::NodeId;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::transport::Channel;
 use tonic::{Code, Status};
 
 use super::progress::ProgressLedger;
 use crate::consensus::limits;
+use crate::options::Peers;
 use crate::wire::raft::v1::raft_client::RaftClient;
 use crate::wire::raft::v1::{
     AppendReply, AppendRequest, Call, CallReply, Envelope, GroupStatusReply, ProposeReply,
-    ProposeRequest, QueryReply, ReadIdReply, ReadIdRequest, ReadWitness, call, call_reply,
+    ProposeRequest, QueryReply, ReadIdReply, ReadIdRequest, StandingsReply, StandingsRequest, call,
+    call_reply,
 };
 
 /// The open lines to other nodes, and the queue of lines to open.
 pub(crate) struct Lines {
     pub(crate) progress: ProgressLedger,
+    peers: Arc<dyn Peers>,
     open: Mutex<BTreeMap<LineKey, Arc<Line>>>,
     opening: mpsc::Sender<PendingLine>,
     taken: Mutex<Option<mpsc::Receiver<PendingLine>>>,
@@ -46,7 +48,6 @@ struct LineKey {
 /// A request to open a line.
 struct PendingLine {
     key: LineKey,
-    channel: Channel,
     line: Arc<Line>,
     calls: mpsc::Receiver<Call>,
 }
@@ -62,19 +63,18 @@ struct Line {
 type LineReplySender = oneshot::Sender<Result<call_reply::What, Status>>;
 
 impl Lines {
-    pub(crate) fn new(progress: ProgressLedger) -> Self {
+    pub(crate) fn new(peers: Arc<dyn Peers>, progress: ProgressLedger) -> Self {
         let (opening, taken) = mpsc::channel(limits::LINES_OPENING_MAX);
-        Self { progress, open: Mutex::default(), opening, taken: Mutex::new(Some(taken)) }
+        Self { progress, peers, open: Mutex::default(), opening, taken: Mutex::new(Some(taken)) }
     }
 
     /// Sends a small append and waits for its reply.
     pub(crate) async fn append(
         &self,
         node: NodeId,
-        channel: Channel,
         request: AppendRequest,
     ) -> Result<AppendReply, Status> {
-        match self.call(node, channel, call::What::Append(request), None).await? {
+        match self.call(node, call::What::Append(request)).await? {
             call_reply::What::Append(reply) => Ok(reply),
             _ => Err(unexpected_reply()),
         }
@@ -84,10 +84,9 @@ impl Lines {
     pub(crate) async fn propose(
         &self,
         node: NodeId,
-        channel: Channel,
         request: ProposeRequest,
     ) -> Result<ProposeReply, Status> {
-        match self.call(node, channel, call::What::Propose(request), None).await? {
+        match self.call(node, call::What::Propose(request)).await? {
             call_reply::What::Propose(reply) => Ok(reply),
             _ => Err(unexpected_reply()),
         }
@@ -97,37 +96,29 @@ impl Lines {
     pub(crate) async fn read_id(
         &self,
         node: NodeId,
-        channel: Channel,
         request: ReadIdRequest,
-        witness: Option<ReadWitness>,
     ) -> Result<ReadIdReply, Status> {
-        match self.call(node, channel, call::What::ReadId(request), witness).await? {
+        match self.call(node, call::What::ReadId(request)).await? {
             call_reply::What::ReadId(reply) => Ok(reply),
             _ => Err(unexpected_reply()),
         }
     }
 
-    /// Asks a member for its encoded vote. Release 0.1.0 refuses the call.
-    pub(crate) async fn current_vote(
+    /// Asks a node how its replicas stand. Release 0.1.0 refuses the call.
+    pub(crate) async fn standings(
         &self,
         node: NodeId,
-        channel: Channel,
-        envelope: Envelope,
-    ) -> Result<Bytes, Status> {
-        match self.call(node, channel, call::What::CurrentVote(envelope), None).await? {
-            call_reply::What::CurrentVote(vote) => Ok(vote),
+        request: StandingsRequest,
+    ) -> Result<StandingsReply, Status> {
+        match self.call(node, call::What::Standings(request)).await? {
+            call_reply::What::Standings(reply) => Ok(reply),
             _ => Err(unexpected_reply()),
         }
     }
 
     /// Sends an encoded query for a few rows. Release 0.1.0 refuses the call.
-    pub(crate) async fn lookup(
-        &self,
-        node: NodeId,
-        channel: Channel,
-        request: Bytes,
-    ) -> Result<QueryReply, Status> {
-        match self.call(node, channel, call::What::Lookup(request), None).await? {
+    pub(crate) async fn lookup(&self, node: NodeId, request: Bytes) -> Result<QueryReply, Status> {
+        match self.call(node, call::What::Lookup(request)).await? {
             call_reply::What::Lookup(reply) => Ok(reply),
             _ => Err(unexpected_reply()),
         }
@@ -137,10 +128,9 @@ impl Lines {
     pub(crate) async fn led_groups(
         &self,
         node: NodeId,
-        channel: Channel,
         envelope: Envelope,
     ) -> Result<GroupStatusReply, Status> {
-        match self.call(node, channel, call::What::LedGroups(envelope), None).await? {
+        match self.call(node, call::What::LedGroups(envelope)).await? {
             call_reply::What::LedGroups(reply) => Ok(reply),
             _ => Err(unexpected_reply()),
         }
@@ -150,17 +140,11 @@ impl Lines {
     ///
     /// # Cancel safety
     /// The call may still be handled after the future is dropped.
-    async fn call(
-        &self,
-        node: NodeId,
-        channel: Channel,
-        what: call::What,
-        witness: Option<ReadWitness>,
-    ) -> Result<call_reply::What, Status> {
+    async fn call(&self, node: NodeId, what: call::What) -> Result<call_reply::What, Status> {
         let key = LineKey { node, is_for_lookups: matches!(what, call::What::Lookup(_)) };
-        let (line, number, reply) = self.register(key, channel)?;
+        let (line, number, reply) = self.register(key)?;
         let _registered = CallGuard { line: &line, number };
-        let call = Call { number, what: Some(what), progress: Some(self.progress.own()), witness };
+        let call = Call { number, what: Some(what), progress: Some(self.progress.own()) };
         // Sending fails if the line closes, but closing also answers this call.
         let _ended = line.calls.send(call).await;
         match reply.await.unwrap_or_else(|_dropped| {
@@ -179,7 +163,6 @@ impl Lines {
     fn register(
         &self,
         key: LineKey,
-        channel: Channel,
     ) -> Result<(Arc<Line>, u64, oneshot::Receiver<Result<call_reply::What, Status>>), Status> {
         let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(line) = open.get(&key)
@@ -194,7 +177,7 @@ impl Lines {
             waiting: Mutex::new(Some(BTreeMap::new())),
         });
         let (number, reply) = line.register().ok_or_else(unexpected_reply)?;
-        let opening = PendingLine { key, channel, line: Arc::clone(&line), calls };
+        let opening = PendingLine { key, line: Arc::clone(&line), calls };
         self.opening.try_send(opening).map_err(|_full_or_closed| {
             Status::unavailable("this node is shutting down or opening too many streams")
         })?;
@@ -276,9 +259,9 @@ pub(crate) async fn run(lines: Arc<Lines>, mut stop: watch::Receiver<bool>) {
 }
 
 /// Drives one line until it breaks.
-async fn drive(lines: Arc<Lines>, PendingLine { key, channel, line, calls }: PendingLine) {
+async fn drive(lines: Arc<Lines>, PendingLine { key, line, calls }: PendingLine) {
     let guard = LineGuard(line);
-    let ended = listen(channel, calls, &guard.0, &lines.progress).await;
+    let ended = listen(&lines, key, calls, &guard.0).await;
     tracing::debug!(node = %key.node, %ended, "the stream to a node was closed");
     let mut open = lines.open.lock().unwrap_or_else(PoisonError::into_inner);
     if open.get(&key).is_some_and(|line| Arc::ptr_eq(line, &guard.0)) {
@@ -288,12 +271,20 @@ async fn drive(lines: Arc<Lines>, PendingLine { key, channel, line, calls }: Pen
     guard.0.end(&ended);
 }
 
-async fn listen(
-    channel: Channel,
-    calls: mpsc::Receiver<Call>,
-    line: &Line,
-    progress: &ProgressLedger,
-) -> Status {
+async fn listen(lines: &Lines, key: LineKey, calls: mpsc::Receiver<Call>, line: &Line) -> Status {
+    let accept = |reply: CallReply| {
+        lines.progress.accept_reply(reply.replies_seen).map(|()| line.answer(reply))
+    };
+    let channel = if key.is_for_lookups {
+        lines.peers.channel_for_clients(key.node)
+    } else {
+        lines.peers.channel(key.node)
+    };
+    let channel = match channel {
+        Ok(channel) => channel,
+        // The type of this error tells the callers that nothing was sent.
+        Err(error) => return Status::from_error(Box::new(tonic::ConnectError(Box::new(error)))),
+    };
     let client = RaftClient::new(channel);
     let mut client = client
         .max_decoding_message_size(limits::MESSAGE_BYTES_MAX)
@@ -304,10 +295,11 @@ async fn listen(
     };
     loop {
         match replies.message().await {
-            Ok(Some(reply)) => match progress.accept_reply(reply.replies_seen) {
-                Ok(()) => line.answer(reply),
-                Err(status) => return status,
-            },
+            Ok(Some(reply)) => {
+                if let Err(status) = accept(reply) {
+                    return status;
+                }
+            }
             Ok(None) => return Status::unavailable("the other node closed the stream"),
             Err(status) => return status,
         }

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -44,6 +45,14 @@ pub(crate) struct Network {
     pub(crate) group: GroupId,
     pub(crate) raft: RaftId,
     pub(crate) acknowledged: BTreeMap<u64, Arc<AcknowledgedIndex>>,
+    /// The highest commit index that the replica has sent.
+    pub(crate) announced: Arc<AtomicU64>,
+}
+
+impl Network {
+    pub(crate) fn new(context: Arc<Context>, group: GroupId, raft: RaftId) -> Self {
+        Self { context, group, raft, acknowledged: BTreeMap::new(), announced: Arc::default() }
+    }
 }
 
 impl RaftNetworkFactory<TypeConfig> for Network {
@@ -58,6 +67,7 @@ impl RaftNetworkFactory<TypeConfig> for Network {
             to: RaftId(target),
             node: node.node(),
             acknowledged: Arc::clone(self.acknowledged.entry(target).or_default()),
+            announced: Arc::clone(&self.announced),
         }
     }
 }
@@ -70,6 +80,7 @@ pub(crate) struct MemberClient {
     pub(super) to: RaftId,
     pub(super) node: NodeId,
     acknowledged: Arc<AcknowledgedIndex>,
+    announced: Arc<AtomicU64>,
 }
 
 impl MemberClient {
@@ -128,26 +139,16 @@ impl RaftNetworkV2<TypeConfig> for MemberClient {
         // restarts the replication. openraft itself gives up on a heartbeat sooner.
         let timeout = limits::APPEND_DEADLINE.max(option.hard_ttl());
         let was_covered = self.acknowledged.covers(&rpc);
+        self.announced.fetch_max(rpc.leader_commit.map_or(0, |id| id.index), Ordering::AcqRel);
         let request = codec::append_request(&rpc, self.envelope());
         let sent = async {
             if request.entries.iter().map(Bytes::len).sum::<usize>() <= limits::LINE_CALL_BYTES_MAX
             {
-                let channel = self
-                    .context
-                    .peers
-                    .channel(self.node)
-                    .map_err(|error| Status::unavailable(error.to_string()))?;
-                return self
-                    .context
-                    .lines
-                    .append(self.node, channel, request)
-                    .await
-                    .map(Response::new);
+                return self.context.lines.append(self.node, request).await.map(Response::new);
             }
-            self.client()
-                .map_err(|error| Status::unavailable(error.to_string()))?
-                .append(request)
-                .await
+            let mut client =
+                self.client().map_err(|error| Status::unavailable(error.to_string()))?;
+            Box::pin(client.append(request)).await
         };
         let reply = self.call(RPCTypes::AppendEntries, timeout, sent).await?;
         let response = codec::read_append_reply(&reply).map_err(malformed)?;

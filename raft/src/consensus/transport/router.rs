@@ -21,7 +21,7 @@ use crate::consensus::integrity::{contradiction, rollback};
 use crate::consensus::limits;
 use crate::consensus::replica::state_machine::Snapshot;
 use crate::consensus::replica::{FlagGuard, Replica, snapshot_receiver, status};
-use crate::consensus::requests::{confirmation, gateway_calls};
+use crate::consensus::requests::{gateway_calls, standing};
 use crate::format::raft_types::{FormatError, decode_snapshot_meta, decode_vote, encode_vote};
 use crate::options::PeerIdentity;
 use crate::types::TypeConfig;
@@ -101,18 +101,6 @@ async fn append(
         replica.quiet_pulses.store(0, Ordering::Relaxed);
     }
     Ok(codec::append_reply(&response))
-}
-
-/// Returns the vote of the replica that a call addresses.
-async fn current_vote(
-    context: &Context,
-    identity: Option<PeerIdentity>,
-    envelope: &Envelope,
-) -> Result<call_reply::What, Status> {
-    let replica = member_call(context, identity, Some(envelope)).await?;
-    let vote = confirmation::current_vote(context, &replica);
-    let vote = vote.ok_or_else(|| Status::unavailable("the replica has stopped or never voted"))?;
-    Ok(call_reply::What::CurrentVote(encode_vote(&vote)))
 }
 
 /// The gRPC service that replicas on other nodes call.
@@ -244,18 +232,20 @@ async fn serve_call(
     let replies_seen = identity.map_or(0, |caller| progress.record(caller.node, call.progress));
     let what = match call.what {
         Some(call::What::Append(request)) => {
-            append(&context, identity, &request).await.map(call_reply::What::Append)
+            Box::pin(append(&context, identity, &request)).await.map(call_reply::What::Append)
         }
         Some(call::What::Propose(request)) => {
-            gateway_calls::propose(&context, identity, request).await.map(call_reply::What::Propose)
+            Box::pin(gateway_calls::propose(&context, identity, request))
+                .await
+                .map(call_reply::What::Propose)
         }
         Some(call::What::ReadId(request)) => {
-            gateway_calls::read_id(&context, identity, &request, call.witness)
+            Box::pin(gateway_calls::read_id(&context, identity, &request))
                 .await
                 .map(call_reply::What::ReadId)
         }
-        Some(call::What::CurrentVote(envelope)) => {
-            current_vote(&context, identity, &envelope).await
+        Some(call::What::Standings(request)) => {
+            standing::serve(&context, identity, &request).map(call_reply::What::Standings)
         }
         Some(call::What::Lookup(request)) => {
             let reply = Box::pin(gateway_calls::lookup(&context, identity, &request)).await;
