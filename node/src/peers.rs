@@ -13,12 +13,14 @@ use futures_util::future::{BoxFuture, select_ok};
 use hyper_util::rt::TokioIo;
 use skep_placement::ids::NodeId;
 use skep_raft::errors::PeerError;
+use skep_raft::options::{ConnectingLine, LineConnection};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use tonic::transport::{Channel, Endpoint};
 
 use crate::chunk_rpc::client::{ShardDialer, ShardStream};
+use crate::rpc_server::line_greeting;
 use crate::tls::session::handshake_name;
 use crate::tls::socket::{BufferedSocket, SHARD_WRITE_BYTES, buffered};
 use crate::tls::verify::Expected;
@@ -172,6 +174,18 @@ impl NodePeers {
 }
 
 impl PeerPool {
+    /// Returns `None` if the node runs release 0.1.0, or does not admit this one.
+    async fn dial_line(&self, node: NodeId) -> io::Result<Option<Box<dyn LineConnection>>> {
+        let mut stream = self.dial(node, Alpn::Line).await.map_err(io::Error::other)?;
+        if Alpn::agreed(stream.get_ref().1.alpn_protocol()) != Some(Alpn::Line) {
+            return Ok(None);
+        }
+        let version = crate::upgrade::version();
+        let greeting = line_greeting::send(&mut stream, &version);
+        let is_admitted = tokio::time::timeout(CONNECT_TIMEOUT, greeting).await??;
+        Ok(is_admitted.then(|| Box::new(stream) as Box<dyn LineConnection>))
+    }
+
     async fn dial(&self, node: NodeId, alpn: Alpn) -> Result<TlsStream<BufferedSocket>, DialError> {
         let address = self.book.get(node).ok_or(DialError::UnknownAddress(node))?;
         // Either address may be stale, so both are dialled. The certificate identifies the node.
@@ -191,6 +205,13 @@ impl skep_raft::options::Peers for NodePeers {
     fn channel_for_clients(&self, node: NodeId) -> Result<Channel, PeerError> {
         let channel = self.channel_of(node, Traffic::ForClients);
         channel.map_err(|error| PeerError { node, why: error.to_string() })
+    }
+
+    fn connect_line(&self, node: NodeId) -> ConnectingLine<'_> {
+        Box::pin(async move {
+            let dialled = self.shared.dial_line(node).await;
+            dialled.map_err(|error| PeerError { node, why: error.to_string() })
+        })
     }
 
     fn known(&self) -> Vec<NodeId> {

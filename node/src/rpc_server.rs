@@ -1,4 +1,4 @@
-//! The RPC port: one mutual-TLS listener for control calls (gRPC) and shard data between nodes.
+//! The RPC port: one mutual-TLS listener for control calls (gRPC), lines and shard data.
 //!
 //! Invariant: the port fails closed. A connection without a cluster certificate reaches only the
 //! services that are open to joining nodes. Every other call carries the [`PeerIdentity`] of its
@@ -10,6 +10,7 @@
 //! buffers serves them.
 
 mod connection;
+pub(crate) mod line_greeting;
 mod router;
 #[cfg(test)]
 mod tests;
@@ -27,6 +28,7 @@ use skep_api::server::{LogAllowance, receive_buffer};
 use skep_api::slots::Slots;
 use skep_placement::ids::NodeId;
 use skep_raft::fair_share::{ConnectionMeter, FairShares, StrangerWork};
+use skep_raft::handle::Metadata;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -145,6 +147,7 @@ impl RpcServer {
             control,
             to_join,
             shards: self.shards,
+            lines: self.router.lines.clone(),
             admission: self.admission.clone(),
             cluster: self.tls.name(),
             cut,
@@ -193,6 +196,7 @@ struct ConnectionGate {
     control: mpsc::Sender<io::Result<RpcConnection>>,
     to_join: mpsc::Sender<io::Result<RpcConnection>>,
     shards: Arc<dyn ShardConnectionHandler>,
+    lines: Option<Metadata>,
     admission: Admission,
     cluster: PeerName,
     cut: CancellationToken,
@@ -345,6 +349,16 @@ impl ConnectionGate {
         }
     }
 
+    /// Serves a line. Consensus checks the sender of each call on it again.
+    async fn serve_line(&self, node: NodeId, mut stream: TlsStream<BufferedSocket>) {
+        let metadata = self.lines.as_ref().filter(|_| (self.admission)(node).is_ok());
+        let admits = |version: &str| metadata.is_some_and(|it| it.level().admit(version).is_ok());
+        let greeted = timeout(FIRST_BYTE_TIMEOUT, line_greeting::answer(&mut stream, admits)).await;
+        if let (Ok(Ok(true)), Some(metadata)) = (greeted, metadata) {
+            metadata.serve_line(PeerIdentity { node }, stream).await;
+        }
+    }
+
     async fn route(
         &self,
         admitted: AcceptedConnection,
@@ -378,6 +392,8 @@ impl ConnectionGate {
                 }
                 Err(why) => tracing::info!(%node, "a shard connection was refused: {why}"),
             },
+            (Some(node), Alpn::Line) => Box::pin(self.serve_line(node, stream)).await,
+            (None, Alpn::Line) => self.log_refusal(address, &"lines need a certificate"),
             (None, Alpn::Shard) => self.log_refusal(address, &"shards need a certificate"),
         }
     }

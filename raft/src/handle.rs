@@ -33,11 +33,11 @@ use crate::consensus::placement::{first_voters, groups, reconciler, system_place
 use crate::consensus::replica::{recount, replicated, status};
 use crate::consensus::requests::read::wait_until_fresh;
 use crate::consensus::requests::{forwarder, read_rounds};
-use crate::consensus::transport::line;
+use crate::consensus::transport::{direct_line, line};
 use crate::consensus::{EarlyRead, Leadership, MetadataService, RaftService, limits};
 use crate::errors::{ProposeError, QueryError, StartError};
 use crate::fair_share::FairShares;
-use crate::options::{MetadataOptions, Peers};
+use crate::options::{LineConnection, MetadataOptions, PeerIdentity, Peers};
 use crate::recovery::{Choice, RecoverError, Recovered, Survey};
 use crate::types::MemberNode;
 use crate::wire::raft::v1::metadata_server::MetadataServer;
@@ -459,6 +459,11 @@ impl Metadata {
         service
             .max_decoding_message_size(limits::MESSAGE_BYTES_MAX)
             .max_encoding_message_size(limits::MESSAGE_BYTES_MAX)
+    }
+
+    /// Serves the small calls of another node on a connection of their own, until it closes.
+    pub async fn serve_line(&self, caller: PeerIdentity, connection: impl LineConnection) {
+        direct_line::serve(Arc::clone(&self.context), caller, connection).await;
     }
 
     /// Collects the state of a group's replicas from every node. Needs no quorum in any group.

@@ -5,7 +5,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use skep_placement::ids::{BootNumber, ClusterId, Generation, NodeId, RaftId};
+use tokio::io::{AsyncRead, AsyncWrite};
 use tonic::transport::Channel;
 
 use crate::errors::PeerError;
@@ -46,11 +48,28 @@ pub trait Peers: Send + Sync {
         self.channel(node)
     }
 
+    /// Opens a connection that `node` passes to [`crate::handle::Metadata::serve_line`]. With
+    /// `None`, small calls use a stream on the node's channel instead.
+    ///
+    /// # Errors
+    /// The node cannot be reached.
+    fn connect_line(&self, _node: NodeId) -> ConnectingLine<'_> {
+        Box::pin(std::future::ready(Ok(None)))
+    }
+
     /// Lists the nodes that can be reached without a readable replica of the system group.
     fn known(&self) -> Vec<NodeId> {
         Vec::new()
     }
 }
+
+/// An encrypted connection between two nodes that have verified each other's certificates.
+pub trait LineConnection: AsyncRead + AsyncWrite + Send + Unpin + 'static {}
+
+impl<T: AsyncRead + AsyncWrite + Send + Unpin + 'static> LineConnection for T {}
+
+/// The future of [`Peers::connect_line`].
+pub type ConnectingLine<'a> = BoxFuture<'a, Result<Option<Box<dyn LineConnection>>, PeerError>>;
 
 /// The caller's identity, taken from its certificate. The node adds it to the extensions of each
 /// request, and calls without it are rejected.

@@ -70,6 +70,7 @@ impl StartingNode {
         let shards = Arc::new(DeferredShardHandler::default());
         let admin = AdminService::new(metadata.clone());
         let router = RpcRouter::new()
+            .with_lines(metadata.clone())
             .with(LevelGuard::new(metadata.raft_service(), metadata))
             .with(LevelGuard::new(metadata.metadata_service(), metadata))
             .with(

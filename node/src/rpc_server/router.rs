@@ -9,6 +9,7 @@ use std::task::{Context, Poll};
 
 use futures_util::future::Either;
 use http::{Request, Response};
+use skep_raft::handle::Metadata;
 use skep_raft::options::PeerIdentity;
 use tonic::Status;
 use tonic::body::Body;
@@ -26,6 +27,7 @@ type RpcService = BoxCloneSyncService<Request<Body>, Response<Body>, Infallible>
 pub struct RpcRouter {
     services: BTreeMap<&'static str, RpcService>,
     open_to_joiners: BTreeSet<&'static str>,
+    pub(super) lines: Option<Metadata>,
 }
 
 impl fmt::Debug for RpcRouter {
@@ -73,6 +75,12 @@ impl RpcRouter {
     {
         self.open_to_joiners.insert(S::NAME);
         self.with(service)
+    }
+
+    /// Lets `metadata` serve the connections that use the `skep-line/1` protocol.
+    #[must_use]
+    pub fn with_lines(self, metadata: Metadata) -> Self {
+        Self { lines: Some(metadata), ..self }
     }
 
     pub(super) fn guarded_by(self, admission: Admission) -> GuardedRouter {

@@ -25,20 +25,26 @@ pub enum Alpn {
     Control,
     /// Shard data, in length-prefixed frames.
     Shard,
+    /// The small calls of consensus, in length-prefixed messages.
+    Line,
 }
 
 impl Alpn {
+    /// All protocols, in the order in which a server prefers them.
+    const ALL: [Self; 3] = [Alpn::Line, Alpn::Control, Alpn::Shard];
+
     /// The protocol's name on the wire.
     pub const fn protocol(self) -> &'static [u8] {
         match self {
             Alpn::Control => b"h2",
             Alpn::Shard => b"skep-shard/1",
+            Alpn::Line => b"skep-line/1",
         }
     }
 
     /// The protocol a handshake agreed on.
     pub fn agreed(protocol: Option<&[u8]>) -> Option<Self> {
-        [Alpn::Control, Alpn::Shard].into_iter().find(|alpn| protocol == Some(alpn.protocol()))
+        Self::ALL.into_iter().find(|alpn| protocol == Some(alpn.protocol()))
     }
 }
 
@@ -111,8 +117,7 @@ impl NodeTls {
             ServerConfig::builder_with_provider(provider()).with_protocol_versions(&[&TLS13])?;
         let mut config =
             builder.with_client_cert_verifier(verifier).with_cert_resolver(self.current.clone());
-        config.alpn_protocols =
-            vec![Alpn::Control.protocol().to_vec(), Alpn::Shard.protocol().to_vec()];
+        config.alpn_protocols = Alpn::ALL.map(|alpn| alpn.protocol().to_vec()).into();
         config.session_storage = Arc::new(NoServerSessionStorage {});
         config.send_tls13_tickets = 0;
         Ok(Arc::new(config))
@@ -160,6 +165,10 @@ pub fn handshake_name() -> ServerName<'static> {
 
 pub(super) fn client(mut config: ClientConfig, alpn: Alpn) -> Arc<ClientConfig> {
     config.alpn_protocols = vec![alpn.protocol().to_vec()];
+    if alpn == Alpn::Line {
+        // Release 0.1.0 would otherwise fail the handshake, and log that.
+        config.alpn_protocols.push(Alpn::Control.protocol().to_vec());
+    }
     config.resumption = Resumption::disabled();
     config.enable_sni = false;
     Arc::new(config)

@@ -118,6 +118,18 @@ pub const LINE_CALLS_MAX: usize = 1_024;
 /// can have in flight.
 pub const LINE_ANSWERS_MAX: usize = 1_024;
 
+/// The least room in the buffer for one read from a line's connection.
+pub const LINE_READ_BYTES: usize = 16 * 1024;
+
+/// The silence after which the calling end of a line sends a ping.
+pub const LINE_PING_INTERVAL: Duration = Duration::from_millis(1_500);
+
+/// The interval at which the serving end of a line checks that it still hears the caller.
+pub const LINE_CALLER_INTERVAL: Duration = Duration::from_secs(5);
+
+/// The number of silent intervals in a row after which either end closes a line.
+pub const LINE_SILENT_INTERVALS_MAX: u32 = 3;
+
 /// The maximum number of lines waiting to be opened.
 pub const LINES_OPENING_MAX: usize = 256;
 

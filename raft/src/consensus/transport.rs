@@ -7,6 +7,8 @@
 pub(crate) mod admission;
 pub(crate) mod codec;
 pub(crate) mod commit_notices;
+pub(crate) mod direct_line;
+mod framing;
 pub(crate) mod line;
 pub(crate) mod network;
 pub(crate) mod progress;

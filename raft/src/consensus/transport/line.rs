@@ -19,6 +19,7 @@ use tokio::task::JoinSet;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Status};
 
+use super::direct_line;
 use super::progress::ProgressLedger;
 use crate::consensus::limits;
 use crate::options::Peers;
@@ -275,10 +276,13 @@ async fn listen(lines: &Lines, key: LineKey, calls: mpsc::Receiver<Call>, line: 
     let accept = |reply: CallReply| {
         lines.progress.accept_reply(reply.replies_seen).map(|()| line.answer(reply))
     };
-    let channel = if key.is_for_lookups {
-        lines.peers.channel_for_clients(key.node)
-    } else {
-        lines.peers.channel(key.node)
+    let channel = match lines.peers.connect_line(key.node).await {
+        Ok(Some(connection)) => {
+            return direct_line::drive(connection, calls, &line.calls, accept).await;
+        }
+        Ok(None) if key.is_for_lookups => lines.peers.channel_for_clients(key.node),
+        Ok(None) => lines.peers.channel(key.node),
+        Err(error) => Err(error),
     };
     let channel = match channel {
         Ok(channel) => channel,

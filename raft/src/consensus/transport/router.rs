@@ -8,6 +8,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use futures_util::stream::BoxStream;
 use futures_util::{Stream, StreamExt};
 use openraft::errors::Fatal;
 use openraft::raft::AppendEntriesResponse;
@@ -125,7 +126,9 @@ impl RaftCalls for RaftService {
         request: Request<Streaming<Call>>,
     ) -> Result<Response<Self::TalkStream>, Status> {
         let identity = identity_of(&request);
-        Ok(Response::new(serve_line(Arc::clone(&self.context), identity, request.into_inner())))
+        let calls = tokio_stream::StreamExt::map_while(request.into_inner(), Result::ok);
+        let replies = serve_line(Arc::clone(&self.context), identity, calls);
+        Ok(Response::new(replies.map(Ok).boxed()))
     }
 
     async fn vote(&self, request: Request<VoteRequest>) -> Result<Response<VoteReply>, Status> {
@@ -206,21 +209,21 @@ type Replies = Pin<Box<dyn Stream<Item = Result<CallReply, Status>> + Send>>;
 
 /// Serves the calls of an incoming line concurrently. At shutdown, it stops reading new calls and
 /// finishes those already received.
-fn serve_line(
+pub(super) fn serve_line(
     context: Arc<Context>,
     identity: Option<PeerIdentity>,
-    calls: Streaming<Call>,
-) -> Replies {
+    calls: impl Stream<Item = Call> + Send + 'static,
+) -> BoxStream<'static, CallReply> {
     let mut ends = context.lines_end.subscribe();
     let ended = async move {
         // A dropped sender also means shutdown.
         let _closed = ends.wait_for(|ends| *ends).await;
     };
-    let calls = tokio_stream::StreamExt::map_while(calls, Result::ok).take_until(ended);
-    let replies = calls
+    calls
+        .take_until(ended)
         .map(move |call| serve_call(Arc::clone(&context), identity, call))
-        .buffer_unordered(limits::LINE_ANSWERS_MAX);
-    Box::pin(replies.map(Ok))
+        .buffer_unordered(limits::LINE_ANSWERS_MAX)
+        .boxed()
 }
 
 async fn serve_call(
