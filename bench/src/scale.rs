@@ -101,6 +101,8 @@ async fn compare(options: &RunOptions, shape: ClusterShape) -> Result<ShapeFigur
     }
     output::progress(&format!("{}: waiting for replicas and leaders to spread", shape.name));
     let status = spread.cluster.wait_calm().await?;
+    load::read_everywhere(&spread).await?;
+    load::read_everywhere(&base).await?;
     // The reads come first, because writes leave work for later.
     let (mut gets, mut mixed) = (LoadPair::default(), LoadPair::default());
     for (mix, pair) in [(RequestMix::Gets, &mut gets), (RequestMix::PutsAndGets, &mut mixed)] {

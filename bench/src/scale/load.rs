@@ -74,6 +74,25 @@ impl LoadCost {
     }
 }
 
+/// Reads every file through every node.
+///
+/// A node audits only the first of a user's repeated downloads. Three nodes would be past those
+/// writes within the warm-up, while twelve would still make one for most measured `GET`s.
+pub(super) async fn read_everywhere(office: &Office) -> Result<(), Fault> {
+    let side = &office.cluster.side();
+    for node in 0..side.pids.len() {
+        try_join_all(office.users.iter().map(|user| async move {
+            let mut connection = side.connection(node);
+            for number in 0..FILES {
+                user.client.perform(&mut connection, &user.get(number)).await?;
+            }
+            Ok::<_, Fault>(())
+        }))
+        .await?;
+    }
+    Ok(())
+}
+
 /// Sends requests back to back on each connection, and returns their number.
 ///
 /// Each request is that of a random user, as behind a load balancer. If a connection kept its user,
