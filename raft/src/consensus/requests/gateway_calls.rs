@@ -237,6 +237,20 @@ pub(crate) async fn lookup(
     Ok(reply)
 }
 
+/// Reports this node's clocks and its free space.
+pub(crate) fn clock(
+    context: &Context,
+    identity: Option<PeerIdentity>,
+    request: &ClockRequest,
+) -> Result<ClockReply, tonic::Status> {
+    let caller = admit(context, identity, request.envelope.as_ref())?;
+    let replies_seen = context.lines.progress.record(caller.node, request.progress);
+    let (micros, low_on_space) = (context.options.clock.now_micros(), context.space.is_low());
+    let time = context.clocks.now().unwrap_or(0);
+    let room_bytes = Some(context.space.room_bytes());
+    Ok(ClockReply { micros, low_on_space, time, room_bytes, replies_seen })
+}
+
 #[tonic::async_trait]
 impl MetadataCalls for MetadataService {
     type CopyStateStream = StateParts;
@@ -321,14 +335,7 @@ impl MetadataCalls for MetadataService {
         &self,
         request: Request<ClockRequest>,
     ) -> Result<Response<ClockReply>, tonic::Status> {
-        let caller = self.admit(&request, request.get_ref().envelope.as_ref())?;
-        let replies_seen =
-            self.context.lines.progress.record(caller.node, request.get_ref().progress);
-        let (micros, low_on_space) =
-            (self.context.options.clock.now_micros(), self.context.space.is_low());
-        let time = self.context.clocks.now().unwrap_or(0);
-        let room_bytes = Some(self.context.space.room_bytes());
-        Ok(Response::new(ClockReply { micros, low_on_space, time, room_bytes, replies_seen }))
+        clock(&self.context, identity_of(&request), request.get_ref()).map(Response::new)
     }
 
     async fn survey(

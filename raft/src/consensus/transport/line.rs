@@ -25,9 +25,9 @@ use crate::consensus::limits;
 use crate::options::Peers;
 use crate::wire::raft::v1::raft_client::RaftClient;
 use crate::wire::raft::v1::{
-    AppendReply, AppendRequest, Call, CallReply, Envelope, GroupStatusReply, ProposeReply,
-    ProposeRequest, QueryReply, ReadIdReply, ReadIdRequest, StandingsReply, StandingsRequest, call,
-    call_reply,
+    AppendReply, AppendRequest, Call, CallReply, ClockReply, ClockRequest, Envelope,
+    GroupStatusReply, ProposeReply, ProposeRequest, QueryReply, ReadIdReply, ReadIdRequest,
+    StandingsReply, StandingsRequest, call, call_reply,
 };
 
 /// The open lines to other nodes, and the queue of lines to open.
@@ -113,6 +113,18 @@ impl Lines {
     ) -> Result<StandingsReply, Status> {
         match self.call(node, call::What::Standings(request)).await? {
             call_reply::What::Standings(reply) => Ok(reply),
+            _ => Err(unexpected_reply()),
+        }
+    }
+
+    /// Reads a node's clock. Release 0.1.0 refuses the call.
+    pub(crate) async fn clock(
+        &self,
+        node: NodeId,
+        request: ClockRequest,
+    ) -> Result<ClockReply, Status> {
+        match self.call(node, call::What::Clock(request)).await? {
+            call_reply::What::Clock(reply) => Ok(reply),
             _ => Err(unexpected_reply()),
         }
     }

@@ -250,6 +250,9 @@ async fn serve_call(
         Some(call::What::Standings(request)) => {
             standing::serve(&context, identity, &request).map(call_reply::What::Standings)
         }
+        Some(call::What::Clock(request)) => {
+            gateway_calls::clock(&context, identity, &request).map(call_reply::What::Clock)
+        }
         Some(call::What::Lookup(request)) => {
             let reply = Box::pin(gateway_calls::lookup(&context, identity, &request)).await;
             reply.map(call_reply::What::Lookup)
