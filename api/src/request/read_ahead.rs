@@ -65,11 +65,14 @@ impl ReadAhead {
     pub(crate) fn take(&self, group: GroupId, rights_index: u64) -> Option<EarlyRead> {
         let GuessedRead { guesses, key, read } =
             self.0.lock().unwrap_or_else(PoisonError::into_inner).take()?;
-        let mut groups = guesses.groups.lock().unwrap_or_else(PoisonError::into_inner);
-        if groups.len() >= limits::GROUP_GUESSES_MAX {
-            groups.clear();
+        let read = read.filter(|read| read.group == group);
+        if read.is_none() {
+            let mut groups = guesses.groups.lock().unwrap_or_else(PoisonError::into_inner);
+            if groups.len() >= limits::GROUP_GUESSES_MAX {
+                groups.clear();
+            }
+            groups.insert(key, group);
         }
-        groups.insert(key, group);
-        read.filter(|read| read.group == group && rights_index <= read.system_index)
+        read.filter(|read| rights_index <= read.system_index)
     }
 }

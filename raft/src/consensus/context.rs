@@ -231,9 +231,8 @@ impl Context {
     /// Returns a possibly stale view of the system group. If the local replica is missing or empty,
     /// returns the last view that was kept, or else an empty one.
     pub(crate) fn system_stale(&self) -> SystemView {
-        let here = self
-            .replica(GroupId::SYSTEM)
-            .filter(|replica| replica.state.applied_position().last_log_id.is_some());
+        let here =
+            self.replica(GroupId::SYSTEM).filter(|replica| replica.state.last_applied().is_some());
         let last = || self.system_last.lock().unwrap_or_else(PoisonError::into_inner).clone();
         match here {
             Some(replica) => self.system_now(&replica),

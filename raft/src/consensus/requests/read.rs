@@ -4,6 +4,7 @@
 //! If this node has no replica, the query is sent to a node that has one. A timeout is an error,
 //! and never falls back to stale data.
 
+use std::borrow::Cow;
 use std::sync::{Arc, PoisonError};
 
 use skep_heap::ThreadGrowth;
@@ -46,7 +47,7 @@ impl Context {
                 }
             }
             let next = Instant::now() + limits::RETRY_PAUSE;
-            if next >= deadline || !self.sleep_until(next).await {
+            if next >= deadline || !Box::pin(self.sleep_until(next)).await {
                 return Err(QueryError::unavailable(
                     "this node has no usable replica of the system group",
                 ));
@@ -109,7 +110,7 @@ impl Context {
         if group == GroupId::SYSTEM || self.directory().groups.contains_key(&group) {
             return Ok(());
         }
-        let view = self.system(deadline).await?;
+        let view = Box::pin(self.system(deadline)).await?;
         let directory =
             Directory::read(&view).map_err(|error| QueryError::unavailable(error.to_string()))?;
         if !directory.groups.contains_key(&group) {
@@ -128,27 +129,31 @@ impl Context {
     ) -> Result<Answer, QueryError> {
         self.ensure_group(group, deadline).await?;
         self.admit_query(&query, deadline).await?;
-        let mut why = "the time ran out before a replica could be asked".to_owned();
         let query = Arc::new(query);
-        while Instant::now() < deadline {
+        let mut why = Cow::from("the time ran out before a replica could be asked");
+        let other_holders = || {
             let mut holders = self.directory().holders(group, self.options.node);
             holders.retain(|node| *node != self.options.node);
+            holders
+        };
+        while Instant::now() < deadline {
             if let Some(replica) = self
                 .replica(group)
-                .filter(|replica| self.serves_reads(replica) || holders.is_empty())
+                .filter(|replica| self.serves_reads(replica) || other_holders().is_empty())
             {
                 match self.query_local(&replica, Arc::clone(&query), deadline).await {
                     Err(QueryError::Unavailable { why: failed, .. })
-                        if !holders.is_empty() && !self.is_in_service(&replica) =>
+                        if !self.is_in_service(&replica) && !other_holders().is_empty() =>
                     {
-                        why = failed;
+                        why = failed.into();
                     }
                     answered => return answered,
                 }
             }
+            let holders = other_holders();
             if !holders.is_empty() {
                 match Box::pin(self.query_in_turn(holders, group, &query, deadline)).await {
-                    Err(QueryError::Unavailable { why: failed, .. }) => why = failed,
+                    Err(QueryError::Unavailable { why: failed, .. }) => why = failed.into(),
                     answered => return answered,
                 }
             }
@@ -194,7 +199,7 @@ impl Context {
                     let state = within_memory(Arc::new(state), limits::QUERY_MEMORY_BYTES_MAX);
                     query::answer(&state, kind, &query)
                 };
-                let reading = fair_share::run_blocking(answer).await;
+                let reading = Box::pin(fair_share::run_blocking(answer)).await;
                 reading.map_err(|panicked| QueryError::unavailable(panicked.to_string()))?
             }
             answered => answered,
