@@ -6,6 +6,9 @@
 //! Invariant: **a read that began early is never paired with rights from after its beginning.**
 //! Otherwise a new member could see a file that was deleted just before they were let in.
 
+#[cfg(test)]
+mod tests;
+
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::{Arc, Mutex, PoisonError};
