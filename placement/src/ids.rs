@@ -101,14 +101,14 @@ impl From<DatasourceId> for GroupId {
 
 /// Formats a hyphenated UUID without allocating, since listings format one per entry.
 fn uuid_text(bytes: &[u8; 16]) -> [u8; 36] {
-    let digit = |half: u8| if half < 10 { b'0' + half } else { b'a' + half - 10 };
-    let mut text = [b'-'; 36];
-    let places = [0, 2, 4, 6, 9, 11, 14, 16, 19, 21, 24, 26, 28, 30, 32, 34];
-    for (place, byte) in places.into_iter().zip(bytes) {
-        if let Some(pair) = text.get_mut(place..place + 2) {
-            pair.copy_from_slice(&[digit(byte >> 4), digit(byte & 15)]);
-        }
-    }
+    let digit = |half: u8| b"0123456789abcdef"[usize::from(half)];
+    let pairs = bytes.map(|byte| [digit(byte >> 4), digit(byte & 15)]);
+    let (digits, mut text) = (pairs.as_flattened(), [b'-'; 36]);
+    text[..8].copy_from_slice(&digits[..8]);
+    text[9..13].copy_from_slice(&digits[8..12]);
+    text[14..18].copy_from_slice(&digits[12..16]);
+    text[19..23].copy_from_slice(&digits[16..20]);
+    text[24..].copy_from_slice(&digits[20..]);
     text
 }
 

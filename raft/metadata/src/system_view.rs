@@ -5,6 +5,7 @@
 
 mod account;
 mod decoded;
+pub(crate) mod memo;
 mod parts;
 mod roots;
 mod sharing;
@@ -40,7 +41,7 @@ pub struct SystemView {
     state: Arc<dyn ReadState>,
     rights: Arc<RightsCache>,
     roots: Arc<roots::RootBuckets>,
-    decoded: Arc<decoded::DecodedRecords>,
+    pub(crate) decoded: Arc<decoded::DecodedRecords>,
 }
 
 impl fmt::Debug for SystemView {
@@ -143,7 +144,7 @@ impl SystemView {
 
     /// Returns the level of the cluster.
     pub fn level(&self) -> Result<Level, StateError> {
-        Level::of(self.state())
+        memo::read_once(&self.decoded.level, || Level::of(self.state()))
     }
 
     /// Returns the last stamp assigned.

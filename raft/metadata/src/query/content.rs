@@ -42,12 +42,12 @@ pub(super) fn content(sight: &Sight<'_>, query: &ContentQuery) -> Result<Found, 
         };
         // Security rules can test a file's size or time. Check them against the requested version
         // too, which may differ from the current one.
-        if let Some((_, name)) = &located.place {
+        if let Some((_, name)) = &located.place
+            && version.version != located.current.version
+        {
             let (size, mtime) = (version.size, version.mtime);
             let sent = CurrentRecord { size, mtime, ..located.current.clone() };
-            if version.version != located.current.version
-                && !sight.with_record(trail, name, &sent)?.allows(sight.content_needs())
-            {
+            if !sight.with_record(trail, name, &sent)?.allows(sight.content_needs()) {
                 return Ok(Found::Absence(Absence { forbidden: true, ..absence(depth) }));
             }
         }

@@ -10,6 +10,7 @@ use crate::state::transaction::Transaction;
 use crate::state::{limits, read};
 use crate::store::{Direction, StateError};
 use crate::system_view::SystemView;
+use crate::system_view::memo::read_once;
 use crate::wire::meta::v1::{
     AuditArchive, AuditReads, AuditRecord, AuditSettings, Done, NoteRefusal, PruneMeta,
 };
@@ -25,7 +26,9 @@ impl SystemView {
     pub fn audit_settings(&self) -> Result<AuditSettings, StateError> {
         let default =
             AuditSettings { days: limits::AUDIT_DAYS_DEFAULT, reads: AuditReads::Downloads.into() };
-        Ok(read::get(self.state(), &AuditSettingsKey {})?.unwrap_or(default))
+        read_once(&self.decoded.audit_settings, || {
+            Ok(read::get(self.state(), &AuditSettingsKey {})?.unwrap_or(default))
+        })
     }
 
     /// Returns the archive of the audit log, if there is one.

@@ -26,7 +26,11 @@ pub(crate) type Member<'a> = (Cow<'a, str>, CurrentRecord);
 /// Returns a name in NFC.
 #[must_use]
 pub fn composed(name: &str) -> Cow<'_, str> {
-    if is_nfc(name) { Cow::Borrowed(name) } else { Cow::Owned(name.nfc().collect()) }
+    if name.is_ascii() || is_nfc(name) {
+        Cow::Borrowed(name)
+    } else {
+        Cow::Owned(name.nfc().collect())
+    }
 }
 
 /// Returns the form in which a new login is stored: composed, and in lower case.

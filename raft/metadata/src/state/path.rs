@@ -4,6 +4,7 @@
 //! Descendants of a permanently deleted folder are never found. A path into a detached folder must
 //! begin at that folder, whose id only its job knows.
 
+use bytes::Bytes;
 use skep_placement::ids::EntryId;
 
 use crate::keys::{ByIdKey, CurrentKey};
@@ -27,8 +28,13 @@ pub(crate) struct Located {
 
 impl Located {
     fn root(entry: EntryId, created_at: u64) -> Self {
+        let is_top = entry == EntryId::ROOT;
         let current = CurrentRecord {
-            entry: entry.0.to_vec().into(),
+            entry: if is_top {
+                Bytes::from_static(&EntryId::ROOT.0)
+            } else {
+                entry.0.to_vec().into()
+            },
             kind: EntryKind::Folder.into(),
             mtime: created_at,
             changed_at: created_at,
@@ -104,7 +110,8 @@ pub(crate) fn look_up(
         let Some((name, current)) = name::member(state, here.entry, name)? else {
             return Ok(Lookup::Missing { at, folder: here });
         };
-        let chain = here.chain_with_self();
+        let mut chain = std::mem::take(&mut here.chain);
+        chain.push(here.entry);
         here = Located::linked(here.entry, &name, current, chain)?;
     }
     Ok(Lookup::Found(here))

@@ -1,5 +1,6 @@
 //! Typed reads from a snapshot: point lookups, and ordered scans over one kind of key.
 
+use std::cell::Cell;
 use std::ops::Bound;
 
 use bytes::{Bytes, BytesMut};
@@ -7,6 +8,14 @@ use prost::Message;
 
 use crate::keys::{self, KeyPart, StateKey};
 use crate::store::{Direction, ReadState, StateError};
+
+/// The largest buffer for keys that a thread keeps.
+const KEY_BUFFER_BYTES_MAX: usize = 1_024;
+
+thread_local! {
+    /// The buffer in which this thread encodes the keys of point lookups.
+    static KEY_BUFFER: Cell<Option<BytesMut>> = const { Cell::new(None) };
+}
 
 /// A key with its record.
 type TypedRow<K> = Result<(K, <K as StateKey>::Record), StateError>;
@@ -16,10 +25,13 @@ type TypedRow<K> = Result<(K, <K as StateKey>::Record), StateError>;
 /// # Errors
 /// The store failed, or a record is corrupt; the node must stop.
 pub fn get<K: StateKey>(state: &dyn ReadState, key: &K) -> Result<Option<K::Record>, StateError> {
-    let mut bytes = BytesMut::with_capacity(keys::KEY_CAPACITY_BYTES);
+    let mut bytes = KEY_BUFFER.take().unwrap_or_default();
+    bytes.clear();
     key.write(&mut bytes);
-    let Some(value) = state.get(K::FAMILY, &bytes)? else { return Ok(None) };
-    decode::<K>(&bytes, value).map(Some)
+    let value = state.get(K::FAMILY, &bytes);
+    KEY_BUFFER.set((bytes.capacity() <= KEY_BUFFER_BYTES_MAX).then_some(bytes));
+    let Some(value) = value? else { return Ok(None) };
+    K::Record::decode(value).map(Some).map_err(|error| undecodable::<K>(&key.to_bytes(), &error))
 }
 
 /// Returns a record that must exist because another one refers to it. A missing record is reported
@@ -142,9 +154,11 @@ fn range<'a, K: StateKey + 'a>(
 }
 
 fn decode<K: StateKey>(key: &[u8], value: Bytes) -> Result<K::Record, StateError> {
-    K::Record::decode(value).map_err(|error| {
-        StateError::corrupt(format!("the record of {:?} {key:02x?}: {error}", K::KIND))
-    })
+    K::Record::decode(value).map_err(|error| undecodable::<K>(key, &error))
+}
+
+fn undecodable<K: StateKey>(key: &[u8], error: &prost::DecodeError) -> StateError {
+    StateError::corrupt(format!("the record of {:?} {key:02x?}: {error}", K::KIND))
 }
 
 /// Parses an id from a stored record. A wrong length is reported as corruption.

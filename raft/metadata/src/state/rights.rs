@@ -15,6 +15,7 @@ mod explain;
 mod files;
 pub mod gate;
 mod heir;
+pub(crate) mod lasting;
 mod layers;
 mod objects;
 mod own_layer;
@@ -237,7 +238,7 @@ pub fn decide(
     };
     if let Resource::Workspace(workspace) | Resource::Root { workspace, .. } = resource {
         let evaluation = layers::Evaluation::new(view, &principal, &identity.scopes, facts)?;
-        return files::decide(&evaluation, action, *workspace, resource);
+        return lasting::decide(&evaluation, action, *workspace, resource);
     }
     let verdict = match &principal {
         Principal::Visitor(_) => Err(Denial::NotGranted),

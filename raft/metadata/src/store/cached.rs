@@ -2,21 +2,21 @@
 //!
 //! Invariant: the cache is never stale, because a snapshot never changes.
 
-use std::collections::HashMap;
 use std::ops::Bound;
 use std::sync::{PoisonError, RwLock};
 
 use bytes::Bytes;
 
+use super::cache_map::CacheMap;
 use super::{Direction, Family, LastRow, PerFamily, ReadState, Rows, StateError};
 
-/// The maximum number of cached rows per family. Once it is reached, further rows are not cached.
-const ROWS_MAX: usize = 4_096;
+/// The estimated memory of a cached row besides its key and value.
+const ROW_OVERHEAD_BYTES: usize = 128;
 
 /// The maximum size of a cached key, and of a cached value.
 const ROW_BYTES_MAX: usize = 4_096;
 
-/// The maximum total size of the cached keys and values per family.
+/// The maximum memory of the cached rows per family. Further rows are not cached.
 const BYTES_MAX: usize = 2 << 20;
 
 /// The same after [`ReadState::shrink_cache`].
@@ -31,13 +31,13 @@ pub struct CachedState {
 
 #[derive(Default)]
 struct FamilyCache {
-    rows: HashMap<Bytes, Option<Bytes>>,
+    rows: CacheMap<Bytes, Option<Bytes>>,
     bytes: usize,
 }
 
 impl FamilyCache {
     fn has_room(&self) -> bool {
-        self.rows.len() < ROWS_MAX && self.bytes < BYTES_MAX
+        self.bytes < BYTES_MAX
     }
 }
 
@@ -79,7 +79,7 @@ impl CachedState {
         if has_room && key.len() <= ROW_BYTES_MAX && self.should_cache(family, value.as_ref()) {
             let mut rows = rows.write().unwrap_or_else(PoisonError::into_inner);
             if rows.has_room() {
-                rows.bytes += key.len() + value.as_ref().map_or(0, Bytes::len);
+                rows.bytes += ROW_OVERHEAD_BYTES + key.len() + value.as_ref().map_or(0, Bytes::len);
                 rows.rows.insert(Bytes::copy_from_slice(key), value.clone());
             }
         }
@@ -129,7 +129,7 @@ impl ReadState for CachedState {
     fn shrink_cache(&self) {
         for family in Family::ALL {
             *self.rows.of(family).write().unwrap_or_else(PoisonError::into_inner) =
-                FamilyCache { rows: HashMap::new(), bytes: BYTES_MAX - SHRUNK_BYTES_MAX };
+                FamilyCache { rows: CacheMap::default(), bytes: BYTES_MAX - SHRUNK_BYTES_MAX };
         }
     }
 
@@ -264,7 +264,7 @@ mod tests {
         }
         let rows = state.rows.of(Family::Data).read().expect("not poisoned");
         assert!(
-            rows.bytes <= BYTES_MAX + ROW_BYTES_MAX + 4 && rows.rows.len() < 600,
+            rows.bytes <= BYTES_MAX + ROW_BYTES_MAX + ROW_OVERHEAD_BYTES + 4 && rows.rows.len() < 600,
             "{} rows, {} bytes",
             rows.rows.len(),
             rows.bytes

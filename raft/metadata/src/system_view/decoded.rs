@@ -3,18 +3,27 @@
 //!
 //! Invariant: the cache is never stale, because it belongs to one snapshot.
 
-use std::collections::BTreeMap;
+use std::hash::Hash;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock, PoisonError, RwLock, Weak};
 
 use prost::Message;
-use skep_placement::ids::RecordId;
+use skep_placement::ids::{DatasourceId, RecordId};
 
 use super::SystemView;
-use crate::keys::{StateKey, TokenKey, TrailingName, UserKey, WorkspaceBySlugKey, WorkspaceKey};
+use super::memo::{Memo, read_once};
+use crate::keys::{
+    DatasourceKey, StateKey, TokenKey, TrailingName, UserKey, WorkspaceBySlugKey, WorkspaceKey,
+};
+use crate::level::Level;
 use crate::state::read;
+use crate::state::rights::gate::{Person, Rules};
+use crate::state::rights::lasting::LastingDecisions;
 use crate::store::StateError;
-use crate::wire::meta::v1::{TokenRecord, UserRecord, WorkspaceRecord};
+use crate::store::cache_map::CacheMap;
+use crate::wire::meta::v1::{
+    AuditSettings, DatasourceRecord, TokenRecord, UserRecord, WorkspaceRecord,
+};
 
 /// The maximum number of cached records of one kind.
 const RECORDS_MAX: usize = 1_024;
@@ -25,10 +34,21 @@ const RECORD_BYTES_MAX: usize = 2_048;
 
 /// The records that have been decoded from one snapshot.
 #[derive(Default)]
-pub(super) struct DecodedRecords {
+pub(crate) struct DecodedRecords {
     users: RecordCache<RecordId, UserRecord>,
     workspaces: RecordCache<RecordId, WorkspaceRecord>,
     tokens: RecordCache<[u8; 32], TokenRecord>,
+    datasources: RecordCache<DatasourceId, DatasourceRecord>,
+    /// The ids of existing workspaces, by slug.
+    slugs: Memo<String, RecordId>,
+    /// The parts that hold home folders, by datasource and user.
+    pub(super) homes: Memo<(DatasourceId, RecordId), DatasourceId>,
+    pub(crate) people: Memo<RecordId, Arc<Person>>,
+    pub(crate) decisions: LastingDecisions,
+    pub(crate) rules: OnceLock<Arc<Rules>>,
+    pub(crate) rights_revision: OnceLock<u64>,
+    pub(crate) audit_settings: OnceLock<AuditSettings>,
+    pub(super) level: OnceLock<Level>,
     pub(super) index: OnceLock<u64>,
     pub(super) stamp: OnceLock<u64>,
     is_shrunk: AtomicBool,
@@ -38,13 +58,18 @@ impl DecodedRecords {
     /// Frees the records, and from now on shares them only while they are in use.
     pub(super) fn shrink(&self) {
         self.is_shrunk.store(true, Relaxed);
-        self.users.write().unwrap_or_else(PoisonError::into_inner).clear();
-        self.workspaces.write().unwrap_or_else(PoisonError::into_inner).clear();
-        self.tokens.write().unwrap_or_else(PoisonError::into_inner).clear();
+        *self.users.write().unwrap_or_else(PoisonError::into_inner) = CacheMap::default();
+        *self.workspaces.write().unwrap_or_else(PoisonError::into_inner) = CacheMap::default();
+        *self.tokens.write().unwrap_or_else(PoisonError::into_inner) = CacheMap::default();
+        *self.datasources.write().unwrap_or_else(PoisonError::into_inner) = CacheMap::default();
+        self.slugs.close();
+        self.homes.close();
+        self.people.close();
+        self.decisions.close();
     }
 }
 
-type RecordCache<Id, Record> = RwLock<BTreeMap<Id, CachedRecord<Record>>>;
+type RecordCache<Id, Record> = RwLock<CacheMap<Id, CachedRecord<Record>>>;
 
 enum CachedRecord<Record> {
     Small(Arc<Record>),
@@ -81,10 +106,24 @@ impl SystemView {
         &self,
         slug: &str,
     ) -> Result<Option<Arc<WorkspaceRecord>>, StateError> {
+        if let Some(id) = self.decoded.slugs.get(slug) {
+            return self.shared_workspace(id);
+        }
         let key = WorkspaceBySlugKey { slug: TrailingName(slug.to_owned()) };
         let Some(id) = self.one(&key)? else { return Ok(None) };
-        let found = self.shared_workspace(read::stored_id(&id, "a workspace id")?)?;
-        found.map(Some).ok_or_else(|| StateError::corrupt(format!("{slug} names no workspace")))
+        let id = read::stored_id(&id, "a workspace id")?;
+        let missing = || StateError::corrupt(format!("{slug} names no workspace"));
+        let found = self.shared_workspace(id)?.ok_or_else(missing)?;
+        self.decoded.slugs.insert(key.slug.0, id);
+        Ok(Some(found))
+    }
+
+    /// Like [`SystemView::datasource`], for a caller that does not change the record.
+    pub fn shared_datasource(
+        &self,
+        datasource: DatasourceId,
+    ) -> Result<Option<Arc<DatasourceRecord>>, StateError> {
+        self.shared(&self.decoded.datasources, datasource, &DatasourceKey { datasource })
     }
 
     /// Like [`SystemView::token_by_hash`], for a caller that does not change the record.
@@ -92,7 +131,7 @@ impl SystemView {
         self.shared(&self.decoded.tokens, hash, &TokenKey { hash })
     }
 
-    fn shared<Id: Ord, K: StateKey>(
+    fn shared<Id: Eq + Hash, K: StateKey>(
         &self,
         cache: &RecordCache<Id, K::Record>,
         id: Id,
@@ -127,11 +166,7 @@ impl SystemView {
         cache: &OnceLock<u64>,
         key: &K,
     ) -> Result<u64, StateError> {
-        if let Some(known) = cache.get() {
-            return Ok(*known);
-        }
-        let number = self.one(key)?.unwrap_or(0);
-        Ok(*cache.get_or_init(|| number))
+        read_once(cache, || Ok(self.one(key)?.unwrap_or(0)))
     }
 }
 

@@ -16,7 +16,7 @@ use crate::wire::meta::v1::{
 impl SystemView {
     /// Returns the id of the datasource to which a part belongs.
     pub fn whole_of(&self, part: DatasourceId) -> Result<DatasourceId, StateError> {
-        parts::whole_of(self.state(), part)
+        Ok(self.shared_datasource(part)?.map_or(part, |record| record.whole()))
     }
 
     /// Looks up the datasource to which a part belongs.
@@ -63,11 +63,15 @@ impl SystemView {
         user: RecordId,
     ) -> Result<DatasourceId, StateError> {
         let datasource = DatasourceId(root.datasource);
-        if root.folder_per_user && root.is_top() {
-            self.part_of_space(datasource, &user.to_string())
-        } else {
-            Ok(datasource)
+        if !root.folder_per_user || !root.is_top() {
+            return Ok(datasource);
         }
+        if let Some(part) = self.decoded.homes.get(&(datasource, user)) {
+            return Ok(part);
+        }
+        let part = self.part_of_space(datasource, &user.to_string())?;
+        self.decoded.homes.insert((datasource, user), part);
+        Ok(part)
     }
 
     /// Makes the roots of a workspace name whole datasources, for showing or comparing them.

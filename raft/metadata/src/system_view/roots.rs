@@ -5,7 +5,6 @@
 //!
 //! Invariant: the cache is never stale, because it belongs to one snapshot.
 
-use std::collections::HashMap;
 use std::sync::{PoisonError, RwLock};
 
 use skep_placement::ids::{DatasourceId, EntryId, RecordId};
@@ -13,15 +12,16 @@ use skep_placement::ids::{DatasourceId, EntryId, RecordId};
 use super::SystemView;
 use crate::keys::{WorkspaceByRootKey, WorkspaceKey};
 use crate::state::{limits, read};
+use crate::store::cache_map::CacheMap;
 use crate::store::{Direction, StateError};
 
 /// The buckets that have been read. A bucket with too many roots is `None`.
 #[derive(Default)]
-pub(super) struct RootBuckets(RwLock<HashMap<u8, Option<Vec<EntryId>>>>);
+pub(super) struct RootBuckets(RwLock<CacheMap<u8, Option<Vec<EntryId>>>>);
 
 impl RootBuckets {
     pub(super) fn clear(&self) {
-        *self.0.write().unwrap_or_else(PoisonError::into_inner) = HashMap::new();
+        *self.0.write().unwrap_or_else(PoisonError::into_inner) = CacheMap::default();
     }
 }
 

@@ -3,7 +3,7 @@
 //! Invariant: views share a cache only if they have the same revision of rights. Nothing that
 //! depends on the request or on a workspace's record is cached.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 use std::hash::Hash;
 use std::sync::{Arc, OnceLock, PoisonError, RwLock};
 
@@ -14,6 +14,7 @@ use super::{DENIALS, Principal, ROOT_GROUP, bits};
 use crate::keys::OwnedKind;
 use crate::state::{limits, people, read};
 use crate::store::StateError;
+use crate::store::cache_map::CacheMap;
 use crate::system_view::SystemView;
 use crate::wire::meta::v1::{GrantRecord, UserRecord, WorkspaceRecord, WorkspaceScope};
 
@@ -164,7 +165,7 @@ fn weight(grants: &[GrantRecord]) -> usize {
 
 /// A map that tracks the total weight of its values, and is cleared when that weight exceeds the
 /// limit.
-struct BoundedMap<K, V>(RwLock<(HashMap<K, Arc<V>>, usize)>);
+struct BoundedMap<K, V>(RwLock<(CacheMap<K, Arc<V>>, usize)>);
 
 impl<K, V> Default for BoundedMap<K, V> {
     fn default() -> Self {

@@ -19,6 +19,7 @@ use crate::state::tree::bytes_of;
 use crate::state::{lineage, people, read};
 use crate::store::StateError;
 use crate::system_view::SystemView;
+use crate::system_view::memo::read_once;
 use crate::wire::meta::v1::{
     Entry, EntryRights, Layer, LocateAnswer, Reach, ReadPurpose, Restrictions, UserRecord,
     WorkspaceRecord, WorkspaceRoot, WorkspaceScope,
@@ -417,7 +418,9 @@ pub fn workspaces_of(
 impl SystemView {
     /// Returns a number that grows with each change of rights. It is never 0.
     pub fn rights_revision(&self) -> Result<u64, StateError> {
-        Ok(self.one(&RightsRevisionKey {})?.unwrap_or(1))
+        read_once(&self.decoded.rights_revision, || {
+            Ok(self.one(&RightsRevisionKey {})?.unwrap_or(1))
+        })
     }
 
     /// Returns the workspaces that are neither cells nor links, ordered by id.

@@ -32,6 +32,7 @@ pub use crate::state::policy_groups::InvalidRule;
 use crate::state::{limits, policy_groups, read};
 use crate::store::{ReadState, StateError};
 use crate::system_view::SystemView;
+use crate::system_view::memo::read_once;
 use crate::wire::meta::v1::{PolicyGroupRecord, ResourceGroup, UserRecord};
 use call::Call;
 use rule::Rule;
@@ -71,7 +72,7 @@ impl Rules {
     /// # Errors
     /// The state cannot be read. The caller must then deny access.
     pub fn of(view: &SystemView) -> Result<Arc<Self>, StateError> {
-        Self::in_state(view.state())
+        read_once(&view.decoded.rules, || Self::in_state(view.state()))
     }
 
     pub(crate) fn in_state(state: &dyn ReadState) -> Result<Arc<Self>, StateError> {
@@ -172,7 +173,8 @@ impl Rules {
 
 fn pass(rules: &[Rule], call: &Call<'_>, resource: &str, action: &str) -> Result<(), Closed> {
     let decisive = rules.iter().find(|rule| {
-        rule.names(call.person)
+        rule.may_cover(resource)
+            && rule.names(call.person)
             && rule.covers(resource)
             && rule.has_action(action)
             && rule.holds_for(call)

@@ -71,6 +71,14 @@ impl Pattern {
         Self::Prefix { prefix: String::new(), length_min: 0 }
     }
 
+    /// Returns the first byte of all matching texts that are not empty, if it is known.
+    pub(super) fn initial(&self) -> Option<u8> {
+        match self {
+            Self::Exact(start) | Self::Prefix { prefix: start, .. } => start.bytes().next(),
+            Self::Expression(_) => None,
+        }
+    }
+
     pub(super) fn matches(&self, text: &str) -> bool {
         match self {
             Self::Exact(exact) => exact == text,

@@ -66,19 +66,20 @@ fn resource_of(path: &str) -> String {
         "/ws/events" => "/ws/event",
         other => other,
     };
-    let names = path.split('/').filter(|name| !name.is_empty());
-    let (protocol, skipped) = match names.clone().next().unwrap_or_default() {
-        "a" => ("rest:/", 1),
-        "n" => ("rest:/", 0),
-        "dav" => ("dav:/", 1),
-        "io" | "data" => ("s3:/", 1),
-        "ws" => ("ws:/", 1),
-        "public" => ("public:/", 1),
-        _ => ("web:/", 0),
+    let path = path.trim_matches('/');
+    let (first, rest) = path.split_once('/').unwrap_or((path, ""));
+    let (protocol, below) = match first {
+        "a" => ("rest:/", rest),
+        "n" => ("rest:/", path),
+        "dav" => ("dav:/", rest),
+        "io" | "data" => ("s3:/", rest),
+        "ws" => ("ws:/", rest),
+        "public" => ("public:/", rest),
+        _ => ("web:/", path),
     };
     let mut resource = String::with_capacity(protocol.len() + path.len());
     resource.push_str(protocol);
-    for (place, name) in names.skip(skipped).enumerate() {
+    for (place, name) in below.split('/').filter(|name| !name.is_empty()).enumerate() {
         if place > 0 {
             resource.push('/');
         }

@@ -1,12 +1,18 @@
 //! The subjects by which a rule can name a caller.
 
+use std::sync::Arc;
+
 use skep_placement::ids::RecordId;
 
+use super::Rules;
 use crate::state::rights::ROOT_GROUP;
 use crate::state::{people, read};
 use crate::store::{ReadState, StateError};
 use crate::system_view::SystemView;
 use crate::wire::meta::v1::{UserProfile, UserRecord};
+
+/// The maximum number of subjects of a person whom a view remembers.
+const SUBJECTS_SHARED_MAX: usize = 16;
 
 /// A user, a link visitor or an anonymous caller, as security policies see them.
 #[derive(Clone, Debug)]
@@ -23,6 +29,22 @@ impl Person {
     /// The state cannot be read.
     pub fn of_user(view: &SystemView, user: &UserRecord) -> Result<Self, StateError> {
         Self::in_state(view.state(), user)
+    }
+
+    /// Describes a user for the [`Rules::admit`] of this view. Returns `None` for an unknown user.
+    ///
+    /// # Errors
+    /// The state cannot be read.
+    pub fn at_gate(view: &SystemView, user: RecordId) -> Result<Option<Arc<Self>>, StateError> {
+        if let Some(known) = view.decoded.people.get(&user) {
+            return Ok(Some(known));
+        }
+        let Some(record) = view.shared_user(user)? else { return Ok(None) };
+        let person = Arc::new(Rules::of(view)?.person(view, &record)?);
+        if person.subjects.len() <= SUBJECTS_SHARED_MAX {
+            view.decoded.people.insert(user, Arc::clone(&person));
+        }
+        Ok(Some(person))
     }
 
     pub(crate) fn in_state(state: &dyn ReadState, user: &UserRecord) -> Result<Self, StateError> {

@@ -38,6 +38,8 @@ pub(super) struct Rule {
     request_tests: Vec<RequestTest>,
     subjects: Vec<Pattern>,
     resources: Vec<Pattern>,
+    /// The first bytes that a covered resource can have, or `None` for any.
+    resource_initials: Option<Vec<u8>>,
     actions: Vec<Pattern>,
 }
 
@@ -58,6 +60,10 @@ impl Rule {
             }
         }
         let wording: Vec<String> = rule.conditions.iter().map(condition::in_words).collect();
+        let resources = patterns(&rule.resources)?;
+        let mut resource_initials: Option<Vec<u8>> =
+            resources.iter().map(Pattern::initial).collect();
+        resource_initials.iter_mut().for_each(Vec::dedup);
         Some(Self {
             group: group.uuid.clone(),
             name: format!("{}/{}", group.uuid, rule.id),
@@ -71,7 +77,8 @@ impl Rule {
             wording: wording.join(" and "),
             request_tests,
             subjects: patterns(&rule.subjects)?,
-            resources: patterns(&rule.resources)?,
+            resources,
+            resource_initials,
             actions: patterns(&rule.actions)?,
         })
     }
@@ -82,6 +89,12 @@ impl Rule {
 
     pub(super) fn names_exactly(&self, subject: &str) -> bool {
         self.subjects.iter().any(|named| matches!(named, Pattern::Exact(text) if text == subject))
+    }
+
+    /// Returns false if the first byte of a resource shows that the rule is for other protocols.
+    pub(super) fn may_cover(&self, resource: &str) -> bool {
+        let known = self.resource_initials.as_ref().zip(resource.as_bytes().first());
+        known.is_none_or(|(initials, first)| initials.contains(first))
     }
 
     pub(super) fn covers(&self, resource: &str) -> bool {
