@@ -350,14 +350,16 @@ impl App {
         {
             // All visitors of a link share one identity, so drop the idempotency key. Otherwise one
             // visitor's request could be mistaken for a retry of another's.
-            return self.caller_for(SignedIn::of_link(session), view, &context.once()).await;
+            let who = SignedIn::of_link(session);
+            return Box::pin(async { self.caller_for(who, view, &context.once()).await }).await;
         }
         if let Credentials::Basic { login, password } = credentials
             && !looks_like_token(password)
         {
             gate::admit_password(self, &view, login, context)?;
             let (who, view) =
-                self.check_password(view, login, password, PasswordUse::Basic, context).await?;
+                Box::pin(self.check_password(view, login, password, PasswordUse::Basic, context))
+                    .await?;
             return self.caller_for(who.into_basic(&view)?, view, context).await;
         }
         let asking = SignInContext { view: &view, remote: context.remote };

@@ -17,6 +17,7 @@ use super::App;
 use crate::auth::authenticator::{SignInContext, SignedIn};
 use crate::auth::rights::{
     Account, Action, Administer, Authorized, Cluster, Job, ReadTree, Subject, if_allowed,
+    is_allowed,
 };
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits::ROOTS_NAMED_MAX;
@@ -263,7 +264,7 @@ impl Caller {
 
     /// Returns true if an action is allowed. It keeps no proof, so it never fails for lack of room.
     pub(crate) fn may<A: Action>(&self, place: &Place) -> bool {
-        Authorized::<A, _>::decide(&self.view, Arc::clone(&self.who), place.clone()).is_ok()
+        is_allowed::<A>(&self.view, &self.who, place)
     }
 
     /// Authorizes an action on a path.

@@ -278,7 +278,9 @@ impl Authenticator {
                 if looks_like_token(password) {
                     self.by_token(password, Some(login), context)
                 } else {
-                    self.by_password(login, password, context).await?.into_basic(context.view)
+                    Box::pin(self.by_password(login, password, context))
+                        .await?
+                        .into_basic(context.view)
                 }
             }
         }

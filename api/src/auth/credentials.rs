@@ -46,7 +46,8 @@ impl Credentials {
     /// [`ErrorCode::Unauthorized`] for a header that is malformed or of another scheme.
     pub fn from_headers(headers: &HeaderMap) -> Result<Self, Failure> {
         let Some(value) = headers.get(AUTHORIZATION) else { return Ok(Self::None) };
-        let text = value.to_str().map_err(|_not_ascii| malformed())?;
+        let text = str::from_utf8(value.as_bytes()).ok().filter(|text| text.is_ascii());
+        let text = text.ok_or_else(malformed)?;
         let (scheme, rest) = text.split_once(' ').ok_or_else(malformed)?;
         let rest = rest.trim();
         if scheme.eq_ignore_ascii_case("bearer") {
@@ -81,7 +82,16 @@ fn malformed() -> Failure {
 }
 
 fn token(text: &str) -> Option<Secret> {
-    let plain = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.~+/=".contains(&byte));
+    let is_plain = |byte: u8| {
+        byte.is_ascii_alphanumeric()
+            | (b'-'..=b'/').contains(&byte)
+            | (byte == b'_')
+            | (byte == b'~')
+            | (byte == b'+')
+            | (byte == b'=')
+    };
+    // Without branches, many bytes are tested at once.
+    let plain = text.bytes().fold(true, |all, byte| all & is_plain(byte));
     (!text.is_empty() && text.len() <= limits::TOKEN_BYTES && plain)
         .then(|| Secret::new(text.to_owned()))
 }

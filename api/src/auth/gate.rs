@@ -25,11 +25,10 @@ pub(crate) fn admit(view: &SystemView, who: &SignedIn) -> Result<&'static str, F
     }
     let (rules, identity) = (Rules::of(view)?, who.identity());
     let person = if identity.link {
-        Person::of_link(identity.user)
+        Arc::new(Person::of_link(identity.user))
     } else {
         let gone = || Failure::new(ErrorCode::Unauthorized, "there is no such user any more");
-        let user = view.shared_user(identity.user)?.ok_or_else(gone)?;
-        rules.person(view, &user)?
+        Person::at_gate(view, identity.user)?.ok_or_else(gone)?
     };
     rules.admit(&person, who.facts()).map_err(refusal)?;
     if identity.link && !who.facts().request.path.starts_with("/public/") {

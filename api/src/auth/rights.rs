@@ -388,6 +388,11 @@ impl Authorized<WriteTree, Place> {
     }
 }
 
+/// Returns true if [`Authorized::decide`] would give a proof.
+pub(crate) fn is_allowed<A: Action>(view: &SystemView, who: &SignedIn, place: &Place) -> bool {
+    decide_value(view, who, A::ACTION, place).is_ok()
+}
+
 /// Turns a refused decision into `None`, and keeps all other failures.
 pub(crate) fn if_allowed<T>(decided: Result<T, Failure>) -> Result<Option<T>, Failure> {
     match decided {

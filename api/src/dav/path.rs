@@ -2,12 +2,13 @@
 //!
 //! Each segment is decoded separately, so that an escaped slash cannot split one name into two.
 
+use std::borrow::Cow;
+
 use http::request::Parts;
 use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
 
 use crate::error_code::{ErrorCode, Failure};
 use crate::request::dav_address::{DavAddress, DavArea, split_origin};
-use crate::service::paths::name::name_of;
 use crate::service::paths::user_path::UserPath;
 
 /// The ASCII characters that are percent-encoded in a path segment. Source: RFC 3986.
@@ -80,15 +81,14 @@ pub(crate) fn of_uri(path: &str) -> Result<UserPath, Failure> {
 
 /// Decodes the segments of a URL path. Repeated slashes count as one.
 pub(crate) fn decoded(below: &str) -> Result<UserPath, Failure> {
-    let mut decoded = String::new();
-    for segment in below.split('/').filter(|segment| !segment.is_empty()) {
-        let name = percent_decode_str(segment).decode_utf8().map_err(|_not_utf8| {
+    UserPath::of_names(below.split('/').filter(|segment| !segment.is_empty()).map(|segment| {
+        if !segment.contains('%') {
+            return Ok(Cow::Borrowed(segment));
+        }
+        percent_decode_str(segment).decode_utf8().map_err(|_not_utf8| {
             Failure::new(ErrorCode::NameInvalid, format!("{segment}: names must be UTF-8"))
-        })?;
-        decoded.push('/');
-        decoded.push_str(&name_of(&name).map_err(|failure| failure.at(&format!("{name:?}")))?);
-    }
-    decoded.parse()
+        })
+    }))
 }
 
 /// Parses the `Destination` header, which must be a path or a URL on this server.

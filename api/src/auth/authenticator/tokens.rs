@@ -1,7 +1,8 @@
 //! Recognises tokens and checks them against their stored records.
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
+use skep_metadata::state::rights::Facts;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{TokenKind, TokenRecord};
 use skep_placement::ids::{RecordId, Stamp};
@@ -17,6 +18,7 @@ pub(crate) fn by_token_hash(
     hash: [u8; 32],
     now_micros: u64,
 ) -> Result<SignedIn, Failure> {
+    static NO_FACTS: LazyLock<Arc<Facts>> = LazyLock::new(Arc::default);
     let record = unexpired(view, &hash, now_micros)?;
     check_issuers(view, &record, now_micros)?;
     let id = RecordId::try_from(record.user.as_ref()).map_err(|_bad_id| bad_token())?;
@@ -50,7 +52,7 @@ pub(crate) fn by_token_hash(
     Ok(SignedIn {
         identity: identity_of(&user, bound, record.scopes.clone())?,
         method: SignInMethod::Token { hash, session },
-        facts: Arc::default(),
+        facts: Arc::clone(&NO_FACTS),
         quota,
     })
 }
@@ -70,7 +72,7 @@ pub(crate) fn check_issuers(
     now_micros: u64,
 ) -> Result<usize, Failure> {
     if let Ok(impersonator) = RecordId::try_from(token.impersonator.as_ref()) {
-        view.user(impersonator)?
+        view.shared_user(impersonator)?
             .filter(|user| user.admin && !user.disabled)
             .filter(|user| [0, user.revision].contains(&token.impersonator_revision))
             .ok_or_else(bad_token)?;

@@ -390,9 +390,8 @@ impl Place {
 
     /// The place in the datasource's tree.
     pub(crate) fn entry(&self) -> EntryPath {
-        let mut entry = self.root();
-        entry.names.extend_from_slice(self.below());
-        entry
+        let names = self.root.names.iter().chain(self.space()).chain(self.below());
+        EntryPath { base: self.root.base.clone(), names: names.cloned().collect() }
     }
 
     /// Returns another place below the same root.

@@ -1,6 +1,9 @@
 //! Paths as users see them: a workspace slug followed by names, without a leading slash. The empty
 //! path is the root above all workspaces.
 
+use std::borrow::Cow;
+use std::sync::Arc;
+
 use skep_metadata::level::Level;
 use skep_metadata::state::name::composed;
 use skep_metadata::system_view::SystemView;
@@ -9,10 +12,10 @@ use super::name::{check_name, name_of};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 
-/// A path whose components are all valid names.
+/// A path whose components are all valid names. It is cheap to clone.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct UserPath {
-    names: Vec<String>,
+    names: Arc<[String]>,
 }
 
 impl std::str::FromStr for UserPath {
@@ -25,18 +28,9 @@ impl std::str::FromStr for UserPath {
         if trimmed.is_empty() {
             return Ok(Self::default());
         }
-        if trimmed.split('/').count() > limits::PATH_DEPTH {
-            return Err(Failure::new(
-                ErrorCode::NameInvalid,
-                format!("a path has at most {} names", limits::PATH_DEPTH),
-            ));
-        }
-        if trimmed.len() > limits::PATH_BYTES {
-            let why = format!("a path has at most {} bytes", limits::PATH_BYTES);
-            return Err(Failure::new(ErrorCode::NameInvalid, why));
-        }
+        check_size(trimmed.bytes().filter(|byte| *byte == b'/').count() + 1, trimmed.len())?;
         let names: Result<Vec<String>, Failure> = trimmed.split('/').map(name_of).collect();
-        Ok(Self { names: names.map_err(|failure| failure.at(&shortened(trimmed)))? })
+        Ok(Self { names: names.map_err(|failure| failure.at(&shortened(trimmed)))?.into() })
     }
 }
 
@@ -47,6 +41,23 @@ impl std::fmt::Display for UserPath {
 }
 
 impl UserPath {
+    /// Validates names that have been decoded separately, and returns their path.
+    pub(crate) fn of_names<'a>(
+        decoded: impl Iterator<Item = Result<Cow<'a, str>, Failure>>,
+    ) -> Result<Self, Failure> {
+        let (mut names, mut depth, mut bytes) = (Vec::new(), 0, 0);
+        for name in decoded {
+            let name = name?;
+            let name = name_of(&name).map_err(|failure| failure.at(&format!("{name:?}")))?;
+            bytes += usize::from(depth > 0) + name.len();
+            depth += 1;
+            if depth <= limits::PATH_DEPTH {
+                names.push(name);
+            }
+        }
+        check_size(depth, bytes).map(|()| Self { names: names.into() })
+    }
+
     /// Returns true if the state machine treats these names alike at every level.
     pub(crate) fn is_plain(&self) -> bool {
         self.names.iter().all(|name| name.len() <= limits::NAME_BYTES && check_name(name).is_ok())
@@ -54,7 +65,7 @@ impl UserPath {
 
     /// Applies the rule for new names during an upgrade, while the state machine does not.
     pub(crate) fn for_level(self, view: &SystemView) -> Result<Self, Failure> {
-        if self.is_plain() || view.level()? >= Level::TWO {
+        if view.level()? >= Level::TWO || self.is_plain() {
             return Ok(self);
         }
         let path = Self { names: self.names.iter().map(|it| composed(it).into_owned()).collect() };
@@ -84,7 +95,7 @@ impl UserPath {
     /// Returns the parent path, or `None` for the empty path.
     pub(crate) fn parent(&self) -> Option<Self> {
         let (_, rest) = self.names.split_last()?;
-        Some(Self { names: rest.to_vec() })
+        Some(Self { names: rest.into() })
     }
 
     /// Returns the path of the first `length` names.
@@ -94,18 +105,18 @@ impl UserPath {
 
     /// Validates `name` and returns the path of that child.
     pub(crate) fn child(&self, name: &str) -> Result<Self, Failure> {
-        let mut names = self.names.clone();
+        let mut names = self.names.to_vec();
         names.push(name_of(name)?);
-        Ok(Self { names })
+        Ok(Self { names: names.into() })
     }
 
     /// Appends several names, and copies the path only once.
     pub(crate) fn descendant(&self, below: &[String]) -> Result<Self, Failure> {
-        let mut names = self.names.clone();
+        let mut names = self.names.to_vec();
         for name in below {
             names.push(name_of(name)?);
         }
-        Ok(Self { names })
+        Ok(Self { names: names.into() })
     }
 
     /// Returns true if the path is `other` or one of its descendants.
@@ -117,6 +128,17 @@ impl UserPath {
     pub(crate) fn names(&self) -> &[String] {
         &self.names
     }
+}
+
+fn check_size(depth: usize, bytes: usize) -> Result<(), Failure> {
+    let why = if depth > limits::PATH_DEPTH {
+        format!("a path has at most {} names", limits::PATH_DEPTH)
+    } else if bytes > limits::PATH_BYTES {
+        format!("a path has at most {} bytes", limits::PATH_BYTES)
+    } else {
+        return Ok(());
+    };
+    Err(Failure::new(ErrorCode::NameInvalid, why))
 }
 
 fn shortened(text: &str) -> String {

@@ -187,18 +187,22 @@ impl Service {
         if !is_due(view)? {
             return Ok(());
         }
-        let extend = ExtendToken { hash: bytes::Bytes::copy_from_slice(&hash) };
-        let what = command::What::Identity(IdentityCommand {
-            what: Some(identity_command::What::ExtendToken(extend)),
-        });
-        let command = command_of(who.actor(), view.index()?, what, &context.once());
-        let (account, deadline) = (crate::request::account::id(), context.deadline());
-        let turn = self.system_turns.wait(account, CommandLane::of(&command), deadline).await?;
-        // A parallel request may have extended it meanwhile.
-        if is_due(&self.metadata().system_stale())? {
-            Box::pin(self.propose_in_turn(turn, command, deadline)).await?;
-        }
-        Ok(())
+        // Without the box, this large future would enlarge that of every request.
+        Box::pin(async {
+            let extend = ExtendToken { hash: bytes::Bytes::copy_from_slice(&hash) };
+            let what = command::What::Identity(IdentityCommand {
+                what: Some(identity_command::What::ExtendToken(extend)),
+            });
+            let command = command_of(who.actor(), view.index()?, what, &context.once());
+            let (account, deadline) = (crate::request::account::id(), context.deadline());
+            let turn = self.system_turns.wait(account, CommandLane::of(&command), deadline).await?;
+            // A parallel request may have extended it meanwhile.
+            if is_due(&self.metadata().system_stale())? {
+                Box::pin(self.propose_in_turn(turn, command, deadline)).await?;
+            }
+            Ok::<(), Failure>(())
+        })
+        .await
     }
 
     pub(super) async fn put_personal<A: Action, S: Subject>(

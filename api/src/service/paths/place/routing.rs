@@ -43,7 +43,7 @@ impl Place {
         let whole = self.recorded_datasource();
         if let Some(user) = self.home_of {
             self.route = PartRoute::Home(view.part_of_home(self.root_record(), user)?);
-        } else if view.datasource(whole)?.is_some_and(|record| record.is_spread) {
+        } else if view.shared_datasource(whole)?.is_some_and(|record| record.is_spread) {
             self.route = match self.first_name() {
                 Some(name) => PartRoute::OnePart(view.part_of_space(whole, name)?),
                 None => PartRoute::AllParts,
