@@ -98,11 +98,11 @@ pub(crate) async fn authenticate(app: &App, parts: &mut Parts) -> Result<Caller,
     if let Some(url) = &app.options().public_url {
         parts.extensions.insert(path::PublicUrl(url.clone()));
     }
-    let context = parts.extensions.get::<RequestContext>().cloned();
+    let context = parts.extensions.get::<RequestContext>();
     let context =
         context.ok_or_else(|| Failure::new(ErrorCode::Internal, "the request has no context"))?;
     // Other sites may link to files. A form cannot send any of the methods that change them.
-    app.caller_by(&Credentials::from_headers(&parts.headers)?, &context).await
+    app.caller_by(&Credentials::from_headers(&parts.headers)?, context).await
 }
 
 async fn dispatch(app: App, request: Request) -> Result<Response, Failure> {
@@ -120,8 +120,9 @@ pub(crate) async fn serve(caller: Caller, parts: Parts, body: Body) -> Result<Re
     let path = path::of_uri(parts.uri.path()).map_err(|failure| absent(failure, &parts))?;
     entry::check_selects_no_version(&parts)?;
     let caller = if_header::attach_to_caller(caller, &path, &parts)?;
-    if matches!(parts.method.as_str(), "GET" | "HEAD" | "PROPFIND") {
-        check_states(&caller, &path).await?;
+    let has_states = !caller.context().conditions.lists.is_empty();
+    if has_states && matches!(parts.method.as_str(), "GET" | "HEAD" | "PROPFIND") {
+        Box::pin(check_states(&caller, &path)).await?;
     }
     // The large futures are boxed, so that a download does not pay for their size.
     match parts.method.as_str() {
@@ -170,9 +171,6 @@ pub(crate) fn options() -> Response {
 
 /// Evaluates the `If` header of a read request. Writes have it evaluated with their command.
 async fn check_states(caller: &Caller, path: &UserPath) -> Result<(), Failure> {
-    if caller.context().conditions.lists.is_empty() {
-        return Ok(());
-    }
     if path.slug().is_none() {
         return Err(Failure::new(
             ErrorCode::PreconditionFailed,

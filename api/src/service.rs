@@ -88,7 +88,24 @@ impl std::fmt::Debug for ServiceParts {
 
 /// The entry point to all use cases. Cheap to clone.
 #[derive(Clone, Debug)]
-pub struct Service {
+pub struct Service(Arc<ServiceState>);
+
+impl std::ops::Deref for Service {
+    type Target = ServiceState;
+
+    fn deref(&self) -> &ServiceState {
+        &self.0
+    }
+}
+
+impl std::fmt::Debug for ServiceState {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("ServiceState").finish_non_exhaustive()
+    }
+}
+
+/// The state that the clones of a [`Service`] share. Every download holds such a clone.
+pub struct ServiceState {
     parts: Arc<ServiceParts>,
     /// The home folders that are known to exist, by user and workspace. Each is valid for one
     /// revision of its user, because a hand-over moves the folder away.
@@ -111,7 +128,7 @@ pub struct Service {
 
 impl Service {
     pub(crate) fn from_parts(parts: ServiceParts, collected: Budget<RecordId>) -> Self {
-        Self {
+        Self(Arc::new(ServiceState {
             audit_queue: Arc::new(audit::queue::AuditQueue::new(parts.metadata.clone())),
             recent_reads: Arc::default(),
             parts: Arc::new(parts),
@@ -131,7 +148,7 @@ impl Service {
             arriving: arriving_bytes::ArrivingBytes::default(),
             system_turns: Arc::default(),
             collected,
-        }
+        }))
     }
 
     /// Starts counting the results of a request against its account's share of the node's memory.

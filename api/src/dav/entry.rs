@@ -70,7 +70,8 @@ pub(super) async fn get(
     }
     let proof = caller.at_instant::<ReadContent>(path, &query.at)?;
     let request = OpenRequest { version, offset, length };
-    let file = match caller.service().open_file(proof, request, caller.context()).await {
+    let opened = caller.service().open_file(proof, request, caller.context()).await.map(Box::new);
+    let file = match opened {
         Err(failure) if failure.code == ErrorCode::IsAFolder && is_present => {
             return Box::pin(index::get(caller, path, parts)).await;
         }

@@ -19,6 +19,9 @@ use crate::exchange::wire::seconds;
 use crate::request::context::RequestContext;
 use crate::service::content::OpenFile;
 
+/// The number of headers of a download, including those that all responses get.
+pub(crate) const DOWNLOAD_HEADERS_USUAL: usize = 12;
+
 /// Distinguishes a GET response from a HEAD response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum DownloadMode {
@@ -43,7 +46,7 @@ pub(crate) enum Disposition {
 
 /// Builds the response for a file or a range of it.
 pub(crate) async fn file_response(
-    file: OpenFile,
+    mut file: Box<OpenFile>,
     request: &HeaderMap,
     mode: DownloadMode,
     disposition: Disposition,
@@ -51,7 +54,7 @@ pub(crate) async fn file_response(
 ) -> Result<Response, Failure> {
     let (etag, modified, size) = (file.etag(), seconds(file.mtime()), file.size());
     let current = Validators { etag: &etag, modified };
-    let mut headers = response_headers(&file, disposition);
+    let mut headers = response_headers(&file, &etag, disposition);
     match for_read(request, current)? {
         ReadDecision::Proceed => {}
         ReadDecision::NotModified => return Ok((StatusCode::NOT_MODIFIED, headers).into_response()),
@@ -83,17 +86,27 @@ pub(crate) async fn file_response(
     headers.insert(CONTENT_LENGTH, HeaderValue::from(length));
     let body = match mode {
         DownloadMode::HeadOnly => Body::empty(),
-        DownloadMode::Body => Body::from_stream(file.read(offset, length, context).await?),
+        DownloadMode::Body => {
+            file.prepare_download(offset, length, context).await?;
+            Body::from_stream(file.into_stream(offset, length, context))
+        }
     };
-    Ok((status, headers, body).into_response())
+    Ok(response_of(status, headers, body))
 }
 
-fn response_headers(file: &OpenFile, disposition: Disposition) -> HeaderMap {
-    let mut headers = HeaderMap::new();
+/// Builds a response without inserting its headers again.
+pub(crate) fn response_of(status: StatusCode, headers: HeaderMap, body: Body) -> Response {
+    let mut response = Response::new(body);
+    (*response.status_mut(), *response.headers_mut()) = (status, headers);
+    response
+}
+
+fn response_headers(file: &OpenFile, etag: &str, disposition: Disposition) -> HeaderMap {
+    let mut headers = HeaderMap::with_capacity(DOWNLOAD_HEADERS_USUAL);
     let name = file.place().name().unwrap_or_default();
     let kind = media_type(&file.version.media_type, name);
     insert(&mut headers, CONTENT_TYPE, &kind);
-    insert(&mut headers, ETAG, &format!("\"{}\"", file.etag()));
+    insert(&mut headers, ETAG, &["\"", etag, "\""].concat());
     if let Some(date) = http_date::format(seconds(file.mtime())) {
         insert(&mut headers, LAST_MODIFIED, &date);
     }

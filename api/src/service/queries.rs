@@ -7,6 +7,7 @@ use futures_util::FutureExt;
 use skep_metadata::state::rights;
 use skep_metadata::wire::meta::v1::{Answer, answer, query};
 use skep_placement::ids::GroupId;
+use tokio::time::Instant;
 
 use super::Service;
 use crate::auth::rights::{Action, Authorized, Subject};
@@ -14,6 +15,9 @@ use crate::error_code::Failure;
 use crate::request::context::RequestContext;
 use crate::service::files::tree::{StatRequest, absent_or_fault};
 use crate::service::paths::place::Place;
+
+/// A function that builds a query about a place. Few queries are repeated, so this saves a copy.
+pub(crate) type PlaceQuestion<'a> = &'a (dyn Fn(&Place) -> query::What + Sync);
 
 impl Service {
     /// Queries the place's datasource. Never writes. If rights have changed between the proof's
@@ -25,34 +29,56 @@ impl Service {
         what: query::What,
         context: &RequestContext,
     ) -> Result<Answer, Failure> {
+        self.query_with(proof, &|_place| what.clone(), context).await
+    }
+
+    /// Like [`Service::query`], for a query that is built when it is needed.
+    pub(crate) async fn query_with<A: Action>(
+        &self,
+        proof: &mut Authorized<A, Place>,
+        question: PlaceQuestion<'_>,
+        context: &RequestContext,
+    ) -> Result<Answer, Failure> {
         proof.subject().refuse_top_level()?;
-        let (group, deadline) = (proof.subject().group(), context.deadline());
-        let mut early = context.read_ahead.as_ref().and_then(|it| it.take(group, proof.index()));
-        let is_lookup = matches!(what, query::What::Stat(_) | query::What::Content(_));
+        let deadline = context.deadline();
         loop {
-            let found = match early.take().filter(|_| is_lookup) {
-                Some(read) => Box::pin(read.finish(proof.query(what.clone()), deadline)).await,
-                None => None,
-            };
-            // The request itself may have created a home folder since its early read began.
-            let answer = match found.filter(|it| !matches!(it.what, Some(answer::What::Absence(_))))
-            {
-                _ if proof.subject().is_above_spaces() => {
-                    let question = proof.query(what.clone());
-                    self.query_parts(proof.subject(), question, deadline).boxed().await?
-                }
-                Some(answer) => answer,
-                None => self.metadata().query(group, proof.query(what.clone()), deadline).await?,
-            };
+            let answer = self.query_once(proof, question, deadline, context).await?;
             if answer.rights_index <= proof.index() {
                 return Ok(answer);
             }
             let used = proof.reach().cloned();
-            proof.renew_in_place(self.metadata(), self.now_micros(), deadline).await?;
+            Box::pin(proof.renew_in_place(self.metadata(), self.now_micros(), deadline)).await?;
             if proof.reach() == used.as_ref() {
                 return Ok(answer);
             }
         }
+    }
+
+    async fn query_once<A: Action>(
+        &self,
+        proof: &Authorized<A, Place>,
+        question: PlaceQuestion<'_>,
+        deadline: Instant,
+        context: &RequestContext,
+    ) -> Result<Answer, Failure> {
+        let (place, group) = (proof.subject(), proof.subject().group());
+        let early = context.read_ahead.as_ref().and_then(|it| it.take(group, proof.index()));
+        if place.is_above_spaces() {
+            return self.query_parts(place, proof.query(question(place)), deadline).boxed().await;
+        }
+        let early = early.and_then(|read| {
+            let what = question(place);
+            let is_lookup = matches!(what, query::What::Stat(_) | query::What::Content(_));
+            is_lookup.then(|| Box::pin(read.finish(proof.query(what), deadline)))
+        });
+        // The request itself may have created a home folder since its early read began.
+        if let Some(early) = early
+            && let Some(answer) = early.await
+            && !matches!(answer.what, Some(answer::What::Absence(_)))
+        {
+            return Ok(answer);
+        }
+        Ok(Box::pin(self.metadata().query(group, proof.query(question(place)), deadline)).await?)
     }
 
     /// Like [`Service::query`], but fails if the entry is missing or hidden.
@@ -92,15 +118,23 @@ impl Service {
         proof: &mut Authorized<A, S>,
         context: &RequestContext,
     ) -> Result<bool, Failure> {
-        let applied =
-            self.metadata().watch_applied(GroupId::SYSTEM).map_or(0, |index| *index.borrow());
-        let is_due = proof.is_old()
-            || (applied > proof.index()
-                && self.metadata().system_stale().rights_revision()? > proof.revision());
+        let is_due = self.is_renewal_due(proof)?;
         if is_due {
             let deadline = context.continued().deadline();
             proof.renew_in_place(self.metadata(), self.now_micros(), deadline).await?;
         }
         Ok(is_due)
+    }
+
+    /// Returns true if [`Service::renew_if_due`] would renew the proof.
+    pub(crate) fn is_renewal_due<A: Action, S: Subject>(
+        &self,
+        proof: &Authorized<A, S>,
+    ) -> Result<bool, Failure> {
+        let applied =
+            self.metadata().watch_applied(GroupId::SYSTEM).map_or(0, |index| *index.borrow());
+        Ok(proof.is_old()
+            || (applied > proof.index()
+                && self.metadata().system_stale().rights_revision()? > proof.revision()))
     }
 }

@@ -127,7 +127,7 @@ pub(crate) async fn content(
     let mode = DownloadMode::of(&method);
     let disposition =
         if wanted.download { Disposition::Attachment } else { Disposition::InlineIfSafe };
-    Ok(file_response(file, &request.headers, mode, disposition, caller.context()).await?)
+    Ok(file_response(Box::new(file), &request.headers, mode, disposition, caller.context()).await?)
 }
 
 async fn open(

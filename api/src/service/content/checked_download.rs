@@ -25,7 +25,7 @@ pub(in crate::service) fn with_rights_checks(
 ) -> ByteStream {
     let file = file.entry.clone();
     let download = CheckedDownload { bytes, service, proof, file, context, is_due: false };
-    Box::pin(stream::try_unfold(download, CheckedDownload::next))
+    Box::pin(stream::try_unfold(Box::new(download), CheckedDownload::next))
 }
 
 struct CheckedDownload {
@@ -39,9 +39,11 @@ struct CheckedDownload {
 }
 
 impl CheckedDownload {
-    async fn next(mut self) -> Result<Option<(Bytes, Self)>, BodyError> {
+    async fn next(mut self: Box<Self>) -> Result<Option<(Bytes, Box<Self>)>, BodyError> {
         let Some(piece) = self.bytes.next().await.transpose()? else { return Ok(None) };
-        if let Err(failure) = self.check().await {
+        if self.service.is_renewal_due(&self.proof).unwrap_or(true)
+            && let Err(failure) = Box::pin(self.check()).await
+        {
             tracing::info!(
                 request_id = %self.context.request_id,
                 code = failure.code.name(),

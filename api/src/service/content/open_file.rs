@@ -55,15 +55,15 @@ impl Service {
         context: &RequestContext,
     ) -> Result<OpenFile, Failure> {
         let mut proof = proof.into_reading();
-        let first = self.query_content(&mut proof, request, context).await?;
-        let entry = required(first.entry.clone(), "entry")?;
+        let mut first = self.query_content(&mut proof, request, context).await?;
+        let entry = required(first.entry.take(), "entry")?;
         if is_folder(&entry) {
             return Err(Failure::new(
                 ErrorCode::IsAFolder,
                 format!("{}: this is a folder, not a file", proof.subject().path()),
             ));
         }
-        let version = required(first.version.clone(), "version")?;
+        let version = required(first.version.take(), "version")?;
         Ok(OpenFile { service: self.clone(), proof, first, asked: request, entry, version })
     }
 
@@ -73,21 +73,21 @@ impl Service {
         request: OpenRequest,
         context: &RequestContext,
     ) -> Result<ContentAnswer, Failure> {
-        let question = ContentQuery {
-            path: Some(proof.subject().entry()),
-            version: request
-                .version
-                .map(|version| Bytes::copy_from_slice(&version.0))
-                .unwrap_or_default(),
-            offset: request.offset,
-            length: request.length,
-            chunks_max: limits::CHUNKS_PER_PAGE,
-            at: if request.version.is_some() { 0 } else { proof.subject().instant() },
-            ..ContentQuery::default()
+        let question = |place: &Place| {
+            query::What::Content(ContentQuery {
+                path: Some(place.entry()),
+                version: request
+                    .version
+                    .map(|version| Bytes::copy_from_slice(&version.0))
+                    .unwrap_or_default(),
+                offset: request.offset,
+                length: request.length,
+                chunks_max: limits::CHUNKS_PER_PAGE,
+                at: if request.version.is_some() { 0 } else { place.instant() },
+                ..ContentQuery::default()
+            })
         };
-        let answer =
-            self.query_creating_home(proof, query::What::Content(question), context).await?;
-        match answer.what {
+        match self.query_creating_home_with(proof, &question, context).await?.what {
             Some(answer::What::Absence(absence)) if absence.pruned => {
                 Err(self.pruned(proof.subject()))
             }
@@ -132,16 +132,27 @@ impl OpenFile {
     /// [`OpenFile::size`]. The stream fails if the user loses read access. For a link visitor,
     /// this counts as a download.
     pub(crate) async fn read(
-        self,
+        mut self,
         offset: u64,
         length: u64,
         context: &RequestContext,
     ) -> Result<ByteStream, Failure> {
+        self.prepare_download(offset, length, context).await?;
+        Ok(self.into_stream(offset, length, context))
+    }
+
+    /// Does the part of [`OpenFile::read`] that can wait. Its future holds no copy of the file.
+    pub(crate) async fn prepare_download(
+        &mut self,
+        offset: u64,
+        length: u64,
+        context: &RequestContext,
+    ) -> Result<(), Failure> {
         if self.proof.who().identity().link {
             let content = [&self.entry.entry[..], &self.version.version].concat();
             Box::pin(self.service.take_download(&self.proof, &content, context)).await?;
         }
-        self.read_uncounted(offset, length, context).await
+        self.cover(offset, length, context).await
     }
 
     /// Like [`OpenFile::read`], but does not count a download. This is for bytes that are not sent
@@ -152,19 +163,39 @@ impl OpenFile {
         length: u64,
         context: &RequestContext,
     ) -> Result<ByteStream, Failure> {
-        let datasource = self.proof.subject().datasource();
+        self.cover(offset, length, context).await?;
+        Ok(self.into_stream(offset, length, context))
+    }
+
+    async fn cover(
+        &mut self,
+        offset: u64,
+        length: u64,
+        context: &RequestContext,
+    ) -> Result<(), Failure> {
         if !self.covers(offset, length) {
             let pinned = VersionId::try_from(self.version.version.as_ref()).ok();
             let request = OpenRequest { version: pinned, offset, length };
             self.first =
                 Box::pin(self.service.query_content(&mut self.proof, request, context)).await?;
         }
+        Ok(())
+    }
+
+    /// Streams the range for which [`OpenFile::prepare_download`] has succeeded.
+    pub(crate) fn into_stream(
+        self,
+        offset: u64,
+        length: u64,
+        context: &RequestContext,
+    ) -> ByteStream {
+        let datasource = self.proof.subject().datasource();
         self.audit_read(context);
         let read =
             (crate::service::files::tree::entry_id(&self.entry), self.proof.who().identity().user);
         self.service.waiting_reads.add(datasource, read);
         if length == 0 {
-            return Ok(Box::pin(stream::empty()));
+            return Box::pin(stream::empty());
         }
         let reader = crate::request::account::bytes();
         let bytes = self.service.chunks().read(ReadRequest {
@@ -175,7 +206,7 @@ impl OpenFile {
             offset,
             length,
         });
-        Ok(with_rights_checks(bytes, self.service, self.proof, &self.entry, context.clone()))
+        with_rights_checks(bytes, self.service, self.proof, &self.entry, context.clone())
     }
 
     /// Records in the audit log that the caller has seen the content.

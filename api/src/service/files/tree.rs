@@ -231,16 +231,18 @@ impl Service {
         request: StatRequest,
         context: &RequestContext,
     ) -> Result<Result<Entry, Absence>, Failure> {
-        let user = if request.with_meta { proof.actor().user } else { Bytes::new() };
-        let question = StatQuery {
-            path: Some(proof.subject().entry()),
-            with_meta: request.with_meta,
-            at: proof.subject().instant(),
-            user,
-            with_author: false,
+        let user =
+            (request.with_meta && !proof.who().is_operator()).then(|| proof.who().identity().user);
+        let question = |place: &Place| {
+            query::What::Stat(StatQuery {
+                path: Some(place.entry()),
+                with_meta: request.with_meta,
+                at: place.instant(),
+                user: user.map(|user| id_bytes(user.0)).unwrap_or_default(),
+                with_author: false,
+            })
         };
-        let answer = self.query_creating_home(proof, query::What::Stat(question), context).await?;
-        match answer.what {
+        match self.query_creating_home_with(proof, &question, context).await?.what {
             Some(answer::What::Entry(entry)) => Ok(Ok(entry)),
             Some(answer::What::Absence(absence)) if !absence.forbidden => Ok(Err(absence)),
             other => Err(absent_or_fault(proof.subject(), other)),

@@ -18,6 +18,7 @@ use crate::error_code::Failure;
 use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::people::identity::record_id;
+use crate::service::queries::PlaceQuestion;
 use crate::service::{Service, id_bytes};
 
 impl Service {
@@ -30,22 +31,34 @@ impl Service {
         what: query::What,
         context: &RequestContext,
     ) -> Result<Answer, Failure> {
+        self.query_creating_home_with(proof, &|_place| what.clone(), context).await
+    }
+
+    /// Like [`Service::query_creating_home`], for a query that is built when it is needed.
+    pub(crate) async fn query_creating_home_with<A: Action>(
+        &self,
+        proof: &mut Authorized<A, Place>,
+        question: PlaceQuestion<'_>,
+        context: &RequestContext,
+    ) -> Result<Answer, Failure> {
         if proof.subject().is_top_level() {
-            let what = self.query_top_level(proof, what, context).await?;
+            let what = question(proof.subject());
+            let what = Box::pin(self.query_top_level(proof, what, context)).await?;
             return Ok(Answer { what: Some(what), ..Answer::default() });
         }
-        let answer = self.query(proof, what.clone(), context).await?;
-        if proof.subject().instant() != 0 || !home_is_missing(proof.subject(), &answer) {
-            return Ok(answer);
+        let is_present = proof.subject().instant() == 0;
+        match self.query_with(proof, question, context).await {
+            Ok(answer) if is_present && home_is_missing(proof.subject(), &answer) => {}
+            answered => return answered,
         }
         if proof.reach().is_some() {
             // A hidden home folder looks like a missing one. `ensure_home` remembers that it
             // exists, so this does not cost a write on every query.
             self.ensure_home(proof, context).await?;
         } else {
-            self.create_home(proof, context).await?;
+            Box::pin(self.create_home(proof, context)).await?;
         }
-        self.query(proof, what, context).await
+        self.query_with(proof, question, context).await
     }
 
     /// Creates the user's home folder before a change inside it, unless it is known to exist.
@@ -57,7 +70,7 @@ impl Service {
         let revision = proof.who().identity().revision;
         match proof.subject().home() {
             Some(home) if !self.home_is_known(home, revision) => {
-                self.create_home(proof, context).await
+                Box::pin(self.create_home(proof, context)).await
             }
             _ => Ok(()),
         }
@@ -110,8 +123,7 @@ impl Service {
             Ok(())
         };
         let what = tree_command::What::CreateFolder(command);
-        // Without the box, this large future would enlarge that of every read.
-        Box::pin(self.propose_jointly(proof, what, &context.aside(), &unrestricted)).await?;
+        self.propose_jointly(proof, what, &context.aside(), &unrestricted).await?;
         if let Some(home) = proof.subject().home() {
             self.remember_home(home, proof.who().identity().revision);
         }
