@@ -230,6 +230,11 @@ pub(crate) fn answer<T: Serialize>(message: T) -> Response {
     if serde_json::to_writer(&mut body, &message).is_err() {
         return Json(message).into_response();
     }
+    answer_written(body)
+}
+
+/// Like [`answer`], for JSON that has been written already.
+pub(crate) fn answer_written(body: Vec<u8>) -> Response {
     let mut response = Response::new(body.into());
     let headers = response.headers_mut();
     headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));

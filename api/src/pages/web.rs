@@ -261,7 +261,7 @@ async fn download(State(app): State<App>, Path(path): Path<String>, request: Req
         .await?;
     let wanted = DownloadMode::of(request.method());
     Ok(file_response(
-        file,
+        Box::new(file),
         request.headers(),
         wanted,
         Disposition::Attachment,

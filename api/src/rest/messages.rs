@@ -12,7 +12,7 @@ use crate::exchange::wire::number;
 mod accounts;
 mod changes;
 mod jobs;
-mod tree_node;
+pub(super) mod tree_node;
 mod user_meta;
 
 pub(crate) use accounts::{

@@ -1,12 +1,14 @@
 //! Converts entries, workspaces and versions to the tree nodes of the REST API.
 
 use std::borrow::Cow;
+use std::sync::Arc;
 
 use serde_json::Value;
 use skep_metadata::state::rights::bits;
-use skep_metadata::wire::meta::v1::{Entry, VersionRecord};
-use skep_placement::ids::{EntryId, VersionId};
+use skep_metadata::wire::meta::v1::{Entry, VersionRecord, WorkspaceRecord};
+use skep_placement::ids::{EntryId, RecordId, VersionId};
 
+use super::messages::tree_node::json::push_string;
 use super::messages::{AppearsIn, MetaStore, Text, TreeNode};
 use crate::error_code::Failure;
 use crate::exchange::digest::hex;
@@ -16,7 +18,7 @@ use crate::service::files::tree::is_folder;
 use crate::service::paths::name::name_of;
 use crate::service::paths::place::{Place, has_named_roots};
 use crate::service::paths::user_path::UserPath;
-use crate::service::workspaces::SeenWorkspace;
+use crate::service::workspaces::{SeenWorkspace, scope_name};
 
 const LEAF: &str = "LEAF";
 const COLLECTION: &str = "COLLECTION";
@@ -44,10 +46,10 @@ pub(crate) fn root_node() -> TreeNode {
 
 /// Converts a workspace to a member of the virtual root.
 pub(crate) fn workspace_node(seen: &SeenWorkspace) -> TreeNode {
-    let fields = WorkspaceFields::of(seen);
+    let fields = WorkspaceFields::of(&seen.record, seen.writable);
     let mut meta = MetaStore::default();
     fields.write(&mut meta);
-    write_workspace(seen, &fields, &mut meta);
+    write_workspace(&seen.record, &fields, &mut meta);
     meta.insert("name", text(&seen.record.slug));
     TreeNode {
         uuid: fields.uuid,
@@ -64,8 +66,7 @@ pub(crate) fn workspace_node(seen: &SeenWorkspace) -> TreeNode {
 
 /// Converts an entry to a node. A workspace root also carries the workspace's attributes.
 pub(crate) fn entry_node(entry: &Entry, place: &Place, writable: bool) -> TreeNode {
-    let seen = SeenWorkspace { record: place.workspace().clone(), writable };
-    node_in(&seen, &WorkspaceFields::of(&seen), entry, place)
+    node_in(&WorkspaceFields::of(place.workspace(), writable), entry, place)
 }
 
 /// Converts many entries like [`entry_node`], sharing the workspace fields between them.
@@ -73,33 +74,24 @@ pub(crate) fn entry_nodes<'a>(
     entries: impl Iterator<Item = (&'a Entry, &'a Place)>,
     writable: bool,
 ) -> Vec<TreeNode> {
-    let mut known: Option<(&Place, SeenWorkspace, WorkspaceFields)> = None;
+    let mut known: Option<(&Place, WorkspaceFields)> = None;
     let node = |(entry, place): (&Entry, &'a Place)| {
-        let (_, seen, fields) = match known.take() {
+        let (_, fields) = match known.take() {
             Some(known @ (of, ..)) if place.shares_workspace(of) => known,
-            _ => {
-                let seen = SeenWorkspace { record: place.workspace().clone(), writable };
-                let fields = WorkspaceFields::of(&seen);
-                (place, seen, fields)
-            }
+            _ => (place, WorkspaceFields::of(place.workspace(), writable)),
         };
-        let node = node_in(&seen, &fields, entry, place);
-        known = Some((place, seen, fields));
+        let node = node_in(&fields, entry, place);
+        known = Some((place, fields));
         node
     };
     entries.map(node).collect()
 }
 
-fn node_in(
-    seen: &SeenWorkspace,
-    fields: &WorkspaceFields,
-    entry: &Entry,
-    place: &Place,
-) -> TreeNode {
+fn node_in(fields: &WorkspaceFields, entry: &Entry, place: &Place) -> TreeNode {
     let name = place.path().last().unwrap_or_default();
-    let mut node = fields.node(entry, name, place.path().to_string(), below(place.path()));
+    let mut node = fields.node(entry, name, place.path().names().join("/"), below(place.path()));
     if place.is_whole_workspace() {
-        write_workspace(seen, fields, &mut node.meta_store);
+        write_workspace(place.workspace(), fields, &mut node.meta_store);
         if let Some(sums) = &entry.sums {
             node.meta_store.insert("ws_quota_usage", sums.bytes.to_string());
         }
@@ -152,10 +144,7 @@ impl NodeFolder {
     pub(crate) fn of(place: &Place, writable: bool) -> Self {
         let with_slash = |path: String| if path.is_empty() { path } else { path + "/" };
         Self {
-            fields: WorkspaceFields::of(&SeenWorkspace {
-                record: place.workspace().clone(),
-                writable,
-            }),
+            fields: WorkspaceFields::of(place.workspace(), writable),
             path: with_slash(place.path().to_string()),
             below: with_slash(below(place.path())),
         }
@@ -187,18 +176,27 @@ struct WorkspaceFields {
 }
 
 impl WorkspaceFields {
-    fn of(seen: &SeenWorkspace) -> Self {
-        let record = &seen.record;
-        let uuid = seen.uuid();
+    fn of(record: &WorkspaceRecord, writable: bool) -> Self {
+        let uuid = RecordId::try_from(record.id.as_ref()).unwrap_or_default().to_string();
+        let texts = [&uuid, &record.label, &record.slug];
+        let mut whole = String::with_capacity(texts.iter().map(|text| 2 * text.len() + 2).sum());
+        let [uuid, label, slug] = texts.map(|text| {
+            let plain = whole.len()..whole.len() + text.len();
+            whole.push_str(text);
+            push_string(&mut whole, text);
+            let json = plain.end..whole.len();
+            (plain, json)
+        });
+        let whole = Arc::new(whole);
         Self {
-            label: Text::shared(&record.label),
-            slug: Text::shared(&record.slug),
-            scope: seen.scope(),
-            uuid_json: Text::shared(&quoted(&uuid)),
-            label_json: Text::shared(&text(&record.label)),
-            slug_json: Text::shared(&text(&record.slug)),
-            permissions_json: if seen.writable { "\"rw\"" } else { "\"r\"" },
-            uuid: Text::shared(&uuid),
+            uuid: Text::shared(&whole, uuid.0),
+            label: Text::shared(&whole, label.0),
+            slug: Text::shared(&whole, slug.0),
+            scope: scope_name(record),
+            uuid_json: Text::shared(&whole, uuid.1),
+            label_json: Text::shared(&whole, label.1),
+            slug_json: Text::shared(&whole, slug.1),
+            permissions_json: if writable { "\"rw\"" } else { "\"r\"" },
         }
     }
 
@@ -264,19 +262,19 @@ impl WorkspaceFields {
 }
 
 /// Adds the keys that only a workspace root has.
-fn write_workspace(seen: &SeenWorkspace, fields: &WorkspaceFields, meta: &mut MetaStore) {
+fn write_workspace(record: &WorkspaceRecord, fields: &WorkspaceFields, meta: &mut MetaStore) {
     meta.insert("ws_uuid", fields.uuid_json.clone());
     meta.insert("ws_label", fields.label_json.clone());
-    meta.insert("ws_description", text(&seen.record.description));
-    meta.insert("ws_scope", quoted(seen.scope()));
+    meta.insert("ws_description", text(&record.description));
+    meta.insert("ws_scope", quoted(fields.scope));
     meta.insert("ws_root", "true");
-    if has_named_roots(&seen.record) {
+    if has_named_roots(record) {
         meta.insert("virtual_root", "true");
     }
-    if seen.record.quota_bytes != 0 {
-        meta.insert("ws_quota", seen.record.quota_bytes.to_string());
+    if record.quota_bytes != 0 {
+        meta.insert("ws_quota", record.quota_bytes.to_string());
     }
-    if seen.record.skip_recycle {
+    if record.skip_recycle {
         meta.insert("ws_skip_recycle", "true");
     }
 }
@@ -287,7 +285,9 @@ fn below(path: &UserPath) -> String {
 
 /// Encodes a string as JSON.
 fn text(value: &str) -> String {
-    Value::String(value.to_owned()).to_string()
+    let mut json = String::with_capacity(value.len() + 2);
+    push_string(&mut json, value);
+    json
 }
 
 /// Encodes a string that needs no escaping as JSON.

@@ -1,6 +1,6 @@
 //! `/a/tree`: looks up, creates, deletes and restores nodes.
 
-use axum::extract::{Path, Query, State};
+use axum::extract::{Path, Query, Request, State};
 use bytes::Bytes;
 use futures_util::stream;
 use http::HeaderMap;
@@ -17,7 +17,7 @@ use crate::app::{App, Caller};
 use crate::auth::rights::{ReadTree, WriteContent, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::rest_error::RestError;
-use crate::exchange::wire::{Context, RestRequest, RestResult, answer};
+use crate::exchange::wire::{Context, RestRequest, RestResult, answer, answer_written};
 use crate::limits;
 use crate::ports::ByteStream;
 use crate::request::cells_client::is_cec;
@@ -67,10 +67,11 @@ pub(crate) async fn stat_root(
 pub(crate) async fn stat(
     State(app): State<App>,
     context: Context,
-    headers: HeaderMap,
     Path(path): Path<String>,
     Query(query): Query<InstantQuery>,
+    request: Request,
 ) -> RestResult {
+    let headers = request.into_parts().0.headers;
     let caller = app.caller(&headers, &context).await?;
     let path: UserPath = path.parse()?;
     let node = if path.slug().is_none() {
@@ -78,7 +79,7 @@ pub(crate) async fn stat(
     } else {
         stat_node(&caller, &path, &query.at, StatRequest { with_meta: true }).await?
     };
-    Ok(answer(HeadNodeResponse { node }))
+    Ok(answer_written(node.stat_json().into_bytes()))
 }
 
 /// The query parameters of a stat request.

@@ -36,6 +36,15 @@ pub struct SeenWorkspace {
     pub writable: bool,
 }
 
+/// Returns the scope of a workspace as `ADMIN`, `ROOM` or `LINK`.
+pub(crate) fn scope_name(workspace: &WorkspaceRecord) -> &'static str {
+    match workspace.scope() {
+        WorkspaceScope::Room => "ROOM",
+        WorkspaceScope::Link => "LINK",
+        WorkspaceScope::Admin | WorkspaceScope::Unspecified => "ADMIN",
+    }
+}
+
 impl SeenWorkspace {
     /// Returns the user's permissions as `r` or `rw`.
     #[must_use]
@@ -50,11 +59,7 @@ impl SeenWorkspace {
 
     /// Returns the scope as `ADMIN`, `ROOM` or `LINK`.
     pub(crate) fn scope(&self) -> &'static str {
-        match self.record.scope() {
-            WorkspaceScope::Room => "ROOM",
-            WorkspaceScope::Link => "LINK",
-            WorkspaceScope::Admin | WorkspaceScope::Unspecified => "ADMIN",
-        }
+        scope_name(&self.record)
     }
 }
 

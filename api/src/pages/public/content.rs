@@ -121,7 +121,7 @@ async fn open<A: ContentAction>(visit: &Visit, below: &UserPath) -> Result<OpenF
 async fn send(visit: &Visit, file: OpenFile, parts: &Parts) -> Result<Response, Failure> {
     let context = visit.caller.context();
     file_response(
-        file,
+        Box::new(file),
         &parts.headers,
         DownloadMode::of(&parts.method),
         Disposition::Attachment,

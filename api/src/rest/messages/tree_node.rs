@@ -3,8 +3,10 @@
 //! A response can hold thousands of nodes with mostly identical strings, so these strings are
 //! shared instead of copied.
 
+pub(crate) mod json;
+
 use std::borrow::Cow;
-use std::ops::Deref;
+use std::ops::{Deref, Range};
 use std::sync::Arc;
 
 use serde::ser::SerializeMap;
@@ -15,14 +17,15 @@ use utoipa::ToSchema;
 #[derive(Clone, Debug)]
 pub(crate) enum Text {
     Own(String),
-    Shared(Arc<str>),
+    /// A part of a string, so that several texts need only one allocation.
+    Shared(Arc<String>, Range<usize>),
     Known(&'static str),
 }
 
 impl Text {
     /// Creates a string that is cheap to clone.
-    pub(crate) fn shared(text: &str) -> Self {
-        Self::Shared(Arc::from(text))
+    pub(crate) fn shared(whole: &Arc<String>, part: Range<usize>) -> Self {
+        Self::Shared(Arc::clone(whole), part)
     }
 }
 
@@ -32,7 +35,7 @@ impl Deref for Text {
     fn deref(&self) -> &str {
         match self {
             Self::Own(text) => text,
-            Self::Shared(text) => text,
+            Self::Shared(whole, part) => &whole[part.clone()],
             Self::Known(text) => text,
         }
     }
@@ -186,7 +189,7 @@ mod tests {
         let mut meta = MetaStore::default();
         meta.insert("name", "\"noted\"");
         meta.insert("tags".to_owned(), "\"x\"".to_owned());
-        meta.insert("name", Text::shared("\"true\""));
+        meta.insert("name", Text::shared(&"a\"true\"".to_owned().into(), 1..7));
         assert_eq!(
             serde_json::to_string(&meta).expect("a form"),
             r#"{"name":"\"true\"","tags":"\"x\""}"#

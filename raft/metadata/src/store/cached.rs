@@ -205,10 +205,11 @@ mod tests {
     #[test]
     fn the_row_count_is_bounded() {
         let state = CachedState::over(MemoryStore::new().snapshot());
-        for number in 0..=u32::try_from(ROWS_MAX).expect("small") {
+        let most = BYTES_MAX.div_ceil(ROW_OVERHEAD_BYTES + 4);
+        for number in 0..=u32::try_from(most).expect("small") {
             assert_eq!(state.get(Family::Meta, &number.to_be_bytes()).expect("read"), None);
         }
-        assert_eq!(state.rows.of(Family::Meta).read().expect("not poisoned").rows.len(), ROWS_MAX);
+        assert_eq!(state.rows.of(Family::Meta).read().expect("not poisoned").rows.len(), most);
     }
 
     #[test]
@@ -264,7 +265,8 @@ mod tests {
         }
         let rows = state.rows.of(Family::Data).read().expect("not poisoned");
         assert!(
-            rows.bytes <= BYTES_MAX + ROW_BYTES_MAX + ROW_OVERHEAD_BYTES + 4 && rows.rows.len() < 600,
+            rows.bytes <= BYTES_MAX + ROW_BYTES_MAX + ROW_OVERHEAD_BYTES + 4
+                && rows.rows.len() < 600,
             "{} rows, {} bytes",
             rows.rows.len(),
             rows.bytes
