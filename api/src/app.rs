@@ -28,6 +28,7 @@ use crate::auth::authenticator::{
 };
 use crate::auth::credentials::Credentials;
 use crate::auth::gate;
+use crate::auth::signing_keys::SigningKeys;
 use crate::connectors::Connectors;
 use crate::connectors::passwords::PasswordUse;
 use crate::error_code::{ErrorCode, Failure};
@@ -52,6 +53,7 @@ mod working_memory;
 
 pub use caller::Caller;
 pub(crate) use caller::Proofs;
+pub(crate) use key_pair::KeyPair;
 
 /// API settings, which the node fills in from its configuration.
 #[derive(Clone, Debug)]
@@ -128,6 +130,7 @@ pub struct App {
 struct AppState {
     service: Service,
     authenticator: Authenticator,
+    signing_keys: SigningKeys,
     connectors: Connectors,
     options: AppOptions,
     draining: CancellationToken,
@@ -165,6 +168,7 @@ impl App {
         let inner = AppState {
             service,
             authenticator,
+            signing_keys: SigningKeys::default(),
             connectors,
             draining: CancellationToken::new(),
             bodies: Budget::new(options.bodies_bytes, options.json_body_bytes)

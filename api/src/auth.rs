@@ -14,6 +14,7 @@ pub(crate) mod remembered;
 pub mod rights;
 pub(crate) mod same_site;
 pub(crate) mod sign_in_queue;
+pub(crate) mod signing_keys;
 pub(crate) mod steps;
 pub(crate) mod ticket;
 pub mod token;

@@ -1,7 +1,7 @@
 //! S3, on the port of the other protocols. A bucket is a workspace, and an object is a file.
 //!
-//! `s3s` verifies SigV4 and supplies the XML messages. It never sees a body, because it would
-//! buffer chunks and forms, and check neither their end nor their digests.
+//! `s3s` judges unusual signatures and supplies the XML messages. It never sees a body, because it
+//! would buffer chunks and forms, and check neither their end nor their digests.
 //!
 //! Invariant: an acknowledged key is listed and read back exactly as it was written. A request for
 //! something that Skep cannot keep is refused.
@@ -41,7 +41,7 @@ use http::header::{
     CONNECTION,
 };
 use http::request::Parts;
-use http::{Method, Version};
+use http::{HeaderName, HeaderValue, Method, Version};
 use s3s::S3ErrorCode as Code;
 use skep_metadata::level::Level;
 
@@ -70,10 +70,10 @@ pub(crate) async fn serve(
     if !is_reusable && version <= Version::HTTP_11 {
         set_header(headers, CONNECTION, "close");
     }
-    set_header(headers, "x-amz-request-id", &context.request_id);
+    set_header(headers, const { HeaderName::from_static("x-amz-request-id") }, &context.request_id);
     // S3 ignores cookies, so a page of another site gains nothing by reading a response.
-    set_header(headers, ACCESS_CONTROL_ALLOW_ORIGIN, "*");
-    set_header(headers, ACCESS_CONTROL_EXPOSE_HEADERS, "*");
+    headers.insert(ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_static("*"));
+    headers.insert(ACCESS_CONTROL_EXPOSE_HEADERS, HeaderValue::from_static("*"));
     response
 }
 
@@ -94,8 +94,8 @@ async fn answer(
         return refuse(Code::NotImplemented, "Skep takes no forms; presign a PUT instead");
     }
     let parameters = Parameters::of(&parts.uri)?;
-    let signing_in = sign_in::sign_in(app, &mut parts, &parameters, &address, context);
-    let (caller, signer) = Box::pin(signing_in).await?;
+    let (caller, signer) =
+        sign_in::sign_in(app, &mut parts, &parameters, &address, context).await?;
     body.signer = signer;
     left_out::check_headers(&parts.headers)?;
     let Parts { method, uri, headers, extensions, .. } = parts;
@@ -136,7 +136,7 @@ async fn on_bucket(call: &Call, body: &mut RequestBody) -> S3Result {
 
 async fn on_object(call: &Call, body: &mut RequestBody) -> S3Result {
     call.address.check_bucket(&call.caller)?;
-    let is_copy = call.headers.contains_key(copy::SOURCE);
+    let is_copy = call.method == Method::PUT && call.headers.contains_key(copy::SOURCE);
     // The futures are boxed, so that a download does not pay for their size.
     match (call.method.as_str(), call.parameters.subresource()) {
         ("GET" | "HEAD", "") if thumbnail::is_wanted(call) => Box::pin(thumbnail::get(call)).await,

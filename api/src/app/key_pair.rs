@@ -1,22 +1,29 @@
 //! Authenticates the holder of an S3 key in two steps, between which the signature is verified.
 
+use std::sync::Arc;
+
 use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::TokenRecord;
 
 use super::{App, Caller};
 use crate::auth::authenticator::{SignedIn, by_token_hash};
+use crate::auth::signing_keys::SigningKeys;
 use crate::auth::token;
 use crate::error_code::{ErrorCode, Failure};
 use crate::request::context::RequestContext;
-use crate::secret::Secret;
 
 /// A valid key pair that a request claims to hold.
 pub(crate) struct KeyPair {
-    pub(crate) secret: Secret,
+    pub(crate) record: Arc<TokenRecord>,
     owner: SignedIn,
     view: SystemView,
 }
 
 impl App {
+    pub(crate) fn signing_keys(&self) -> &SigningKeys {
+        &self.inner.signing_keys
+    }
+
     /// Looks up an access key in a fresh view.
     pub(crate) async fn key_pair(
         &self,
@@ -31,7 +38,7 @@ impl App {
             return Err(Failure::new(ErrorCode::Unauthorized, why));
         };
         let owner = by_token_hash(&view, hash, self.authenticator().now_micros(&view)?)?;
-        Ok(KeyPair { secret: self.service().secret_key(&record)?, owner, view })
+        Ok(KeyPair { record, owner, view })
     }
 
     /// Admits a request whose signature was made with the pair's secret.

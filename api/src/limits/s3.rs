@@ -2,6 +2,11 @@
 
 use std::time::Duration;
 
+/// The maximum number of key pairs whose signing key a node remembers.
+pub const S3_SIGNING_KEYS: usize = 1_024;
+/// The maximum length of the scope of a remembered signing key.
+pub const S3_SCOPE_BYTES: usize = 128;
+
 /// The longest time for which a presigned URL is valid.
 pub const S3_URL_LIFETIME: Duration = Duration::from_secs(7 * 24 * 3_600);
 /// The most by which the clock of a client that signs may be wrong.

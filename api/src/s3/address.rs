@@ -63,7 +63,7 @@ impl Address {
 
     /// Returns the path that security policies and the audit log see, however it was addressed.
     pub(crate) fn gate_path(&self) -> String {
-        format!("/io/{}", self.in_workspaces())
+        ["/io/", self.in_workspaces().as_str()].concat()
     }
 
     /// Returns `<slug>/<path>`. Cells' clients mix S3 with REST, so their keys follow its rules.
@@ -71,7 +71,7 @@ impl Address {
         if self.is_joint() {
             self.key.trim_start_matches('/').nfc().collect()
         } else {
-            format!("{}/{}", self.bucket, self.key)
+            [self.bucket.as_str(), "/", self.key.as_str()].concat()
         }
     }
 

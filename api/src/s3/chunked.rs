@@ -139,11 +139,7 @@ pub(super) struct ChunkSigner {
 }
 
 impl ChunkSigner {
-    pub(super) fn new(secret: &str, (time, scope): (&str, &str), previous: String) -> Self {
-        let key_of = |bytes: &[u8]| hmac::Key::new(hmac::HMAC_SHA256, bytes);
-        let key = scope.split('/').fold(key_of(format!("AWS4{secret}").as_bytes()), |key, step| {
-            key_of(hmac::sign(&key, step.as_bytes()).as_ref())
-        });
+    pub(super) fn new(key: hmac::Key, (time, scope): (&str, &str), previous: String) -> Self {
         let time_and_scope = format!("{time}\n{scope}");
         Self { key, time_and_scope, previous, sent: String::new(), chunk: Context::new(&SHA256) }
     }

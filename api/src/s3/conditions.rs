@@ -23,6 +23,10 @@ pub(super) fn of_read(
     prefix: &str,
     current: Validators<'_>,
 ) -> S3Result<ReadDecision> {
+    let mut names = headers.keys().filter_map(|name| name.as_str().strip_prefix(prefix));
+    if !names.any(|name| name.starts_with("if-")) {
+        return Ok(ReadDecision::Proceed);
+    }
     let mut plain = HeaderMap::new();
     for name in ["if-match", "if-none-match", "if-modified-since", "if-unmodified-since"] {
         match header(headers, &format!("{prefix}{name}")) {

@@ -5,7 +5,7 @@ use axum::response::{IntoResponse, Response};
 use http::header::{
     ACCEPT_RANGES, CONTENT_LENGTH, CONTENT_RANGE, CONTENT_SECURITY_POLICY, ETAG, LAST_MODIFIED,
 };
-use http::{HeaderMap, Method, StatusCode};
+use http::{HeaderMap, HeaderValue, Method, StatusCode};
 use s3s::S3ErrorCode as Code;
 use s3s::dto::{Checksum, ChecksumType, GetObjectAttributesParts, ObjectPart};
 use skep_metadata::wire::meta::v1::PartRecord;
@@ -16,6 +16,7 @@ use super::failure::{S3Failure, S3Result, refuse};
 use super::object::StoredObject;
 use super::{conditions, multipart, properties, xml};
 use crate::exchange::conditions::{ReadDecision, if_range_matches};
+use crate::exchange::download::{DOWNLOAD_HEADERS_USUAL, response_of};
 use crate::exchange::http_date;
 use crate::exchange::range::{ResolvedRange, parse_range, resolve_range};
 use crate::exchange::wire::seconds;
@@ -26,7 +27,7 @@ const ATTRIBUTES: [&str; 5] = ["ETag", "Checksum", "ObjectParts", "StorageClass"
 pub(super) async fn object(call: &Call) -> S3Result {
     let object = StoredObject::of(call).await?;
     let (mut headers, size) = (version_headers(call, &object), object.size());
-    set_header(&mut headers, ETAG, &format!("\"{}\"", object.etag));
+    set_header(&mut headers, ETAG, &["\"", object.etag.as_str(), "\""].concat());
     match conditions::of_read(&call.headers, "", object.validators())? {
         ReadDecision::Proceed => add_content_headers(&mut headers, call, &object),
         ReadDecision::NotModified => return Ok(not_modified(headers, call, &object)),
@@ -58,7 +59,7 @@ pub(super) async fn object(call: &Call) -> S3Result {
     } else {
         Body::from_stream(object.read(&call.caller, offset, length).await?)
     };
-    Ok((status, headers, body).into_response())
+    Ok(response_of(status, headers, body))
 }
 
 /// Builds a 304, which tells a cache how long its copy is now fresh.
@@ -83,6 +84,7 @@ fn beyond_end(call: &Call, size: u64) -> Response {
 
 fn version_headers(call: &Call, object: &StoredObject) -> HeaderMap {
     let mut headers = call.version_header();
+    headers.reserve(DOWNLOAD_HEADERS_USUAL);
     if let Some(date) = http_date::format(seconds(object.mtime)) {
         set_header(&mut headers, LAST_MODIFIED, &date);
     }
@@ -97,9 +99,10 @@ fn add_content_headers(headers: &mut HeaderMap, call: &Call, object: &StoredObje
             set_header(headers, name, value);
         }
     }
-    set_header(headers, ACCEPT_RANGES, "bytes");
+    headers.insert(ACCEPT_RANGES, HeaderValue::from_static("bytes"));
     // A download has the origin of the web page.
-    set_header(headers, CONTENT_SECURITY_POLICY, "sandbox; default-src 'none'");
+    headers
+        .insert(CONTENT_SECURITY_POLICY, HeaderValue::from_static("sandbox; default-src 'none'"));
 }
 
 fn add_checksum(headers: &mut HeaderMap, call: &Call, record: &str) {

@@ -2,6 +2,7 @@
 //! not configured. Asking for one is refused, and never ignored.
 
 use axum::response::IntoResponse;
+use http::header::TRANSFER_ENCODING;
 use http::{HeaderMap, Method, StatusCode};
 use s3s::S3ErrorCode as Code;
 use s3s::dto::{AccessControlPolicy, Grant, Grantee, Permission, Type};
@@ -39,6 +40,9 @@ pub(super) fn is_form(method: &Method, headers: &HeaderMap) -> bool {
 
 pub(super) fn check_headers(headers: &HeaderMap) -> S3Result<()> {
     for (name, value) in headers.iter().filter(|(_, value)| !value.is_empty()) {
+        if !name.as_str().starts_with("x-amz-") && name != TRANSFER_ENCODING {
+            continue;
+        }
         match (name.as_str(), value.to_str().unwrap_or_default()) {
             ("x-amz-acl", "private" | "bucket-owner-full-control")
             | ("x-amz-storage-class", xml::STANDARD) => {}

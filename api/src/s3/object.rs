@@ -21,7 +21,7 @@ use crate::service::objects;
 /// An object that the caller may read.
 pub(super) struct StoredObject {
     /// The open version, or `None` for the key of a folder.
-    pub(super) file: Option<OpenFile>,
+    pub(super) file: Option<Box<OpenFile>>,
     pub(super) etag: String,
     /// The modification time in microseconds.
     pub(super) mtime: u64,
@@ -46,7 +46,7 @@ impl StoredObject {
         let (mut found, kind) = if !object.is_folder {
             let proof = caller.at::<ReadContent>(&object.path)?;
             let opened = caller.service().open_file(proof, request, caller.context()).await;
-            let file = opened.map_err(S3Failure::of_lookup)?;
+            let file = opened.map(Box::new).map_err(S3Failure::of_lookup)?;
             let kind = media_type(&file.version.media_type, &address.key);
             let properties = file.version.properties.clone().unwrap_or_default();
             let (etag, mtime) = (etag_of(&record_of(&file.version)), file.mtime());
@@ -63,7 +63,7 @@ impl StoredObject {
     }
 
     pub(super) fn size(&self) -> u64 {
-        self.file.as_ref().map_or(0, OpenFile::size)
+        self.file.as_deref().map_or(0, OpenFile::size)
     }
 
     pub(super) fn validators(&self) -> Validators<'_> {
@@ -87,8 +87,9 @@ impl StoredObject {
         length: u64,
     ) -> S3Result<ByteStream> {
         let nothing: ByteStream = Box::pin(stream::empty());
-        let Some(file) = self.file else { return Ok(nothing) };
-        Ok(file.read(offset, length, caller.context()).await?)
+        let Some(mut file) = self.file else { return Ok(nothing) };
+        file.prepare_download(offset, length, caller.context()).await?;
+        Ok(file.into_stream(offset, length, caller.context()))
     }
 }
 

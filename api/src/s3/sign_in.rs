@@ -5,6 +5,8 @@
 //!
 //! Invariant: the access key of a pair is public, and never passes as a token.
 
+use std::sync::Arc;
+
 use http::request::Parts;
 use s3s::S3ErrorCode as Code;
 
@@ -13,9 +15,10 @@ use super::chunked::ChunkSigner;
 use super::failure::{S3Failure, S3Result, refuse};
 use super::signature_v4::SignatureV4;
 use super::{Address, signature_v2};
-use crate::app::{App, Caller};
+use crate::app::{App, Caller, KeyPair};
 use crate::auth::authenticator::looks_like_token;
 use crate::auth::credentials::Credentials;
+use crate::auth::signing_keys::SigningKey;
 use crate::request::context::RequestContext;
 use crate::secret::Secret;
 
@@ -39,14 +42,13 @@ pub(super) async fn sign_in(
     };
     let is_pair = access_key != CELLS_KEY && !looks_like_token(&Secret::new(access_key.to_owned()));
     let pair = if is_pair { Some(app.key_pair(access_key, context).await?) } else { None };
-    let secret = pair.as_ref().map_or(CELLS_SECRET, |pair| pair.secret.expose());
     let signer = if let Some(signature) = &signature {
-        signature.verify(parts, secret).await?;
+        let key = verify(app, signature, pair.as_ref(), parts, parameters).await?;
         add_headers_of_query(parts, parameters);
-        signature.chunk_signer(parts, secret)
+        signature.chunk_signer(parts, &key)
     } else {
         add_headers_of_query(parts, parameters);
-        signature_v2::verify(parts, parameters, address, secret)?;
+        signature_v2::verify(parts, parameters, address, secret_of(app, pair.as_ref())?.expose())?;
         None
     };
     let caller = match pair {
@@ -59,6 +61,37 @@ pub(super) async fn sign_in(
     Ok((caller, signer))
 }
 
+/// Verifies a signature, and returns the key that has made it.
+async fn verify(
+    app: &App,
+    signature: &SignatureV4,
+    pair: Option<&KeyPair>,
+    parts: &Parts,
+    parameters: &Parameters,
+) -> S3Result<Arc<SigningKey>> {
+    let sealed = pair.map(|pair| &pair.record.s3_sealed_secret);
+    let known = sealed.and_then(|sealed| app.signing_keys().get(sealed, &signature.scope));
+    let is_new = known.is_none();
+    let key = match known {
+        Some(key) => key,
+        None => SigningKey::derive(secret_of(app, pair)?.expose(), &signature.scope),
+    };
+    if !signature.is_right_as_usual(parts, parameters, &key) {
+        Box::pin(signature.verify(parts, secret_of(app, pair)?.expose())).await?;
+    }
+    if is_new && let Some(sealed) = sealed {
+        app.signing_keys().remember(sealed, &key);
+    }
+    Ok(key)
+}
+
+fn secret_of(app: &App, pair: Option<&KeyPair>) -> S3Result<Secret> {
+    match pair {
+        Some(pair) => Ok(app.service().secret_key(&pair.record)?),
+        None => Ok(Secret::new(CELLS_SECRET.to_owned())),
+    }
+}
+
 fn sent_token<'a>(parts: &'a Parts, parameters: &'a Parameters) -> Option<&'a str> {
     header(&parts.headers, "x-pydio-bearer")
         .or_else(|| parameters.get(CELLS_TOKEN_PARAMETER))
@@ -68,7 +101,7 @@ fn sent_token<'a>(parts: &'a Parts, parameters: &'a Parameters) -> Option<&'a st
 async fn by_token(app: &App, token: Option<&str>, context: &RequestContext) -> S3Result<Caller> {
     let anonymous = || S3Failure::new(Code::AccessDenied, "sign the request with an S3 key");
     let credentials = token.and_then(Credentials::bearer).ok_or_else(anonymous)?;
-    let caller = app.caller_by(&credentials, context).await?;
+    let caller = Box::pin(app.caller_by(&credentials, context)).await?;
     if caller.identity().link {
         return refuse(Code::AccessDenied, "a public link cannot be used through S3");
     }

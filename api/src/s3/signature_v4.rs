@@ -1,6 +1,8 @@
 //! Signature Version 4, in a header or a URL. `s3s` computes it, and this file adds the checks that
 //! the library lacks: the lifetime of a URL, and that every `x-amz-*` header is signed.
 
+mod usual;
+
 use http::request::Parts;
 use http::{Extensions, HeaderMap, Method, Request, Uri};
 use s3s::auth::SimpleAuth;
@@ -16,6 +18,7 @@ use super::call::{Parameters, header, set_header};
 use super::chunked::ChunkSigner;
 use super::failure::{S3Failure, S3Result, refuse};
 use super::sign_in::CELLS_TOKEN_PARAMETER;
+use crate::auth::signing_keys::SigningKey;
 use crate::exchange::http_date;
 use crate::limits;
 
@@ -23,7 +26,9 @@ use crate::limits;
 pub(super) struct SignatureV4 {
     pub(super) access_key: String,
     /// The day, the region, the service and `aws4_request`, joined by slashes.
-    scope: String,
+    pub(super) scope: String,
+    /// The names of the signed headers, joined by semicolons.
+    signed: String,
     signature: String,
     /// The time of signing, or `None` for a presigned URL.
     time: Option<String>,
@@ -59,12 +64,13 @@ impl SignatureV4 {
         let (access_key, scope) = credential.split_once('/').unwrap_or_default();
         check_scope(scope)?;
         check_all_signed(&parts.headers, signed)?;
-        let [access_key, scope, signature] = [access_key, scope, signature].map(str::to_owned);
+        let [access_key, scope, signed, signature] =
+            [access_key, scope, signed, signature].map(str::to_owned);
         let time = in_header.and_then(|_| time_of_signing(&parts.headers));
         if in_header.is_some() && time.is_none() {
             return refuse(Code::AccessDenied, "a signature needs a valid x-amz-date or Date");
         }
-        Ok(Some(Self { access_key, scope, signature, time }))
+        Ok(Some(Self { access_key, scope, signed, signature, time }))
     }
 
     pub(super) async fn verify(&self, parts: &Parts, secret: &str) -> S3Result<()> {
@@ -97,10 +103,10 @@ impl SignatureV4 {
         }
     }
 
-    pub(super) fn chunk_signer(&self, parts: &Parts, secret: &str) -> Option<ChunkSigner> {
+    pub(super) fn chunk_signer(&self, parts: &Parts, key: &SigningKey) -> Option<ChunkSigner> {
         header(&parts.headers, PAYLOAD_HASH).filter(|it| it.starts_with("STREAMING-AWS4"))?;
         let time = self.time.as_deref().unwrap_or_default();
-        Some(ChunkSigner::new(secret, (time, &self.scope), self.signature.clone()))
+        Some(ChunkSigner::new(key.hmac.clone(), (time, &self.scope), self.signature.clone()))
     }
 }
 

@@ -32,7 +32,7 @@ const DATASOURCE: &str = "buckets";
 /// Returns a workspace in which the caller has any right.
 pub(crate) fn find(caller: &Caller, name: &str) -> Result<Arc<WorkspaceRecord>, Failure> {
     match caller.view().shared_workspace_by_slug(name)? {
-        Some(workspace) if rights_in(caller, &workspace)? != 0 => Ok(workspace),
+        Some(workspace) if has_any_right(caller, &workspace)? => Ok(workspace),
         Some(workspace) if is_owned_bucket(caller, &workspace)? => {
             Err(Failure::new(ErrorCode::Forbidden, format!("you have no right in {name}")))
         }
@@ -51,6 +51,14 @@ pub(crate) fn is_writable(caller: &Caller, name: &str) -> Result<bool, Failure> 
 fn is_owned_bucket(caller: &Caller, workspace: &WorkspaceRecord) -> Result<bool, Failure> {
     Ok(workspace.attributes.contains_key(MARK)
         && !caller.view().grants_on(record_id(&workspace.id))?.is_empty())
+}
+
+/// Returns true if the caller has a right. The view usually remembers the one to read.
+fn has_any_right(caller: &Caller, workspace: &WorkspaceRecord) -> Result<bool, Failure> {
+    let (action, whole) =
+        (rights::Action::ReadTree, rights::Resource::Workspace(record_id(&workspace.id)));
+    let reading = rights::decide(caller.view(), caller.identity(), caller.facts(), action, &whole)?;
+    Ok(reading.is_allowed() || rights_in(caller, workspace)? != 0)
 }
 
 fn rights_in(caller: &Caller, workspace: &WorkspaceRecord) -> Result<u32, Failure> {
