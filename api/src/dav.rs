@@ -5,14 +5,15 @@
 //!
 //! Source: RFC 4918.
 
-use axum::Router;
 use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, any};
+use axum::{Extension, Router};
 use http::header::{ALLOW, CACHE_CONTROL, CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE};
 use http::request::Parts;
 use http::{HeaderValue, Method, StatusCode};
+use skep_admission::boxed;
 
 use crate::app::refusals::Refused;
 use crate::app::{App, Caller};
@@ -55,10 +56,18 @@ pub(crate) fn routes() -> Router<App> {
         .route("/", MethodRouter::new().fallback(handle_root))
 }
 
+async fn handle(
+    State(app): State<App>,
+    context: Extension<RequestContext>,
+    request: Request,
+) -> Response {
+    answer(&app, request, &context).await
+}
+
 /// Answers a request. The server calls this directly for the paths below `/dav/`.
-pub(crate) async fn handle(State(app): State<App>, request: Request) -> Response {
+pub(crate) async fn answer(app: &App, request: Request, context: &RequestContext) -> Response {
     let method = request.method().clone();
-    match dispatch(app, request).await {
+    match dispatch(app, request, context).await {
         Ok(response) => response,
         Err(failure) => error_response(&failure, &method),
     }
@@ -95,23 +104,35 @@ async fn dispatch_root(app: App, request: Request) -> Result<Response, Failure> 
 
 /// Authenticates a request, and notes in it the address that its URLs may use.
 pub(crate) async fn authenticate(app: &App, parts: &mut Parts) -> Result<Caller, Failure> {
+    let context = parts.extensions.get::<RequestContext>().cloned();
+    let context =
+        context.ok_or_else(|| Failure::new(ErrorCode::Internal, "the request has no context"))?;
+    authenticate_in(app, parts, &context).await
+}
+
+async fn authenticate_in(
+    app: &App,
+    parts: &mut Parts,
+    context: &RequestContext,
+) -> Result<Caller, Failure> {
     if let Some(url) = &app.options().public_url {
         parts.extensions.insert(path::PublicUrl(url.clone()));
     }
-    let context = parts.extensions.get::<RequestContext>();
-    let context =
-        context.ok_or_else(|| Failure::new(ErrorCode::Internal, "the request has no context"))?;
     // Other sites may link to files. A form cannot send any of the methods that change them.
     app.caller_by(&Credentials::from_headers(&parts.headers)?, context).await
 }
 
-async fn dispatch(app: App, request: Request) -> Result<Response, Failure> {
+async fn dispatch(
+    app: &App,
+    request: Request,
+    context: &RequestContext,
+) -> Result<Response, Failure> {
     let (mut parts, body) = request.into_parts();
     // OPTIONS needs no authentication, because some clients send it without credentials.
     if parts.method == Method::OPTIONS {
         return Ok(options());
     }
-    let caller = authenticate(&app, &mut parts).await?;
+    let caller = authenticate_in(app, &mut parts, context).await?;
     serve(caller.saving_in_steps(), parts, body).await
 }
 
@@ -127,7 +148,7 @@ pub(crate) async fn serve(caller: Caller, parts: Parts, body: Body) -> Result<Re
     // The large futures are boxed, so that a download does not pay for their size.
     match parts.method.as_str() {
         "GET" | "HEAD" => entry::get(&caller, &path, &parts).await,
-        "PUT" => Box::pin(put::put(&caller, &path, &parts, body)).await,
+        "PUT" => boxed(|| put::put(&caller, &path, &parts, body)).await,
         "DELETE" => Box::pin(transfer::delete(&caller, &path, &parts.headers)).await,
         "COPY" => Box::pin(transfer::copy(&caller, &path, &parts)).await,
         "MOVE" => Box::pin(transfer::rename(&caller, &path, &parts)).await,

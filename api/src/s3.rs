@@ -43,6 +43,7 @@ use http::header::{
 use http::request::Parts;
 use http::{HeaderName, HeaderValue, Method, Version};
 use s3s::S3ErrorCode as Code;
+use skep_admission::boxed;
 use skep_metadata::level::Level;
 
 pub(crate) use self::address::Address;
@@ -145,7 +146,7 @@ async fn on_object(call: &Call, body: &mut RequestBody) -> S3Result {
             refuse(Code::InvalidArgument, "a part needs an uploadId")
         }
         ("PUT", "") if is_copy => Box::pin(copy::object(call)).await,
-        ("PUT", "") => Box::pin(put::object(call, body)).await,
+        ("PUT", "") => boxed(|| put::object(call, body)).await,
         ("DELETE", "") => Box::pin(delete::one(call)).await,
         ("POST", "uploads") => Box::pin(multipart::create(call)).await,
         ("PUT", "uploadId") if is_copy => Box::pin(multipart::copy_part(call)).await,

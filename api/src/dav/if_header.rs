@@ -69,6 +69,9 @@ impl IfHeader {
     /// Parses the header. Returns `None` if the request does not have one.
     pub(super) fn of(headers: &HeaderMap) -> Result<Option<Self>, Failure> {
         let bad = |why: &str| Failure::new(ErrorCode::BadRequest, format!("If: {why}"));
+        if crate::request::headers::find(headers, NAME).is_none() {
+            return Ok(None);
+        }
         let mut values = headers.get_all(NAME).iter();
         let Some(value) = values.next() else { return Ok(None) };
         if values.next().is_some() {

@@ -1,6 +1,6 @@
 //! `/a/tree`: looks up, creates, deletes and restores nodes.
 
-use axum::extract::{Path, Query, Request, State};
+use axum::extract::{Path, Query, State};
 use bytes::Bytes;
 use futures_util::stream;
 use http::HeaderMap;
@@ -67,17 +67,27 @@ pub(crate) async fn stat_root(
 pub(crate) async fn stat(
     State(app): State<App>,
     context: Context,
+    headers: HeaderMap,
     Path(path): Path<String>,
     Query(query): Query<InstantQuery>,
-    request: Request,
 ) -> RestResult {
-    let headers = request.into_parts().0.headers;
-    let caller = app.caller(&headers, &context).await?;
+    answer_stat(&app, &context, &headers, &path, &query.at).await
+}
+
+/// Answers a stat. The server calls this directly if there is no query.
+pub(crate) async fn answer_stat(
+    app: &App,
+    context: &RequestContext,
+    headers: &HeaderMap,
+    path: &str,
+    at: &str,
+) -> RestResult {
+    let caller = app.caller(headers, context).await?;
     let path: UserPath = path.parse()?;
     let node = if path.slug().is_none() {
         root_node()
     } else {
-        stat_node(&caller, &path, &query.at, StatRequest { with_meta: true }).await?
+        stat_node(&caller, &path, at, StatRequest { with_meta: true }).await?
     };
     Ok(answer_written(node.stat_json().into_bytes()))
 }

@@ -131,10 +131,8 @@ pub(super) fn version(text: Option<&str>) -> S3Result<Option<VersionId>> {
     }
 }
 
-/// Returns a header by its name in lower case. Comparing a few names is cheaper than parsing one.
 pub(super) fn header<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
-    let name = headers.keys().find(|sent| sent.as_str() == name)?;
-    std::str::from_utf8(headers.get(name)?.as_bytes()).ok()
+    std::str::from_utf8(crate::request::headers::find(headers, name)?.as_bytes()).ok()
 }
 
 /// Sets a header, unless HTTP cannot carry it.

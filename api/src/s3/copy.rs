@@ -29,7 +29,8 @@ pub(super) async fn object(call: &Call) -> S3Result {
     let shared = source.file.take_if(|file| may_share && file.place().datasource() == datasource);
     if let Some(file) = shared {
         let ObjectWrite { proof, request, extras, .. } = write;
-        let put = caller.service().put_shared(proof, *file, request, extras, caller.context()).await;
+        let put =
+            caller.service().put_shared(proof, *file, request, extras, caller.context()).await;
         let entry = put.map_err(S3Failure::of_write)?.entry;
         return Ok(copied(call, entry, source.properties.multipart_etag));
     }

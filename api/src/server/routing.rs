@@ -3,11 +3,11 @@
 //! The protocols that carry files are chosen here, not by a router. Each layer of a router, even
 //! `nest`, clones and boxes everything inside it for every request.
 
+use axum::Router;
 use axum::body::{Body, HttpBody};
-use axum::extract::{DefaultBodyLimit, MatchedPath, Path, Query, Request, State};
+use axum::extract::{DefaultBodyLimit, MatchedPath, Request};
 use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
-use axum::{Extension, Router};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use http::header::CONTENT_LENGTH;
@@ -22,7 +22,6 @@ use crate::app::App;
 use crate::pages::{self, web};
 use crate::request::context::RequestContext;
 use crate::rest::cells_fields::{Shape, trim_answer};
-use crate::rest::tree::InstantQuery;
 use crate::rest::{self, openapi, ws};
 use crate::{dav, s3, sync};
 
@@ -84,12 +83,11 @@ impl Routes {
         } else if let Some(path) = path_to_stat(&request) {
             let headers = std::mem::take(request.headers_mut());
             boxed(|| stat(app, context, headers, path))
+        } else if is_below(request.uri(), "/dav") {
+            boxed(|| dav::answer(app, request, context))
         } else {
             request.extensions_mut().insert(context.clone());
-            if !is_below(request.uri(), "/dav") {
-                return self.answer_by_router(request, context).await;
-            }
-            boxed(|| dav::handle(State(app.clone()), request))
+            return self.answer_by_router(request, context).await;
         };
         let mut response = handler.await;
         state_length(&method, &mut response);
@@ -146,9 +144,7 @@ fn path_to_stat(request: &Request) -> Option<String> {
 }
 
 async fn stat(app: &App, context: &RequestContext, headers: HeaderMap, path: String) -> Response {
-    let (app, context) = (State(app.clone()), Extension(context.clone()));
-    let current = Query(InstantQuery::default());
-    rest::tree::stat(app, context, headers, Path(path), current).await.into_response()
+    rest::tree::answer_stat(app, context, &headers, &path, "").await.into_response()
 }
 
 fn is_below(uri: &Uri, prefix: &str) -> bool {

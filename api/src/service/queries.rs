@@ -4,6 +4,7 @@
 //! that reach is at least as recent as the data in the answer.
 
 use futures_util::FutureExt;
+use skep_admission::boxed;
 use skep_metadata::state::rights;
 use skep_metadata::wire::meta::v1::{Answer, answer, query};
 use skep_placement::ids::GroupId;
@@ -69,7 +70,7 @@ impl Service {
         let early = early.and_then(|read| {
             let what = question(place);
             let is_lookup = matches!(what, query::What::Stat(_) | query::What::Content(_));
-            is_lookup.then(|| Box::pin(read.finish(proof.query(what), deadline)))
+            is_lookup.then(|| boxed(|| read.finish(proof.query(what), deadline)))
         });
         // The request itself may have created a home folder since its early read began.
         if let Some(early) = early
@@ -78,7 +79,7 @@ impl Service {
         {
             return Ok(answer);
         }
-        Ok(Box::pin(self.metadata().query(group, proof.query(question(place)), deadline)).await?)
+        Ok(boxed(|| self.metadata().query(group, proof.query(question(place)), deadline)).await?)
     }
 
     /// Like [`Service::query`], but fails if the entry is missing or hidden.

@@ -266,11 +266,11 @@ impl Service {
     ) -> Result<Option<DatasourceQuota>, Failure> {
         let view = self.metadata().system_stale();
         let record = view
-            .datasource(place.datasource())?
+            .shared_datasource(place.datasource())?
             .filter(|record| record.quota_bytes != 0 || record.quota_entries != 0);
         let Some(record) = record else { return Ok(None) };
         let code = code_of(&view, &record, bytes.unwrap_or(u64::MAX))?;
-        Ok(Some(DatasourceQuota { record, code }))
+        Ok(Some(DatasourceQuota { record: record.as_ref().clone(), code }))
     }
 }
 
