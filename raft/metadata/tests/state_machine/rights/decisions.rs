@@ -249,6 +249,44 @@ fn a_grant_whose_policy_allows_nothing_still_overrides_earlier_grants() {
     assert_eq!(Vec::from_iter(lines.iter().map(|line| line.conditions.len())), [0, 1]);
 }
 
+/// Lets one view decide about Bob at noon and at night, and checks the results against new views.
+fn assert_depends_on_the_hour(world: &mut World) {
+    let (view, office) = (world.system.view(), rights::Resource::Workspace(record_id(OFFICE)));
+    let [noon, night] = [12, 22].map(|hour| {
+        world.system.clock = hour * 3_600_000_000;
+        let decision =
+            rights::decide(&view, &who(BOB), &world.facts(), Action::ReadContent, &office).unwrap();
+        assert_eq!(decision, world.decide(&who(BOB), OFFICE, Action::ReadContent), "at {hour}");
+        decision.is_allowed()
+    });
+    assert_ne!(noon, night, "the condition has no effect");
+}
+
+#[test]
+fn a_view_remembers_no_decision_that_depends_on_the_request() {
+    let conditions = vec![meta::PolicyCondition {
+        key: "ServerTime".to_owned(),
+        r#type: "OfficeHoursCondition".to_owned(),
+        options_json: r#"{"matches":"Monday-Friday/09:00/18:30"}"#.to_owned(),
+    }];
+    let ban = meta::PolicyRule {
+        conditions: conditions.clone(),
+        ..rule("profile:standard", "acl", "download")
+    };
+    let mut world = World::office();
+    put_rule(&mut world, ban);
+    assert_depends_on_the_hour(&mut world);
+
+    let mut world = World::office();
+    put_rule(
+        &mut world,
+        meta::PolicyRule { allow: true, conditions, ..rule("policy:test", "acl", "read") },
+    );
+    let grant = grant_of(BOB, OFFICE, Some(ALL), &[]);
+    world.put_grant(meta::GrantRecord { policy_group: "test".to_owned(), ..grant }).unwrap();
+    assert_depends_on_the_hour(&mut world);
+}
+
 #[test]
 fn an_explanation_names_the_grant_that_withholds_a_right() {
     let mut world = World::office();
