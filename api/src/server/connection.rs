@@ -31,7 +31,7 @@ use super::ServerOptions;
 use super::activity::{Activity, CountedBody, ProgressTimeouts};
 use super::pooled_request::PooledRequest;
 use super::protocols::Protocols;
-use super::responder::{RequestSource, Responder};
+use super::responder::{RequestSource, Responder, SharedResponder};
 use super::when_woken::when_woken;
 use crate::exchange::charged_response::hold_until_sent;
 use crate::exchange::read_pacer::ReadPacer;
@@ -50,7 +50,7 @@ const NO_FRAGMENTS: &str = "the URL must not have a fragment: write # in a name 
 #[derive(Clone)]
 pub(super) struct ConnectionHandler {
     protocols: Protocols,
-    responder: Arc<dyn Responder>,
+    responder: SharedResponder,
     head_wait: Duration,
     /// The memory of open HTTP/2 requests, counted per client network.
     streams: Budget<IpAddr>,
@@ -69,6 +69,7 @@ impl ConnectionHandler {
     ) -> Self {
         let (protocols, streams) = (Protocols::new(options.head_wait), stream_budget::for_node());
         let (head_wait, trusted_proxies) = (options.head_wait, Arc::default());
+        let responder = SharedResponder::new(responder);
         Self { protocols, responder, head_wait, streams, shares, trusted_proxies, ending }
     }
 
@@ -124,7 +125,7 @@ impl ConnectionHandler {
             let count = |body| CountedBody::new(body, Arc::clone(&open), watch);
             let mut request = request.map(|body| Body::new(count(body)));
             let pooled = PooledRequest::watch(&mut request, &client);
-            let (responder, streams) = (Arc::clone(&responder), streams.clone());
+            let (responder, streams) = (responder.clone(), streams.clone());
             async move {
                 let answer = pin!(async {
                     if has_fragment {

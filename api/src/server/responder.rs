@@ -25,6 +25,25 @@ pub(super) trait Responder: Send + Sync {
     ) -> BoxFuture<'static, Response>;
 }
 
+/// A handle to a responder. The struct hides the trait object's lifetime, which would keep rustc
+/// from proving that a connection's future is `Send`.
+#[derive(Clone)]
+pub(super) struct SharedResponder(Arc<dyn Responder>);
+
+impl SharedResponder {
+    pub(super) fn new(responder: Arc<dyn Responder>) -> Self {
+        Self(responder)
+    }
+
+    pub(super) fn respond(
+        self,
+        request: Request,
+        source: RequestSource,
+    ) -> BoxFuture<'static, Response> {
+        self.0.respond(request, source)
+    }
+}
+
 #[cfg(test)]
 impl Responder for axum::Router {
     fn respond(

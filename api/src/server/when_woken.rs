@@ -3,26 +3,34 @@
 //! `select!` polls all its branches whenever one of them wakes the task. A token takes two locks
 //! for that, and all connections share the token for the node's shutdown.
 
-use std::future::poll_fn;
-use std::pin::pin;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, Wake, Waker};
 
 /// Waits for `event`, but polls it again only after it has woken the task itself.
-pub(super) async fn when_woken<F: Future>(event: F) -> F::Output {
-    let mut event = pin!(event);
-    let mut armed: Option<Arc<Alarm>> = None;
-    poll_fn(|context| {
+pub(super) fn when_woken<F: Future>(event: F) -> WhenWoken<F> {
+    WhenWoken { event: Box::pin(event), armed: None }
+}
+
+/// The future of [`when_woken`]. rustc cannot prove an `async fn` to be `Send` for borrowed events.
+pub(super) struct WhenWoken<F> {
+    event: Pin<Box<F>>,
+    armed: Option<Arc<Alarm>>,
+}
+
+impl<F: Future> Future for WhenWoken<F> {
+    type Output = F::Output;
+
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<F::Output> {
         let task = context.waker();
-        if armed.as_ref().is_some_and(|alarm| alarm.is_waiting_for(task)) {
+        if self.armed.as_ref().is_some_and(|alarm| alarm.is_waiting_for(task)) {
             return Poll::Pending;
         }
         let alarm = Arc::new(Alarm { has_rung: AtomicBool::new(false), task: task.clone() });
-        armed = Some(Arc::clone(&alarm));
-        event.as_mut().poll(&mut Context::from_waker(&Waker::from(alarm)))
-    })
-    .await
+        self.armed = Some(Arc::clone(&alarm));
+        self.event.as_mut().poll(&mut Context::from_waker(&Waker::from(alarm)))
+    }
 }
 
 /// The waker of one poll.
@@ -46,10 +54,12 @@ impl Wake for Alarm {
 
 #[cfg(test)]
 mod tests {
+    use std::future::poll_fn;
+
     use futures_util::FutureExt;
     use tokio::sync::oneshot;
 
-    use super::{poll_fn, when_woken};
+    use super::when_woken;
 
     #[tokio::test]
     async fn an_event_is_polled_only_for_a_new_task_and_when_it_happens() {

@@ -18,7 +18,7 @@ use super::unsent_pieces;
 use crate::exchange::charged_response::hold_until_sent;
 use crate::exchange::read_pacer::ReadPacer;
 use crate::limits;
-use crate::server::responder::{RequestSource, Responder};
+use crate::server::responder::{RequestSource, SharedResponder};
 
 /// The estimated memory of a request without its head.
 const REQUEST_BYTES: usize = 32 * 1024;
@@ -35,7 +35,7 @@ const HTTP1_BYTES_FREE: usize = 3 * REQUEST_BYTES;
 pub(in crate::server) async fn answer_within(
     budget: Budget<IpAddr>,
     peer: IpAddr,
-    responder: Arc<dyn Responder>,
+    responder: SharedResponder,
     request: Request,
     source: RequestSource,
 ) -> Response {
@@ -82,10 +82,14 @@ mod tests {
     use axum::body::Body;
 
     use super::{
-        Arc, Budget, IpAddr, REQUEST_BYTES, Request, RequestSource, Response, Version,
-        answer_within,
+        Arc, Budget, IpAddr, REQUEST_BYTES, Request, RequestSource, Response, SharedResponder,
+        Version, answer_within,
     };
     use skep_admission::client_connection::ClientConnection;
+
+    fn no_routes() -> SharedResponder {
+        SharedResponder::new(Arc::new(Router::<()>::new()))
+    }
 
     async fn ask(budget: &Budget<IpAddr>, host: u8, headers: usize) -> Response {
         let mut request = Request::new(Body::empty());
@@ -95,7 +99,7 @@ mod tests {
             request.headers_mut().append("a", http::HeaderValue::from_static(""));
         }
         let peer = IpAddr::from([192, 0, 2, host]);
-        answer_within(budget.clone(), peer, Arc::new(Router::<()>::new()), request, source).await
+        answer_within(budget.clone(), peer, no_routes(), request, source).await
     }
 
     #[tokio::test]
@@ -104,7 +108,7 @@ mod tests {
             let request = Request::builder().header("host", "h".repeat(length));
             let request = request.body(Body::empty()).expect("a request");
             let (budget, peer) = (Budget::new(1, 0), IpAddr::from([192, 0, 2, 1]));
-            let (router, source) = (Arc::new(Router::<()>::new()), RequestSource::default());
+            let (router, source) = (no_routes(), RequestSource::default());
             let response = answer_within(budget, peer, router, request, source).await;
             assert_eq!(response.status(), status);
         }
