@@ -100,6 +100,7 @@ impl From<DatasourceId> for GroupId {
 }
 
 /// Formats a hyphenated UUID without allocating, since listings format one per entry.
+#[expect(clippy::indexing_slicing, reason = "a half byte is below 16, and all ranges are constant")]
 fn uuid_text(bytes: &[u8; 16]) -> [u8; 36] {
     let digit = |half: u8| b"0123456789abcdef"[usize::from(half)];
     let pairs = bytes.map(|byte| [digit(byte >> 4), digit(byte & 15)]);

@@ -34,9 +34,10 @@ pub(super) fn decide(
     let (Principal::User(user), []) = (evaluation.principal, evaluation.scopes) else {
         return files::decide(evaluation, action, workspace, resource);
     };
-    let root = match resource {
-        Resource::Root { datasource, root, .. } => Some((*datasource, *root)),
-        _ => None,
+    let root = if let Resource::Root { datasource, root, .. } = resource {
+        Some((*datasource, *root))
+    } else {
+        None
     };
     let key =
         DecisionKey { user: read::stored_id(&user.id, "a user id")?, action, workspace, root };

@@ -124,7 +124,7 @@ impl<'a> GroupRead<'a> {
             return None;
         }
         let leader = match &readers.replica {
-            Some(replica) => entry.member(replica.id).and(leader_of(&replica.raft))?.1,
+            Some(replica) => entry.member(replica.id).and_then(|_| leader_of(&replica.raft))?.1,
             None => context.leader_hint(group)?,
         };
         let own_standing = readers.replica.as_deref().and_then(standing::of);
