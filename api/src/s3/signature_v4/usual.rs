@@ -46,6 +46,7 @@ impl SignatureV4 {
         let is_usual = !region.strip_prefix('/')?.is_empty()
             && sent.starts_with("AWS4-HMAC-SHA256 Credential=")
             && sent.ends_with(self.signature.as_str())
+            && !self.signed.bytes().any(|byte| byte.is_ascii_uppercase())
             // No header is repeated.
             && parts.headers.len() == parts.headers.keys_len()
             && header(&parts.headers, "x-amz-date") == Some(time)
@@ -197,13 +198,15 @@ mod tests {
     async fn old_and_changed_requests_are_not_accepted() {
         let at_age = |minutes| signed("/b/k?a=1", "UNSIGNED-PAYLOAD", minutes);
         assert_eq!(verdicts(&at_age(0), "another").await, [false; 2]);
-        let mut wrong = [0, 0, 0, 0, 0, 0, 16, -16].map(at_age);
+        let mut wrong = [0, 0, 0, 0, 0, 0, 0, 16, -16].map(at_age);
         wrong[0].method = Method::DELETE;
         wrong[1].uri = "/b/l?a=1".parse().unwrap();
         wrong[2].uri = "/b/k?a=2".parse().unwrap();
         set_header(&mut wrong[3].headers, "x-amz-meta-note", "c");
         wrong[4].headers.append("x-amz-meta-note", "c".parse().unwrap());
         set_header(&mut wrong[5].headers, "x-amz-date", "20201399T256161Z");
+        let capital = wrong[6].headers["authorization"].to_str().unwrap().replace("=host", "=Host");
+        set_header(&mut wrong[6].headers, "authorization", &capital);
         for parts in &wrong {
             assert_eq!(verdicts(parts, "secret").await, [false; 2], "{parts:?}");
         }
