@@ -99,6 +99,10 @@ impl Routes {
             return call(&self.others, request).await;
         };
         let shape = Shape::of(request.method(), below.path());
+        if shape.is_some() && request.method() == Method::HEAD {
+            // The router would drop the body, whose length is known only after it is trimmed.
+            *request.method_mut() = Method::GET;
+        }
         *request.uri_mut() = below.into();
         let response = call(&self.rest, request).await;
         match shape {

@@ -101,5 +101,21 @@ async fn only_the_java_sdk_gets_answers_without_the_fields_of_skep() {
             assert_eq!(answer.pointer(dropped).is_some(), agent == CEC, "{call}: {answer}");
         }
     }
+    let trimmed = ok(&node, ANDROID, "GET /a/user/admin", Value::Null).await.to_string();
+    let head = Request::head("/a/user/admin").header("user-agent", ANDROID);
+    let head = head.header("authorization", format!("Bearer {}", node.admin().await.token));
+    let head = node.send(head.body(Body::empty()).expect("a request")).await;
+    assert_eq!(head.headers["content-length"], trimmed.len().to_string());
+    assert_eq!(head.text(), "");
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_clients_find_the_s3_gateway() {
+    let node = Node::start().await;
+    let discovery = ok(&node, CEC, "GET /a/config/discovery", Value::Null).await;
+    assert!(text_of(&discovery["Endpoints"]["s3"]).ends_with("/io"), "{discovery}");
+    let boot = ok(&node, ANDROID, "GET /a/frontend/bootconf", Value::Null).await;
+    assert_eq!(boot["ENDPOINT_S3_GATEWAY"], "/io");
     node.stop().await;
 }
