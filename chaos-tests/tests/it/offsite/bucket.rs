@@ -30,6 +30,7 @@ fn start_minio(site: &BackupSite) -> std::io::Result<Minio> {
     fs::write(site.path("none"), none).unwrap();
     fs::create_dir_all(site.path("minio/backups")).unwrap();
     let mut server = Command::new("minio");
+    server.envs(std::env::var_os("SKEP_TOOLS_PATH").map(|path| ("PATH", path)));
     server.args(["server", "--address", &address]).arg(site.path("minio"));
     server.envs([("MINIO_ROOT_USER", "skep"), ("MINIO_ROOT_PASSWORD", "right-secret")]);
     server.envs([("MINIO_UPDATE", "off"), ("MINIO_BROWSER", "off"), ("MINIO_CI_CD", "1")]);

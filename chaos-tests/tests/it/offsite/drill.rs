@@ -25,6 +25,7 @@ async fn three_nodes_under_load_are_restored_onto_four() {
     site.run("datasource spread personal");
     site.await_status("parts", |it| it["groups"][9].is_object() && it["settled"] == true).await;
     let link = populate(&site).await;
+    site.put("/common-files/busy", 8_000).await;
     let before = observe(&site, 0).await;
     let (mut run, mut length) =
         (site.command("backup run to --limit 3MiB").spawn().unwrap(), 9_000);
@@ -45,6 +46,8 @@ async fn three_nodes_under_load_are_restored_onto_four() {
     site.run("backup fill to");
     site.await_status("full redundancy", |status| status["settled"] == true).await;
     assert_eq!(observe(&site, 6).await, before);
+    let busy = site.cluster.client(4).get("/common-files/busy").await.unwrap().unwrap();
+    assert!(busy.len() >= 8_000 && busy == contents(busy.len()), "the busy file is whole");
     let url = format!("/public/{}/download/plan", link["LinkHash"].as_str().unwrap());
     let visit = site.cluster.client(5).anonymous(Method::POST, &url).send().await.unwrap();
     assert!(visit.bytes().await.unwrap() == contents(VERSIONS[3]), "the link serves its file");

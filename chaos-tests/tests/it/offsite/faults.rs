@@ -46,11 +46,22 @@ async fn the_target_and_the_sheet_bring_everything_back() {
     site.cluster.start(site.first).await;
     assert!(site.run("status").contains("the restore is unfinished"));
     assert!(site.json("backup status")["schedule"].is_null());
-    site.run("backup fill to");
+    damage_fails_a_fill_that_can_be_repeated(&site);
     let restored = site.cluster.client(site.first).get("/common-files/large").await;
     assert!(restored.unwrap().unwrap() == contents(300_000), "the restored file differs");
     assert!(!site.run("status").contains("is paused"));
     site.run("debug check");
+}
+
+fn damage_fails_a_fill_that_can_be_repeated(site: &BackupSite) {
+    let pack = files_below(&site.path("to/packs")).pop().unwrap();
+    let intact = fs::read(&pack).unwrap();
+    let mut damaged = intact.clone();
+    damaged[100_000] ^= 1;
+    fs::write(&pack, damaged).unwrap();
+    site.refuses("backup fill to", "1 chunks are damaged or missing in the target");
+    fs::write(&pack, intact).unwrap();
+    assert_eq!(site.json("backup fill to")["restored_chunks"], 1);
 }
 
 fn damage_is_found_and_mended(site: &BackupSite) {
