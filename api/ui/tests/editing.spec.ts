@@ -4,6 +4,7 @@ import { withEndsOf } from '../src/files/editor/line-ends';
 import { openFolder, preview } from './support/documents';
 import { choose } from './support/files';
 import { checkAccessibility, expect, signIn, test } from './support/fixture';
+import { inspect } from './support/inspect';
 import { createCell } from './support/shares';
 import { fill, press } from './support/steps';
 
@@ -44,6 +45,7 @@ test('a save keeps the encoding, and a conflict keeps both texts', async ({ page
   }
   await expect(editor(page)).toContainText('mine');
   await checkAccessibility(page);
+  await inspect(page, 'conflict');
   await save(page, 'Save as a copy');
   expect(String(await admin.get(`${folder}/a.txt`))).toBe('second');
   expect(String(await admin.get(`${folder}/a (2).txt`))).toContain('mine');

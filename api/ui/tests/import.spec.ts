@@ -1,6 +1,7 @@
 // The import of people from what a spreadsheet saves.
 import { button } from './support/files';
 import { checkAccessibility, Client, expect, signIn, test, unique } from './support/fixture';
+import { inspect } from './support/inspect';
 import { press, submit } from './support/steps';
 import { onDisk } from './support/uploads';
 
@@ -28,6 +29,7 @@ test('all rows are shown and checked before anybody is created', async ({ page, 
   await expect(dialog).toContainText('These columns are skipped: Room');
   await expect(button(dialog, 'Import people')).toBeDisabled();
   await checkAccessibility(page);
+  await inspect(page, 'import');
   await choose('long enough too');
   await expect(dialog).toContainText('creates 2 accounts');
   await submit(page, 'Import people');

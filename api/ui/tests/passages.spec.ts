@@ -2,6 +2,7 @@
 import { openFolder, samples } from './support/documents';
 import { names, row } from './support/files';
 import { checkAccessibility, expect, test } from './support/fixture';
+import { inspect } from './support/inspect';
 
 test('a search in this folder shows passages, and forgives a typo', async ({ page, admin }) => {
   await openFolder(page, admin, samples('Report.docx', 'Budget.xlsx', 'Talk.odp'));
@@ -21,4 +22,5 @@ test('a search in this folder shows passages, and forgives a typo', async ({ pag
   }
   await expect(page.getByText('Nothing matches exactly')).toBeVisible();
   await checkAccessibility(page);
+  await inspect(page, 'passages');
 });

@@ -3,6 +3,7 @@ import JSZip from 'jszip';
 import { openFolder, preview, sample, samples, scannedPdf } from './support/documents';
 import { button, names } from './support/files';
 import { checkAccessibility, expect, test } from './support/fixture';
+import { inspect } from './support/inspect';
 import { press } from './support/steps';
 
 test('Word and Excel files keep their look, in a sandbox', async ({ page, admin }) => {
@@ -14,6 +15,7 @@ test('Word and Excel files keep their look, in a sandbox', async ({ page, admin 
   await expect(frame.locator('img')).toHaveJSProperty('naturalWidth', 240);
   await expect(page.locator('iframe')).toBeVisible();
   await expect(dialog.getByRole('status')).toHaveCount(0);
+  await inspect(page, 'word');
   expect(await frame.locator('body').evaluate(() => origin)).toBe('null');
   await frame.locator('body').dispatchEvent('keydown', { key: 'Escape' });
   await expect(dialog).toBeHidden();
@@ -29,6 +31,7 @@ test('Word and Excel files keep their look, in a sandbox', async ({ page, admin 
   await expect(frame.getByText('Amount')).toHaveCSS('background-color', 'rgb(255, 230, 153)');
   await expect(dialog.getByRole('status')).toContainText('Some charts');
   await checkAccessibility(page);
+  await inspect(page, 'sheet');
   await page.getByRole('tab', { name: 'Notes' }).click();
   await expect(frame.getByText('Ask for a discount')).toBeVisible();
   await page.goBack();
