@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use skep_api::app::AppOptions;
 use skep_api::limits;
 use skep_api::server::{ServerOptions, serve};
-use skep_placement::ids::RecordId;
+use skep_placement::ids::{GroupId, RecordId};
 use skep_raft::consensus::limits::ACCOUNT_REQUESTS_MAX;
 use skep_raft::fair_share::{Meter, admit};
 use tokio::io::AsyncWriteExt;
@@ -89,6 +89,7 @@ async fn an_address_has_a_bounded_queue_of_visitors_without_a_session() {
     let link = node.create_link(&node.token().await, "common-files/a", &["Preview"]).await;
     let visit = || Box::pin(node.visit("GET", &link.url, &[], ""));
     let mut waiting = Vec::new();
+    let stall = node.stall(GroupId(1)).await;
     // A visit that is not polled keeps its place.
     let refused = loop {
         assert!(waiting.len() <= 2 * limits::SIGN_INS_WAITING, "all are let in at once");
@@ -100,7 +101,7 @@ async fn an_address_has_a_bounded_queue_of_visitors_without_a_session() {
         }
     };
     assert_eq!(refused.status, 429);
-    drop(waiting);
+    drop((waiting, stall));
     assert_eq!(visit().await.status, 200);
     node.stop().await;
 }

@@ -317,6 +317,7 @@ pub(crate) struct Node {
     pub(crate) admin_session: tokio::sync::OnceCell<String>,
     pub(crate) clock: TestClock,
     pub(crate) disk: Arc<crate::full_disk::FakeDisk>,
+    pub(crate) stores: crate::stalling_stores::StallingStores,
     router: Router,
     _folder: TempDir,
 }
@@ -364,6 +365,8 @@ impl Node {
         let disk = Arc::new(crate::full_disk::FakeDisk::default());
         let mut of_metadata = metadata_options(PathBuf::from(folder.path()), &clock);
         of_metadata.free_space = Arc::clone(&disk) as _;
+        let stores = crate::stalling_stores::StallingStores::default();
+        of_metadata.stores = Arc::new(stores.clone());
         let metadata =
             Metadata::start(of_metadata, Arc::new(NoPeers)).await.expect("the metadata start");
         metadata.init_cluster(init()).await.expect("a cluster");
@@ -384,6 +387,7 @@ impl Node {
             admin_session: tokio::sync::OnceCell::new(),
             clock,
             disk,
+            stores,
             _folder: folder,
         };
         node.wait_for_groups().await;

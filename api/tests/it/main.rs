@@ -55,6 +55,7 @@ mod sharing;
 mod shortcuts;
 mod sign_in;
 mod socket;
+mod stalling_stores;
 mod sync;
 mod teams;
 mod test_clock;

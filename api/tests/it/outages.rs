@@ -1,13 +1,11 @@
 //! Tests that downloads wait while the metadata cannot be read.
 
 use axum::body::{Body, BodyDataStream, to_bytes};
-use futures_util::{FutureExt, StreamExt};
+use futures_util::StreamExt;
 use http::Request;
-use skep_metadata::wire::meta::v1::{Query, TotalsQuery, query};
+use skep_api::limits::METADATA_WAIT;
 use skep_placement::ids::GroupId;
-use skep_raft::consensus::limits::WAITING_READERS_MAX;
-use tokio::task::unconstrained;
-use tokio::time::Instant;
+use tokio::time::timeout;
 
 use crate::harness::Node;
 
@@ -26,15 +24,6 @@ async fn start_download(node: &Node, path: &str) -> BodyDataStream {
     response.into_body().into_data_stream()
 }
 
-/// Fills a group's queue of readers. On a single thread, it stays full until the test yields.
-fn overload(node: &Node, group: GroupId) {
-    let deadline = Instant::now() + skep_api::limits::METADATA_WAIT;
-    for _ in 0..WAITING_READERS_MAX {
-        let totals = Query { what: Some(query::What::Totals(TotalsQuery {})), reach: None };
-        let _queued = unconstrained(node.metadata.query(group, totals, deadline)).now_or_never();
-    }
-}
-
 #[tokio::test]
 async fn a_download_sends_nothing_during_an_outage_and_then_continues() {
     for (path, group) in [
@@ -43,8 +32,10 @@ async fn a_download_sends_nothing_during_an_outage_and_then_continues() {
     ] {
         let node = Node::start().await;
         let mut pieces = start_download(&node, path).await;
-        overload(&node, group);
-        assert!(unconstrained(pieces.next()).now_or_never().is_none(), "{path}");
+        let outage = node.stall(group).await;
+        // Long enough for a read of the metadata to fail.
+        assert!(timeout(METADATA_WAIT * 5 / 4, pieces.next()).await.is_err(), "{path}");
+        drop(outage);
         let rest = to_bytes(Body::from_stream(pieces), usize::MAX).await.expect("it is complete");
         assert!(rest.len() >= 100_000, "{path}");
         node.stop().await;

@@ -10,7 +10,7 @@ use skep_metadata::wire::meta::v1::{
     ClusterRecord, Command, DeviceRecord, IdentityCommand, InitCluster, NodeRecord, Profile,
     PutUser, UserRecord, command, identity_command,
 };
-use skep_placement::ids::{BootNumber, ClusterId, GroupId, NodeId, RecordId};
+use skep_placement::ids::{BootNumber, ClusterId, GroupId, NodeId, RaftId, RecordId};
 use skep_raft::consensus::replica::memory::MemoryStores;
 use skep_raft::errors::PeerError;
 use skep_raft::handle::Metadata;
@@ -39,6 +39,8 @@ async fn start(folder: &Path) -> Metadata {
     let clock = Arc::new(|| u64::try_from(UNIX_EPOCH.elapsed().unwrap().as_micros()).unwrap());
     let mut options =
         MetadataOptions::new(identity, Arc::new(MemoryStores), clock, Arc::new(|_: &str| {}));
+    options.system_raft_id = Some(RaftId(1));
+    options.first_start = true;
     options.free_space_floor_percent = 0;
     let metadata = Metadata::start(options, Arc::new(NoPeers)).await.unwrap();
     let init = InitCluster {
