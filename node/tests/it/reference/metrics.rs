@@ -36,13 +36,14 @@ fn the_page_is_current() {
 /// Finds the calls that name each metric's constant. If there are none, the metric is recorded
 /// through a variable, in the file that defines it.
 fn labels_by_metric() -> BTreeMap<String, BTreeSet<String>> {
-    let call =
-        Regex::new(r"(?-u:\b)(?:counter|gauge|histogram)!\(\s*(?:\w+::)*(\w+)([^;!]*)").unwrap();
+    let head = Regex::new(r"(?-u:\b)(?:counter|gauge|histogram)!\(").unwrap();
+    let call = Regex::new(r"^\s*(?:\w+::)*(\w+)([^;!]*)").unwrap();
     let label = Regex::new(r#", *(?:\n *)?("\w+"|[A-Z_]{2,}) =>"#).unwrap();
     let files = sources::all();
     let calls: Vec<_> = files
         .iter()
-        .flat_map(|file| call.captures_iter(&file.text).map(move |found| (file, found)))
+        .flat_map(|file| head.split(&file.text).skip(1).map(move |rest| (file, rest)))
+        .filter_map(|(file, rest)| Some((file, call.captures(rest)?)))
         .collect();
     let mut labels = BTreeMap::new();
     for home in files.iter().filter(|file| file.text.contains("fn describe()")) {
