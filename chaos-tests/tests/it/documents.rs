@@ -42,6 +42,8 @@ fn memory_bomb() -> String {
 fn signal_after_converting(document: &str) -> Option<i32> {
     let mut command = Command::new(skep_binary());
     command.args(["convert", "\"pdf-text\""]).stdin(Stdio::piped());
+    // As a node does. Otherwise the allocator's reserve would use up the limit on the heap.
+    command.env("MIMALLOC_ARENA_RESERVE", "0");
     let mut child = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
     child.stdin.take().unwrap().write_all(document.as_bytes()).unwrap();
     child.wait().unwrap().signal()
@@ -49,6 +51,7 @@ fn signal_after_converting(document: &str) -> Option<i32> {
 
 #[test]
 fn a_conversion_ends_when_its_memory_is_used_up() {
+    assert_eq!(signal_after_converting(&pdf("", &" ".repeat(16 << 20))), None, "a sound document");
     assert_eq!(signal_after_converting(&memory_bomb()), Some(Signal::ABORT.as_raw()));
 }
 
