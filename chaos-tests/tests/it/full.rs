@@ -236,7 +236,10 @@ async fn node_starts_on_a_full_disk_and_serves_reads_and_deletions() {
         if metadata.len() > 0 { Ok(()) } else { Err("none yet".to_owned()) }
     })
     .await;
+    // A running node would release its reserve meanwhile, and the ballast would take that too.
+    cluster.freeze(0);
     fill(disk.folder());
+    cluster.thaw(0);
     for start in 0..3 {
         // The free space is measured once a second.
         wait_for("a refusal", Duration::from_secs(20), async || {
