@@ -182,7 +182,8 @@ async fn a_node_that_returns_in_time_gets_only_what_it_has_missed() {
     .await;
     store(&mut oracle, &cluster.client(0), FILES..FILES + 20, FILE_BYTES).await;
     cluster.start_again(3).await;
-    let after = settled(&cluster, 3 * (FILES + 20)).await;
+    // The counts from before the move add up to the same total, and the status may still show them.
+    let after = settled_as(&cluster, 3 * (FILES + 20), |shards| shards[3] > before[3]).await;
     let written = cluster.client(3).counter("skep_device_shards_written_total").await.unwrap();
     assert!(written > 0);
     assert_minimal(written, after[3] - before[3]);
