@@ -66,6 +66,9 @@ async fn a_copy_of_a_running_node_is_refused_and_a_stopped_node_can_move() {
     cluster.kill(1);
     assert_refused(&cluster, mistake);
     let moved = copy_node(&mut cluster, 1);
+    let mut adopt = Command::new(skep_binary());
+    adopt.args(["device", "adopt"]).arg(cluster.folder(moved).join("d1"));
+    assert!(adopt.status().unwrap().success());
     cluster.start(moved).await;
     // After these reads, both peers know the new address. The old folder does not.
     for index in [0, 2] {
