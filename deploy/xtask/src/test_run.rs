@@ -1,7 +1,7 @@
-//! `cargo xtask test`: runs all checks in sequence and prints a summary.
+//! `cargo xtask test`: runs all checks and prints a summary.
 //!
-//! A failed step does not stop later steps. Formatting, lints and tidy run first because they are
-//! quick.
+//! A failed step does not stop later steps. The quick checks run first. The slow lints run beside
+//! the tests, because tests of real clusters mostly wait.
 
 mod client_programs;
 mod counts;
@@ -18,8 +18,12 @@ use counts::TestCounts;
 use std::fs;
 use std::path::Path;
 use std::process::ExitCode;
+use std::thread;
 use std::time::{Duration, Instant};
 use steps::{StepAction, TestStep};
+
+/// The nice value of the lowest priority.
+const NICEST: i32 = 19;
 
 /// The status of a finished step.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -67,12 +71,34 @@ fn run_steps(steps: &[TestStep], options: &TestOptions) -> Result<ExitCode, Faul
     output::good(&format!("building into {}", target.display()));
     rocksdb::ensure()?;
     let skipped_log = target.join(format!("skipped-{}.log", std::process::id()));
-    let outcomes: Result<Vec<StepOutcome>, Fault> =
-        steps.iter().map(|step| run_step(step, options, &skipped_log)).collect();
+    let outcomes = run_in_two_lanes(steps, |step| run_step(step, options, &skipped_log));
     let skipped = skipped_lines(&skipped_log);
     // The file does not exist if no test was skipped.
     fs::remove_file(&skipped_log).ok();
     Ok(summarize(&outcomes?, &skipped))
+}
+
+/// Runs the steps in order. From the first one that runs beside the others, all such steps get a
+/// thread of their own. Their outcomes come last.
+fn run_in_two_lanes<T: Send>(
+    steps: &[TestStep],
+    run: impl Fn(&TestStep) -> Result<T, Fault> + Sync,
+) -> Result<Vec<T>, Fault> {
+    let (first, rest) = steps.split_at(steps.iter().take_while(|step| !step.is_beside).count());
+    let lane = |steps: &[TestStep], is_beside: bool| -> Result<Vec<T>, Fault> {
+        steps.iter().filter(|step| step.is_beside == is_beside).map(&run).collect()
+    };
+    let mut outcomes = lane(first, false)?;
+    thread::scope(|scope| {
+        let beside = scope.spawn(|| {
+            // On Linux, this applies only to this thread and to the programs that it starts.
+            let _lowered_or_not = rustix::process::nice(NICEST);
+            lane(rest, true)
+        });
+        outcomes.extend(lane(rest, false)?);
+        outcomes.extend(beside.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))?);
+        Ok(outcomes)
+    })
 }
 
 fn run_step(
@@ -80,7 +106,9 @@ fn run_step(
     options: &TestOptions,
     skipped_log: &Path,
 ) -> Result<StepOutcome, Fault> {
-    output::heading(step.title);
+    if !step.is_beside {
+        output::heading(step.title);
+    }
     let start = Instant::now();
     let mut counts = TestCounts::default();
     let verdict = match &step.work {
@@ -200,6 +228,29 @@ mod tests {
 
     fn outcome(passed: bool, counts: TestCounts) -> StepOutcome {
         StepOutcome { title: "x", verdict: StepStatus::of(passed), counts, took: Duration::ZERO }
+    }
+
+    #[test]
+    fn every_step_runs_once_and_only_lints_lose_priority() {
+        let steps = steps::of(&TestOptions { long: true, filter: None });
+        let priority = || rustix::process::getpriority_process(None).unwrap();
+        let usual = priority();
+        let ran = run_in_two_lanes(&steps, |step| Ok((step.title, priority()))).unwrap();
+        let (beside, others): (Vec<_>, Vec<_>) = steps.iter().partition(|step| step.is_beside);
+        let others = others.iter().map(|step| (step.title, usual));
+        let expected: Vec<_> =
+            others.chain(beside.iter().map(|step| (step.title, NICEST))).collect();
+        assert_eq!(ran, expected);
+    }
+
+    #[test]
+    fn a_fault_in_either_lane_is_reported() {
+        let steps = steps::of(&TestOptions { long: false, filter: None });
+        for title in ["Tidy", "Lints", "Tests"] {
+            let run =
+                |step: &TestStep| if step.title == title { Err(Fault::new(title)) } else { Ok(()) };
+            assert_eq!(run_in_two_lanes(&steps, run).unwrap_err().to_string(), title);
+        }
     }
 
     #[test]

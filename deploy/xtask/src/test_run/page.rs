@@ -11,8 +11,10 @@ use crate::web::Npm;
 /// A step that needs Node.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum PageStep {
-    /// Builds the page, checks its sizes and types, and lints it.
+    /// Builds the page and checks its sizes.
     Build,
+    /// Checks the page's types, and lints it.
+    Lint,
     /// Runs Playwright against the binary that an earlier step has built.
     Browser,
 }
@@ -24,8 +26,8 @@ pub(super) fn run(
 ) -> Result<StepStatus, Fault> {
     let Some(npm) = Npm::find()? else { return Ok(skip("Node and npm are missing", counts)) };
     match step {
-        PageStep::Build => {
-            npm.build()?;
+        PageStep::Build => npm.build().map(|()| StepStatus::Passed),
+        PageStep::Lint => {
             npm.run(&["run", "check"])?;
             npm.run(&["run", "lint"])?;
             Ok(StepStatus::Passed)

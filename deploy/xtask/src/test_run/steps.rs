@@ -22,6 +22,18 @@ const MODELS: &str = "chaos-tests/models/Cargo.toml";
 pub(crate) struct TestStep {
     pub(crate) title: &'static str,
     pub(crate) work: StepAction,
+    /// True if the step runs beside the later ones, in the processor time that they leave unused.
+    pub(crate) is_beside: bool,
+}
+
+impl TestStep {
+    const fn new(title: &'static str, work: StepAction) -> Self {
+        Self { title, work, is_beside: false }
+    }
+
+    fn beside(self) -> Self {
+        Self { is_beside: true, ..self }
+    }
 }
 
 /// The action that a step performs.
@@ -39,77 +51,72 @@ pub(crate) enum StepAction {
     Cargo(Vec<String>),
 }
 
-const BUILD_PAGE: TestStep =
-    TestStep { title: "Web page", work: StepAction::Page(PageStep::Build) };
-const BROWSER_TESTS: TestStep =
-    TestStep { title: "Browser tests", work: StepAction::Page(PageStep::Browser) };
+const BUILD_PAGE: TestStep = TestStep::new("Web page", StepAction::Page(PageStep::Build));
+const LINT_PAGE: TestStep = TestStep::new("Lints of the page", StepAction::Page(PageStep::Lint));
+const BROWSER_TESTS: TestStep = TestStep::new("Browser tests", StepAction::Page(PageStep::Browser));
+
+fn cargo_step(title: &'static str, words: &str) -> TestStep {
+    TestStep::new(title, StepAction::Cargo(words.split(' ').map(str::to_owned).collect()))
+}
 
 /// Returns the steps that test only the web page.
-pub(crate) fn of_page() -> [TestStep; 3] {
-    let build = ["build", "--package", "skep", "--features", TEST_FEATURES].map(str::to_owned);
-    [BUILD_PAGE, TestStep { title: "Binary", work: StepAction::Cargo(build.into()) }, BROWSER_TESTS]
+pub(crate) fn of_page() -> [TestStep; 4] {
+    let binary = cargo_step("Binary", &format!("build --package skep --features {TEST_FEATURES}"));
+    [BUILD_PAGE, LINT_PAGE, binary, BROWSER_TESTS]
 }
 
 /// The steps that these options ask for.
 pub(crate) fn of(options: &TestOptions) -> Vec<TestStep> {
-    let cargo = |title, words: &str| TestStep {
-        title,
-        work: StepAction::Cargo(words.split(' ').map(str::to_owned).collect()),
-    };
-    let mut steps = Vec::new();
-    if options.filter.is_none() {
-        // The page comes first, because the binary embeds it.
-        steps.push(BUILD_PAGE);
-        steps.push(cargo("Formatting", "fmt --all --check"));
-        steps.push(cargo(
-            "Formatting of the models",
-            &format!("fmt --manifest-path {MODELS} --check"),
-        ));
-        steps.push(cargo(
-            "Lints",
-            &format!("clippy --workspace --all-targets --features {TEST_FEATURES} -- -D warnings"),
-        ));
-        steps.push(cargo(
-            "Lints of the models",
-            &format!("clippy --release --manifest-path {MODELS} --all-targets -- -D warnings"),
-        ));
-        steps
-            .push(TestStep { title: "Lints of the client scripts", work: StepAction::PythonLints });
-        steps.push(TestStep { title: "Tidy", work: StepAction::Tidy });
-        if options.long {
-            steps
-                .push(cargo("Documentation", "doc --workspace --no-deps --document-private-items"));
-        }
-    }
     // The tests that start real processes use the binary that cargo builds for the tests of the
     // package `skep`.
-    let mut tests: Vec<String> =
-        ["test", "--workspace", "--no-fail-fast", "--features", TEST_FEATURES]
-            .map(str::to_owned)
-            .into();
-    let mut models: Vec<String> =
-        ["test", "--release", "--no-fail-fast", "--manifest-path", MODELS]
-            .map(str::to_owned)
-            .into();
-    for arguments in [&mut tests, &mut models] {
-        arguments.extend(options.filter.clone());
+    let tests = format!("test --workspace --no-fail-fast --features {TEST_FEATURES}");
+    let models = format!("test --release --no-fail-fast --manifest-path {MODELS}");
+    if let Some(filter) = &options.filter {
+        let filtered = |(title, words): (&'static str, String)| {
+            let arguments = words.split(' ').chain([filter.as_str()]).map(str::to_owned);
+            TestStep::new(title, StepAction::Cargo(arguments.collect()))
+        };
+        return [("Tests", tests), ("Models", models)].map(filtered).into();
     }
-    steps.push(TestStep { title: "Tests", work: StepAction::Cargo(tests) });
-    if options.filter.is_none() {
-        steps.push(BROWSER_TESTS);
-    }
-    steps.push(TestStep { title: "Models", work: StepAction::Cargo(models) });
-    // These steps need builds of their own, which take another ten minutes.
-    if options.filter.is_none() && options.long {
-        steps.push(cargo(
-            "Histories with porcupine",
-            "test --package skep-chaos-tests --features porcupine --test it chaos::histories",
-        ));
-        steps.push(cargo(
-            "API tests with spread homes",
-            "test --config env.SKEP_SPREAD='1' --package skep-api --test it",
-        ));
-        steps.push(TestStep { title: "Instruction counts", work: StepAction::Instructions });
+    let clippy = "clippy --quiet --all-targets";
+    let mut steps = vec![
+        // The page comes first, because the binary embeds it.
+        BUILD_PAGE,
+        cargo_step("Formatting", "fmt --all --check"),
+        cargo_step("Formatting of the models", &format!("fmt --manifest-path {MODELS} --check")),
+        TestStep::new("Lints of the client scripts", StepAction::PythonLints),
+        TestStep::new("Tidy", StepAction::Tidy),
+        cargo_step("Test programs", &format!("{tests} --no-run")),
+        // Clippy comes second, so that the tests do not wait for its lock on the target folder.
+        LINT_PAGE.beside(),
+        cargo_step(
+            "Lints",
+            &format!("{clippy} --workspace --features {TEST_FEATURES} -- -D warnings"),
+        )
+        .beside(),
+        cargo_step(
+            "Lints of the models",
+            &format!("{clippy} --release --manifest-path {MODELS} -- -D warnings"),
+        )
+        .beside(),
+        cargo_step("Tests", &tests),
+        BROWSER_TESTS,
+        cargo_step("Models", &models),
+    ];
+    // These steps need builds of their own.
+    if options.long {
+        steps.extend([
+            cargo_step("Documentation", "doc --workspace --no-deps --document-private-items"),
+            cargo_step(
+                "Histories with porcupine",
+                "test --package skep-chaos-tests --features porcupine --test it chaos::histories",
+            ),
+            cargo_step(
+                "API tests with spread homes",
+                "test --config env.SKEP_SPREAD='1' --package skep-api --test it",
+            ),
+            TestStep::new("Instruction counts", StepAction::Instructions),
+        ]);
     }
     steps
 }
@@ -184,6 +191,7 @@ mod tests {
             "Formatting",
             "Lints",
             "Lints of the client scripts",
+            "Lints of the page",
             "Tidy",
             "Documentation",
             "Tests",
@@ -194,6 +202,15 @@ mod tests {
         ] {
             assert!(all.contains(&title), "{title}");
         }
+    }
+
+    /// A test would miss its deadlines at the lowest priority.
+    #[test]
+    fn only_lints_run_beside_other_steps() {
+        let steps = of(&TestOptions { long: true, filter: None });
+        let beside: Vec<_> = steps.iter().filter(|step| step.is_beside).collect();
+        assert!(!beside.is_empty());
+        assert!(beside.iter().all(|step| step.title.starts_with("Lints")), "{beside:?}");
     }
 
     /// Lints must cover code that is compiled only for tests.
