@@ -140,7 +140,10 @@ test('the audit log shows new events and exports exactly the filtered ones', asy
   ]);
 });
 
-test('settings are stored, and a join token is shown with its command', async ({ page, admin }) => {
+test('settings are stored, and a join token is shown with its command @long', async ({
+  page,
+  admin,
+}) => {
   const days = (await admin.call('GET', '/a/skep/audit/settings')).Days + 1;
   await signIn(page, admin, '/admin/settings');
   await fill(page, { 'Keep events for (days)': String(days) });

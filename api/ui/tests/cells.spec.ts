@@ -7,7 +7,7 @@ import { createCell, createLink, createTeam, editableBy } from './support/shares
 import { fill, goTo, pick, press, submit } from './support/steps';
 import { dropFiles, onDisk, upload } from './support/uploads';
 
-test('items join a cell by choosing and by dropping', async ({ page, admin }) => {
+test('items join a cell by choosing and by dropping @long', async ({ page, admin }) => {
   const ana = await admin.createUser('Ana');
   const folder = await folderWith(ana, { 'Docs/a': '', 'Video/b': '', 'c.txt': '', 'd.txt': '' });
   const { Slug } = await createCell(ana, [`${folder}/Docs`]);
@@ -36,7 +36,7 @@ test('items join a cell by choosing and by dropping', async ({ page, admin }) =>
   await expect(names(page)).toHaveText(['Docs', 'Video', 'c.txt', 'd.txt', 'e.txt']);
 });
 
-test('a member gives a shared file new versions', async ({ page, admin }) => {
+test('a member gives a shared file new versions @long', async ({ page, admin }) => {
   const [ana, ben] = [await admin.createUser('Ana'), await admin.createUser('Ben')];
   await ana.put('personal-files/plan.txt', 'one');
   const { Slug } = await createCell(ana, ['personal-files/plan.txt'], ben);

@@ -134,7 +134,7 @@ test('a device is drained with visible progress, and a worker is paused @long', 
   await expect(page.getByRole('row', { name: /^Device 1 / })).toContainText('online');
 });
 
-test('a change of the cluster is previewed or refused before it is made', async ({
+test('a change of the cluster is previewed or refused before it is made @long', async ({
   page,
   admin,
 }) => {

@@ -17,7 +17,7 @@ test('a form keeps every pattern, and takes words literally', () => {
   expect(patternOf({ mode: 'whole', text: ' , ', matchesCase: false })).toBe('');
 });
 
-test('a rule is put together by choosing, and ignores case', async ({ page, admin }) => {
+test('a rule is put together by choosing, and ignores case @long', async ({ page, admin }) => {
   const ana = await admin.createUser('Ana');
   const files = { 'a-CONFIDENTIAL': 403, 'b-PRÜFUNG': 403, open: 200 };
   const folder = await folderWith(
@@ -57,7 +57,7 @@ test('a rule is put together by choosing, and ignores case', async ({ page, admi
   await submit(page, 'Delete rule');
 });
 
-test('the audit log follows a file through a cell and a link, with names', async ({
+test('the audit log follows a file through a cell and a link, with names @long', async ({
   page,
   admin,
   request,

@@ -78,7 +78,7 @@ test('items are dragged, pasted and downloaded', async ({ page, admin }) => {
   }
 });
 
-test('favourites, locks and tags are shown and found', async ({ page, admin }) => {
+test('favourites, locks and tags are shown and found @long', async ({ page, admin }) => {
   const [name, tag] = [unique('plan'), unique('tag').replace('-', '')];
   await signIn(page, admin, `/f/${await folderWith(admin, { [name]: '' })}`);
   await choose(page, name, 'Add to favourites');

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use skep_chaos_tests::manual_cluster::ManualCluster;
 use skep_chaos_tests::oracle::Oracle;
+use skep_chaos_tests::skipped::is_short_run;
 use skep_chaos_tests::wait::wait_for;
 
 use super::{deploy_folder, output_of, shell};
@@ -52,6 +53,9 @@ impl Handbook {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_command_of_the_handbook_works() {
+    if is_short_run("every_command_of_the_handbook_works") {
+        return;
+    }
     let text = fs::read_to_string(deploy_folder().join("HANDBOOK.md")).unwrap();
     let mut book = Handbook(text.split("\n## ").skip(1).map(str::to_owned).collect());
     let mut cluster = ManualCluster::new(4).await;
