@@ -114,8 +114,11 @@ async fn client_that_connects_just_before_shutdown_is_served() {
     // The second connection was answered. Connections are accepted in order, so the first one was
     // also accepted before the shutdown begins.
     stop.cancel();
-    while TcpStream::connect(address).await.is_ok() {
-        tokio::task::yield_now().await;
+    // A connection that meets a full or closing listener is retried only after a second, which is
+    // all the time that the first client has. So give up on each probe early.
+    let (pause, probe) = (Duration::from_millis(20), || TcpStream::connect(address));
+    while !matches!(tokio::time::timeout(pause, probe()).await, Ok(Err(_))) {
+        tokio::time::sleep(pause).await;
     }
     answer.clear();
     clients[0].write_all(request).await.expect("sent");

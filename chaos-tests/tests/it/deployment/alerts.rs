@@ -99,6 +99,16 @@ impl Prometheus {
     }
 }
 
+/// Waits for a result of `skep status --check`, and returns its code. An alert can fire because
+/// another node has noticed a fault before the first one.
+async fn wait_for_check(cluster: &ManualCluster, is_expected: impl Fn(i32, &str) -> bool) -> i32 {
+    wait_for("the result of the check", LIMIT, async || match check_status(cluster) {
+        (code, text) if is_expected(code, &text) => Ok(code),
+        (code, text) => Err(format!("{code}: {text}")),
+    })
+    .await
+}
+
 #[test]
 fn every_rule_fires_for_its_fault_and_is_documented() {
     let page = fs::read_to_string(deploy_folder().join("../docs/operating/alerts.md")).unwrap();
@@ -131,9 +141,11 @@ async fn prometheus_reports_a_failed_disk_and_dead_nodes() {
     oracle.check(&cluster.client(0)).await;
     prometheus.wait_for_series("count(skep_device_up) == 3").await;
     prometheus.wait_for_alerts("").await;
-    let (code, text) = check_status(&cluster);
     let is_of_machine = |line: &str| line.contains("tmpfs") || line.contains("nearly full");
-    assert!(code == 0 || (code < 3 && text.lines().all(is_of_machine)), "{text}");
+    let code = wait_for_check(&cluster, |code, text| {
+        code == 0 || (code < 3 && text.lines().all(is_of_machine))
+    })
+    .await;
     let own = spare_address(&cluster, 0);
     run(&format!("curl --silent --noproxy '*' {own}/metrics | promtool check metrics"));
     assert_eq!(cluster.client(0).open("/metrics").await.unwrap().0, 401);
@@ -145,11 +157,13 @@ async fn prometheus_reports_a_failed_disk_and_dead_nodes() {
     cluster.kill(2);
     prometheus.wait_for_alerts("NodeDown ScrapeFails RedundancyReduced").await;
     prometheus.wait_for_series(r#"ALERTS{alertname="SkepNodeDown", member="n3"}"#).await;
-    let (worse, text) = check_status(&cluster);
-    assert!(worse == code.max(1) && text.contains("(n3) does not answer"), "{text}");
+    wait_for_check(&cluster, |worse, text| {
+        worse == code.max(1) && text.contains("(n3) does not answer")
+    })
+    .await;
 
     cluster.kill(1);
-    assert_eq!(check_status(&cluster).0, 2);
+    wait_for_check(&cluster, |code, _| code == 2).await;
     prometheus.wait_for_series(r#"count(ALERTS{alertname="SkepGroupWithoutLeader"}) == 3"#).await;
     prometheus.wait_for_series(r#"ALERTS{alertname="SkepTooManyDevicesDown"}"#).await;
     prometheus.check_queries().await;
