@@ -1,7 +1,7 @@
 //! `cargo xtask instructions`: compares the counts of the microbenchmarks and of whole requests
 //! with the baseline in the repository.
 //!
-//! Counts do not depend on machine load, so they reveal regressions that timing cannot. They do
+//! Counts vary far less than times, so they reveal regressions that timing cannot. They do
 //! depend on the compiler, so the comparison is skipped if the baseline came from a different one.
 //! The code is built in release mode, without debug assertions.
 
