@@ -14,14 +14,55 @@ use tokio_rustls::TlsConnector;
 use crate::cli::{TargetKind, TargetOptions};
 use crate::fault::Fault;
 use crate::http_client::Address;
-use crate::protocol::{Protocol, ProtocolClient, S3};
+use crate::output;
+use crate::protocol::{Operation, Protocol, ProtocolClient, S3};
 use crate::side::Side;
+use crate::workload::create_folders;
+
+/// A new folder on the peer. Unlike a cluster, the peer keeps its data between stages and runs.
+#[derive(Debug)]
+pub(crate) struct PeerFolder {
+    name: String,
+    parent: Side,
+    /// The peer, with this folder as its root.
+    pub(crate) side: Side,
+}
+
+impl PeerFolder {
+    /// Creates the folder if the command line specifies a peer.
+    pub(crate) async fn create(options: &TargetOptions) -> Result<Option<Self>, Fault> {
+        let name = format!("skep-bench-{:08x}", rand::random::<u32>());
+        let inside = side_below(options, &format!("/{name}"))?;
+        let Some((parent, side)) = side(options)?.zip(inside) else { return Ok(None) };
+        create_folders(&parent, vec![name.clone()]).await?;
+        output::progress(&format!("{}: writing below {name}/", side.name));
+        Ok(Some(Self { name, parent, side }))
+    }
+
+    /// Deletes the folder, or tells the user to.
+    pub(crate) async fn remove(self) {
+        let Self { name, parent, .. } = self;
+        // S3 cannot delete a prefix.
+        let is_gone = matches!(parent.client.protocol(), Protocol::WebDav { .. }) && {
+            let delete = Operation::Delete(name.clone());
+            parent.client.perform(&mut parent.connection(0), &delete).await.is_ok()
+        };
+        if !is_gone {
+            output::progress(&format!("{}: please delete {name}/", parent.name));
+        }
+    }
+}
 
 /// Returns the peer specified on the command line, if any.
 ///
 /// # Errors
 /// If the options are invalid or a file cannot be read.
 pub fn side(options: &TargetOptions) -> Result<Option<Side>, Fault> {
+    side_below(options, "")
+}
+
+/// Like [`side`], but appends `path` to the peer's folder or bucket.
+fn side_below(options: &TargetOptions, path: &str) -> Result<Option<Side>, Fault> {
     let Some(first) = options.target.first() else { return Ok(None) };
     let password = match &options.target_password_file {
         None => String::new(),
@@ -30,7 +71,7 @@ pub fn side(options: &TargetOptions) -> Result<Option<Side>, Fault> {
             .trim_end()
             .to_owned(),
     };
-    let root = uri(first)?.path().trim_end_matches('/').to_owned();
+    let root = uri(first)?.path().trim_end_matches('/').to_owned() + path;
     let client = match options.target_kind {
         TargetKind::Webdav => {
             let client = ProtocolClient::new(Protocol::WebDav { root });
@@ -43,7 +84,7 @@ pub fn side(options: &TargetOptions) -> Result<Option<Side>, Fault> {
             client
         }
         TargetKind::S3 => ProtocolClient::new(Protocol::S3(S3 {
-            bucket: options.target_bucket.clone(),
+            bucket: options.target_bucket.clone() + path,
             region: options.target_region.clone(),
             access_key: options.target_login.clone(),
             secret_key: password,
@@ -115,7 +156,23 @@ fn connector(path: &std::path::Path) -> Result<TlsConnector, Fault> {
 
 #[cfg(test)]
 mod tests {
-    use super::address;
+    use clap::Parser;
+
+    use super::{PeerFolder, Protocol, address};
+    use crate::cli::BenchCli;
+
+    #[tokio::test]
+    async fn each_stage_gets_its_own_folder() {
+        let line = "bench --skep x --target http://127.0.0.1:1 --target-kind s3 --target-bucket b";
+        let options = BenchCli::parse_from(line.split(' ')).run.target;
+        let root = async || {
+            let folder = PeerFolder::create(&options).await.unwrap().unwrap();
+            let Protocol::S3(s3) = folder.side.client.protocol() else { panic!("it is S3") };
+            assert_eq!(s3.bucket, format!("b/{}", folder.name));
+            folder.name
+        };
+        assert_ne!(root().await, root().await);
+    }
 
     #[test]
     fn addresses_are_read_and_https_needs_an_authority() {

@@ -44,6 +44,11 @@ pub(crate) fn cpu_seconds_of_each(pids: &[u32]) -> Vec<f64> {
     pids.iter().map(|pid| counters(&[*pid]).cpu_seconds).collect()
 }
 
+/// Returns false if the process has ended, even if its parent has not yet noticed.
+pub(crate) fn is_running(pid: u32) -> bool {
+    status_bytes(pid, "VmRSS:").is_some()
+}
+
 /// Resets each process's peak resident size to its current size. Requires the same user or root.
 pub fn reset_peaks(pids: &[u32]) {
     for pid in pids {
@@ -100,6 +105,18 @@ mod tests {
             Some(4096)
         );
         assert_eq!(kibibytes("VmPeak:\t 9 kB\nVmHWM:\t     12 kB\n", "VmHWM:"), Some(12 * 1024));
+    }
+
+    #[test]
+    fn a_killed_child_is_not_running_before_it_is_reaped() {
+        use rustix::process::{Pid, WaitId, WaitIdOptions, waitid};
+        let mut child = std::process::Command::new("sleep").arg("60").spawn().unwrap();
+        assert!(super::is_running(child.id()));
+        child.kill().unwrap();
+        let unreaped = WaitIdOptions::EXITED | WaitIdOptions::NOWAIT;
+        waitid(WaitId::Pid(Pid::from_child(&child)), unreaped).unwrap();
+        assert!(!super::is_running(child.id()));
+        child.wait().unwrap();
     }
 
     #[test]

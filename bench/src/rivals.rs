@@ -12,12 +12,12 @@ use crate::cli::RunOptions;
 use crate::cluster::BenchCluster;
 use crate::fault::Fault;
 use crate::measure::Summary;
-use crate::output;
 use crate::results::SKEP;
 use crate::row::{self, Family, Row, Unit};
 use crate::side::Side;
 use crate::study::Study;
 use crate::workload::{PreparedData, round, s3};
+use crate::{output, processes};
 use cluster::RivalCluster;
 use stores::Rival;
 
@@ -58,22 +58,53 @@ pub(crate) async fn study(
     let all = row::all();
     let rows: Vec<&Row> =
         names.iter().filter_map(|name| all.iter().find(|row| row.id() == *name)).collect();
-    let (mut duels, mut versions) = (Vec::new(), Vec::new());
+    let (mut duels, mut versions, mut failures) = (Vec::new(), Vec::new(), Vec::new());
     for rival in Rival::ALL {
         versions.push(rival.version(programs).await?);
+    }
+    for rival in Rival::ALL {
         // Each row of large files gets new clusters, which frees the disk.
-        for stage in rows.chunk_by(|_row, next| next.family != Family::Large) {
-            let theirs = RivalCluster::start(rival, programs, &options.dir).await?;
-            let ours = BenchCluster::start(options.binary()?, SKEP, &options.dir, 3).await?;
-            let sides = [ours.side(), s3::side_of(&ours.side()).await?.0, theirs.side()?];
-            let mut data = Default::default();
-            for row in stage {
-                output::progress(&format!("{}: beside {}", row.id(), rival.name()));
-                duels.push(duel(options, rival, row, &sides, &mut data).await?);
+        for rows in rows.chunk_by(|_row, next| next.family != Family::Large) {
+            let mut stage = None;
+            for row in rows {
+                let title = format!("{}: beside {}", row.id(), rival.name());
+                output::progress(&title);
+                // A failure may have left a server dead, so the next row gets new clusters too.
+                let mut own = match stage.take() {
+                    Some(own) => own,
+                    None => DuelStage::start(options, rival, programs).await?,
+                };
+                match duel(options, rival, row, &own.sides, &mut own.data).await {
+                    Ok(found) => {
+                        duels.push(found);
+                        stage = Some(own);
+                    }
+                    Err(fault) => {
+                        output::progress(&format!("FAILED {title}: {fault}"));
+                        failures.push(format!("{title}: {fault}"));
+                    }
+                }
             }
         }
     }
-    Ok(tables::study(&duels, &versions))
+    Ok(tables::study(&duels, &versions, failures))
+}
+
+/// A cluster of Skep and one of a rival, with the data that rows have prepared on them.
+struct DuelStage {
+    /// Skep through WebDAV and REST, Skep through S3, and the rival.
+    sides: [Side; 3],
+    data: [PreparedData; 2],
+    _clusters: (BenchCluster, RivalCluster),
+}
+
+impl DuelStage {
+    async fn start(options: &RunOptions, rival: Rival, programs: &Path) -> Result<Self, Fault> {
+        let theirs = RivalCluster::start(rival, programs, &options.dir).await?;
+        let ours = BenchCluster::start(options.binary()?, SKEP, &options.dir, 3).await?;
+        let sides = [ours.side(), s3::side_of(&ours.side()).await?.0, theirs.side()?];
+        Ok(Self { sides, data: Default::default(), _clusters: (ours, theirs) })
+    }
 }
 
 async fn duel(
@@ -91,6 +122,10 @@ async fn duel(
             rustix::fs::sync();
             let measured = round(side, row, &mut data[store], options.seconds).await;
             rounds.push(measured.map_err(|fault| fault.at(&side.name))?);
+            // A store may hide the death of a server from its clients.
+            if let Some(pid) = side.pids.iter().find(|pid| !processes::is_running(**pid)) {
+                return Err(Fault::new(format!("process {pid} has ended")).at(&side.name));
+            }
         }
     }
     let [Some(skep), Some(skep_s3), Some(theirs)] = rounds.map(|rounds| Summary::of(&rounds))

@@ -18,7 +18,7 @@ use crate::fault::Fault;
 use crate::machine::Machine;
 use crate::results::{Results, RowResult, tally};
 use crate::row::{Family, Row, Workload, all, select};
-use crate::{output, report, table, work_folder};
+use crate::{output, peer, report, table, work_folder};
 use stage::Stage;
 
 /// The file size from which a row of writes fills gigabytes.
@@ -34,9 +34,10 @@ pub fn run(options: &RunOptions) -> Result<ExitCode, Fault> {
     }
     let rows = select(all(), options.rows.as_deref(), options.long)?;
     if options.list {
-        rows.iter().for_each(|row| output::line(&row.id()));
-        return Ok(ExitCode::SUCCESS);
+        return Ok(list(&rows.iter().map(Row::id).collect::<Vec<_>>(), options));
     }
+    // Report a mistake in these options before any cluster starts.
+    peer::side(&options.target)?;
     let (rows, run) = supervised(options, measure(options, &rows))?;
     let results = Results { rows, ..run };
     show(&results, options.json)?;
@@ -48,6 +49,12 @@ pub fn run(options: &RunOptions) -> Result<ExitCode, Fault> {
     }
     let (_met, _missed, failed) = tally(&results.rows);
     Ok(if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+fn list(rows: &[String], options: &RunOptions) -> ExitCode {
+    let text = if options.json { serde_json::json!(rows).to_string() } else { rows.join("\n") };
+    output::line(&text);
+    ExitCode::SUCCESS
 }
 
 /// Does the work in the locked folder, unless a signal ends it. Also describes the run.
@@ -70,9 +77,11 @@ fn supervised<T>(
         }
         let signals = ending.iter_mut().map(|signal| Box::pin(signal.recv()));
         let ended = futures_util::future::select_all(signals);
+        // Ctrl-C also reaches the servers, so the work may fail at the same moment.
         tokio::select! {
-            found = work => found,
+            biased;
             _signal = ended => Err(Fault::new("interrupted; stopped all child processes")),
+            found = work => found,
         }
     })?;
     let date = OffsetDateTime::now_utc()
@@ -109,7 +118,7 @@ async fn measure(options: &RunOptions, rows: &[Row]) -> Result<Vec<RowResult>, F
             }
             Err(fault) => {
                 let failed = |row: &Row| RowResult {
-                    fault: Some(format!("{nodes} nodes did not start: {fault}")),
+                    fault: Some(format!("the setup failed: {fault}")),
                     ..RowResult::new(row)
                 };
                 found.extend(group.iter().map(failed));

@@ -25,6 +25,8 @@ pub(crate) struct Study {
     pub(crate) plot: RatioPlot,
     /// The measurements from which the tables follow.
     pub(crate) figures: Value,
+    /// The rows that could not be measured, each with the reason.
+    pub(crate) failures: Vec<String>,
 }
 
 /// A table with an explanation.
@@ -64,9 +66,11 @@ impl Study {
             machine.line()
         );
         let filled = self.tables.iter().filter(|table| !table.lines.is_empty());
-        let tables: String = filled.map(StudyTable::markdown).collect();
+        let failed = self.failures.iter().map(|why| format!("\nFAILED {why}\n"));
+        let tables: String = filled.map(StudyTable::markdown).chain(failed).collect();
         let record = json!({
             "commit": commit, "date": date, "machine": machine, "figures": self.figures,
+            "failures": self.failures,
         });
         let record = format!("{record:#}\n");
         let text = format!("{heading}{tables}");

@@ -10,8 +10,9 @@ use tempfile::TempDir;
 use crate::cli::RunOptions;
 use crate::fault::Fault;
 
-/// The name prefix of cluster folders.
-const PREFIX: &str = "skep-bench-";
+/// The name prefix of cluster folders. Leftovers are deleted, so it must be one that nobody would
+/// choose for results.
+const PREFIX: &str = "skep-bench.tmp-";
 /// The free space needed for a few rows, in addition to the nodes' reserve.
 const FREE_BYTES_MIN: u64 = 10 << 30;
 /// The free space needed for the largest stage of a default run.
@@ -101,7 +102,7 @@ mod tests {
     fn locking_excludes_other_runs_and_removes_leftovers() {
         let folder = tempfile::tempdir().unwrap();
         let left = cluster_folder(folder.path()).unwrap().keep();
-        let other = folder.path().join("other");
+        let other = folder.path().join("skep-bench-results");
         std::fs::create_dir(&other).unwrap();
         let lock = take(folder.path()).unwrap();
         assert!(!left.exists() && other.exists());

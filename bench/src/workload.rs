@@ -17,7 +17,7 @@ use std::time::Instant;
 use futures_util::future::try_join_all;
 
 pub use data::{PreparedData, list_whole, prepare};
-pub(crate) use data::{fresh_seed, write_set};
+pub(crate) use data::{create_folders, fresh_seed, write_set};
 use meter::Meter;
 pub(crate) use restore::restore;
 use steps::Steps;

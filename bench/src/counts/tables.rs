@@ -43,5 +43,6 @@ pub(super) fn study(now: &CountsByRow, before: &CountsByRow, before_name: &str) 
             groups,
         },
         figures: json!({"skep": now, "before": before}),
+        failures: Vec::new(),
     }
 }

@@ -17,7 +17,7 @@ const PAYLOAD: &str = "UNSIGNED-PAYLOAD";
 /// A bucket and its credentials.
 #[derive(Clone)]
 pub struct S3 {
-    /// The name of an existing bucket.
+    /// The name of an existing bucket. With `/FOLDER` after it, all keys lie in that folder.
     pub bucket: String,
     /// Region, as the server expects it.
     pub region: String,
@@ -78,12 +78,14 @@ impl S3 {
     }
 
     fn listing(&self, folder: &str, page: ListingPage) -> Result<CheckedRequest, Fault> {
+        let path = format!("{}/{folder}", self.bucket);
+        let (bucket, folder) = path.split_once('/').unwrap_or_default();
         let (folder, (first, last)) = (folder.replace('/', "%2F"), page.ends());
         let before = (page.offset * page.step).checked_sub(1).map(file_of).unwrap_or_default();
         // The signature needs the parameters in this order.
         let url = format!(
-            "/{}?list-type=2&max-keys={}&prefix={folder}%2F&start-after={folder}%2F{before}",
-            self.bucket, page.limit
+            "/{bucket}?list-type=2&max-keys={}&prefix={folder}%2F&start-after={folder}%2F{before}",
+            page.limit
         );
         let call = CheckedRequest::new(Method::GET, &url)?;
         Ok(call.expecting("<Key>", page.limit).between(first, last))

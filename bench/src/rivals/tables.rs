@@ -15,7 +15,7 @@ struct RowRatios {
     ratios: Vec<f64>,
 }
 
-pub(super) fn study(duels: &[Duel], versions: &[String]) -> Study {
+pub(super) fn study(duels: &[Duel], versions: &[String], failures: Vec<String>) -> Study {
     let native = ratios(duels, |duel| &duel.skep);
     Study {
         name: "Rivals",
@@ -32,6 +32,7 @@ pub(super) fn study(duels: &[Duel], versions: &[String]) -> Study {
             groups: native.into_iter().map(|found| (found.row.to_owned(), found.ratios)).collect(),
         },
         figures: json!(duels),
+        failures,
     }
 }
 
@@ -41,7 +42,8 @@ fn ratios(duels: &[Duel], ours: fn(&Duel) -> &Summary) -> Vec<RowRatios> {
         let ratios = duels.map(|duel| ours(duel).rate / duel.theirs.rate).collect();
         RowRatios { row, aim, ratios }
     });
-    rows.filter(|found| !found.ratios.is_empty()).collect()
+    // An aim can be judged only against all rivals.
+    rows.filter(|found| found.ratios.len() == Rival::ALL.len()).collect()
 }
 
 fn judged(title: &'static str, rows: &[RowRatios]) -> StudyTable {

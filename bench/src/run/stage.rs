@@ -11,7 +11,7 @@ use crate::fault::Fault;
 use crate::limit::cluster::LimitCluster;
 use crate::measure::{Round, Summary};
 use crate::output;
-use crate::peer;
+use crate::peer::PeerFolder;
 use crate::processes;
 use crate::results::{BASE, RowResult, SKEP, SideResult};
 use crate::row::{Family, Row, Workload};
@@ -53,7 +53,7 @@ pub(super) struct Stage<'a> {
     skep: BenchCluster,
     before: Option<BenchCluster>,
     limit: LimitCluster,
-    peer: Option<Side>,
+    peer: Option<PeerFolder>,
     /// The prepared data of each side, in the order of [`Stage::sides`].
     data: Vec<PreparedData>,
     /// The killed Skep node, if any, and how long the takeover took.
@@ -75,7 +75,7 @@ impl<'a> Stage<'a> {
         };
         let ports = u16::try_from(2 * nodes).map_err(|error| Fault::new(error.to_string()))?;
         let limit = LimitCluster::start(&options.dir, nodes, free_ports(ports)?).await?;
-        let peer = peer::side(&options.target)?;
+        let peer = PeerFolder::create(&options.target).await?;
         Ok(Self {
             options,
             skep,
@@ -93,7 +93,7 @@ impl<'a> Stage<'a> {
         std::iter::once(self.skep.side())
             .chain(before)
             .chain([self.limit.side()])
-            .chain(self.peer.clone())
+            .chain(self.peer.as_ref().map(|folder| folder.side.clone()))
             .collect()
     }
 
@@ -125,6 +125,9 @@ impl<'a> Stage<'a> {
             bar.inc(1);
         }
         *peak = self.peak_resident_bytes;
+        if let Some(folder) = self.peer.take() {
+            folder.remove().await;
+        }
     }
 
     /// Renews the sessions, and kills a node if the next row requires it. The data for all

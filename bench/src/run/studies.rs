@@ -2,10 +2,10 @@
 
 use std::process::ExitCode;
 
-use super::supervised;
+use super::{list, supervised};
 use crate::cli::RunOptions;
 use crate::fault::Fault;
-use crate::{counts, output, rivals, scale};
+use crate::{counts, rivals, scale};
 
 pub(super) fn run(options: &RunOptions) -> Result<ExitCode, Fault> {
     let all = match options.rivals {
@@ -15,8 +15,7 @@ pub(super) fn run(options: &RunOptions) -> Result<ExitCode, Fault> {
     };
     let rows = selected(all, options.rows.as_deref())?;
     if options.list {
-        rows.iter().for_each(|row| output::line(row));
-        return Ok(ExitCode::SUCCESS);
+        return Ok(list(&rows, options));
     }
     let (study, run) = match &options.rivals {
         Some(programs) => supervised(options, rivals::study(options, programs, &rows))?,
@@ -24,7 +23,7 @@ pub(super) fn run(options: &RunOptions) -> Result<ExitCode, Fault> {
         None => supervised(options, scale::study(options, &rows))?,
     };
     study.publish(&run, options)?;
-    Ok(ExitCode::SUCCESS)
+    Ok(if study.failures.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
 /// Returns the rows that a word of the filter names in full or, failing that, in part.

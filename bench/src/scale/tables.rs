@@ -25,6 +25,7 @@ pub(super) fn study(figures: &ScaleFigures) -> Study {
             groups: groups.collect(),
         },
         figures: json!(figures),
+        failures: Vec::new(),
     }
 }
 
