@@ -102,6 +102,8 @@ for (const [where, size] of Object.entries(SMALL_WINDOWS)) {
   });
 }
 
+const PRODUCT_NAMES = ['Windows', 'macOS', 'Linux', 'rclone'];
+
 for (const [language, direction] of [
   ['en-XA', 'ltr'],
   ['ar-XB', 'rtl'],
@@ -127,7 +129,7 @@ for (const [language, direction] of [
         .allInnerTexts();
       expect
         .soft(
-          texts.filter((text) => /[a-z]{3}/.test(text)),
+          texts.filter((text) => /[a-z]{3}/.test(text) && !PRODUCT_NAMES.includes(text)),
           path,
         )
         .toEqual([]);
