@@ -36,6 +36,9 @@ const ROWS: [(&str, CountedRequest, usize); 6] = [
 ];
 /// The length of a round without requests.
 const IDLE: Duration = Duration::from_secs(1);
+/// The number of such rounds. A node has other work in its first seconds. If that reached the
+/// median, too much would be subtracted from every request.
+const IDLE_ROUNDS: u32 = 15;
 
 /// The work of all threads of a node, in total, per second or per request.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
@@ -103,7 +106,7 @@ async fn count(
     // Valgrind translates code when it first runs, which would delay the idle node's timers.
     clients.round(CountedRequest::Get).await?;
     let mut rounds = Vec::new();
-    for _round in 0..options.rounds {
+    for _round in 0..IDLE_ROUNDS {
         let rest = async {
             tokio::time::sleep(IDLE).await;
             Ok(())
