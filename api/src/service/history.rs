@@ -5,6 +5,7 @@ pub mod feed;
 pub(crate) mod forecast;
 mod misdated;
 pub(super) mod new_readers;
+mod newest_first;
 pub(super) mod past_copy;
 pub mod policies;
 pub(crate) mod recent_changes;

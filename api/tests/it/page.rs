@@ -51,6 +51,21 @@ async fn listings_and_recent_changes_span_pages() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn recent_changes_reach_the_present_after_more_changes_than_are_read() {
+    let node = Node::start().await;
+    let file = |number| json!({"Type": "PUT_FILE", "Path": format!("common-files/{number}")});
+    for numbers in [0..8_500, 8_500..17_000] {
+        let batch = json!({"Operations": numbers.map(file).collect::<Vec<_>>()});
+        assert_eq!(node.dav("POST", "/a/tree/batch", &[], batch.to_string()).await.status, 200);
+    }
+    put(&node, "a/new", "").await;
+    let recent = node.dav("GET", "/a/skep/recent/common-files/a", &[], "").await.json();
+    assert_eq!(recent["Changes"][1]["To"], "common-files/a/new", "{recent}");
+    assert_eq!(recent["IsComplete"], false);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_signed_path_cannot_be_changed_and_ends_with_its_session() {
     let node = Node::start().await;
     let token = node.token().await;

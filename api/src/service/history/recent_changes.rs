@@ -1,6 +1,6 @@
 //! Finds the most recent changes below a folder, with a bounded amount of work.
-//!
-//! The feed can only be read forwards, so it is read in growing windows, from the newest back.
+
+use std::collections::BTreeMap;
 
 use serde::Serialize;
 use skep_metadata::state::policy::Rules;
@@ -10,6 +10,7 @@ use skep_metadata::wire::meta::v1::{
 use skep_placement::ids::EntryId;
 use utoipa::ToSchema;
 
+use super::newest_first::{NewestFirst, Position};
 use crate::app::Caller;
 use crate::auth::rights::{Authorized, ReadTree, if_allowed};
 use crate::error_code::Failure;
@@ -18,9 +19,6 @@ use crate::request::context::RequestContext;
 use crate::service::Service;
 use crate::service::files::tree::absent_or_fault;
 use crate::service::paths::place::Place;
-
-/// The number of log entries in the newest window.
-const FIRST_WINDOW: u64 = 1_024;
 
 /// The recent changes below a folder.
 #[derive(Debug, Default, Serialize, ToSchema)]
@@ -51,6 +49,12 @@ pub(crate) struct RecentChange {
     from: Option<String>,
     /// The path afterwards, unless the entry has left the workspace.
     to: Option<String>,
+}
+
+impl RecentChange {
+    fn name_bytes(&self) -> usize {
+        self.from.iter().chain(&self.to).map(String::len).sum()
+    }
 }
 
 /// Returns the most recent changes whose path, at their time, was below the proof's place. For the
@@ -121,44 +125,40 @@ impl Service {
         bytes_max: usize,
         context: &RequestContext,
     ) -> Result<RecentChanges, Failure> {
-        let mut found = RecentChanges { now: self.now_micros(), ..RecentChanges::default() };
-        let mut end = self.feed_page(proof, (u64::MAX, u32::MAX), context).await?.end_index;
-        let (mut start, mut bytes) = (end.saturating_sub(FIRST_WINDOW), 0);
-        let mut after = (start, u32::MAX);
-        for _ in 0..limits::RECENT_CHANGES_PAGES {
-            let page = self.feed_page(proof, after, context).await?;
-            after = (page.last_index, page.last_sub);
-            let in_window = page.changes.into_iter().filter(|shown| shown.index <= end);
-            for change in in_window.filter_map(|shown| change_below(proof.subject(), shown)) {
-                bytes += change.from.iter().chain(&change.to).map(String::len).sum::<usize>();
-                if bytes <= bytes_max {
-                    found.changes.push(change);
+        let now = self.now_micros();
+        let end = self.feed_page(proof, (u64::MAX, u32::MAX), context).await?.end_index;
+        let mut plan = NewestFirst::new(end, limits::RECENT_CHANGES_PAGES);
+        let (mut found, mut bytes, mut dropped) = (BTreeMap::new(), 0, None);
+        while let Some(window) = plan.next_window() {
+            let page = self.feed_page(proof, window.after, context).await?;
+            plan.advance(window, &page);
+            for shown in page.changes.into_iter().filter(|shown| shown.index <= window.end) {
+                let position = (shown.index, shown.sub);
+                if let Some(change) = change_below(proof.subject(), shown) {
+                    bytes += change.name_bytes();
+                    found.insert(position, change);
                 }
             }
-            if bytes > bytes_max {
+            while bytes > bytes_max
+                && let Some(((index, _), oldest)) = found.pop_first()
+            {
+                bytes -= oldest.name_bytes();
+                dropped = dropped.max(Some(index));
+            }
+            if dropped > plan.gap() {
                 break;
             }
-            if page.too_old {
-                // The window starts before the oldest retained change. The page says where the feed
-                // begins, so read from there and make this window the last.
-                start = 0;
-            } else if !page.more || page.last_index > end {
-                if start == 0 {
-                    found.is_complete = true;
-                    break;
-                }
-                (start, end) = (start.saturating_sub((end - start).saturating_mul(4)), start);
-                after = (start, u32::MAX);
-            }
         }
-        found.changes.sort_by_key(|change| change.stamp);
-        Ok(found)
+        // A change before a gap would look like the latest one of its file.
+        let gap = plan.gap().max(dropped);
+        let changes = found.split_off(&(gap.unwrap_or(0), 0)).into_values().collect();
+        Ok(RecentChanges { changes, is_complete: gap.is_none(), now, kept_since: 0 })
     }
 
     async fn feed_page(
         &self,
         proof: &mut Authorized<ReadTree, Place>,
-        (after_index, after_sub): (u64, u32),
+        (after_index, after_sub): Position,
         context: &RequestContext,
     ) -> Result<ChangesPage, Failure> {
         let within = Some(proof.subject().root());
