@@ -16,7 +16,7 @@ async fn scenario(cluster: &Cluster, line: &str, probe: &str) {
 }
 
 pub(crate) async fn webdav_programs_transfer_files(cluster: &Cluster) {
-    for vendor in ["other", "owncloud", "nextcloud"] {
+    for vendor in ["other", "nextcloud", "owncloud"].into_iter().take(short_or_long(2, 3)) {
         scenario(cluster, &format!("transfer.py rclone {vendor}"), "command -v rclone").await;
     }
     scenario(cluster, "transfer.py lftp", "command -v lftp").await;

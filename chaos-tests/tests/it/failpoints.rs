@@ -8,7 +8,7 @@ use skep_chaos_tests::cluster::{Cluster, ClusterOptions};
 use skep_chaos_tests::content::random_bytes;
 use skep_chaos_tests::oracle::Oracle;
 use skep_chaos_tests::processes::failpoints;
-use skep_chaos_tests::skipped::skip;
+use skep_chaos_tests::skipped::{is_long_run, skip};
 use skep_chaos_tests::wait::wait_for;
 
 use crate::collection::{start_with_short_retention, wait_until_no_shard_is_left};
@@ -33,6 +33,8 @@ pub(crate) const SMALL: [(&str, &str); 4] = [
 /// Enough batches to fill over half of the log's size limit. The leader then purges even the
 /// entries that a lagging follower still needs.
 const FALL_BEHIND: u32 = 18;
+/// Points that take long to reach. The quick run keeps one of each of their two families.
+const ONLY_IN_LONG_RUN: [&str; 3] = ["install-received", "install-after-pointer", "upload-opened"];
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn death_at_every_failpoint_loses_nothing() {
@@ -47,6 +49,7 @@ async fn death_at_every_failpoint_loses_nothing() {
     names.retain(|name| !is_recovery_failpoint(name) && !crate::moving::is_step(name));
     names.retain(|name| !crate::self_repair::STEPS.contains(&name.as_str()));
     names.retain(|name| !name.starts_with("multipart-"));
+    names.retain(|name| is_long_run() || !ONLY_IN_LONG_RUN.contains(&name.as_str()));
     // Test segment creation first: it happens on the first shard, then only once per gigabyte.
     names.sort_by_key(|name| name != "device-segment-creation");
     let mut environment = SMALL.map(|(name, value)| (name.to_owned(), value.to_owned())).to_vec();

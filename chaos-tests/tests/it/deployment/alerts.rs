@@ -7,6 +7,7 @@ use std::time::Duration;
 use serde_json::Value;
 use skep_chaos_tests::manual_cluster::ManualCluster;
 use skep_chaos_tests::oracle::Oracle;
+use skep_chaos_tests::skipped::is_short_run;
 use skep_chaos_tests::wait::wait_for;
 
 use super::{
@@ -122,6 +123,9 @@ fn every_rule_fires_for_its_fault_and_is_documented() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn prometheus_reports_a_failed_disk_and_dead_nodes() {
+    if is_short_run("prometheus_reports_a_failed_disk_and_dead_nodes") {
+        return;
+    }
     let tools = "prometheus --version && promtool --version && curl --version";
     if !has_tool("prometheus_reports_a_failed_disk_and_dead_nodes", tools) {
         return;

@@ -29,6 +29,9 @@ fn warnings(status: &Value, words: &str) -> usize {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_empty_disk_is_refilled_unless_its_data_would_be_lost() {
+    if is_short_run("an_empty_disk_is_refilled_unless_its_data_would_be_lost") {
+        return;
+    }
     let mut cluster = Cluster::start(ClusterOptions::nodes(3)).await;
     let oracle = fill(&cluster).await;
     let folders = [1, 2].map(|index| folder_of(&cluster, index));

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use skep_chaos_tests::skipped::is_short_run;
 use tokio::io::{AsyncReadExt, copy};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::process::Command;
@@ -51,7 +52,8 @@ fn restic(site: &S3Site, address: &str, arguments: &str) -> Command {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_backup_survives_the_death_of_its_node() {
-    if !has("a_backup_survives_the_death_of_its_node", "command -v restic").await {
+    let test = "a_backup_survives_the_death_of_its_node";
+    if is_short_run(test) || !has(test, "command -v restic").await {
         return;
     }
     let mut site = S3Site::start().await;
