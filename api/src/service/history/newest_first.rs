@@ -19,7 +19,7 @@ pub(super) struct Window {
     pub(super) end: u64,
 }
 
-/// What is left to read.
+/// The plan for the pages that are left.
 #[derive(Debug)]
 pub(super) struct NewestFirst {
     /// The unread parts of the feed, oldest first.
