@@ -93,7 +93,8 @@ mod tests {
             let too_old = window.after < begin;
             let rest = &feed[feed.partition_point(|row| *row <= window.after)..];
             let rows = &rest[..if too_old { 0 } else { rest.len().min(1_000) }];
-            let (last_index, last_sub) = rows.last().copied().unwrap_or(window.after.max(begin));
+            let start = window.after.max(begin);
+            let (last_index, last_sub) = rows.last().copied().unwrap_or(start);
             let more = !too_old && rest.len() > rows.len();
             seen.extend(rows.iter().copied().filter(|row| row.0 <= window.end));
             let page = ChangesPage { last_index, last_sub, more, too_old, ..Default::default() };
