@@ -51,7 +51,7 @@ pub(crate) struct PasswordChecks {
     pub(super) attempts: Attempts,
     remembered: RememberedPasswords,
     addresses: FairQueue<IpAddr>,
-    /// Lets each [`site`] have only one attempt in the queues of the hashers.
+    /// Lets each site ([`network_of`]) have only one attempt in the queues of the hashers.
     sites: FairQueue<IpAddr>,
 }
 
