@@ -50,7 +50,7 @@ impl Case {
     /// input. The output is dropped outside the measurement.
     ///
     /// # Panics
-    /// If the prepared work is run twice, which [`run`](crate::run) never does.
+    /// If the prepared work is run twice, which [`run`](crate::run()) never does.
     pub fn once<L: 'static, W: FnOnce() -> L + 'static>(
         name: &'static str,
         amount: Amount,

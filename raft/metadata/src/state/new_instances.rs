@@ -3,7 +3,7 @@
 //!
 //! A writer registers each new instance with exactly one command. If that command is submitted
 //! again as a separate proposal, the first attempt may have created a record that needs the shards.
-//! Invariant: the second proposal is always rejected with [`RejectionCode::InstanceKnown`]. Any
+//! Invariant: the second proposal is always rejected with `RejectionCode::InstanceKnown`. Any
 //! other rejection, or a replayed response, would make the writer delete shards that the first
 //! attempt's record still needs.
 
