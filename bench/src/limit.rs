@@ -1,5 +1,5 @@
-//! The limit program: the simplest server that does the same essential work as Skep, and so an
-//! upper bound for this machine.
+//! The limit program: the simplest server that does the same essential work as Skep, and so a
+//! baseline for this machine.
 //!
 //! It runs one process per node. Clients use the same HTTP library as with Skep, and nodes exchange
 //! frames over mutual TLS with rustls. Data is hashed with BLAKE3, encoded with the same codec, and
