@@ -4,8 +4,8 @@
 //! the tree and its change feed, and is rebuilt when it is missing, damaged or too far behind. A
 //! node builds none before it is first asked, so clusters that never search do not pay for them.
 //!
-//! Invariant: the index only suggests candidates. `service/search.rs` reads each of them with the
-//! caller's rights, so a stale index can miss an entry but never reveal one.
+//! Invariant: the index only suggests candidates. `service/files/search.rs` reads each of them with
+//! the caller's rights, so a stale index can miss an entry but never reveal one.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

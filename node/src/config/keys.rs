@@ -74,7 +74,7 @@ pub(super) const SECTIONS: &[Section] = &[
     Section {
         name: "api",
         repeated: false,
-        comment: "The port for clients: REST, WebDAV, the web page, health and metrics.",
+        comment: "The port for clients: REST, WebDAV, S3, the web page, health and metrics.",
         keys: &[
             required("listen", "\"127.0.0.1:7000\"", "Address and port to listen on."),
             optional(

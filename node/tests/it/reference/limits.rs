@@ -1,4 +1,4 @@
-//! The reference of limits: the table of overload limits, and the constants of `limits` modules.
+//! The reference of limits: the table of overload limits, with the values of their constants.
 //!
 //! Many constants are private, so their values are computed from the source. An expression that
 //! this file cannot compute fails the test.
@@ -32,15 +32,6 @@ fn the_page_is_current() {
     });
     let mut page = String::from("\n## Overload limits\n");
     page += &table(["Limit", "Kind", "Size", "Meaning"], overload);
-    page += "\n## Bounds in the code\n";
-    for (file, own) in files.iter().zip(&constants).filter(|(_file, own)| !own.is_empty()) {
-        let scope = Scope { own, all: &constants };
-        let rows = own.iter().map(|constant| {
-            [format!("`{}`", constant.name), scope.show(constant), constant.comment.clone()]
-        });
-        page += &format!("\n### [{0}](../../{0})\n\n{1}\n", file.path, file.summary());
-        page += &table(["Bound", "Value", "Meaning"], rows);
-    }
     check("limits", &page);
 }
 
@@ -48,18 +39,12 @@ fn the_page_is_current() {
 fn values_are_computed_as_rust_does() {
     for (name, expression, shown) in [
         ("A_BYTES", "(4 << 20) + (64 << 10)", "4,160 KiB"),
-        ("A_BYTES", "64 << 10..=32 << 20", "64 KiB to 32 MiB"),
         ("A", "1 << 20 - 2 - 12 / 2 * 2 as usize", "64"),
         ("A", "Duration::from_secs(7 * 24 * 3_600)", "7 d"),
         ("A_SECONDS", "90", "90 s"),
     ] {
         let type_name = if expression.starts_with("Duration") { "Duration" } else { "u64" }.into();
-        let constant = Constant {
-            name: name.into(),
-            type_name,
-            expression: expression.into(),
-            comment: String::new(),
-        };
+        let constant = Constant { name: name.into(), type_name, expression: expression.into() };
         assert_eq!(Scope { own: &[], all: &[] }.show(&constant), shown);
     }
 }
@@ -82,7 +67,7 @@ struct Scope<'a> {
 
 impl<'a> Scope<'a> {
     /// Formats a value in the largest unit that divides it.
-    fn show(self, Constant { name, type_name, expression, .. }: &Constant) -> String {
+    fn show(self, Constant { name, type_name, expression }: &Constant) -> String {
         let has = |unit| name.split('_').any(|word| word == unit);
         let (factor, units): (u128, &[_]) = if type_name.contains("Duration") || has("MICROS") {
             (1, &TIME_UNITS)
@@ -93,14 +78,11 @@ impl<'a> Scope<'a> {
         } else {
             (1, &[])
         };
-        let ends = expression.split("..=").map(|end| {
-            let value = self.compute(end) * factor;
-            match units.iter().find(|(size, _unit)| value.is_multiple_of(*size)) {
-                Some((size, unit)) => format!("{} {unit}", grouped(value / size)),
-                None => grouped(value),
-            }
-        });
-        ends.collect::<Vec<_>>().join(" to ")
+        let value = self.compute(expression) * factor;
+        match units.iter().find(|(size, _unit)| value.is_multiple_of(*size)) {
+            Some((size, unit)) => format!("{} {unit}", grouped(value / size)),
+            None => grouped(value),
+        }
     }
 
     /// Computes an integer, or a duration in microseconds.

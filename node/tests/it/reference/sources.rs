@@ -16,7 +16,6 @@ pub(super) struct Constant {
     pub(super) name: String,
     pub(super) type_name: String,
     pub(super) expression: String,
-    pub(super) comment: String,
 }
 
 /// Returns the files of all crates in the binary, sorted by path.
@@ -55,7 +54,6 @@ impl RustFile {
             name: found[1].to_owned(),
             type_name: found[2].to_owned(),
             expression: found[3].to_owned(),
-            comment: self.comment_above(found.get(0).unwrap().start()),
         });
         constants.collect()
     }
@@ -66,12 +64,6 @@ impl RustFile {
         let above = above.filter(|line| !line.starts_with("#["));
         let lines: Vec<_> = above.map_while(|line| line.strip_prefix("///")).collect();
         without_links(&lines.into_iter().rev().collect::<String>())
-    }
-
-    /// Returns the first paragraph of the file's own comment.
-    pub(super) fn summary(&self) -> String {
-        let lines: Vec<_> = self.text.lines().map_while(|line| line.strip_prefix("//! ")).collect();
-        without_links(&lines.join("\n"))
     }
 }
 
