@@ -11,6 +11,7 @@ mod licences;
 mod links;
 mod proofs;
 mod prose;
+mod source_paths;
 mod words;
 
 use crate::fault::Fault;
@@ -76,6 +77,7 @@ pub(crate) fn run() -> Result<ExitCode, Fault> {
     collect(&root, "", &mut files)?;
     let mut findings = check_texts(&files);
     findings.extend(links::check(&files, |path| root.join(path).exists()));
+    findings.extend(source_paths::check(&files, |path| root.join(path).exists()));
     findings.extend(check_licences(&root, &files)?);
     let broken = findings.iter().filter(|finding| !finding.only_a_warning).count();
     for finding in &findings {

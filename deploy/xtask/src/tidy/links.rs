@@ -25,7 +25,7 @@ pub(crate) fn check(files: &[SourceFile], exists: impl Fn(&str) -> bool) -> Vec<
 }
 
 /// Returns the lines outside fenced code blocks, each with its one-based number.
-fn prose_lines(text: &str) -> impl Iterator<Item = (&str, usize)> {
+pub(super) fn prose_lines(text: &str) -> impl Iterator<Item = (&str, usize)> {
     let mut is_code = false;
     text.lines().zip(1..).filter(move |(line, _)| {
         let is_fence = line.trim_start().starts_with("```");
