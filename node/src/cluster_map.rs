@@ -219,6 +219,18 @@ impl ClusterMaps {
         Arc::clone(&self.newest.borrow())
     }
 
+    /// Waits until the map has a datasource, and returns false if it has none after `limit`.
+    ///
+    /// A request finds its datasource in the replica, which is ahead of the map by [`GATHER`].
+    pub(crate) async fn wait_for(&self, datasource: DatasourceId, limit: Duration) -> bool {
+        let is_known = |map: &Arc<ClusterMap>| map.datasources.contains_key(&datasource);
+        if is_known(&self.current()) {
+            return true;
+        }
+        let mut maps = self.watch();
+        tokio::time::timeout(limit, maps.wait_for(is_known)).await.is_ok_and(|map| map.is_ok())
+    }
+
     /// Subscribes to map updates.
     pub fn watch(&self) -> watch::Receiver<Arc<ClusterMap>> {
         self.newest.subscribe()

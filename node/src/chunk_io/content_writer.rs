@@ -18,7 +18,7 @@ use futures_util::stream::FuturesOrdered;
 use skep_api::limits::TRANSFER_METADATA_WAIT;
 use skep_api::ports::{BodyError, ByteStream, ContentWriteRequest, WriteError, Written};
 use skep_metadata::wire::meta::v1 as meta;
-use skep_placement::ids::GroupId;
+use skep_placement::ids::{DatasourceId, GroupId};
 use skep_placement::limits::{CHUNK_LENGTH_BYTES_MAX, INLINE_LENGTH_BYTES_MAX};
 use tokio::time::{Instant, timeout};
 
@@ -26,7 +26,7 @@ use super::chunk_store::{DurableChunk, Plaintext, StoreError, store};
 use super::durability_check::{self, AppendedChunks};
 use super::file_hashes::FileHashes;
 use super::limits::{
-    APPEND_CHUNKS_MAX, BODY_IDLE_MAX, CHUNKS_IN_FLIGHT_MAX, UNREGISTERED_BYTES_MAX,
+    APPEND_CHUNKS_MAX, BODY_IDLE_MAX, CHUNKS_IN_FLIGHT_MAX, MAP_WAIT_MAX, UNREGISTERED_BYTES_MAX,
 };
 use super::memory::FillOutcome;
 use super::open_upload::OpenUpload;
@@ -40,9 +40,21 @@ pub(super) async fn write(
     request: ContentWriteRequest,
     body: ByteStream,
 ) -> Result<Written, WriteError> {
-    let written = ContentWrite::new(shared, request)?.run(body).await?;
+    wait_for_map(&shared, request.datasource).await?;
+    let written = ContentWrite::new(shared, request).run(body).await?;
     fail::fail_point!("content-before-commit");
     Ok(written)
+}
+
+/// Waits until this node can place the chunks of a datasource, which may have just been created.
+pub(super) async fn wait_for_map(
+    shared: &ChunkIoContext,
+    datasource: DatasourceId,
+) -> Result<(), WriteError> {
+    if shared.maps.wait_for(datasource, MAP_WAIT_MAX).await {
+        return Ok(());
+    }
+    Err(unavailable(StoreError::UnknownDatasource(datasource)))
 }
 
 /// One chunk's worth of the body. It may be shorter than a full chunk.
@@ -80,12 +92,9 @@ struct ContentWrite {
 }
 
 impl ContentWrite {
-    fn new(shared: Arc<ChunkIoContext>, request: ContentWriteRequest) -> Result<Self, WriteError> {
-        if !shared.maps.current().datasources.contains_key(&request.datasource) {
-            return Err(unavailable(StoreError::UnknownDatasource(request.datasource)));
-        }
+    fn new(shared: Arc<ChunkIoContext>, request: ContentWriteRequest) -> Self {
         let hashes = FileHashes::new(request.want_md5);
-        Ok(Self {
+        Self {
             shared,
             request,
             begun: Instant::now(),
@@ -97,7 +106,7 @@ impl ContentWrite {
             in_flight: InFlight::new(),
             pending: Vec::new(),
             upload: None,
-        })
+        }
     }
 
     async fn run(mut self, mut body: ByteStream) -> Result<Written, WriteError> {

@@ -56,6 +56,9 @@ pub const LINGER: Duration = Duration::from_millis(30);
 /// How long a write waits for this process to be registered with the cluster.
 pub const REGISTRATION_WAIT_MAX: Duration = Duration::from_secs(4);
 
+/// How long a write waits for a new datasource to appear in this node's cluster map.
+pub(super) const MAP_WAIT_MAX: Duration = Duration::from_secs(4);
+
 /// The total size of the chunks that one node repairs or moves at a time.
 pub const REPAIRS_MIB_MAX: usize = 16;
 

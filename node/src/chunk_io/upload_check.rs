@@ -14,7 +14,7 @@ use skep_placement::ids::{ChunkId, DatasourceId, DeviceId};
 use tokio::time::Instant;
 
 use super::chunk_store::StoreError;
-use super::content_writer::unavailable;
+use super::content_writer::{unavailable, wait_for_map};
 use super::durability_check::{out_of_service, restore_quorum};
 use super::limits::METADATA_DEADLINE;
 use super::{ChunkIoContext, instance_id};
@@ -29,6 +29,7 @@ pub(super) async fn check(
     datasource: DatasourceId,
     upload: u64,
 ) -> Result<(), WriteError> {
+    wait_for_map(shared, datasource).await?;
     let mut next = meta::ContentQuery { content: upload, is_upload: true, ..Default::default() };
     loop {
         let query =

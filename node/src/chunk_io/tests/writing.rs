@@ -4,13 +4,16 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use skep_api::ports::{ChunkIo, WriteError};
+use futures_util::FutureExt;
+use skep_api::ports::{ChunkIo, ContentWriteRequest, WriteError};
 use skep_metadata::wire::meta::v1 as meta;
 use skep_metadata::wire::meta::v1::content_command::What;
-use skep_placement::ids::DeviceId;
+use skep_placement::ids::{DatasourceId, DeviceId};
 use skep_raft::errors::ProposeError;
 
-use super::rig::{DeviceFault, Rig, Settings, at_once, body, instance_of, large, request};
+use super::rig::{
+    DATASOURCE, DeviceFault, Rig, Settings, at_once, body, instance_of, large, map, request,
+};
 use crate::chunk_io::Times;
 
 fn code(stored: &meta::StoredChunk) -> (u32, u32) {
@@ -86,8 +89,7 @@ async fn a_body_that_breaks_off_leaves_nothing() {
     let (sender, pieces) = body();
     // The first chunk is stored before the body ends short of its declared length.
     sender.send(Bytes::from(vec![1; 5 << 20])).unwrap();
-    let announced =
-        skep_api::ports::ContentWriteRequest { expected_length: Some(6 << 20), ..request() };
+    let announced = ContentWriteRequest { expected_length: Some(6 << 20), ..request() };
     let (chunks, devices) = (rig.chunks.clone(), std::sync::Arc::clone(&rig.devices));
     let writing = tokio::spawn(async move { chunks.write(announced, pieces).await });
     devices.until("the first chunk is stored", |devices| devices.stored().len() == 3).await;
@@ -231,7 +233,7 @@ async fn partial_chunk_of_a_slow_client_is_stored_to_release_memory() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn small_bodies_stay_inline_and_get_an_md5_on_request() {
     let rig = Rig::new(&Settings::default());
-    let asked = skep_api::ports::ContentWriteRequest { want_md5: true, ..request() };
+    let asked = ContentWriteRequest { want_md5: true, ..request() };
     for length in [0, 5, 4_096, 4_097, 300_001] {
         let bytes = large().slice(..length);
         let written = rig.chunks.write(asked.clone(), at_once(&bytes)).await.unwrap();
@@ -259,4 +261,27 @@ async fn a_commit_names_the_shards_that_are_missing() {
     rig.devices.set(rig.set[3], DeviceFault::Silent);
     let stored = rig.store(&large()).await.remove(0);
     assert_eq!((code(&stored), stored.missing), ((2, 2), 0b1000));
+}
+
+#[tokio::test]
+async fn a_write_to_a_new_datasource_waits_for_the_map() {
+    let rig = Rig::new(&Settings::default());
+    let datasource = DatasourceId(3);
+    let write = |bytes: &Bytes| {
+        rig.chunks.write(ContentWriteRequest { datasource, ..request() }, at_once(bytes))
+    };
+    let mut inline = write(&Bytes::from_static(b"small"));
+    let mut chunked = write(&large());
+    let mut completion = rig.chunks.check_upload(datasource, 1);
+    assert!((&mut inline).now_or_never().is_none(), "the small write waits");
+    assert!((&mut chunked).now_or_never().is_none(), "the large write waits");
+    assert!((&mut completion).now_or_never().is_none(), "the completion waits");
+    assert!(!rig.maps.wait_for(datasource, Duration::ZERO).await, "the wait has a limit");
+
+    let mut newer = map(&Settings::default(), 2, 1, None);
+    newer.datasources.insert(datasource, newer.datasources[&DATASOURCE].clone());
+    rig.maps.publish(newer);
+    let _inlined = inline.await.unwrap();
+    let _written = chunked.await.unwrap();
+    assert!(rig.devices.stored().len() >= 2, "a write quorum of shards is stored");
 }
