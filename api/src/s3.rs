@@ -1,6 +1,6 @@
 //! S3, on the port of the other protocols. A bucket is a workspace, and an object is a file.
 //!
-//! `s3s` judges unusual signatures and supplies the XML messages. It never sees a body, because it
+//! `s3s` judges unusual signatures and writes the XML answers. It never sees a body, because it
 //! would buffer chunks and forms, and check neither their end nor their digests.
 //!
 //! Invariant: an acknowledged key is listed and read back exactly as it was written. A request for
@@ -50,6 +50,7 @@ pub(crate) use self::address::Address;
 use self::body::RequestBody;
 use self::call::{Call, Parameters, set_header};
 use self::failure::{S3Result, refuse};
+use self::sign_in::Authenticated;
 use crate::app::App;
 use crate::request::context::{RequestContext, Transport};
 
@@ -95,13 +96,13 @@ async fn answer(
         return refuse(Code::NotImplemented, "Skep takes no forms; presign a PUT instead");
     }
     let parameters = Parameters::of(&parts.uri)?;
-    let (caller, signer) =
+    let Authenticated { caller, credential, signer } =
         sign_in::sign_in(app, &mut parts, &parameters, &address, context).await?;
     body.signer = signer;
-    left_out::check_headers(&parts.headers)?;
     let Parts { method, uri, headers, extensions, .. } = parts;
     let is_https = app.is_https(extensions.get::<Transport>().is_some_and(|it| it.secure));
-    let call = Call { caller, method, uri, is_https, headers, parameters, address };
+    let call = Call { caller, credential, method, uri, is_https, headers, parameters, address };
+    left_out::check(&call)?;
     call.check_owner()?;
     if !call.address.key.is_empty() {
         on_object(&call, body).await

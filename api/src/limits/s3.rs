@@ -13,6 +13,13 @@ pub const S3_URL_LIFETIME: Duration = Duration::from_secs(7 * 24 * 3_600);
 pub const S3_CLOCK_SKEW: Duration = Duration::from_secs(15 * 60);
 /// The maximum size of an XML body.
 pub const S3_XML_BYTES: usize = 4 * 1024 * 1024;
+/// The maximum number of elements, comments and CDATA sections for each key or part that an XML
+/// body may have.
+pub(crate) const S3_XML_NODES_PER_ITEM: usize = 12;
+/// The maximum depth of the elements in an XML body.
+pub(crate) const S3_XML_DEPTH: usize = 8;
+/// The maximum number of attributes and namespace declarations of one XML element.
+pub(crate) const S3_XML_ATTRIBUTES: usize = 8;
 /// The maximum number of keys, versions, uploads or parts in a page, and of keys in one deletion.
 pub const S3_PAGE_KEYS: usize = 1_000;
 /// The number of keys of one request that are deleted at once.

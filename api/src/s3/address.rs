@@ -18,7 +18,9 @@ use crate::service::objects::{ObjectPath, buckets};
 use crate::service::paths::name::check_name;
 
 /// The buckets of Cells' clients, which hold all workspaces as `<slug>/<path>`.
-pub(super) const JOINT_BUCKETS: [&str; 2] = ["io", "data"];
+pub(super) const JOINT_BUCKETS: [&str; 2] = ["io", DATA_BUCKET];
+/// The joint bucket whose name people also choose for a bucket of their own.
+pub(super) const DATA_BUCKET: &str = "data";
 
 /// The bucket and the key that a request names. Either may be empty.
 #[derive(Clone, Debug)]

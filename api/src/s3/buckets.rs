@@ -4,7 +4,7 @@ use axum::response::IntoResponse;
 use http::StatusCode;
 use http::header::LOCATION;
 use s3s::S3ErrorCode as Code;
-use s3s::dto::{Bucket, CreateBucketConfiguration, ListBucketsOutput};
+use s3s::dto::{Bucket, ListBucketsOutput};
 use s3s::path::check_bucket_name;
 use skep_metadata::wire::meta::v1::WorkspaceRecord;
 
@@ -13,6 +13,7 @@ use super::body::RequestBody;
 use super::call::Call;
 use super::failure::{S3Failure, S3Result, refuse};
 use super::xml;
+use super::xml::request::{self, SentRegion};
 use crate::error_code::ErrorCode;
 use crate::service::objects::buckets;
 
@@ -50,12 +51,8 @@ pub(super) fn list(call: &Call) -> S3Result {
 
 pub(super) async fn create(call: &Call, body: &mut RequestBody) -> S3Result {
     let (name, text) = (&call.address.bucket, body.read(call).await?);
-    let sent = (!text.is_empty()).then(|| xml::parse::<CreateBucketConfiguration>(&text));
-    let region = sent.transpose()?.and_then(|sent| sent.location_constraint);
-    // `s3s` skips this element.
-    if String::from_utf8_lossy(&text).contains("<Tag>") {
-        return refuse(Code::NotImplemented, "Skep has no bucket tags");
-    }
+    let SentRegion(region) =
+        if text.is_empty() { SentRegion(String::new()) } else { request::parse(text).await? };
     if call.address.is_joint() || buckets::is_writable(&call.caller, name)? {
         return Ok(StatusCode::OK.into_response());
     }
@@ -64,7 +61,6 @@ pub(super) async fn create(call: &Call, body: &mut RequestBody) -> S3Result {
                    the name of a host";
         return refuse(Code::InvalidBucketName, why);
     }
-    let region = region.map(|region| region.as_str().to_ascii_lowercase()).unwrap_or_default();
     let created = buckets::create(&call.caller, name, &region).await;
     created.map_err(S3Failure::mapping(ErrorCode::AlreadyExists, Code::BucketAlreadyExists))?;
     Ok([(LOCATION, format!("/{name}"))].into_response())

@@ -7,6 +7,7 @@ use skep_placement::ids::VersionId;
 
 use super::Address;
 use super::failure::{S3Failure, S3Result, refuse};
+use super::sign_in::Credential;
 use crate::app::Caller;
 
 /// The parameters that select an operation even if they have a value.
@@ -29,6 +30,7 @@ const OPTIONS: [&str; 11] = [
 
 pub(super) struct Call {
     pub(super) caller: Caller,
+    pub(super) credential: Credential,
     pub(super) method: Method,
     pub(super) uri: Uri,
     pub(super) is_https: bool,

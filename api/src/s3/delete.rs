@@ -12,6 +12,7 @@ use super::body::RequestBody;
 use super::call::{self, Call};
 use super::conditions::ExpectedObject;
 use super::failure::{S3Failure, S3Result, refuse};
+use super::xml::{request, stand_in};
 use super::{Address, xml};
 use crate::app::Caller;
 use crate::auth::rights::WriteContent;
@@ -25,11 +26,9 @@ pub(super) async fn one(call: &Call) -> S3Result {
 }
 
 pub(super) async fn many(call: &Call, body: &mut RequestBody) -> S3Result {
+    // The body stays charged to the account while its keys are in memory.
     let text = body.read(call).await?;
-    let sent: Delete = xml::parse(&text)?;
-    if !(1..=limits::S3_PAGE_KEYS).contains(&sent.objects.len()) {
-        return refuse(Code::MalformedXML, format!("name 1 to {} keys", limits::S3_PAGE_KEYS));
-    }
+    let sent: Delete = request::parse(text.clone()).await?;
     let (mut deleted, mut errors) = (Vec::new(), Vec::new());
     for some in sent.objects.chunks(limits::S3_DELETIONS_AT_ONCE) {
         let removals: Vec<_> = some.iter().map(|it| Box::pin(remove_named(call, it))).collect();
@@ -73,6 +72,12 @@ async fn remove(
     version: Option<VersionId>,
     expected: &ExpectedObject<'_>,
 ) -> S3Result<()> {
+    // Success would tell the client that the listed object is gone. Deleting that object would be
+    // worse: a sync takes the stand-in for a surplus key, even right after it has sent the file.
+    if stand_in::is_in(&address.key) {
+        let why = "this key stands for one that XML cannot hold; list with encoding-type=url";
+        return refuse(Code::InvalidArgument, why);
+    }
     let removal = async {
         let object = address.source(caller)?;
         let condition = expected.check(caller, &object).await?;

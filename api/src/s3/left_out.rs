@@ -2,7 +2,6 @@
 //! not configured. Asking for one is refused, and never ignored.
 
 use axum::response::IntoResponse;
-use http::header::TRANSFER_ENCODING;
 use http::{HeaderMap, Method, StatusCode};
 use s3s::S3ErrorCode as Code;
 use s3s::dto::{AccessControlPolicy, Grant, Grantee, Permission, Type};
@@ -12,16 +11,49 @@ use super::call::{Call, header};
 use super::failure::{S3Failure, S3Result, refuse};
 use super::object::StoredObject;
 use super::xml;
+use super::xml::request::{self, SentGrant, SentGrants};
 
-/// The beginnings of the names of headers that ask for something that is left out.
-const HEADERS: [&str; 7] = [
+/// The beginnings of the names of headers that ask for something that is left out. Some are other
+/// stores' conditions, which programs rely on to prevent an overwrite.
+const HEADERS: [&str; 12] = [
+    "cf-copy-destination-if-",
     "x-amz-copy-source-server-side-encryption",
+    "x-amz-delete-if-unmodified-since",
     "x-amz-grant-",
+    "x-amz-if-match-initiated-time",
     "x-amz-object-lock-",
     "x-amz-rename-source",
     "x-amz-server-side-encryption",
     "x-amz-website-redirect-location",
     "x-amz-write-offset-bytes",
+    "x-goog-if-",
+    "x-minio-source-",
+];
+/// The headers that ask for something that is left out, unless they are `false`.
+const SWITCHES: [&str; 5] = [
+    "x-amz-bucket-object-lock-enabled",
+    "x-amz-meta-snowball-auto-extract",
+    "x-cos-forbid-overwrite",
+    "x-minio-extract",
+    "x-oss-forbid-overwrite",
+];
+/// The parameters of operations that are left out. If one has a value, the request looks like a
+/// plain PUT or DELETE of the object or bucket.
+const OPERATIONS: [&str; 14] = [
+    "append",
+    "cors",
+    "encryption",
+    "legal-hold",
+    "lifecycle",
+    "logging",
+    "notification",
+    "object-lock",
+    "policy",
+    "renameObject",
+    "replication",
+    "retention",
+    "versioning",
+    "website",
 ];
 const NO_ACLS: &str = "Skep has no ACLs; grant rights on the workspace, or create a public link";
 
@@ -29,8 +61,7 @@ pub(super) fn operation(call: &Call) -> S3Result {
     if call.parameters.subresource().is_empty() {
         return refuse(Code::MethodNotAllowed, format!("S3 has no {} here", call.method));
     }
-    let why = format!("Skep does not offer {} ?{}", call.method, call.parameters.subresource());
-    refuse(Code::NotImplemented, why)
+    not_offered(&format!("{} ?{}", call.method, call.parameters.subresource()))
 }
 
 pub(super) fn is_form(method: &Method, headers: &HeaderMap) -> bool {
@@ -38,36 +69,59 @@ pub(super) fn is_form(method: &Method, headers: &HeaderMap) -> bool {
     *method == Method::POST && kind().to_ascii_lowercase().contains("multipart/form-data")
 }
 
-pub(super) fn check_headers(headers: &HeaderMap) -> S3Result<()> {
-    for (name, value) in headers.iter().filter(|(_, value)| !value.is_empty()) {
-        if !name.as_str().starts_with("x-amz-") && name != TRANSFER_ENCODING {
-            continue;
+/// Refuses a request that would otherwise succeed without a part of what it asks for.
+pub(super) fn check(call: &Call) -> S3Result<()> {
+    for (name, value) in &call.headers {
+        check_header(call, name.as_str(), value.to_str().unwrap_or("?"))?;
+    }
+    for (name, value) in &call.parameters.0 {
+        if !call.method.is_safe() && OPERATIONS.contains(&name.as_str()) {
+            return not_offered(&format!("{} ?{name}", call.method));
         }
-        match (name.as_str(), value.to_str().unwrap_or_default()) {
-            ("x-amz-acl", "private" | "bucket-owner-full-control")
-            | ("x-amz-storage-class", xml::STANDARD) => {}
-            ("x-amz-acl", acl) if acl.ends_with("-read") || acl.ends_with("-write") => {
-                return refuse(Code::NotImplemented, NO_ACLS);
-            }
-            ("x-amz-acl", _) => {
-                return refuse(Code::InvalidArgument, "there is no such canned ACL");
-            }
-            ("x-amz-storage-class", _) => {
-                return refuse(Code::InvalidStorageClass, "the only storage class is STANDARD");
-            }
-            ("transfer-encoding", coding) if !coding.eq_ignore_ascii_case("chunked") => {
-                return refuse(Code::NotImplemented, "the only Transfer-Encoding is chunked");
-            }
-            ("x-amz-bucket-object-lock-enabled", "true" | "True") => {
-                return refuse(Code::NotImplemented, "Skep has no object lock");
-            }
-            (name, _) if HEADERS.iter().any(|start| name.starts_with(start)) => {
-                return refuse(Code::NotImplemented, format!("Skep does not offer {name}"));
-            }
-            _ => {}
+        // A presigned URL has its headers in the query.
+        if name.starts_with(['x', 'X']) {
+            check_header(call, &name.to_ascii_lowercase(), value)?;
         }
     }
+    let is_write = call.method == Method::PUT && call.parameters.subresource().is_empty();
+    if is_write && !matches!(call.parameters.text("versionId"), "" | "null") {
+        return refuse(Code::InvalidArgument, "a PUT cannot choose the id of its version");
+    }
     Ok(())
+}
+
+fn check_header(call: &Call, name: &str, value: &str) -> S3Result<()> {
+    let is_on = !value.eq_ignore_ascii_case("false");
+    match (name, value) {
+        (_, "")
+        | ("x-amz-acl", "private" | "bucket-owner-full-control")
+        | ("x-amz-storage-class", xml::STANDARD) => Ok(()),
+        ("x-amz-acl", acl) if acl.ends_with("-read") || acl.ends_with("-write") => {
+            refuse(Code::NotImplemented, NO_ACLS)
+        }
+        ("x-amz-acl", _) => refuse(Code::InvalidArgument, "there is no such canned ACL"),
+        ("x-amz-storage-class", _) => {
+            refuse(Code::InvalidStorageClass, "the only storage class is STANDARD")
+        }
+        ("transfer-encoding", coding) if !coding.eq_ignore_ascii_case("chunked") => {
+            refuse(Code::NotImplemented, "the only Transfer-Encoding is chunked")
+        }
+        ("x-amz-copy-source-range", _) if call.parameters.subresource() != "uploadId" => {
+            refuse(Code::InvalidArgument, "only a part can be copied from a range")
+        }
+        ("if-unmodified-since", _) if !call.method.is_safe() => {
+            refuse(Code::NotImplemented, "a change cannot depend on a date; use If-Match")
+        }
+        // It asks to delete all keys below a prefix. A bucket that is not empty is refused anyway.
+        ("x-minio-force-delete", _) if is_on && !call.address.key.is_empty() => not_offered(name),
+        _ if is_on && SWITCHES.contains(&name) => not_offered(name),
+        _ if HEADERS.iter().any(|start| name.starts_with(start)) => not_offered(name),
+        _ => Ok(()),
+    }
+}
+
+fn not_offered<T>(what: &str) -> S3Result<T> {
+    refuse(Code::NotImplemented, format!("Skep does not offer {what}"))
 }
 
 /// Answers the read of a bucket's setting as Amazon does for a new bucket.
@@ -110,7 +164,6 @@ pub(super) async fn acl(call: &Call, body: &mut RequestBody) -> S3Result {
         StoredObject::of(call).await?;
     }
     let owner = xml::owner(&call.caller);
-    let permission = Some(Permission::from_static(Permission::FULL_CONTROL));
     if call.method == Method::GET {
         let grantee = Some(Grantee {
             display_name: owner.display_name.clone(),
@@ -119,15 +172,15 @@ pub(super) async fn acl(call: &Call, body: &mut RequestBody) -> S3Result {
             type_: Type::from_static(Type::CANONICAL_USER),
             uri: None,
         });
+        let permission = Some(Permission::from_static(Permission::FULL_CONTROL));
         let grants = Some(vec![Grant { grantee, permission }]);
         return Ok(xml::response(&AccessControlPolicy { grants, owner: Some(owner) }));
     }
     let text = body.read(call).await?;
     if !text.is_empty() {
-        let grants = xml::parse::<AccessControlPolicy>(&text)?.grants.unwrap_or_default();
-        let is_same = matches!(&grants[..], [Grant { grantee: Some(to), permission: given }]
-            if to.id == owner.id && *given == permission);
-        if !is_same {
+        let SentGrants(grants) = request::parse(text).await?;
+        let permission = Some(Permission::FULL_CONTROL.to_owned());
+        if grants != [SentGrant { user: owner.id, permission }] {
             return refuse(Code::NotImplemented, NO_ACLS);
         }
     }

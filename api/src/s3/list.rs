@@ -2,6 +2,8 @@
 //!
 //! A page continues after a key, so it can be asked of any node, and after that key was deleted.
 
+use std::borrow::Cow;
+
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use percent_encoding::{AsciiSet, CONTROLS, NON_ALPHANUMERIC, utf8_percent_encode};
@@ -12,25 +14,29 @@ use s3s::dto::{
 };
 use skep_metadata::wire::meta::v1::{KeyPage, KeysQuery, ListedKey};
 
+use super::address::DATA_BUCKET;
 use super::call::Call;
 use super::checksum::ObjectChecksum;
 use super::failure::{S3Failure, S3Result, refuse};
 use super::object::etag_of;
-use super::xml;
+use super::sign_in::Credential;
+use super::xml::{self, stand_in};
 use crate::auth::rights::ReadTree;
+use crate::error_code::ErrorCode;
 use crate::limits;
-use crate::service::objects::{self, KeyRoot};
+use crate::service::objects::{self, KeyRoot, buckets};
 
 const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'/').remove(b'-').remove(b'_').remove(b'.');
 /// The least that must be encoded. boto3 does not decode the prefix of the first version.
 const ENCODED_AT_LEAST: &AsciiSet = &CONTROLS.remove(b'\n').add(b'%').add(b'+');
 
 pub(super) async fn first(call: &Call) -> S3Result {
-    let (options, marker) = (ListOptions::of(call, "max-keys")?, call.parameters.text("marker"));
+    let options = ListOptions::of(call, "max-keys")?;
+    let marker = &sent_key(call, "marker");
     let page = options.page(call, marker).await?;
     Ok(xml::response(&ListObjectsOutput {
         name: Some(call.address.bucket.clone()),
-        prefix: Some(options.encoded(options.prefix, ENCODED_AT_LEAST)),
+        prefix: Some(options.encoded(&options.prefix, ENCODED_AT_LEAST)),
         marker: Some(options.shown(marker)),
         max_keys: options.asked.try_into().ok(),
         is_truncated: Some(page.more),
@@ -44,12 +50,12 @@ pub(super) async fn first(call: &Call) -> S3Result {
 }
 
 pub(super) async fn second(call: &Call) -> S3Result {
-    let (options, start) =
-        (ListOptions::of(call, "max-keys")?, call.parameters.text("start-after"));
+    let options = ListOptions::of(call, "max-keys")?;
+    let start = &sent_key(call, "start-after");
     let token = call.parameters.get("continuation-token");
     let after = match token.map(|token| URL_SAFE_NO_PAD.decode(token).map(String::from_utf8)) {
         Some(Ok(Ok(key))) if !key.is_empty() => key,
-        None | Some(Ok(Ok(_))) => start.to_owned(),
+        None | Some(Ok(Ok(_))) => start.to_string(),
         Some(_) => return refuse(Code::InvalidArgument, "the continuation token is wrong"),
     };
     let page = options.page(call, &after).await?;
@@ -57,7 +63,7 @@ pub(super) async fn second(call: &Call) -> S3Result {
     let owner = (call.parameters.text("fetch-owner") == "true").then(|| xml::owner(&call.caller));
     Ok(xml::response(&ListObjectsV2Output {
         name: Some(call.address.bucket.clone()),
-        prefix: Some(options.shown(options.prefix)),
+        prefix: Some(options.shown(&options.prefix)),
         max_keys: options.asked.try_into().ok(),
         key_count: page.keys.len().try_into().ok(),
         continuation_token: token.map(str::to_owned),
@@ -73,7 +79,7 @@ pub(super) async fn second(call: &Call) -> S3Result {
 }
 
 pub(super) struct ListOptions<'a> {
-    pub(super) prefix: &'a str,
+    pub(super) prefix: Cow<'a, str>,
     pub(super) delimiter: &'a str,
     /// The page size that the client has asked for, which may exceed the limit.
     pub(super) asked: usize,
@@ -89,7 +95,8 @@ impl<'a> ListOptions<'a> {
             _ => return refuse(Code::InvalidArgument, "the only encoding-type is url"),
         };
         let asked = sent.number(size_parameter)?.unwrap_or(limits::S3_PAGE_KEYS);
-        Ok(Self { prefix: sent.text("prefix"), delimiter: sent.text("delimiter"), asked, encoding })
+        let prefix = sent_key(call, "prefix");
+        Ok(Self { prefix, delimiter: sent.text("delimiter"), asked, encoding })
     }
 
     pub(super) fn limit(&self) -> usize {
@@ -99,7 +106,7 @@ impl<'a> ListOptions<'a> {
     /// Reads the keys and common prefixes that sort after `after`.
     pub(super) async fn page(&self, call: &Call, after: &str) -> S3Result<KeyPage> {
         let query = KeysQuery {
-            prefix: self.prefix.to_owned(),
+            prefix: self.prefix.to_string(),
             delimiter: self.delimiter.to_owned(),
             after: after.to_owned(),
             limit: self.limit().try_into().unwrap_or(u32::MAX),
@@ -151,13 +158,21 @@ impl<'a> ListOptions<'a> {
     }
 }
 
-/// Returns the readable roots of the request's bucket.
+/// Returns a prefix or a marker, which a client may have copied from an earlier page.
+pub(super) fn sent_key<'a>(call: &'a Call, parameter: &str) -> Cow<'a, str> {
+    stand_in::decode(call.parameters.text(parameter))
+}
+
+/// Returns the readable roots that a listing covers.
 pub(super) fn roots(call: &Call) -> S3Result<Vec<KeyRoot>> {
     let (caller, mut roots) = (&call.caller, Vec::new());
     if call.address.is_joint() {
+        let only = only_workspace(call)?;
         for proof in caller.roots::<ReadTree>()? {
             let bucket = call.address.with_key(&proof.subject().workspace().slug);
-            if caller.as_if("GET", &bucket.gate_path()).is_ok() {
+            if only.as_ref().is_none_or(|slug| *slug == bucket.key)
+                && caller.as_if("GET", &bucket.gate_path()).is_ok()
+            {
                 roots.push(KeyRoot::new(proof, 0));
             }
         }
@@ -170,4 +185,25 @@ pub(super) fn roots(call: &Call) -> S3Result<Vec<KeyRoot>> {
         }
     }
     Ok(roots)
+}
+
+/// Returns the slug to which a listing of a joint bucket is confined, if there is one.
+///
+/// The holder of a key pair may take `data` for a bucket of their own, and a sync to it deletes
+/// whatever it lists. A delimiter makes no difference, since rclone walks the tree by levels.
+fn only_workspace(call: &Call) -> S3Result<Option<String>> {
+    if call.address.bucket != DATA_BUCKET || call.credential != Credential::KeyPair {
+        return Ok(None);
+    }
+    let prefix = sent_key(call, "prefix");
+    match buckets::find(&call.caller, prefix.split('/').next().unwrap_or_default()) {
+        Ok(workspace) => Ok(Some(workspace.slug.clone())),
+        Err(failure) if matches!(failure.code, ErrorCode::NotFound | ErrorCode::Forbidden) => {
+            let why = "data is not a bucket of its own, but shows all your workspaces. Name one, \
+                       as in data/personal-files/, or give your bucket another name. To list all \
+                       workspaces, use the bucket io";
+            refuse(Code::InvalidRequest, why)
+        }
+        Err(failure) => Err(failure.into()),
+    }
 }

@@ -27,18 +27,34 @@ const CELLS_KEY: &str = "gateway";
 const CELLS_SECRET: &str = "gatewaysecret";
 pub(super) const CELLS_TOKEN_PARAMETER: &str = "pydio_jwt";
 
-/// Authenticates a request. Also returns the signer of its chunks, if they are signed.
+/// The kind of secret with which a caller has signed in.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Credential {
+    KeyPair,
+    Token,
+}
+
+/// The result of signing in.
+pub(super) struct Authenticated {
+    pub(super) caller: Caller,
+    pub(super) credential: Credential,
+    /// The signer of the body's chunks, if they are signed.
+    pub(super) signer: Option<ChunkSigner>,
+}
+
+/// Authenticates a request.
 pub(super) async fn sign_in(
     app: &App,
     parts: &mut Parts,
     parameters: &Parameters,
     address: &Address,
     context: &RequestContext,
-) -> S3Result<(Caller, Option<ChunkSigner>)> {
+) -> S3Result<Authenticated> {
     let signature = SignatureV4::of(parts, parameters)?;
     let access_key = signature.as_ref().map(|it| it.access_key.as_str());
     let Some(access_key) = access_key.or_else(|| parameters.get("AWSAccessKeyId")) else {
-        return Ok((by_token(app, sent_token(parts, parameters), context).await?, None));
+        let caller = by_token(app, sent_token(parts, parameters), context).await?;
+        return Ok(Authenticated { caller, credential: Credential::Token, signer: None });
     };
     let is_pair = access_key != CELLS_KEY && !looks_like_token(&Secret::new(access_key.to_owned()));
     let pair = if is_pair { Some(app.key_pair(access_key, context).await?) } else { None };
@@ -58,7 +74,8 @@ pub(super) async fn sign_in(
         }
         None => by_token(app, Some(access_key), context).await?,
     };
-    Ok((caller, signer))
+    let credential = if is_pair { Credential::KeyPair } else { Credential::Token };
+    Ok(Authenticated { caller, credential, signer })
 }
 
 /// Verifies a signature, and returns the key that has made it.

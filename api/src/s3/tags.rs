@@ -5,13 +5,14 @@ use std::collections::BTreeMap;
 use axum::response::IntoResponse;
 use http::StatusCode;
 use s3s::S3ErrorCode as Code;
-use s3s::dto::{GetObjectTaggingOutput, Tag, Tagging};
+use s3s::dto::{GetObjectTaggingOutput, Tag};
 
 use super::body::RequestBody;
 use super::call::Call;
 use super::failure::{S3Failure, S3Result, refuse};
 use super::object::StoredObject;
 use super::xml;
+use super::xml::request::{self, SentTags};
 use crate::limits::{S3_TAG_KEY_CHARACTERS, S3_TAG_VALUE_CHARACTERS, S3_TAGS};
 use crate::service::objects;
 
@@ -23,10 +24,8 @@ pub(super) async fn get(call: &Call) -> S3Result {
 }
 
 pub(super) async fn put(call: &Call, body: &mut RequestBody) -> S3Result {
-    let sent: Tagging = xml::parse(&body.read(call).await?)?;
-    let pair = |tag: Tag| (tag.key.unwrap_or_default(), tag.value.unwrap_or_default());
-    let tags = checked(sent.tag_set.into_iter().map(pair).collect())?;
-    replace(call, tags).await?;
+    let SentTags(sent) = request::parse(body.read(call).await?).await?;
+    replace(call, checked(sent)?).await?;
     Ok(call.version_header().into_response())
 }
 

@@ -11,19 +11,20 @@ use skep_placement::ids::VersionId;
 use super::call::{self, Call};
 use super::checksum::ObjectChecksum;
 use super::failure::{S3Failure, S3Result, refuse};
-use super::list::ListOptions;
+use super::list::{ListOptions, sent_key};
 use super::object::{etag_of, record_of};
 use super::xml;
 use crate::service::objects;
 
 pub(super) async fn list(call: &Call) -> S3Result {
     let options = ListOptions::of(call, "max-keys")?;
-    let [key, version] = ["key-marker", "version-id-marker"].map(|it| call.parameters.text(it));
+    let key = &*sent_key(call, "key-marker");
+    let version = call.parameters.text("version-id-marker");
     if key.is_empty() && !version.is_empty() {
         return refuse(Code::InvalidArgument, "version-id-marker needs key-marker");
     }
     let (mut found, limit) = (Vec::new(), options.limit());
-    if !version.is_empty() && key.starts_with(options.prefix) {
+    if !version.is_empty() && key.starts_with(&*options.prefix) {
         found = older(call, key, call::version(Some(version))?).await?;
     }
     let page = options.page(call, key).await?;
@@ -40,7 +41,7 @@ pub(super) async fn list(call: &Call) -> S3Result {
     let last = found.last().filter(|_| more);
     Ok(xml::response(&ListObjectVersionsOutput {
         name: Some(call.address.bucket.clone()),
-        prefix: Some(options.shown(options.prefix)),
+        prefix: Some(options.shown(&options.prefix)),
         delimiter: options.shown_if_any(options.delimiter),
         key_marker: Some(options.shown(key)),
         version_id_marker: Some(version.to_owned()),

@@ -12,3 +12,7 @@ cp up/large up/copy
 aws --endpoint-url "$OTHER_ENDPOINT" s3 sync s3://from-aws down
 diff -r up down
 curl -fsS "$(s3 presign 's3://from-aws/x&y=z')" | cmp - 'up/x&y=z'
+# `data` shows all workspaces, so a sync to it must name one.
+s3 mb s3://data
+s3 sync --delete "$(mktemp -d -p .)" s3://data 2>&1 | grep 'not a bucket of its own'
+s3 sync --delete up s3://data/from-aws

@@ -10,6 +10,9 @@ touch -d 2021-03-04 up/a0 up/large
 rm -r up/a/deep
 mv up/a-b up/renamed
 rclone sync --track-renames up :s3:from-rclone
+# `data` shows all workspaces, and rclone would walk into each of them.
+rclone sync "$(mktemp -d -p .)" :s3:data 2>&1 | grep 'not a bucket of its own'
+rclone check up :s3:data/from-rclone
 rclone check up :s3:from-rclone
 rclone copy --s3-endpoint "$OTHER_ENDPOINT" :s3:from-rclone down
 diff -r up down

@@ -4,9 +4,7 @@
 
 use axum::response::Response;
 use s3s::S3ErrorCode as Code;
-use s3s::dto::{
-    ChecksumType, CompleteMultipartUploadOutput, CompletedMultipartUpload, CompletedPart, ETag,
-};
+use s3s::dto::{ChecksumType, CompleteMultipartUploadOutput, CompletedPart, ETag};
 use skep_metadata::wire::meta::v1::VersionProperties;
 use skep_placement::ids::VersionId;
 
@@ -21,12 +19,14 @@ use crate::s3::failure::{S3Failure, S3Result, refuse};
 use crate::s3::object::StoredObject;
 use crate::s3::put::ObjectWrite;
 use crate::s3::xml;
+use crate::s3::xml::request::{self, SentParts};
 use crate::service::content::OpenRequest;
 use crate::service::content::multipart::{self, Multipart, PartRecord};
 
 pub(in crate::s3) async fn upload(call: &Call, body: &mut RequestBody) -> S3Result {
+    // The body stays charged to the account while its parts are in memory.
     let text = body.read(call).await?;
-    let named = xml::parse::<CompletedMultipartUpload>(&text)?.parts.unwrap_or_default();
+    let SentParts(named) = request::parse(text.clone()).await?;
     let failure = match Box::pin(join(call, &named)).await {
         Ok(properties) => return Ok(completed(call, &properties)),
         Err(failure) => failure,

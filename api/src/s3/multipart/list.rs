@@ -12,22 +12,24 @@ use super::{algorithm_of, find};
 use crate::s3::call::Call;
 use crate::s3::checksum::{hex, kind_name, with_checksum};
 use crate::s3::failure::S3Result;
-use crate::s3::list::{ListOptions, roots};
+use crate::s3::list::{ListOptions, roots, sent_key};
 use crate::s3::xml;
 use crate::service::content::multipart;
 
 pub(in crate::s3) async fn uploads(call: &Call) -> S3Result {
     let options = ListOptions::of(call, "max-uploads")?;
-    let [key, id] = ["key-marker", "upload-id-marker"].map(|name| call.parameters.text(name));
+    let prefix = &*options.prefix;
+    let key = &*sent_key(call, "key-marker");
+    let id = call.parameters.text("upload-id-marker");
     // A common prefix has no id.
     let mut found: BTreeMap<(String, Option<String>), MultipartRecord> = BTreeMap::new();
     for upload in all_uploads(call).await? {
         let below = upload.path.split_once('/').unwrap_or_default().1;
         let own = if call.address.is_joint() { upload.path.as_str() } else { below };
-        let Some(rest) = own.strip_prefix(options.prefix) else { continue };
+        let Some(rest) = own.strip_prefix(prefix) else { continue };
         let place =
             match rest.split_once(options.delimiter).filter(|_| !options.delimiter.is_empty()) {
-                Some((head, _)) => ([options.prefix, head, options.delimiter].concat(), None),
+                Some((head, _)) => ([prefix, head, options.delimiter].concat(), None),
                 None => (own.to_owned(), Some(hex(&upload.id))),
             };
         let is_later_upload = place.0 == key && !id.is_empty() && place.1.as_deref() > Some(id);
@@ -37,7 +39,7 @@ pub(in crate::s3) async fn uploads(call: &Call) -> S3Result {
     }
     let mut page = ListMultipartUploadsOutput {
         bucket: Some(call.address.bucket.clone()),
-        prefix: options.shown_if_any(options.prefix),
+        prefix: options.shown_if_any(prefix),
         delimiter: options.shown_if_any(options.delimiter),
         key_marker: Some(options.shown(key)),
         upload_id_marker: Some(id.to_owned()),

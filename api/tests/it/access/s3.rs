@@ -12,6 +12,10 @@ use super::{Office, request};
 use crate::harness::TestResponse;
 use crate::people_fixtures::{Person, text_of};
 
+mod data_bucket;
+mod left_out;
+mod xml;
+
 impl Office {
     async fn s3(&self, who: &Person, method: &str, key: &str, body: &str) -> TestResponse {
         self.node.send(request(&who.token, method, &format!("/io/{key}"), body)).await
