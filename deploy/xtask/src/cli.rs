@@ -34,6 +34,11 @@ pub(crate) enum Command {
     Mutants(crate::mutants::MutantsOptions),
     /// Build a Debian package and a tarball
     Dist(crate::dist::DistOptions),
+    /// Set the version of the crates, the packages, the chart and the containers
+    Version {
+        /// The new version, such as 1.2.3
+        number: String,
+    },
     /// Benchmark clusters against this machine's limits and write bench/RESULTS.md
     Bench(Box<BenchOptions>),
     /// Count the instructions of the microbenchmarks and of whole requests with valgrind, and

@@ -18,11 +18,13 @@ mod machine;
 mod mutants;
 mod output;
 mod packages;
+mod releases;
 mod rocksdb;
 mod source_text;
 mod target;
 mod test_run;
 mod tidy;
+mod version;
 mod web;
 
 use clap::Parser;
@@ -37,6 +39,7 @@ fn main() -> ExitCode {
         Command::Web(options) => web::run(&options),
         Command::Mutants(options) => mutants::run(&options),
         Command::Dist(options) => dist::run(&options),
+        Command::Version { number } => version::run(&number),
         Command::Chaos { arguments } => chaos::run(&arguments),
         Command::Tidy => tidy::run(),
         Command::Bench(options) => bench::run(&options),
