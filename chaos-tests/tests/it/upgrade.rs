@@ -1,8 +1,9 @@
-//! The two promises to users of release 0.1.0: its interfaces keep working, and its data opens.
+//! The two promises to the users of each release: its interfaces keep working, and its data opens.
 
+mod answers;
 mod first_format;
 mod interfaces;
-mod old_binary;
+mod release;
 mod rolling;
 mod stored_data;
 
@@ -20,10 +21,6 @@ const LIMIT: Duration = Duration::from_secs(180);
 
 fn workspace() -> PathBuf {
     Path::new(&std::env::var_os("CARGO_MANIFEST_DIR").unwrap()).join("..")
-}
-
-fn fixture(name: &str) -> PathBuf {
-    workspace().join("chaos-tests/fixtures/0.1.0").join(name)
 }
 
 /// Builds a command of a `skep` binary for a node. It runs in the cluster's folder.

@@ -3,7 +3,7 @@
 //! People share a cell, chat and hand out a link. Rights, counts, messages and the audit must come
 //! out exactly as they would on one node that never fails.
 
-mod chat;
+pub(crate) mod chat;
 
 use std::cell::Cell;
 use std::collections::BTreeMap;

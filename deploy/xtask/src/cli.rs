@@ -34,6 +34,8 @@ pub(crate) enum Command {
     Mutants(crate::mutants::MutantsOptions),
     /// Build a Debian package and a tarball
     Dist(crate::dist::DistOptions),
+    /// Record the interfaces, log, cluster and backups of a release for the upgrade tests
+    Freeze(crate::freeze::FreezeOptions),
     /// Set the version of the crates, the packages, the chart and the containers
     Version {
         /// The new version, such as 1.2.3

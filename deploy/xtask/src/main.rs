@@ -11,6 +11,7 @@ mod demo;
 mod dist;
 mod duration_text;
 mod fault;
+mod freeze;
 mod instructions;
 mod interrupt;
 mod licence;
@@ -39,6 +40,7 @@ fn main() -> ExitCode {
         Command::Web(options) => web::run(&options),
         Command::Mutants(options) => mutants::run(&options),
         Command::Dist(options) => dist::run(&options),
+        Command::Freeze(options) => freeze::run(&options),
         Command::Version { number } => version::run(&number),
         Command::Chaos { arguments } => chaos::run(&arguments),
         Command::Tidy => tidy::run(),

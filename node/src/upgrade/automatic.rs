@@ -62,7 +62,9 @@ impl Probation {
         }
         let since = unchanged.map_or(now, |(_, since)| since);
         self.0 = Some((status.nodes.clone(), since));
-        status.finishing || now - since >= PROBATION
+        // A folder at a level in between is left from an earlier upgrade, and closes no way back.
+        let has_begun = status.nodes.iter().any(|it| it.folder_level == Some(status.newest_level));
+        has_begun || now - since >= PROBATION
     }
 }
 
@@ -102,5 +104,7 @@ mod tests {
             let status = UpgradeStatus { held, ..status(version(), 1, Some(Level::NEWEST)) };
             assert_eq!(Probation::default().is_over(&status, Instant::now()), !held);
         }
+        let earlier_finish = status(version(), 1, Some(Level::TWO));
+        assert!(!Probation::default().is_over(&earlier_finish, Instant::now()));
     }
 }

@@ -30,10 +30,12 @@ pub struct Level(pub u32);
 impl Level {
     /// The level of release 0.1.0.
     pub const ONE: Self = Self(1);
-    /// The level of the release after 0.1.0.
+    /// The level of release 0.1.1.
     pub const TWO: Self = Self(2);
+    /// The level of release 0.2.0.
+    pub const THREE: Self = Self(3);
     /// The highest level that this release supports.
-    pub const NEWEST: Self = Self::TWO;
+    pub const NEWEST: Self = Self::THREE;
 
     /// Reads a group's level. It is stored as the format of the state, which older releases check.
     ///

@@ -82,6 +82,8 @@ mod quotas;
 mod reading;
 #[path = "state_machine/recorded_logs.rs"]
 mod recorded_logs;
+#[path = "state_machine/recorder.rs"]
+mod recorder;
 #[path = "state_machine/repeat.rs"]
 mod repeat;
 #[path = "state_machine/replaced.rs"]

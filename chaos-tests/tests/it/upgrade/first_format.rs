@@ -9,7 +9,9 @@ use skep_chaos_tests::manual_cluster::ManualCluster;
 use skep_chaos_tests::oracle::Oracle;
 use skep_chaos_tests::processes::skep_binary;
 
-use super::stored_data::{assert_same_answers, start_all};
+use super::answers::assert_same_answers;
+use super::release::newest_level;
+use super::stored_data::start_all;
 use super::{assert_intact, json, output, refused, skep, succeeds, workspace};
 use crate::backup::store;
 
@@ -22,7 +24,7 @@ async fn a_cluster_of_the_first_format_is_converted_whole() {
     prepare(&cluster, "new", 3);
     skep(&cluster, 0, "restore-cluster new/backup --yes").unwrap();
     start_all(&mut cluster).await;
-    assert_eq!(json(&cluster, 0, "upgrade finish").await["level"], 2);
+    assert_eq!(json(&cluster, 0, "upgrade finish").await["level"], newest_level());
     assert_same_answers(&cluster, 1).await;
 
     let alice = cluster.client(2).signed_in_as("alice", "a-password-for-tests");

@@ -1,25 +1,41 @@
-//! No route, field, command, flag, configuration key, metric or protobuf field of release 0.1.0 has
-//! gone. Each interface is reduced to lines, which must include those recorded for that release.
+//! No route, field, command, flag, configuration key, metric or protobuf field of a release has
+//! gone. Each interface is reduced to lines, which must include those recorded for every release.
 //!
-//! With `SKEP_RECORD_INTERFACES=FOLDER`, the tests also write the lines of the binary under test.
+//! For `cargo xtask freeze`, the tests also write their lines to `SKEP_RECORD_INTERFACES`. They
+//! then describe the binary `SKEP_BIN` and the source in `SKEP_RECORD_SOURCE`.
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 use skep_chaos_tests::manual_cluster::ManualCluster;
 use skep_chaos_tests::processes::skep;
 
-use super::{fixture, json, workspace};
+use super::release::Release;
+use super::{json, workspace};
 
 type Lines = BTreeSet<String>;
 
-fn assert_kept(recorded: &Path, current: &Lines) {
+fn assert_kept(name: &str, current: &Lines) {
+    record(name, current);
+    for release in Release::all() {
+        assert_includes(current, &release.fixture(name));
+    }
+}
+
+fn record(name: &str, current: &Lines) {
     if let Some(folder) = std::env::var_os("SKEP_RECORD_INTERFACES") {
         let text: String = current.iter().map(|line| format!("{line}\n")).collect();
-        fs::write(Path::new(&folder).join(recorded.file_name().unwrap()), text).unwrap();
+        fs::write(Path::new(&folder).join(name), text).unwrap();
     }
+}
+
+fn source() -> PathBuf {
+    std::env::var_os("SKEP_RECORD_SOURCE").map_or_else(workspace, PathBuf::from)
+}
+
+fn assert_includes(current: &Lines, recorded: &Path) {
     let text = fs::read_to_string(recorded).unwrap();
     let gone: Vec<_> = text.lines().filter(|line| !current.contains(*line)).collect();
     assert!(!text.is_empty() && gone.is_empty(), "gone since {}: {gone:#?}", recorded.display());
@@ -47,7 +63,7 @@ async fn no_route_or_field_has_gone() {
     for (name, schema) in api["components"]["schemas"].as_object().unwrap() {
         add_schemas(name, schema, &mut lines);
     }
-    assert_kept(&fixture("api.txt"), &lines);
+    assert_kept("api.txt", &lines);
     let upgrade = json(&cluster, 0, "upgrade status").await;
     assert!(upgrade["finished"] == true, "a new cluster has the newest level: {upgrade}");
 }
@@ -96,7 +112,7 @@ fn no_command_or_flag_has_gone() {
         }
         lines.insert(command);
     }
-    assert_kept(&fixture("commands.txt"), &lines);
+    assert_kept("commands.txt", &lines);
 }
 
 #[test]
@@ -110,24 +126,28 @@ fn no_configuration_key_has_gone() {
             lines.insert(format!("{section}.{key}"));
         }
     }
-    assert_kept(&fixture("configuration.txt"), &lines);
+    assert_kept("configuration.txt", &lines);
 }
 
 /// A node exports many metrics only after a fault, so this reads the generated reference.
 #[test]
 fn no_metric_has_gone() {
-    let page = fs::read_to_string(workspace().join("docs/reference/metrics.md")).unwrap();
+    let page = fs::read_to_string(source().join("docs/reference/metrics.md")).unwrap();
     let names = page.split('`').filter(|word| word.starts_with("skep_"));
-    assert_kept(&fixture("metrics.txt"), &names.map(str::to_owned).collect());
+    assert_kept("metrics.txt", &names.map(str::to_owned).collect());
 }
 
 #[test]
 fn no_protobuf_field_has_gone_or_changed() {
-    let stored = workspace().join("raft/metadata/proto");
-    assert_kept(&stored.join("level-1.txt"), &declarations(&stored));
+    let stored = declarations(&source().join("raft/metadata/proto"));
+    record("stored.txt", &stored);
+    for Release { level, .. } in Release::all() {
+        let frozen = workspace().join(format!("raft/metadata/proto/level-{level}.txt"));
+        assert_includes(&stored, &frozen);
+    }
     let folders = ["raft/proto", "node/proto", "node/frames/proto"].into_iter();
-    let calls = folders.flat_map(|folder| declarations(&workspace().join(folder))).collect();
-    assert_kept(&fixture("calls.txt"), &calls);
+    let calls = folders.flat_map(|folder| declarations(&source().join(folder))).collect();
+    assert_kept("calls.txt", &calls);
 }
 
 /// Returns the fields, enum values and calls of all `.proto` files below a path.

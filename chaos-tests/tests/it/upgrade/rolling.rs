@@ -1,5 +1,5 @@
-//! Upgrades three nodes of the real release 0.1.0 under load, goes back, and upgrades them for
-//! good. Each release leads the other and sends it snapshots. No request may fail.
+//! Upgrades three nodes of each real release under load, goes back, and upgrades them for good.
+//! The old and the new binary lead each other and send each other snapshots. No request may fail.
 
 use std::fs;
 use std::path::Path;
@@ -15,7 +15,7 @@ use skep_chaos_tests::wait::wait_for;
 use tokio::sync::Mutex;
 use tokio::task::JoinHandle;
 
-use super::old_binary::old_binary;
+use super::release::{Release, format_at, newest_level};
 use super::{LIMIT, assert_intact, command, edit, json, output, refused, skep, succeeds};
 use crate::backup::settled;
 
@@ -24,19 +24,30 @@ const SNAPSHOT_COMMANDS: usize = 100;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn three_nodes_are_upgraded_and_go_back_under_load() {
-    if is_short_run("three_nodes_are_upgraded_and_go_back_under_load") {
+    let test = "three_nodes_are_upgraded_and_go_back_under_load";
+    if is_short_run(test) {
         return;
     }
+    for release in Release::to_run(test) {
+        println!("from {}", release.name);
+        upgrade_under_load(&release).await;
+    }
+}
+
+async fn upgrade_under_load(release: &Release) {
     let mut cluster = ManualCluster::new(4).await;
-    let (old, new) = (old_binary(), skep_binary());
+    let (old, new) = (release.binary(), skep_binary());
     form(&mut cluster, &old, 3).await;
     settled(&cluster, 3, |status| status["settled"] == true).await;
-    refused(&cluster, 0, "upgrade hold", "runs an older release").await;
+    if release.level == 1 {
+        refused(&cluster, 0, "upgrade hold", "runs an older release").await;
+    }
     let load = Load::start(&cluster);
 
     replace(&mut cluster, &load, 0, &new, SNAPSHOT_COMMANDS * 3).await;
     succeeds(&cluster, 0, "upgrade hold").await;
-    refused(&cluster, 0, "upgrade finish", "node 2 (n2) last started as 0.1.0").await;
+    let behind = format!("node 2 (n2) last started as {}:", release.version);
+    refused(&cluster, 0, "upgrade finish", &behind).await;
     for leader in [2, 1] {
         lead(&cluster, leader).await;
         load.wait_for_files(20).await;
@@ -49,29 +60,36 @@ async fn three_nodes_are_upgraded_and_go_back_under_load() {
     for (index, binary) in [(1, &old), (0, &old), (0, &new), (1, &new), (2, &new)] {
         replace(&mut cluster, &load, index, binary, 0).await;
     }
-    assert_eq!(json(&cluster, 1, "upgrade status").await["held"], true, "0.1.0 kept the hold");
-    assert_eq!(json(&cluster, 1, "upgrade finish").await["level"], 2);
+    let status = json(&cluster, 1, "upgrade status").await;
+    assert!(status["held"] == true && status["level"] == release.level, "{status}");
+    assert_eq!(json(&cluster, 1, "upgrade finish").await["level"], newest_level());
     replace(&mut cluster, &load, 1, &new, 0).await;
     load.check(&cluster.client(1)).await;
 
     cluster.stop(2);
+    let too_new = match release.level {
+        1 => format!("has format {}", format_at(newest_level())),
+        _ => format!("is at level {}", newest_level()),
+    };
     let refusal = output(&mut command(&old, &cluster, 2, "node")).unwrap_err();
-    assert!(refusal.contains("has format 102"), "{refusal}");
+    assert!(refusal.contains(&too_new), "{refusal}");
     let joiner = cluster.configure(false);
     fs::write(cluster.root().join("token"), succeeds(&cluster, 0, "join-token").await).unwrap();
     let join = |binary| output(&mut command(binary, &cluster, joiner, "join --token-file token"));
     assert!(join(&old).unwrap_err().contains("install the release that the other nodes run"));
     join(&new).unwrap();
-    assert!(join(&old).unwrap_err().contains("has format 102"));
+    assert!(join(&old).unwrap_err().contains(&too_new));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_level_rises_by_itself_after_five_minutes() {
-    if is_short_run("the_level_rises_by_itself_after_five_minutes") {
+    let test = "the_level_rises_by_itself_after_five_minutes";
+    if is_short_run(test) {
         return;
     }
+    let old = Release::to_run(test).last().unwrap().binary();
     let mut cluster = ManualCluster::new(1).await;
-    form(&mut cluster, &old_binary(), 1).await;
+    form(&mut cluster, &old, 1).await;
     cluster.kill(0);
     let (started, probation) = (Instant::now(), Duration::from_secs(300));
     cluster.start(0).await;
@@ -81,7 +99,7 @@ async fn the_level_rises_by_itself_after_five_minutes() {
     })
     .await;
     assert!(started.elapsed() >= probation);
-    assert_eq!(json(&cluster, 0, "upgrade status").await["level"], 2);
+    assert_eq!(json(&cluster, 0, "upgrade status").await["level"], newest_level());
 }
 
 async fn form(cluster: &mut ManualCluster, binary: &Path, nodes: usize) {

@@ -10,13 +10,13 @@ use tokio_tungstenite::{WebSocketStream, client_async};
 
 use super::LIMIT;
 
-pub(super) struct ChatClient {
+pub(crate) struct ChatClient {
     token: String,
     room: String,
     socket: Option<WebSocketStream<TcpStream>>,
     position: Option<Value>,
     /// Every text that has arrived, in order. Duplicates are not removed.
-    pub(super) heard: Vec<String>,
+    pub(crate) heard: Vec<String>,
 }
 
 impl ChatClient {
@@ -25,7 +25,12 @@ impl ChatClient {
         Self { token, room, socket: None, position: None, heard: Vec::new() }
     }
 
-    pub(super) async fn join(&mut self, node: &Client) {
+    /// Creates a client that also hears the messages from before it joins.
+    pub(crate) fn from_start(token: &str, room: &str) -> Self {
+        Self { position: Some(json!("0")), ..Self::new(token, room) }
+    }
+
+    pub(crate) async fn join(&mut self, node: &Client) {
         let address = node.base().trim_start_matches("http://");
         let stream = TcpStream::connect(address).await.expect("the node listens");
         let opened = client_async(format!("ws://{address}/ws/chat"), stream).await;
@@ -49,7 +54,7 @@ impl ChatClient {
     }
 
     /// Listens until a text has arrived. If the socket breaks, continues on `spare`.
-    pub(super) async fn hear(&mut self, text: &str, spare: &Client) {
+    pub(crate) async fn hear(&mut self, text: &str, spare: &Client) {
         while !self.heard.iter().any(|heard| heard == text) {
             match self.receive().await {
                 Some(frame) if frame["Message"].is_string() => {

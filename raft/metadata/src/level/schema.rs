@@ -13,8 +13,10 @@ use super::Level;
 use crate::wire::meta::v1::{Command, Query, cluster_command};
 
 /// The schemas of the levels below the newest, in ascending order. These files never change.
-static RELEASED: LazyLock<[Schema; Level::NEWEST.0 as usize - 1]> =
-    LazyLock::new(|| [include_str!("../../proto/level-1.txt")].map(Schema::parse));
+static RELEASED: LazyLock<[Schema; Level::NEWEST.0 as usize - 1]> = LazyLock::new(|| {
+    [include_str!("../../proto/level-1.txt"), include_str!("../../proto/level-2.txt")]
+        .map(Schema::parse)
+});
 
 impl Command {
     /// Returns the level that the cluster must have before this command may be proposed.
@@ -106,7 +108,21 @@ fn take_field<'a>(bytes: &mut &'a [u8]) -> Option<(u32, &'a [u8])> {
 
 #[cfg(test)]
 mod tests {
-    use super::Schema;
+    use prost::Message;
+    use prost::encoding::uint64;
+
+    use super::{Command, Level, Schema, lowest_level};
+
+    #[test]
+    fn a_field_needs_the_first_level_that_has_it() {
+        let mut bytes = Command { fence: 1, ..Command::default() }.encode_to_vec();
+        assert_eq!(lowest_level("Command", &bytes), Level::ONE);
+        bytes.extend(Command { even_if_frozen: true, ..Command::default() }.encode_to_vec());
+        assert_eq!(lowest_level("Command", &bytes), Level::TWO);
+        let unreleased_field = 9_999;
+        uint64::encode(unreleased_field, &1, &mut bytes);
+        assert_eq!(lowest_level("Command", &bytes), Level::NEWEST);
+    }
 
     #[test]
     fn additions_are_found_at_any_depth() {

@@ -12,7 +12,7 @@ use super::group::{Group, code};
 use super::system::{add_node, automatic, cluster, init, made};
 
 const OLD: &str = "0.1.0";
-const NEW: &str = "0.2.0+level.2";
+const NEW: &str = "0.1.0+level.2";
 
 fn level(group: &Group) -> Level {
     Level::of(&*group.store.snapshot()).unwrap()
@@ -54,6 +54,25 @@ fn the_level_rises_only_if_every_member_is_new_and_prepared() {
     for _repeat in 0..2 {
         raise(&mut group, &[1, second]).unwrap();
         assert_eq!(level(&group), Level::TWO);
+    }
+}
+
+#[test]
+fn the_newest_level_is_reached_from_every_earlier_one_in_one_step() {
+    let newest = Level::NEWEST.announce("test");
+    let raise = What::RaiseLevel(RaiseLevel { level: Level::NEWEST.0, prepared_nodes: vec![1] });
+    for earlier in (Level::ONE.0..Level::NEWEST.0).map(Level) {
+        let old = earlier.announce("test");
+        let mut group = Group::system();
+        let mut first = init();
+        old.clone_into(&mut first.node.as_mut().unwrap().version);
+        cluster(&mut group, What::Init(first)).unwrap();
+        assert_eq!(code(cluster(&mut group, raise.clone())), RejectionCode::Unsafe);
+        boot(&mut group, 1, &newest).unwrap();
+        assert_eq!(level(&group), earlier);
+        cluster(&mut group, raise.clone()).unwrap();
+        assert_eq!(level(&group), Level::NEWEST);
+        assert_eq!(code(boot(&mut group, 1, &old)), RejectionCode::Unsafe);
     }
 }
 

@@ -1,0 +1,92 @@
+//! Repeats the requests that `fixtures/record.sh` recorded, and compares the responses.
+
+use std::fs;
+use std::process::Command;
+
+use reqwest::Method;
+use serde_json::Value;
+use skep_chaos_tests::client::Client;
+use skep_chaos_tests::manual_cluster::ManualCluster;
+use skep_chaos_tests::wait::wait_for;
+
+use super::{LIMIT, output};
+use crate::working_day::chat::ChatClient;
+
+pub(super) async fn assert_same_answers(cluster: &ManualCluster, index: usize) {
+    let folder = cluster.root().join("answers");
+    let requests = fs::read_to_string(folder.join("requests")).unwrap();
+    assert!(requests.lines().count() > 10, "{requests}");
+    let node = cluster.client(index);
+    for (number, line) in (1..).zip(requests.lines()) {
+        let [status, login, secret, path] = line.split(' ').collect::<Vec<_>>()[..] else {
+            panic!("malformed line: {line}");
+        };
+        let client = node.signed_in_as(login, secret);
+        let recorded = fs::read(folder.join(format!("{number}"))).unwrap();
+        if let Some(cell) = path.strip_prefix("chat:") {
+            assert_same_chat(&client, cell, &String::from_utf8(recorded).unwrap()).await;
+        } else if let Some(path) = path.strip_prefix("s3:") {
+            let url = format!("{}{path}", node.base());
+            let key = format!("{login}:{secret}");
+            let found = wait_for(line, LIMIT, async || signed_get(&url, &key)).await;
+            let recorded = String::from_utf8(recorded).unwrap();
+            if path.contains('?') {
+                assert_eq!(keys_and_values(&found), keys_and_values(&recorded), "{line}");
+            } else {
+                assert!(found == recorded, "{line}");
+            }
+        } else {
+            let found = wait_for(line, LIMIT, async || get(&client, path, status).await).await;
+            if status == "200" && path.starts_with("/a/") {
+                let [old, new] = [recorded, found].map(|it| serde_json::from_slice(&it).unwrap());
+                assert!(includes(&new, &old), "{line}:\n{old}\n{new}");
+            } else if status == "200" {
+                assert!(found == recorded, "{line}");
+            }
+        }
+    }
+}
+
+async fn get(client: &Client, path: &str, status: &str) -> Result<Vec<u8>, String> {
+    let answer = client.request(Method::GET, path).send().await.unwrap();
+    if answer.status().is_server_error() {
+        return Err(format!("{:?}", answer.text().await));
+    }
+    assert_eq!(answer.status().as_str(), status, "{path}");
+    answer.bytes().await.map(Vec::from).map_err(|error| error.to_string())
+}
+
+fn signed_get(url: &str, key: &str) -> Result<String, String> {
+    let mut curl = Command::new("curl");
+    curl.args(["-fsS", "--noproxy", "*", "--aws-sigv4", "aws:amz:any:s3", "--user", key]);
+    output(curl.args(["--header", "x-amz-content-sha256: UNSIGNED-PAYLOAD", url]))
+}
+
+/// Returns the keys of a listing, or the keys and values of tags.
+fn keys_and_values(xml: &str) -> Vec<&str> {
+    let is_wanted = |element: &&str| element.starts_with("Key>") || element.starts_with("Value>");
+    let found: Vec<&str> = xml.split('<').filter(is_wanted).collect();
+    assert!(!found.is_empty(), "{xml}");
+    found
+}
+
+async fn assert_same_chat(client: &Client, cell: &str, recorded: &str) {
+    let token = wait_for("a session", LIMIT, async || client.token().await).await;
+    let mut chat = ChatClient::from_start(&token, cell);
+    chat.join(client).await;
+    chat.hear(recorded.lines().last().unwrap(), client).await;
+    assert_eq!(chat.heard, recorded.lines().collect::<Vec<_>>());
+}
+
+/// Returns true if two values are equal, except for fields that only the new one has.
+fn includes(new: &Value, old: &Value) -> bool {
+    match (new, old) {
+        (Value::Object(_), Value::Object(old)) => {
+            old.iter().all(|(key, it)| includes(&new[key], it))
+        }
+        (Value::Array(new), Value::Array(old)) => {
+            new.len() == old.len() && new.iter().zip(old).all(|(new, old)| includes(new, old))
+        }
+        _ => new == old,
+    }
+}
