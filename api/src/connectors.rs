@@ -1,19 +1,24 @@
 //! Sign-in through an organisation's own OpenID provider or LDAP directory.
 //!
-//! `oidc` and `ldap` only find out who a person is. `person` decides on their access, `accounts`
-//! stores the result, and the usual steps of a sign-in follow.
+//! `oidc` and `ldap` only find out who a person is. `person` decides on their access, `statement`
+//! compares it with their account, `accounts` stores the result, and the usual steps of a sign-in
+//! follow.
 //!
 //! Invariant: an outage or a partial answer lets nobody in, and disables nobody.
 
 mod accounts;
 pub(crate) mod code_flow;
 mod error;
+mod labels;
 mod ldap;
 mod oidc;
 pub(crate) mod passwords;
 mod person;
+mod refused;
+mod restrictions;
 pub(crate) mod settings;
 pub(crate) mod setup;
+mod statement;
 pub(crate) mod sync;
 mod tls;
 mod turns;
@@ -93,6 +98,11 @@ impl Connector {
 
     fn owns(&self, user: &UserRecord) -> bool {
         user.connected.as_ref().is_some_and(|link| link.connector == self.record.name)
+    }
+
+    /// Returns true if the latest synchronization found unusually many leavers, and kept them.
+    fn holds_back_leavers(&self) -> bool {
+        self.record.sync_problem.starts_with(sync::TOO_MANY_LEAVERS)
     }
 
     fn secret(&self, service: &Service) -> Result<Secret, Failure> {

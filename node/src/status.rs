@@ -2,6 +2,7 @@
 //!
 //! Collection takes bounded time: a node or group that does not respond is shown as silent.
 
+mod connectors;
 mod deleted;
 mod details;
 mod divergence;
@@ -242,6 +243,7 @@ impl StatusSource {
         };
         status.jobs = system.jobs(&filter)?.into_iter().map(job_row).collect();
         status.warnings.extend(crate::upgrade::warning(system)?);
+        status.warnings.extend(connectors::warnings(system));
         Ok(status)
     }
 

@@ -45,9 +45,11 @@ impl App {
         purpose: PasswordUse,
         context: &RequestContext,
     ) -> Result<(SignedIn, SystemView), Failure> {
-        if let Some(directory) = DirectorySignIn::of(self, &view, login, password, context)? {
+        if let Some(directory) =
+            DirectorySignIn::of(self, &view, login, password, purpose, context)?
+        {
             // Without the box, this large future would enlarge that of every request.
-            let (user, newer) = directory.check(purpose).boxed().await?;
+            let (user, newer) = directory.check().boxed().await?;
             return Ok((SignedIn::by_ticket(&user)?, newer));
         }
         let asking = SignInContext { view: &view, remote: context.remote };

@@ -1,23 +1,25 @@
 //! Turns a connector's statements about people into commands for the system group.
+//!
+//! Invariants:
+//! - What a connector has taken away always goes. An account whose update is refused is suspended.
+//! - A sign-in only suspends, which a later one undoes. Only a synchronization revokes tokens.
 
-use std::collections::BTreeSet;
-
-use skep_metadata::state::limits::ROLES_PER_USER_MAX;
-use skep_metadata::state::name::folded_login;
+use skep_metadata::level::Level;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::connector_command::What;
 use skep_metadata::wire::meta::v1::{
-    Actor, ConfirmPerson, ConnectorCommand, ConnectorRecord, GroupRole, IdentityCommand,
-    NamedAccount, SignInCommand, UserRecord, command, identity_command, sign_in_command,
+    Actor, ConfirmPerson, ConnectorCommand, ConnectorRecord, IdentityCommand, NamedAccount,
+    SignInCommand, SuspendAccount, UserRecord, command, identity_command, sign_in_command,
 };
-use skep_placement::ids::{GroupId, RecordId};
+use skep_placement::ids::GroupId;
 
 use super::Connector;
-use super::person::{OutsidePerson, one_line};
+use super::labels::RoleLabels;
+use super::person::{Membership, OutsidePerson};
+use super::statement::Statement;
 use crate::error_code::{ErrorCode, Failure};
 use crate::request::context::RequestContext;
-use crate::service::paths::name::login_of;
-use crate::service::{Service, command_of, id_bytes};
+use crate::service::{Service, command_of};
 
 /// The accounts of a connector.
 pub(super) struct ConnectorAccounts<'a> {
@@ -36,115 +38,134 @@ impl ConnectorAccounts<'_> {
     ) -> Result<(UserRecord, SystemView), Failure> {
         let why = "your account has no access here; ask an administrator";
         let refusal = Failure::new(ErrorCode::Forbidden, why);
-        let (statement, user) = self.statement(person)?;
-        if !person.is_admitted(&self.connector.settings) {
-            if let Some(user) = user.filter(|user| !user.disabled) {
-                self.store(self.leaver(&user)?).await?;
+        let name = &self.connector.record.name;
+        let mut statement = Statement::about(self, person)?;
+        if statement.admission != Membership::Yes {
+            if let Some(user) = statement.user.filter(|user| !user.disabled)
+                && statement.admission == Membership::No
+            {
+                self.suspend(&user, SuspendAccount::default()).await?;
             }
             return Err(refusal);
         }
-        check_storable(&statement)?;
-        let mut confirm = What::Confirm(statement.clone());
-        if !self.is_current(user.as_ref(), &statement)? {
-            self.label_apart(&mut confirm, &self.role_labels()?);
-            self.store(confirm).await?;
+        if self.connector.holds_back_leavers() {
+            statement.keep_restrictions(self, &self.view.group_role_keys(name)?)?;
+        }
+        let mut labels = RoleLabels::of(self);
+        let stored = if !statement.is_current(self)? {
+            labels.set_apart(&mut statement.confirm)?;
+            self.confirm(&statement).await
         } else if !self.connector.settings.is_directory() {
             // Only the time changes, so the audit log needs no line.
-            self.store_as(Actor::default(), confirm).await?;
+            self.store_as(Actor::default(), What::Confirm(statement.confirm.clone())).await
+        } else {
+            Ok(())
+        };
+        if let Err(failure) = stored {
+            if is_refusal(&failure) {
+                self.suspend_for(&statement, &failure.detail).await?;
+            }
+            return Err(failure);
+        }
+        if let Err(failure) = labels.follow(std::slice::from_ref(person)).await {
+            tracing::debug!(%failure, "a role keeps its label until the next synchronization");
         }
         let view = self.service.metadata().system(self.context.continued().deadline()).await?;
-        let user = view.connected_user(&self.connector.record.name, &statement)?;
+        let user = view.connected_user(name, &statement.confirm)?;
         Ok((user.filter(|user| !user.disabled).ok_or(refusal)?, view))
     }
 
-    /// Returns the command that confirms a person, and their account if they have one.
-    pub(super) fn statement(
+    pub(super) async fn confirm(&self, statement: &Statement) -> Result<(), Failure> {
+        statement.check_storable()?;
+        self.store(What::Confirm(statement.confirm.clone())).await
+    }
+
+    /// Suspends the account of a statement that was refused. It also loses what the statement takes
+    /// away, because its cells stay open, and because an administrator may enable it.
+    pub(super) async fn suspend_for(
         &self,
-        person: &OutsidePerson,
-    ) -> Result<(ConfirmPerson, Option<UserRecord>), Failure> {
-        let new_id = || id_bytes(self.service.draw_id());
-        let settings = &self.connector.settings;
-        let roles = person.roles(settings).into_iter();
-        let (login, asked_at) = (folded_login(person.login.trim()), self.view.stamp()?);
-        let mut statement = ConfirmPerson {
-            account: Some(NamedAccount { user: new_id(), login, asked_at }),
-            subject: person.subject.clone(),
-            display_name: one_line(&person.display_name),
-            email: one_line(&person.email),
-            admin: person.is_admin(settings),
-            roles: roles.map(|(key, label)| GroupRole { key, label, id: new_id() }).collect(),
+        statement: &Statement,
+        why: &str,
+    ) -> Result<(), Failure> {
+        let Some(user) = &statement.user else { return Ok(()) };
+        let suspension = SuspendAccount {
+            account: None,
+            problem: suspension_problem(user, why),
+            demote: user.admin && statement.confirm.admin == Some(false),
+            lost_roles: statement.lost_access(self)?,
         };
-        let user = self.view.connected_user(&self.connector.record.name, &statement)?;
-        if let (Some(account), Some(user)) = (&mut statement.account, &user) {
-            account.user.clone_from(&user.id);
-        }
-        Ok((statement, user))
+        self.suspend(user, suspension).await
     }
 
-    pub(super) fn is_current(
+    /// Suspends the account, if any, of a person about whom too little is known.
+    pub(super) async fn suspend_subject(&self, subject: &str, why: &str) -> Result<(), Failure> {
+        let person = ConfirmPerson { subject: subject.to_owned(), ..ConfirmPerson::default() };
+        let user = self.view.connected_user(&self.connector.record.name, &person)?;
+        let Some(user) = user else { return Ok(()) };
+        let problem = suspension_problem(&user, why);
+        self.suspend(&user, SuspendAccount { problem, ..SuspendAccount::default() }).await
+    }
+
+    /// Below level 3, an account can be closed only as a leaver's, which revokes its tokens.
+    pub(super) async fn suspend(
         &self,
-        user: Option<&UserRecord>,
-        statement: &ConfirmPerson,
-    ) -> Result<bool, Failure> {
-        Ok(user.map_or(Ok(false), |user| self.view.is_up_to_date(user, statement))?)
-    }
-
-    /// Returns the labels of all roles, in lowercase.
-    pub(super) fn role_labels(&self) -> Result<BTreeSet<String>, Failure> {
-        let mut labels = BTreeSet::new();
-        for role in self.view.each_role() {
-            let role = role?;
-            if !role.is_team {
-                labels.insert(role.label.to_lowercase());
-            }
+        user: &UserRecord,
+        suspension: SuspendAccount,
+    ) -> Result<(), Failure> {
+        if self.service.metadata().level() < Level::THREE {
+            return if user.disabled { Ok(()) } else { self.disable_leaver(user).await };
         }
-        Ok(labels)
-    }
-
-    /// Adds the connector's name to labels that are taken. Only a new role uses its label.
-    pub(super) fn label_apart(&self, change: &mut What, taken: &BTreeSet<String>) {
-        let What::Confirm(statement) = change else { return };
-        for role in &mut statement.roles {
-            if taken.contains(&role.label.to_lowercase()) {
-                role.label = one_line(&format!("{} ({})", role.label, self.connector.record.name));
-            }
+        let is_known = user.connected.as_ref().is_some_and(|it| it.problem == suspension.problem);
+        if user.disabled && is_known && !suspension.demote && suspension.lost_roles.is_empty() {
+            return Ok(());
         }
+        let account = Some(named_account(self.view, user)?);
+        self.store(What::Suspend(SuspendAccount { account, ..suspension })).await
     }
 
-    pub(super) fn leaver(&self, user: &UserRecord) -> Result<What, Failure> {
-        Ok(What::DisableLeaver(named_account(self.view, user)?))
+    pub(super) async fn disable_leaver(&self, user: &UserRecord) -> Result<(), Failure> {
+        self.store(What::DisableLeaver(named_account(self.view, user)?)).await
     }
 
-    /// Proposes a change in the connector's name. No login contains a colon.
+    /// Proposes a change in the connector's name.
     pub(super) async fn store(&self, what: What) -> Result<(), Failure> {
-        let login = format!("connector:{}", self.connector.record.name);
-        self.store_as(Actor { login, ..Actor::default() }, what).await
+        self.store_as(self.actor(), what).await
+    }
+
+    /// Returns the connector as the audit log names it. No login contains a colon.
+    pub(super) fn actor(&self) -> Actor {
+        Actor { login: format!("connector:{}", self.connector.record.name), ..Actor::default() }
     }
 
     async fn store_as(&self, actor: Actor, what: What) -> Result<(), Failure> {
+        self.propose(actor, operation(&self.connector.record, what)).await
+    }
+
+    pub(super) async fn propose(
+        &self,
+        actor: Actor,
+        what: identity_command::What,
+    ) -> Result<(), Failure> {
         let context = self.context.once().continued();
-        let what = Some(operation(&self.connector.record, what));
-        let what = command::What::Identity(IdentityCommand { what });
+        let what = command::What::Identity(IdentityCommand { what: Some(what) });
         let command = command_of(actor, 0, what, &context);
         self.service.metadata().propose(GroupId::SYSTEM, command, context.deadline()).await?;
         Ok(())
     }
 }
 
-/// Refuses a person who cannot have an account. Dropping a surplus role could lift a denial.
-pub(super) fn check_storable(statement: &ConfirmPerson) -> Result<(), Failure> {
-    if login_of(statement.login())?.parse::<RecordId>().is_ok() {
-        let why = "a login cannot be a UUID, which would name another user";
-        return Err(Failure::new(ErrorCode::NameInvalid, why));
-    }
-    if statement.roles.len() > ROLES_PER_USER_MAX {
-        let why = format!(
-            "more than {ROLES_PER_USER_MAX} of this person's groups would become roles; an \
-             administrator must choose fewer"
-        );
-        return Err(Failure::new(ErrorCode::LimitReached, why));
-    }
-    Ok(())
+/// Returns true if a change would fail again, unlike one that met an outage, load or new settings.
+pub(super) fn is_refusal(failure: &Failure) -> bool {
+    !failure.is_fault() && !matches!(failure.code, ErrorCode::Conflict | ErrorCode::TooBusy)
+}
+
+/// Returns true for the account of a leaver, and for a suspended one.
+pub(super) fn is_closed_by_connector(user: &UserRecord) -> bool {
+    user.connected.as_ref().is_some_and(|link| link.has_left)
+}
+
+pub(super) fn suspension_problem(user: &UserRecord, why: &str) -> String {
+    format!("{}: {why}; the account is suspended", user.login)
 }
 
 pub(super) fn named_account(view: &SystemView, user: &UserRecord) -> Result<NamedAccount, Failure> {

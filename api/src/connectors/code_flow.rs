@@ -154,13 +154,21 @@ impl CodeFlow {
             verifier: &self.derived("verifier"),
             nonce: &self.derived("nonce"),
         };
-        let person = provider.identify(&grant).await.map_err(ConnectorError::at_sign_in);
+        let person = provider.identify(&grant).await;
         drop(turn);
         metrics::sign_in("provider", person.is_ok());
-        let person =
-            person.inspect_err(|_| context.asked_as(&format!("connector:{}", self.connector)))?;
-        context.asked_as(&one_line(&person.login));
         let accounts = ConnectorAccounts { service, connector: &connector, view: &view, context };
+        let person = match person {
+            Ok(person) => person,
+            Err(error) => {
+                context.asked_as(&format!("connector:{}", self.connector));
+                if let ConnectorError::Incomplete { subject, cause } = &error {
+                    accounts.suspend_subject(subject, &cause.to_string()).await?;
+                }
+                return Err(error.at_sign_in());
+            }
+        };
+        context.asked_as(&one_line(&person.login));
         let (user, newer) = accounts.admit(&person).await?;
         app.caller_for(SignedIn::by_ticket(&user)?, newer, context).await
     }

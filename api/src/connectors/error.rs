@@ -47,6 +47,15 @@ pub(super) enum ConnectorError {
     Token(&'static str),
     #[error("the provider did not send the claim {0}")]
     MissingClaim(String),
+    /// The provider has vouched for a person, but has not said enough to decide on their access.
+    #[error("{cause}")]
+    Incomplete { subject: String, cause: Box<Self> },
+    #[error(
+        "several groups are named {name}, so that name admits nobody new; use the full name of \
+         one: {}",
+        .full_names.join(" or ")
+    )]
+    AmbiguousGroup { name: String, full_names: Vec<String> },
 }
 
 impl From<ldap3::LdapError> for ConnectorError {
@@ -58,7 +67,7 @@ impl From<ldap3::LdapError> for ConnectorError {
 impl ConnectorError {
     /// Returns the failure for somebody who is signing in, and logs the cause of an outage.
     pub(super) fn at_sign_in(self) -> Failure {
-        if matches!(self, Self::Grant(_) | Self::Token(_) | Self::MissingClaim(_)) {
+        if matches!(self, Self::Grant(_) | Self::Token(_) | Self::Incomplete { .. }) {
             return Failure::new(ErrorCode::Unauthorized, self.to_string());
         }
         static ALLOWANCE: LazyLock<LogAllowance> = LazyLock::new(LogAllowance::default);

@@ -30,6 +30,17 @@ const NO_SUCH_OBJECT: u32 = 32;
 const LIMITS_EXCEEDED: [u32; 3] = [3, 4, 11];
 /// The result codes with which servers refuse a wrong password or a locked account.
 const BIND_REFUSALS: [u32; 5] = [19, 48, 49, 50, 53];
+const INVALID_CREDENTIALS: u32 = 49;
+
+/// A directory's answer to a password.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum BindVerdict {
+    Accepted,
+    /// The password is wrong, and stays so while [`LdapEntry::password_state`] is the same.
+    Wrong,
+    /// The cause may pass unnoticed, as a lock does that ends by itself.
+    Refused,
+}
 
 /// A connection that is bound as the service account. Dropping it closes the socket.
 pub(super) struct LdapDirectory {
@@ -120,38 +131,53 @@ impl LdapDirectory {
         Err(ConnectorError::TooManyEntries)
     }
 
-    /// Describes users, with their direct and nested groups.
+    /// Describes users, with their direct and nested groups. Fails if none of them has an id.
     pub(super) async fn people(
         &self,
         users: &[LdapEntry],
         now_micros: u64,
     ) -> Result<Vec<OutsidePerson>, ConnectorError> {
-        let memberships = groups::Memberships::read(self, users).await?;
-        let mut people = Vec::new();
-        for user in users {
-            let person = self.schema.person(user, now_micros)?;
-            people.push(OutsidePerson { groups: memberships.of(&user.dn), ..person });
+        let faults: Option<Vec<_>> = users.iter().map(|it| self.schema.missing_id(it)).collect();
+        if let Some(error) = faults.into_iter().flatten().next() {
+            return Err(error);
         }
-        Ok(people)
+        let memberships = groups::Memberships::read(self, users).await?;
+        let people = users.iter().map(|user| OutsidePerson {
+            groups: memberships.of(&user.dn),
+            ..self.schema.person(user, now_micros)
+        });
+        Ok(people.collect())
+    }
+
+    /// Returns an error for each name in the settings that fits several groups.
+    pub(super) async fn ambiguities(&self) -> Result<Vec<ConnectorError>, ConnectorError> {
+        let namesakes = groups::namesakes(self).await?.into_iter();
+        let error = |(name, full_names)| ConnectorError::AmbiguousGroup { name, full_names };
+        Ok(namesakes.map(error).collect())
     }
 
     /// Checks a password. That ends the connection, because it has then lost the service account.
-    pub(super) async fn accepts(
+    pub(super) async fn try_password(
         mut self,
         user: &LdapEntry,
         password: &Secret,
-    ) -> Result<bool, ConnectorError> {
+    ) -> Result<BindVerdict, ConnectorError> {
         // A bind without a password is anonymous, and succeeds.
         if password.expose().is_empty() || password.expose().contains('\0') {
-            return Ok(false);
+            return Ok(BindVerdict::Refused);
         }
         let bind = self.ldap.with_timeout(DIRECTORY_SEARCH_WAIT);
         let result = bind.simple_bind(&user.dn, password.expose()).await?;
+        // Active Directory gives the cause in its message, and `52e` is a wrong password.
+        let has_other_cause = result.text.contains(", data ") && !result.text.contains("data 52e");
+        if result.rc == INVALID_CREDENTIALS && !has_other_cause && user.shows_password_changes() {
+            return Ok(BindVerdict::Wrong);
+        }
         if BIND_REFUSALS.contains(&result.rc) {
-            return Ok(false);
+            return Ok(BindVerdict::Refused);
         }
         result.success()?;
-        Ok(true)
+        Ok(BindVerdict::Accepted)
     }
 
     /// Runs a small search. It has no pages, so that several can share the connection.

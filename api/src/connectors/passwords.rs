@@ -1,14 +1,17 @@
 //! Decides whether a password is checked here or by a directory, and asks the directory.
 //!
-//! Invariants: the password of a local account is never sent to a directory, and an outage does not
-//! count as a wrong password.
+//! Invariants:
+//! - The password of a local account is never sent to a directory.
+//! - An outage does not count as a wrong password.
+//! - A password is tried only on an entry that has the typed name now, or on the caller's own.
+//!   Otherwise the new owner of a name would lock its former owner out.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard};
 
 use skep_metadata::state::name::folded_login;
 use skep_metadata::system_view::SystemView;
-use skep_metadata::wire::meta::v1::UserRecord;
+use skep_metadata::wire::meta::v1::{ConnectorRecord, UserRecord};
 use skep_placement::ids::RecordId;
 use tokio::time::{Instant, sleep};
 
@@ -17,6 +20,7 @@ use super::accounts::ConnectorAccounts;
 use super::error::ConnectorError;
 use super::ldap::LdapDirectory;
 use super::person::OutsidePerson;
+use super::refused::RefusedPasswords;
 use super::turns::ConnectorTurns;
 use crate::app::App;
 use crate::auth::attempts::{Attempts, Pace};
@@ -34,6 +38,7 @@ pub(super) struct DirectoryPasswords {
     attempts: Attempts,
     turns: ConnectorTurns,
     remembered: RememberedPasswords,
+    refused: RefusedPasswords,
     /// The user to whom each typed name last led. The name need not be the account's login.
     users: Mutex<BTreeMap<String, RecordId>>,
 }
@@ -45,6 +50,7 @@ impl DirectoryPasswords {
             turns: ConnectorTurns::default(),
             remembered: RememberedPasswords::new(random, limits::PASSWORDS_REMEMBERED)
                 .lasting(limits::DIRECTORY_PASSWORD_REMEMBERED),
+            refused: RefusedPasswords::new(random, limits::PASSWORDS_REMEMBERED),
             users: Mutex::default(),
         }
     }
@@ -59,8 +65,10 @@ impl DirectoryPasswords {
 pub(crate) enum PasswordUse {
     /// It comes with every request, so a recent check suffices.
     Basic,
-    /// It opens a session or confirms a change.
+    /// It opens a session.
     SignIn,
+    /// It confirms a change. The login is that of the caller's account, and nobody has typed it.
+    Confirmation,
 }
 
 enum DirectoryVerdict {
@@ -75,7 +83,10 @@ pub(crate) struct DirectorySignIn<'a> {
     view: &'a SystemView,
     context: &'a RequestContext,
     password: &'a Secret,
+    purpose: PasswordUse,
     name: String,
+    /// The id that the entry must have, or empty.
+    subject: String,
     directories: Vec<Connector>,
 }
 
@@ -86,38 +97,50 @@ impl<'a> DirectorySignIn<'a> {
         view: &'a SystemView,
         login: &str,
         password: &'a Secret,
+        purpose: PasswordUse,
         context: &'a RequestContext,
     ) -> Result<Option<Self>, Failure> {
         // Windows puts the domain and a backslash before the name.
         let mut name = folded_login(login.rsplit('\\').next().unwrap_or(login).trim());
         let user = view.user_by_login(login)?;
         let user = if user.is_some() { user } else { view.user_by_login(&name)? };
+        let mut subject = String::new();
         if let Some(user) = &user {
             let Some(link) = &user.connected else { return Ok(None) };
-            name.clone_from(&link.login);
+            name = folded_login(&user.login);
+            if purpose == PasswordUse::Confirmation {
+                name = folded_login(&link.login);
+                subject.clone_from(&link.subject);
+            }
         }
         let mut directories = Connector::all(view)?;
         directories.retain(|it| it.settings.is_directory() && !it.settings.disabled);
         directories.retain(|it| user.as_ref().is_none_or(|user| it.owns(user)));
         let applies = !directories.is_empty() && (1..=limits::NAME_BYTES).contains(&name.len());
-        Ok(applies.then_some(Self { app, view, context, password, name, directories }))
+        Ok(applies.then_some(Self {
+            app,
+            view,
+            context,
+            password,
+            purpose,
+            name,
+            subject,
+            directories,
+        }))
     }
 
     /// Returns the account whose password this is, and a view that contains it.
-    pub(crate) async fn check(
-        self,
-        purpose: PasswordUse,
-    ) -> Result<(UserRecord, SystemView), Failure> {
+    pub(crate) async fn check(self) -> Result<(UserRecord, SystemView), Failure> {
         let (shared, remote) = (self.shared(), self.context.remote);
         shared.attempts.check(&self.name, remote, Instant::now())?;
-        if let Some(user) = self.recall(self.view, purpose)? {
+        if let Some(user) = self.recall(self.view)? {
             return Ok((user, self.view.clone()));
         }
         let _turn = shared.turns.wait(remote).await?;
         // An earlier request of the same burst may have verified the password meanwhile.
         let service = self.app.service();
         let view = service.metadata().system(self.context.continued().deadline()).await?;
-        if let Some(user) = self.recall(&view, purpose)? {
+        if let Some(user) = self.recall(&view)? {
             return Ok((user, view));
         }
         if shared.attempts.pace(remote, Instant::now()) == Pace::AfterPause {
@@ -170,17 +193,22 @@ impl<'a> DirectorySignIn<'a> {
         };
         let now_micros = self.app.service().now_micros();
         let person = directory.people(std::slice::from_ref(&entry), now_micros).await?.pop();
-        let is_right = directory.accepts(&entry, self.password).await?;
-        Ok(person.filter(|_| is_right).map_or(DirectoryVerdict::Wrong, DirectoryVerdict::Right))
+        let Some(person) =
+            person.filter(|it| self.subject.is_empty() || it.subject == self.subject)
+        else {
+            return Ok(DirectoryVerdict::Wrong);
+        };
+        let ConnectorRecord { name, changed_at, .. } = &connector.record;
+        let account = format!("{name} {changed_at} {} {}", person.subject, entry.password_state());
+        let bind = directory.try_password(&entry, self.password);
+        let is_right =
+            self.shared().refused.check(&account, self.password, now_micros, bind).await?;
+        Ok(if is_right { DirectoryVerdict::Right(person) } else { DirectoryVerdict::Wrong })
     }
 
-    fn recall(
-        &self,
-        view: &SystemView,
-        purpose: PasswordUse,
-    ) -> Result<Option<UserRecord>, Failure> {
+    fn recall(&self, view: &SystemView) -> Result<Option<UserRecord>, Failure> {
         let id = self.shared().users().get(&self.name).copied();
-        let Some(id) = id.filter(|_| purpose == PasswordUse::Basic) else { return Ok(None) };
+        let Some(id) = id.filter(|_| self.purpose == PasswordUse::Basic) else { return Ok(None) };
         let (cache, remote) = (&self.shared().remembered, self.context.remote);
         Ok(view.user(id)?.filter(|user| {
             let key = self.cache_key(user);

@@ -8,7 +8,7 @@ use crate::limits;
 /// A person as a provider or a directory describes them.
 #[derive(Clone, Default)]
 pub(super) struct OutsidePerson {
-    /// The id that survives a change of the login.
+    /// The id that survives a change of the login. It is empty if the entry has none.
     pub(super) subject: String,
     pub(super) login: String,
     pub(super) display_name: String,
@@ -26,50 +26,99 @@ pub(super) struct OutsideGroup {
     pub(super) name: String,
     /// The distinguished name, or the text of the claim.
     pub(super) full_name: String,
+    /// True if the settings use the short name, and another group has it too.
+    pub(super) has_namesake: bool,
+}
+
+/// The answer to whether a person is in a group that the settings name.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Membership {
+    No,
+    /// The person is in one of several groups with that name, which may be the wrong one.
+    Ambiguous,
+    Yes,
+}
+
+/// A role that a person's groups lead to.
+pub(super) struct OutsideRole {
+    pub(super) label: String,
+    pub(super) membership: Membership,
 }
 
 impl OutsidePerson {
-    pub(super) fn is_admitted(&self, settings: &ConnectorSettings) -> bool {
-        let (groups, domains) = (&settings.allowed_groups, &settings.allowed_domains);
+    pub(super) fn admission(&self, settings: &ConnectorSettings) -> Membership {
+        let domains = &settings.allowed_domains;
         let is_of_domain = !self.domain.is_empty()
             && domains.iter().any(|domain| domain.eq_ignore_ascii_case(&self.domain));
-        !self.is_locked
-            && (groups.is_empty() || self.is_in(groups) || self.is_in(&settings.admin_groups))
-            && (domains.is_empty() || is_of_domain)
+        if self.is_locked || !(domains.is_empty() || is_of_domain) {
+            Membership::No
+        } else if settings.allowed_groups.is_empty() {
+            Membership::Yes
+        } else {
+            self.membership(&settings.allowed_groups).max(self.membership(&settings.admin_groups))
+        }
     }
 
-    /// Returns `None` if the connector does not decide who is an administrator.
-    pub(super) fn is_admin(&self, settings: &ConnectorSettings) -> Option<bool> {
-        (!settings.admin_groups.is_empty()).then(|| self.is_in(&settings.admin_groups))
-    }
-
-    /// Returns the labels of the person's roles by their keys. A group's own role has another kind
-    /// of key than a named one, so nobody gets an existing role by naming a group after it.
-    pub(super) fn roles(&self, settings: &ConnectorSettings) -> BTreeMap<String, String> {
-        let own = |group: &OutsideGroup| (format!("group:{}", group.id), one_line(&group.name));
-        let Some(mappings) = &settings.roles else { return self.groups.iter().map(own).collect() };
+    /// Returns the person's roles by their keys. A group's own role has another kind of key than a
+    /// named one, so nobody gets an existing role by naming a group after it.
+    pub(super) fn roles(&self, settings: &ConnectorSettings) -> BTreeMap<String, OutsideRole> {
+        let Some(mappings) = &settings.roles else {
+            return self.groups.iter().map(OutsideGroup::own_role).collect();
+        };
         let mut roles = BTreeMap::new();
         for mapping in mappings {
-            let groups = self.groups.iter().filter(|group| group.matches(&mapping.group));
-            roles.extend(groups.map(|it| named_role(&mapping.role).unwrap_or_else(|| own(it))));
+            for group in self.groups.iter().filter(|group| group.matches(&mapping.group)) {
+                let Some((key, label)) = named_role(&mapping.role) else {
+                    roles.extend([group.own_role()]);
+                    continue;
+                };
+                let membership = group.membership(&mapping.group);
+                let role = roles.entry(key).or_insert(OutsideRole { label, membership });
+                role.membership = role.membership.max(membership);
+            }
         }
         roles
     }
 
-    pub(super) fn is_in(&self, patterns: &[String]) -> bool {
-        patterns.iter().any(|pattern| self.groups.iter().any(|group| group.matches(pattern)))
+    pub(super) fn membership(&self, patterns: &[String]) -> Membership {
+        let of_all = |pattern| self.groups.iter().map(move |group| group.membership(pattern));
+        patterns.iter().map(String::as_str).flat_map(of_all).max().unwrap_or(Membership::No)
     }
 }
 
 impl OutsideGroup {
-    fn matches(&self, pattern: &str) -> bool {
+    /// Returns the key of the role that stands for this group alone, and that role.
+    pub(super) fn own_role(&self) -> (String, OutsideRole) {
+        let role = OutsideRole { label: one_line(&self.name), membership: Membership::Yes };
+        (format!("group:{}", self.id), role)
+    }
+
+    pub(super) fn matches(&self, pattern: &str) -> bool {
         let folded = |name: &str| name.trim().to_lowercase().replace(", ", ",");
         // A group must not pass for another by having the other's full name as its short one.
-        let is_full = pattern.contains('=') || pattern.starts_with('/');
-        let name = folded(if is_full { &self.full_name } else { &self.name });
+        let name = folded(if is_full_name(pattern) { &self.full_name } else { &self.name });
         let pattern = folded(pattern);
         pattern.strip_suffix('*').map_or(name == pattern, |start| name.starts_with(start))
     }
+
+    fn membership(&self, pattern: &str) -> Membership {
+        if !self.matches(pattern) {
+            Membership::No
+        } else if self.has_namesake && is_short_name(pattern) {
+            Membership::Ambiguous
+        } else {
+            Membership::Yes
+        }
+    }
+}
+
+fn is_full_name(pattern: &str) -> bool {
+    pattern.contains('=') || pattern.starts_with('/')
+}
+
+/// Returns true for a pattern that is meant for one group, but may fit several.
+pub(super) fn is_short_name(pattern: &str) -> bool {
+    !is_full_name(pattern) && !pattern.trim().ends_with('*')
 }
 
 /// Returns the key and the label of the role that a mapping names, if it names one.

@@ -6,7 +6,8 @@ use reqwest::Url;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::ldap::schema::DirectorySchema;
+use super::ldap::schema::{DirectorySchema, SECURITY_GROUPS};
+use super::person::is_short_name;
 use super::tls;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
@@ -107,6 +108,25 @@ impl ConnectorSettings {
         makes_roles || !self.allowed_groups.is_empty() || !self.admin_groups.is_empty()
     }
 
+    /// Returns the short names that give access, and that therefore must fit only one group.
+    pub(super) fn short_group_names(&self) -> Vec<String> {
+        let mappings = self.roles.iter().flatten().filter(|it| !it.role.trim().is_empty());
+        let all =
+            mappings.map(|it| &it.group).chain(&self.allowed_groups).chain(&self.admin_groups);
+        all.filter(|name| is_short_name(name)).map(|name| name.trim().to_owned()).collect()
+    }
+
+    /// Limits Active Directory to its security groups, unless a filter is given. A connector that
+    /// is stored without one goes on counting all groups, because losing one could lift a denial.
+    pub(super) fn choose_group_filter(&mut self, stored: Option<&Self>) {
+        let has_none = |it: &Self| {
+            it.kind == ConnectorKind::ActiveDirectory && it.group_filter.trim().is_empty()
+        };
+        if has_none(self) && !stored.is_some_and(has_none) {
+            SECURITY_GROUPS.clone_into(&mut self.group_filter);
+        }
+    }
+
     /// Reports all faults at once.
     pub(super) fn validate(&self) -> Result<(), Failure> {
         let mut rules = if self.is_directory() { self.ldap_rules() } else { self.oidc_rules() };
@@ -184,4 +204,18 @@ pub(super) fn is_loopback(url: &str) -> bool {
     let Ok(url) = Url::parse(url) else { return false };
     let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
     host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{ConnectorKind, ConnectorSettings};
+
+    #[test]
+    fn a_stored_connector_without_a_group_filter_keeps_all_groups() {
+        let kind = ConnectorKind::ActiveDirectory;
+        let stored = ConnectorSettings { kind, ..ConnectorSettings::default() };
+        let mut sent = stored.clone();
+        sent.choose_group_filter(Some(&stored));
+        assert_eq!(sent.group_filter, "");
+    }
 }

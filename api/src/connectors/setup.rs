@@ -13,7 +13,7 @@ use super::code_flow::{check_site, redirect_uri};
 use super::error::ConnectorError;
 use super::ldap::{LdapDirectory, LdapEntry};
 use super::oidc::OpenIdProvider;
-use super::person::named_role;
+use super::person::{Membership, OutsidePerson, named_role};
 use super::settings::ConnectorSettings;
 use super::{Connector, SECRET_PURPOSE};
 use crate::app::Caller;
@@ -61,12 +61,13 @@ pub(crate) struct SamplePerson {
 
 impl ConnectorDraft {
     /// Stores the connector without contacting its server, which may be down.
-    pub(crate) async fn save(self, caller: &Caller, name: &str) -> Result<(), Failure> {
+    pub(crate) async fn save(mut self, caller: &Caller, name: &str) -> Result<(), Failure> {
         let (secret, was) = (self.checked_secret(caller, name)?, record_of(caller, name)?);
         if self.revision.as_ref().is_some_and(|sent| *sent != was.changed_at.to_string()) {
             let why = "this connector already exists, or somebody has changed it meanwhile";
             return Err(Failure::new(ErrorCode::Conflict, why));
         }
+        self.choose_group_filter(caller, name)?;
         let days = self.settings.token_days.unwrap_or(limits::PROVIDER_TOKEN_DAYS);
         let connector = ConnectorRecord {
             settings_json: serde_json::json!(self.settings).to_string(),
@@ -80,7 +81,7 @@ impl ConnectorDraft {
 
     /// Contacts the server, and stores nothing.
     pub(crate) async fn test(
-        self,
+        mut self,
         caller: &Caller,
         name: &str,
         site: &str,
@@ -93,6 +94,7 @@ impl ConnectorDraft {
             provider.probe(&redirect_uri(site, name)).await.map_err(ConnectorError::in_full)?;
             return Ok(ConnectorTestReport::default());
         }
+        self.choose_group_filter(caller, name)?;
         let report = self.test_directory(&secret, caller.service().now_micros()).await;
         let report = report.map_err(ConnectorError::in_full)?;
         let why = match (report.users, report.sample.len()) {
@@ -118,6 +120,9 @@ impl ConnectorDraft {
         let users = entries.len();
         let login = folded_login(self.login.as_deref().unwrap_or_default());
         if login.is_empty() {
+            if let Some(error) = directory.ambiguities().await?.into_iter().next() {
+                return Err(error);
+            }
             self.check_admission(&directory, &entries, now_micros).await?;
             entries.truncate(limits::DIRECTORY_SAMPLE);
         } else {
@@ -125,9 +130,9 @@ impl ConnectorDraft {
         }
         let people = directory.people(&entries, now_micros).await?;
         let sample = people.into_iter().map(|person| SamplePerson {
-            admitted: person.is_admitted(settings),
-            admin: person.is_in(&settings.admin_groups),
-            roles: Vec::from_iter(person.roles(settings).into_values().collect::<BTreeSet<_>>()),
+            admitted: person.admission(settings) == Membership::Yes,
+            admin: person.membership(&settings.admin_groups) == Membership::Yes,
+            roles: certain_roles(&person, settings),
             groups: person.groups.into_iter().map(|group| group.name).collect(),
             login: person.login,
             name: person.display_name,
@@ -149,11 +154,17 @@ impl ConnectorDraft {
         }
         for batch in users.chunks(limits::DIRECTORY_REQUESTS) {
             let people = directory.people(batch, now_micros).await?;
-            if people.iter().any(|person| person.is_in(allowed)) {
+            if people.iter().any(|person| person.membership(allowed) == Membership::Yes) {
                 return Ok(());
             }
         }
         Err(ConnectorError::NobodyAllowed)
+    }
+
+    fn choose_group_filter(&mut self, caller: &Caller, name: &str) -> Result<(), Failure> {
+        let stored = caller.view().connector(name)?.map(Connector::of).transpose()?;
+        self.settings.choose_group_filter(stored.as_ref().map(|stored| &stored.settings));
+        Ok(())
     }
 
     /// Checks the caller and the draft. A stored secret is never sent to another server.
@@ -197,7 +208,7 @@ impl ConnectorDraft {
                     return Err(Failure::new(ErrorCode::BadRequest, why));
                 }
             };
-            roles.push(GroupRole { key, label, id });
+            roles.push(GroupRole { key, label, id, label_follows: false });
         }
         Ok(roles)
     }
@@ -222,6 +233,12 @@ pub(crate) async fn unlink(caller: &Caller, name: &str, login: &str) -> Result<(
     let _may_administer = caller.administer()?;
     let account = named_account(caller.view(), &by_login(caller.view(), login)?)?;
     change(caller, &record_of(caller, name)?, What::Unlink(account)).await
+}
+
+fn certain_roles(person: &OutsidePerson, settings: &ConnectorSettings) -> Vec<String> {
+    let roles = person.roles(settings).into_values();
+    let labels = roles.filter(|role| role.membership == Membership::Yes).map(|role| role.label);
+    Vec::from_iter(labels.collect::<BTreeSet<_>>())
 }
 
 /// Returns the stored record, or an empty one with this name.

@@ -22,6 +22,11 @@ pub const DIRECTORY_SEARCH_WAIT: Duration = Duration::from_secs(15);
 pub const DIRECTORY_SAMPLE: usize = 5;
 /// The time for which HTTP Basic accepts a password after a directory has checked it.
 pub const DIRECTORY_PASSWORD_REMEMBERED: Duration = Duration::from_secs(300);
+/// The time for which a password that a directory has refused is not sent to it again.
+pub const DIRECTORY_REFUSAL_REMEMBERED: Duration = Duration::from_secs(300);
+/// The same time for a password that is certainly wrong until its owner changes theirs. Directories
+/// add up failures until there is a pause, which is often half an hour.
+pub const DIRECTORY_WRONG_PASSWORD_REMEMBERED: Duration = Duration::from_secs(24 * 3_600);
 /// The maximum time for one request to an OpenID provider.
 pub const PROVIDER_WAIT: Duration = Duration::from_secs(10);
 /// The maximum size of an answer of an OpenID provider.

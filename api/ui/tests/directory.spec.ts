@@ -1,5 +1,5 @@
 // Sign-in through a real OpenLDAP. Each test builds on the one before.
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { createHash, randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { binary, Cluster } from './support/cluster';
@@ -119,6 +119,17 @@ test('an outage or a partial answer lets nobody in and disables nobody', async (
   await set('--bind-dn', dnOf('reader'));
   expect((await accountOf(admin, 'dee')).disabled).toBe(false);
   expect(await davStatus('dee', PASSWORD)).toBe(207);
+});
+
+test('the status names a connector that has a problem', async () => {
+  const check = ['status', '--check', '--config', new Cluster().nodes[0].config];
+  const verdict = () => String(spawnSync(binary(), check).stdout);
+  await directory.stop();
+  await sync();
+  expect(verdict()).toMatch(/WARNING.*connector office.*cannot reach/);
+  await directory.start();
+  await sync();
+  expect(verdict()).not.toContain('connector');
 });
 
 test('wrong settings are explained and not saved @long', async () => {

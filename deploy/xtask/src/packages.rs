@@ -38,8 +38,15 @@ pub(crate) const TO_BUILD: [DebianPackage; 2] = [
     },
 ];
 
+const SLAPD: DebianPackage = DebianPackage {
+    name: "slapd",
+    why: "is the directory through which the tests sign in",
+    present: || on_path("slapd").is_some(),
+};
+
 /// Optional packages, without which some tests are skipped.
-pub(crate) const TO_TEST: [DebianPackage; 10] = [
+pub(crate) const TO_TEST: [DebianPackage; 11] = [
+    SLAPD,
     DebianPackage {
         name: "qemu-user",
         why: "emulates a processor without AVX2",
@@ -120,11 +127,7 @@ pub(crate) const TO_TEST_PAGE: [DebianPackage; 3] = [
         why: "runs the browser tests of the web page",
         present: || chromium().is_some(),
     },
-    DebianPackage {
-        name: "slapd",
-        why: "is the directory through which the browser tests sign in",
-        present: || on_path("slapd").is_some(),
-    },
+    SLAPD,
     DebianPackage {
         name: "ldap-utils",
         why: "changes the directory of the browser tests",

@@ -5,16 +5,21 @@ use skep_metadata::state::name::folded_login;
 
 use crate::connectors::DAY_MICROS;
 
-/// The attributes that [`LdapEntry::is_locked`] and [`LdapEntry::primary_group`] read.
-pub(super) const STATE_ATTRIBUTES: [&str; 7] = [
+/// The attributes that show whether an account is closed or locked, and its primary group.
+pub(super) const STATE_ATTRIBUTES: [&str; 8] = [
     "userAccountControl",
     "accountExpires",
+    "lockoutTime",
     "shadowExpire",
     "nsAccountLock",
     "pwdAccountLockedTime",
     "objectSid",
     "primaryGroupID",
 ];
+/// The attributes that change with the password: in Active Directory, OpenLDAP, FreeIPA, and the
+/// last two in 389 Directory Server.
+pub(super) const PASSWORD_CHANGES: [&str; 5] =
+    ["pwdLastSet", "pwdChangedTime", "krbLastPwdChange", "pwdUpdateTime", "passwordExpirationTime"];
 const ACCOUNT_DISABLED: u64 = 2;
 /// The time from 1601, where Windows starts counting, to the Unix epoch.
 const WINDOWS_EPOCH_MICROS: u64 = 11_644_473_600_000_000;
@@ -58,6 +63,19 @@ impl LdapEntry {
             || (1..=now_micros / DAY_MICROS).contains(&number("shadowExpire"))
             || self.text("nsAccountLock").eq_ignore_ascii_case("true")
             || self.text("pwdAccountLockedTime") == LOCKED_FOR_GOOD
+    }
+
+    /// Returns a text that changes when a password that was refused may have become right.
+    pub(in crate::connectors) fn password_state(&self) -> String {
+        let attributes = PASSWORD_CHANGES.into_iter().chain(STATE_ATTRIBUTES);
+        format!("{:?}", attributes.map(|it| self.values(it)).collect::<Vec<_>>())
+    }
+
+    /// Returns true if only a change of the password can make a refused one right, and the entry
+    /// will show that change. OpenLDAP refuses a locked account as it does a wrong password.
+    pub(super) fn shows_password_changes(&self) -> bool {
+        PASSWORD_CHANGES.into_iter().any(|attribute| !self.values(attribute).is_empty())
+            && self.values("pwdAccountLockedTime").is_empty()
     }
 
     /// Returns the SID of the primary group in Active Directory, which does not list its members.

@@ -30,6 +30,9 @@ impl Memberships {
             while !new.is_empty() {
                 new = all.add_parents(directory, &new).await?;
             }
+            for name in namesakes(directory).await?.keys() {
+                all.groups.values_mut().for_each(|it| it.has_namesake |= it.matches(name));
+            }
         }
         Ok(all)
     }
@@ -72,4 +75,26 @@ impl Memberships {
         }
         Ok(new)
     }
+}
+
+/// Returns the short names in the settings that several groups have, with those groups' full names.
+pub(super) async fn namesakes(
+    directory: &LdapDirectory,
+) -> Result<BTreeMap<String, Vec<String>>, ConnectorError> {
+    let schema = &directory.schema;
+    let mut namesakes = BTreeMap::new();
+    for batch in schema.short_group_names.chunks(DIRECTORY_REQUESTS) {
+        let mut searches = Vec::new();
+        for name in batch {
+            let filter = schema.groups_named(name);
+            searches.push(directory.search(&schema.group_base, filter, schema.group_attributes()));
+        }
+        for (name, mut groups) in batch.iter().zip(try_join_all(searches).await?) {
+            groups.retain(|group| schema.group(group).matches(name));
+            if groups.len() > 1 {
+                namesakes.insert(name.clone(), groups.into_iter().map(|group| group.dn).collect());
+            }
+        }
+    }
+    Ok(namesakes)
 }

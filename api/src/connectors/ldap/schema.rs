@@ -3,7 +3,7 @@
 use hex_simd::AsciiCase;
 use ldap3::ldap_escape;
 
-use super::entry::{LdapEntry, STATE_ATTRIBUTES};
+use super::entry::{LdapEntry, PASSWORD_CHANGES, STATE_ATTRIBUTES};
 use crate::connectors::error::ConnectorError;
 use crate::connectors::person::{OutsideGroup, OutsidePerson};
 use crate::connectors::settings::{ConnectorKind, ConnectorSettings, or_default};
@@ -12,6 +12,9 @@ const LDAP_USERS: &str = "(|(objectClass=person)(objectClass=posixAccount))";
 const LDAP_GROUPS: &str = "(|(objectClass=groupOfNames)(objectClass=groupOfUniqueNames)\
                            (objectClass=posixGroup)(objectClass=group))";
 const WINDOWS_USERS: &str = "(&(objectCategory=person)(objectClass=user))";
+/// Selects the groups of Active Directory that are no mere mailing lists.
+pub(in crate::connectors) const SECURITY_GROUPS: &str =
+    "(&(objectClass=group)(groupType:1.2.840.113556.1.4.803:=2147483648))";
 const PRINCIPAL_NAME: &str = "userPrincipalName";
 
 /// A connector's settings, with the usual values filled in.
@@ -20,6 +23,7 @@ pub(in crate::connectors) struct DirectorySchema {
     pub(super) group_base: String,
     pub(in crate::connectors) group_filter: String,
     pub(super) uses_groups: bool,
+    pub(super) short_group_names: Vec<String>,
     is_windows: bool,
     user_filter: String,
     id: String,
@@ -43,6 +47,7 @@ impl DirectorySchema {
             group_base: or_default(&settings.group_base_dn, &settings.base_dn).to_owned(),
             group_filter: filter(or_default(&settings.group_filter, groups)),
             uses_groups: settings.uses_groups(),
+            short_group_names: settings.short_group_names(),
             is_windows,
             user_filter: filter(or_default(&settings.user_filter, users)),
             id: or_default(&settings.id_attribute, id).to_owned(),
@@ -86,10 +91,14 @@ impl DirectorySchema {
         format!("(&{}(|{tests}))", self.group_filter)
     }
 
+    pub(super) fn groups_named(&self, name: &str) -> String {
+        format!("(&{}(cn={}))", self.group_filter, ldap_escape(name))
+    }
+
     pub(super) fn user_attributes(&self) -> Vec<String> {
         let chosen = [&self.id, &self.login, &self.name, &self.email].map(String::as_str);
         let all = chosen.into_iter().chain(["cn", "uid", PRINCIPAL_NAME]).chain(STATE_ATTRIBUTES);
-        let mut names: Vec<_> = all.map(str::to_owned).collect();
+        let mut names: Vec<_> = all.chain(PASSWORD_CHANGES).map(str::to_owned).collect();
         names.sort();
         names.dedup();
         names
@@ -99,23 +108,22 @@ impl DirectorySchema {
         vec![self.id.clone(), "cn".to_owned()]
     }
 
-    pub(super) fn person(
-        &self,
-        entry: &LdapEntry,
-        now_micros: u64,
-    ) -> Result<OutsidePerson, ConnectorError> {
-        let missing = || ConnectorError::MissingAttribute {
+    pub(super) fn missing_id(&self, entry: &LdapEntry) -> Option<ConnectorError> {
+        self.id_of(entry).is_none().then(|| ConnectorError::MissingAttribute {
             dn: entry.dn.clone(),
             attribute: self.id.clone(),
-        };
-        Ok(OutsidePerson {
-            subject: self.id_of(entry).ok_or_else(missing)?,
+        })
+    }
+
+    pub(super) fn person(&self, entry: &LdapEntry, now_micros: u64) -> OutsidePerson {
+        OutsidePerson {
+            subject: self.id_of(entry).unwrap_or_default(),
             login: entry.text(&self.login).to_owned(),
             display_name: or_default(entry.text(&self.name), entry.text("cn")).to_owned(),
             email: entry.text(&self.email).to_owned(),
             is_locked: entry.is_locked(now_micros),
             ..OutsidePerson::default()
-        })
+        }
     }
 
     pub(super) fn group(&self, entry: &LdapEntry) -> OutsideGroup {
@@ -123,6 +131,7 @@ impl DirectorySchema {
             id: self.id_of(entry).unwrap_or_else(|| entry.dn.to_lowercase()),
             name: or_default(entry.text("cn"), &entry.dn).to_owned(),
             full_name: entry.dn.clone(),
+            has_namesake: false,
         }
     }
 

@@ -33,8 +33,12 @@ pub(super) fn person(
     // Entra ID only refers to the groups of somebody who has very many.
     let is_cut = !claims["_claim_names"][groups].is_null()
         || (groups == "groups" && !claims["hasgroups"].is_null());
+    let subject = format!("{} {}", settings.issuer(), text("sub"));
+    let incomplete =
+        |cause| ConnectorError::Incomplete { subject: subject.clone(), cause: Box::new(cause) };
     if is_cut && settings.uses_groups() && claim(claims, groups).is_null() {
-        return Err(ConnectorError::Token("it leaves out your groups, because they are too many"));
+        let why = "it leaves out your groups, because they are too many";
+        return Err(incomplete(ConnectorError::Token(why)));
     }
     let is_verified = claims["email_verified"] == true || text("email_verified") == "true";
     let verified = if is_verified { text("email") } else { "" };
@@ -42,7 +46,7 @@ pub(super) fn person(
     let login = or_default(text(login_claim), fallback);
     for (name, value) in [("sub", text("sub")), (login_claim, login)] {
         if value.is_empty() {
-            return Err(ConnectorError::MissingClaim(name.to_owned()));
+            return Err(incomplete(ConnectorError::MissingClaim(name.to_owned())));
         }
     }
     // A private Google account can keep a verified address of its owner's former employer.
@@ -51,7 +55,7 @@ pub(super) fn person(
         _ => verified.rsplit_once('@').unwrap_or_default().1,
     };
     Ok(OutsidePerson {
-        subject: format!("{} {}", settings.issuer(), text("sub")),
+        subject,
         login: login.to_owned(),
         display_name: text(name).to_owned(),
         email: text(email).to_owned(),
@@ -85,7 +89,12 @@ fn groups_in(claim: &Value) -> Vec<OutsideGroup> {
     let groups = names.into_iter().map(|full_name| {
         // Keycloak sends paths.
         let name = full_name.trim_start_matches('/').to_owned();
-        OutsideGroup { id: name.clone(), name, full_name: full_name.to_owned() }
+        OutsideGroup {
+            id: name.clone(),
+            name,
+            full_name: full_name.to_owned(),
+            has_namesake: false,
+        }
     });
     groups.filter(|group| !group.name.trim().is_empty()).collect()
 }
@@ -95,6 +104,7 @@ mod tests {
     use serde_json::json;
 
     use super::{ConnectorSettings, GOOGLE, person};
+    use crate::connectors::person::Membership;
 
     #[test]
     fn a_google_account_must_belong_to_the_domain() {
@@ -108,7 +118,7 @@ mod tests {
                 json!({"sub": "1", "email": "a@example.org", "email_verified": true, "hd": hd});
             let found = person(&claims, &settings).unwrap();
             assert_eq!(found.login, "a@example.org");
-            assert_eq!(found.is_admitted(&settings), is_admitted);
+            assert_eq!(found.admission(&settings) == Membership::Yes, is_admitted);
         }
     }
 }

@@ -180,7 +180,8 @@ async fn check_password(caller: &Caller, password: String) -> Result<(), Failure
     {
         return check_recent_sign_in(caller);
     }
-    let (app, password, purpose) = (caller.app(), Secret::new(password), PasswordUse::SignIn);
+    let (app, password) = (caller.app(), Secret::new(password));
+    let purpose = PasswordUse::Confirmation;
     match app.check_password(view, caller.login(), &password, purpose, caller.context()).await {
         Ok((who, _)) if who.identity().user == caller.user() => Ok(()),
         Err(failure) if failure.code != ErrorCode::Unauthorized => Err(failure),

@@ -1,18 +1,72 @@
-//! Tests the accounts of connectors over time. The browser tests use real servers.
+//! Tests the accounts of connectors over time. The browser tests cover TLS and a real provider.
+
+mod directory;
+mod provider;
+mod slapd;
 
 use serde_json::{Value, json};
 
 use super::{basic_works, is_accepted};
 use crate::harness::{Node, PASSWORD};
-use crate::people_fixtures::{Person, text_of};
+use crate::people_fixtures::text_of;
 
 const DAY_SECONDS: u64 = 24 * 3_600;
 const CONNECTOR: &str = "/a/skep/connectors/sso";
 
 async fn call(node: &Node, method: &str, path: &str, body: Value) -> Value {
+    let mut admin = node.admin().await;
     // A session does not outlast the days that the tests skip.
-    let admin = Person { token: node.token().await, ..node.admin().await };
+    if !is_accepted(node, &admin.token).await {
+        admin.token = node.token().await;
+    }
     node.call_as(&admin, method, path, body).await
+}
+
+/// The rights of an account.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Account {
+    /// The labels of its roles, sorted.
+    roles: Vec<String>,
+    is_admin: bool,
+    is_disabled: bool,
+}
+
+impl Account {
+    fn with(roles: &[&str]) -> Self {
+        let roles = roles.iter().map(|role| (*role).to_owned()).collect();
+        Self { roles, is_admin: false, is_disabled: false }
+    }
+
+    fn admin(self) -> Self {
+        Self { is_admin: true, ..self }
+    }
+
+    fn disabled(self) -> Self {
+        Self { is_disabled: true, ..self }
+    }
+}
+
+async fn account_of(node: &Node, login: &str) -> Account {
+    let user = call(node, "GET", &format!("/a/user/{login}"), Value::Null).await;
+    let all = user["Roles"].as_array().expect("a list").iter();
+    let given = all.filter(|role| role["UserRole"] != true && role["GroupRole"] != true);
+    let mut roles: Vec<_> = given.map(|role| text_of(&role["Label"])).collect();
+    roles.sort();
+    Account {
+        roles,
+        is_admin: user["Attributes"]["profile"] == "admin",
+        is_disabled: user["Attributes"]["locks"].is_string(),
+    }
+}
+
+async fn token_of(node: &Node, login: &str) -> String {
+    let wanted = json!({"UserLogin": login, "Label": "phone"});
+    text_of(&call(node, "POST", "/a/auth/token/personal", wanted).await["AccessToken"])
+}
+
+async fn problem_of(node: &Node) -> String {
+    let all = call(node, "GET", "/a/skep/connectors", Value::Null).await;
+    text_of(&all["Connectors"][0]["SyncProblem"])
 }
 
 /// Links Bob to a provider that is never contacted, and returns his permanent token.

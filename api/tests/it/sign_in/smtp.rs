@@ -29,7 +29,7 @@ impl SmtpServer {
     pub(super) async fn secured_by(security: &str) -> Option<(Self, Node)> {
         let probe = Command::new(PYTHON).args(["-c", "import aiosmtpd"]).output();
         if !probe.is_ok_and(|output| output.status.success()) {
-            report_skipped();
+            report_skipped("sign_in::mail: python3-aiosmtpd is not installed");
             return None;
         }
         let log = NamedTempFile::new().expect("a file");
@@ -83,9 +83,10 @@ impl Drop for SmtpServer {
     }
 }
 
-fn report_skipped() {
+pub(super) fn report_skipped(why: &str) {
     let log = std::env::var_os("SKEP_SKIPPED_LOG").unwrap_or_else(|| "/dev/stderr".into());
-    let line = b"SKIPPED: sign_in::mail: python3-aiosmtpd is not installed\n";
+    let line = format!("SKIPPED: {why}\n");
     let file = std::fs::OpenOptions::new().append(true).create(true).open(log);
-    file.and_then(|mut file| file.write_all(line)).expect("the skipped test is reported");
+    file.and_then(|mut file| file.write_all(line.as_bytes()))
+        .expect("the skipped test is reported");
 }

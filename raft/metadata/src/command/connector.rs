@@ -42,12 +42,22 @@ pub(super) fn apply(
         (What::DisableLeaver(named), Some(_)) => account::disable(transaction, name, named)?,
         (What::Link(named), Some(_)) => account::link(transaction, name, named)?,
         (What::NoteSync(problem), Some(was)) => {
-            let end = problem.floor_char_boundary(limits::TEXT_BYTES_MAX);
-            let (synced_at, sync_problem) = (transaction.stamp(), problem[..end].to_owned());
+            let (synced_at, sync_problem) = (transaction.stamp(), shortened(problem));
             transaction.put(&key, &ConnectorRecord { synced_at, sync_problem, ..was });
+        }
+        (What::Suspend(suspension), Some(was)) => {
+            account::suspend(transaction, name, suspension)?;
+            if was.sync_problem.is_empty() {
+                let sync_problem = shortened(&suspension.problem);
+                transaction.put(&key, &ConnectorRecord { sync_problem, ..was });
+            }
         }
     }
     Ok(Done::default())
+}
+
+fn shortened(problem: &str) -> String {
+    problem[..problem.floor_char_boundary(limits::TEXT_BYTES_MAX)].to_owned()
 }
 
 fn put(
@@ -79,7 +89,9 @@ fn roles_for(
         }
         if transaction.get(&RoleKey { role: id(&group.id, "role id")? })?.is_none() {
             let label = group.label.clone();
-            let new = RoleRecord { id: group.id.clone(), label, ..RoleRecord::default() };
+            let connector_label = if group.label_follows { label.clone() } else { String::new() };
+            let id = group.id.clone();
+            let new = RoleRecord { id, label, connector_label, ..RoleRecord::default() };
             role::put(transaction, &PutRole { role: Some(new), changed_at_was: 0 })?;
         }
         transaction.put(&key, &group.id);
@@ -96,6 +108,7 @@ pub(super) fn about(command: &ConnectorCommand) -> Option<AuditDescription<'stat
         What::Delete(_) => ("delete-connector", name.clone()),
         What::Confirm(person) => ("put-user", person.login().to_owned()),
         What::DisableLeaver(named) => ("put-user", named.login.clone()),
+        What::Suspend(it) => ("put-user", format!("{}; suspended", it.account.as_ref()?.login)),
         What::Link(named) => ("put-user", format!("{}; linked to {name}", named.login)),
         What::Unlink(named) => ("put-user", format!("{}; unlinked from {name}", named.login)),
         What::NoteSync(_) => return None,
@@ -109,6 +122,7 @@ impl ConnectorCommand {
         let account = match &self.what {
             Some(What::Confirm(person)) => person.account.as_ref(),
             Some(What::DisableLeaver(named)) => Some(named),
+            Some(What::Suspend(suspension)) => suspension.account.as_ref(),
             Some(_) | None => None,
         };
         account.map(|account| &account.user[..]).unwrap_or_default()

@@ -173,7 +173,7 @@ fn check_members(transaction: &Transaction<'_>, role: RecordId) -> Result<(), St
     owned::check_count::<MemberKey>(transaction, &[&role], most, "members per role or team")
 }
 
-fn remove(transaction: &mut Transaction<'_>, member: &MemberKey) -> Result<(), Stop> {
+pub(super) fn remove(transaction: &mut Transaction<'_>, member: &MemberKey) -> Result<(), Stop> {
     let stays = |role: &Bytes| role.as_ref() != member.role.0;
     change(transaction, member.user, |list| {
         list.roles.retain(stays);

@@ -3,6 +3,8 @@
 //! Invariant: a person gets an existing account by its login only after an administrator has given
 //! that account to the connector.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 
 use crate::keys::{
@@ -10,9 +12,11 @@ use crate::keys::{
     UserBySubjectKey, UserKey, UserRolesKey,
 };
 use crate::state::read;
-use crate::store::{ReadState, StateError};
+use crate::store::{Direction, ReadState, StateError};
 use crate::system_view::SystemView;
-use crate::wire::meta::v1::{ConfirmPerson, ConnectedAccount, ConnectorRecord, UserRecord};
+use crate::wire::meta::v1::{
+    ConfirmPerson, ConnectedAccount, ConnectorRecord, RoleRecord, UserRecord,
+};
 
 /// The getters fail only if the store fails or is corrupt. The node must then stop.
 #[expect(clippy::missing_errors_doc, reason = "documented on the impl block")]
@@ -25,6 +29,19 @@ impl SystemView {
     /// Looks up a connector.
     pub fn connector(&self, name: &str) -> Result<Option<ConnectorRecord>, StateError> {
         self.one(&ConnectorKey { name: TrailingName(name.to_owned()) })
+    }
+
+    /// Returns the role that a connector's key stands for, unless it has been deleted.
+    pub fn group_role(&self, connector: &str, key: &str) -> Result<Option<RoleRecord>, StateError> {
+        let Some(id) = self.one(&role_key(connector, key))? else { return Ok(None) };
+        self.role(read::stored_id(&id, "a role id")?)
+    }
+
+    /// Returns one of a connector's keys for each id of its roles, which may have been deleted.
+    pub fn group_role_keys(&self, connector: &str) -> Result<BTreeMap<Bytes, String>, StateError> {
+        let connector = TerminatedName(connector.to_owned());
+        let rows = read::rows::<GroupRoleKey>(self.state(), &[&connector], Direction::Forward);
+        rows.map(|row| row.map(|(key, id)| (id, key.key.0))).collect()
     }
 
     /// Returns the account of a person, if there is one.
@@ -89,8 +106,8 @@ impl ConfirmPerson {
             subject: self.subject.clone(),
             login: self.login().to_owned(),
             checked_at,
-            has_left: false,
             roles,
+            ..ConnectedAccount::default()
         }
     }
 }

@@ -7,17 +7,17 @@
 
 use bytes::Bytes;
 
-use super::roles_for;
+use super::{roles_for, shortened};
 use crate::command::{membership, rights_revision, token, user};
-use crate::keys::{TrailingName, UserByLoginKey, UserRolesKey};
+use crate::keys::{MemberKey, TrailingName, UserByLoginKey, UserRolesKey};
 use crate::state::connector::{subject_key, user_of};
 use crate::state::limits;
 use crate::state::people::is_internal;
-use crate::state::rejection::{Stop, invalid, refuse, required, text};
+use crate::state::rejection::{Stop, id, invalid, refuse, required, text};
 use crate::state::transaction::Transaction;
 use crate::wire::meta::v1::{
     ConfirmPerson, ConnectedAccount, Done, NamedAccount, PutUser, RejectionCode, SetRoles,
-    UserRecord,
+    SuspendAccount, UserRecord,
 };
 
 /// Creates or updates a person's account.
@@ -77,14 +77,47 @@ pub(super) fn disable(
 ) -> Result<(), Stop> {
     let (key, was) = user::existing(transaction, &named.user)?;
     let link = link_of(&was, connector)?;
-    if was.disabled || link.checked_at > named.asked_at {
+    if (was.disabled && !link.is_suspended) || link.checked_at > named.asked_at {
         return Ok(());
     }
     let changed_at_was = was.changed_at;
     let is = UserRecord { disabled: true, ..was };
     user::put(transaction, &PutUser { user: Some(is), changed_at_was })?;
     token::end(transaction, key.user, true)?;
-    let link = ConnectedAccount { has_left: true, checked_at: transaction.stamp(), ..link };
+    let link = ConnectedAccount {
+        has_left: true,
+        is_suspended: false,
+        problem: String::new(),
+        checked_at: transaction.stamp(),
+        ..link
+    };
+    set_link(transaction, &named.user, Some(link))
+}
+
+/// Disables an account until the next confirmation. It only takes away, so no limit refuses it.
+pub(super) fn suspend(
+    transaction: &mut Transaction<'_>,
+    connector: &str,
+    command: &SuspendAccount,
+) -> Result<(), Stop> {
+    let named = required(command.account.as_ref(), "account")?;
+    let (key, was) = user::existing(transaction, &named.user)?;
+    let mut link = link_of(&was, connector)?;
+    if link.checked_at > named.asked_at {
+        return Ok(());
+    }
+    let is = UserRecord { disabled: true, admin: was.admin && !command.demote, ..was.clone() };
+    if is != was {
+        user::put(transaction, &PutUser { user: Some(is), changed_at_was: was.changed_at })?;
+    }
+    for role in link.roles.extract_if(.., |role| command.lost_roles.contains(role)) {
+        let member = MemberKey { role: id(&role, "role id")?, user: key.user };
+        membership::remove(transaction, &member)?;
+    }
+    link.has_left |= !was.disabled;
+    link.is_suspended |= !was.disabled;
+    link.problem = shortened(&command.problem);
+    link.checked_at = transaction.stamp();
     set_link(transaction, &named.user, Some(link))
 }
 
@@ -133,6 +166,7 @@ pub(in crate::command) fn link_after_edit(
 ) -> Option<Box<ConnectedAccount>> {
     let mut link = was.connected.clone()?;
     link.has_left &= is.disabled && is.heir.is_empty();
+    link.is_suspended &= link.has_left;
     Some(link)
 }
 

@@ -1,0 +1,351 @@
+//! Tests what a real directory's changes and mistakes do to its accounts.
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use futures_util::future::join_all;
+use serde_json::{Value, json};
+
+use super::slapd::{BASE, PASSWORD, Slapd, dn};
+use super::{Account, CONNECTOR, account_of, call, problem_of, token_of};
+use crate::access::COMMON;
+use crate::harness::Node;
+use crate::people_fixtures::{Person, column, text_of};
+use crate::sign_in::{browse, is_accepted};
+
+/// A directory whose people are all in `staff`. Ana is also in `it`, the administrators' group.
+struct Office {
+    node: Node,
+    directory: Slapd,
+}
+
+const PEOPLE: [&str; 6] = ["ana", "bob", "cy", "dee", "eve", "fay"];
+
+impl Office {
+    async fn start() -> Option<Self> {
+        Self::with(json!({})).await
+    }
+
+    async fn with(more: Value) -> Option<Self> {
+        let directory = Slapd::start().await?;
+        for login in PEOPLE {
+            directory.add_person(login).await;
+        }
+        directory.add_group("staff", &PEOPLE).await;
+        directory.add_group("it", &["ana"]).await;
+        let office = Self { node: Node::start().await, directory };
+        office.configure(more).await;
+        assert_eq!(office.sync().await["Created"], json!(PEOPLE), "everybody gets an account");
+        Some(office)
+    }
+
+    async fn configure(&self, more: Value) {
+        call(&self.node, "PUT", CONNECTOR, self.draft(more)).await;
+    }
+
+    fn draft(&self, more: Value) -> Value {
+        let mut settings = json!({
+            "Kind": "ldap", "Url": self.directory.url, "WithoutTls": true, "BaseDn": BASE,
+            "AllowedGroups": ["staff"], "AdminGroups": ["it"],
+        });
+        for (name, value) in more.as_object().expect("an object") {
+            settings[name] = value.clone();
+        }
+        json!({"Settings": settings})
+    }
+
+    async fn sync(&self) -> Value {
+        self.sync_with(json!({}), 200).await
+    }
+
+    async fn sync_with(&self, options: Value, status: u16) -> Value {
+        let path = format!("{CONNECTOR}/sync");
+        let answer = self.node.rest(&self.node.admin().await.token, "POST", &path, &options).await;
+        assert_eq!(answer.status, status, "{}", answer.text());
+        answer.json()
+    }
+
+    async fn dav(&self, login: &str, password: &str) -> u16 {
+        let basic = format!("Basic {}", STANDARD.encode(format!("{login}:{password}")));
+        let headers = [("authorization", basic.as_str()), ("depth", "0")];
+        browse(&self.node, "PROPFIND /dav/", &headers, String::new()).await.status.as_u16()
+    }
+
+    async fn account(&self, login: &str) -> Account {
+        account_of(&self.node, login).await
+    }
+
+    async fn role_id(&self, label: &str) -> String {
+        let found = call(&self.node, "POST", "/a/role", json!({})).await;
+        let roles = found["Roles"].as_array().expect("a list");
+        text_of(&roles.iter().find(|role| role["Label"] == label).expect("the role exists")["Uuid"])
+    }
+
+    /// Adds a row for the common files, or for the entry with this id.
+    async fn set_right(&self, label: &str, action: &str, entry: &str) {
+        let row = json!({
+            "RoleID": self.role_id(label).await, "Action": {"Name": action, "Value": "1"},
+            "WorkspaceID": COMMON, "NodeID": entry,
+        });
+        call(&self.node, "PUT", "/a/acl", row).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_demotion_goes_through_although_the_rest_of_the_update_is_refused() {
+    let Some(office) = Office::start().await else { return };
+    let Office { node, directory } = &office;
+    directory.add_group("finance", &["ana"]).await;
+    office.sync().await;
+    let token = token_of(node, "ana").await;
+    directory.set_members("it", &[]).await;
+    directory.set_members("finance", &[]).await;
+    for number in 0..64 {
+        directory.add_group(&format!("list-{number}"), &["ana"]).await;
+    }
+    assert_eq!(office.sync_with(json!({"DryRun": true}), 200).await["Disabled"], json!(["ana"]));
+    assert!(is_accepted(node, &token).await);
+
+    assert_eq!(office.sync().await["Disabled"], json!(["ana"]));
+    assert_eq!(office.account("ana").await, Account::with(&["staff"]).disabled());
+    assert!(!is_accepted(node, &token).await);
+    assert!(problem_of(node).await.starts_with("ana: more than 64"));
+    assert_eq!(office.dav("ana", PASSWORD).await, 507);
+    let again = office.sync().await;
+    assert_eq!((&again["Disabled"], column(&again["Problems"], "").len()), (&json!([]), 1));
+
+    office.configure(json!({"Roles": [{"Group": "staff"}]})).await;
+    office.sync().await;
+    assert_eq!(office.account("ana").await, Account::with(&["staff"]));
+    assert!(is_accepted(node, &token).await);
+    assert_eq!(problem_of(node).await, "");
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn every_refused_update_suspends_only_its_own_account() {
+    let Some(office) = Office::with(json!({"IdAttribute": "employeeNumber"})).await else { return };
+    let Office { node, directory } = &office;
+    // Only the state machine counts the role that an administrator gave.
+    let bob = Person { login: "bob".to_owned(), ..node.admin().await };
+    let own = node.role(json!({"Label": "own"})).await;
+    node.set_roles(&bob, &[&own, &office.role_id("staff").await]).await;
+    for number in 0..63 {
+        directory.add_group(&format!("list-{number}"), &["bob", "fay"]).await;
+    }
+    directory.set("cy", "uid", &["c/y"]).await;
+    directory.set("dee", "employeeNumber", &[]).await;
+    directory.set_members("it", &[]).await;
+    let token = token_of(node, "dee").await;
+
+    let report = office.sync().await;
+    assert_eq!(report["Disabled"], json!(["dee", "bob", "cy"]), "{report}");
+    assert_eq!(report["Updated"], json!(["ana", "fay"]), "{report}");
+    assert!(!office.account("ana").await.is_admin);
+    assert!(!is_accepted(node, &token).await);
+    directory.set("dee", "employeeNumber", &["dee"]).await;
+    office.sync().await;
+    assert!(is_accepted(node, &token).await);
+
+    directory.add_group("one-more", &["fay"]).await;
+    assert_eq!(office.dav("fay", PASSWORD).await, 507);
+    assert!(office.account("fay").await.is_disabled);
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_guard_holds_back_only_leavers_and_restrictions() {
+    let Some(office) = Office::start().await else { return };
+    let Office { node, directory } = &office;
+    directory.set_members("it", &["ana", "dee"]).await;
+    for group in ["finance", "interns", "readers"] {
+        directory.add_group(group, &["ana"]).await;
+    }
+    office.sync().await;
+    assert_eq!(node.dav("MKCOL", "/dav/common-files/hr", &[], "").await.status, 201);
+    let folder = call(node, "GET", "/a/tree/stat/common-files/hr", Value::Null).await;
+    let folder = text_of(&folder["Node"]["Uuid"]);
+    office.set_right("interns", "deny", &folder).await;
+    office.set_right("readers", "read", &folder).await;
+    office.set_right("finance", "read", "").await;
+    office.set_right("finance", "write", "").await;
+    let token = token_of(node, "dee").await;
+    for login in ["dee", "eve", "fay"] {
+        directory.delete(login).await;
+    }
+    for group in ["it", "finance", "interns", "readers"] {
+        directory.set_members(group, &[]).await;
+    }
+    directory.add_group("sales", &["bob"]).await;
+
+    office.sync_with(json!({}), 409).await;
+    assert!(problem_of(node).await.starts_with("unusually many people (3)"));
+    assert_eq!(office.dav("ana", PASSWORD).await, 207);
+    assert_eq!(office.account("ana").await, Account::with(&["interns", "readers", "staff"]));
+    assert_eq!(office.account("bob").await, Account::with(&["sales", "staff"]));
+    assert_eq!(office.account("dee").await, Account::with(&["it", "staff"]));
+    assert!(is_accepted(node, &token).await);
+
+    let forced = office.sync_with(json!({"Force": true}), 200).await;
+    assert_eq!(forced["Disabled"], json!(["dee", "eve", "fay"]));
+    assert_eq!(office.account("ana").await, Account::with(&["staff"]));
+    assert!(!is_accepted(node, &token).await);
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_refused_sign_in_suspends_and_only_a_synchronization_revokes() {
+    let Some(office) = Office::start().await else { return };
+    let Office { node, directory } = &office;
+    let bob = token_of(node, "bob").await;
+    let cy = token_of(node, "cy").await;
+    let dee = token_of(node, "dee").await;
+    directory.rename("staff", "personnel").await;
+    for (login, token) in [("bob", &bob), ("cy", &cy), ("dee", &dee)] {
+        assert_eq!(office.dav(login, PASSWORD).await, 403);
+        assert!(!is_accepted(node, token).await, "{login}");
+    }
+    office.sync_with(json!({}), 409).await;
+    assert!(!is_accepted(node, &bob).await);
+
+    directory.rename("personnel", "staff").await;
+    assert_eq!(office.dav("bob", PASSWORD).await, 207);
+    assert!(is_accepted(node, &bob).await);
+    directory.set_members("staff", &["ana", "bob", "cy", "eve", "fay"]).await;
+    assert_eq!(office.sync().await["Disabled"], json!(["dee"]));
+    assert!(is_accepted(node, &cy).await);
+    directory.set_members("staff", &PEOPLE).await;
+    assert_eq!(office.dav("dee", PASSWORD).await, 207);
+    assert!(!is_accepted(node, &dee).await);
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_ambiguous_group_name_gives_nobody_anything_new() {
+    let roles = json!([{"Group": "staff", "Role": "Editors"}, {"Group": "it", "Role": "Root"}]);
+    let Some(office) = Office::with(json!({"Roles": roles})).await else { return };
+    let Office { node, directory } = &office;
+    directory.add(&format!("ou=lists,{BASE}"), &[("objectClass", &["organizationalUnit"])]).await;
+    directory.add_person("guest").await;
+    directory.add_group("IT,ou=lists", &["bob", "guest"]).await;
+    directory.add_group("staff,ou=lists", &["guest"]).await;
+
+    assert_eq!(office.dav("guest", PASSWORD).await, 403);
+    assert_eq!(office.dav("bob", PASSWORD).await, 207);
+    let report = office.sync().await;
+    for list in ["Created", "Updated", "Disabled"] {
+        assert_eq!(report[list], json!([]), "{report}");
+    }
+    assert_eq!(column(&report["Problems"], "").len(), 2, "{report}");
+    assert!(problem_of(node).await.contains(&dn("IT,ou=lists")));
+    assert_eq!(office.account("ana").await, Account::with(&["Editors", "Root"]).admin());
+    assert_eq!(office.account("bob").await, Account::with(&["Editors"]));
+    let test = format!("{CONNECTOR}/test");
+    assert_eq!(
+        node.status_as(&node.admin().await, "POST", &test, office.draft(json!({}))).await,
+        400
+    );
+
+    directory.set_members("it", &["cy"]).await;
+    office.sync().await;
+    assert_eq!(office.account("ana").await, Account::with(&["Editors"]));
+    assert!(!office.account("cy").await.is_admin);
+    office.configure(json!({"AllowedGroups": [dn("staff")], "AdminGroups": [dn("it")]})).await;
+    assert_eq!(office.sync().await["Problems"], json!([]));
+    assert!(office.account("cy").await.is_admin);
+    assert!(!office.account("bob").await.is_admin);
+    assert_eq!(office.dav("guest", PASSWORD).await, 403);
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_old_password_does_not_lock_its_owner_out() {
+    let Some(office) = Office::start().await else { return };
+    let Office { node, directory } = &office;
+    directory.set("bob", "userPassword", &["new"]).await;
+    let logins = ["bob", "BOB", "OFFICE\\bob", "bob@example.org"];
+    for _round in 0..2 {
+        assert_eq!(join_all(logins.map(|login| office.dav(login, PASSWORD))).await, [401; 4]);
+        node.skip_seconds(3_600).await;
+    }
+    let fields = json!({"type": "credentials", "login": "bob", "password": PASSWORD});
+    let form = node.rest("none", "POST", "/a/frontend/session", &json!({"AuthInfo": fields})).await;
+    assert_eq!(form.status, 401);
+    assert_eq!(directory.failures("bob").await, 1);
+    assert_eq!(office.dav("bob", "new").await, 207);
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_right_password_works_as_soon_as_the_account_is_unlocked() {
+    let Some(office) = Office::start().await else { return };
+    for password in ["one", "two", "three", PASSWORD] {
+        assert_eq!(office.dav("bob", password).await, 401);
+    }
+    office.directory.set("bob", "pwdAccountLockedTime", &[]).await;
+    assert_eq!(office.dav("bob", PASSWORD).await, 207);
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_password_is_not_tried_on_the_former_owner_of_a_name() {
+    let Some(office) = Office::start().await else { return };
+    let Office { node, directory } = &office;
+    let dee = Person { token: token_of(node, "dee").await, ..node.admin().await };
+    directory.set("dee", "uid", &["dora"]).await;
+    office.sync().await;
+    assert_eq!(office.dav("dee", "password of a newcomer").await, 401);
+    assert_eq!(directory.failures("dee").await, 0);
+    assert_eq!(office.dav("dora", PASSWORD).await, 207);
+    let confirm = async |password: &str| {
+        node.status_as(&dee, "POST", "/a/skep/factors/remove", json!({"Password": password})).await
+    };
+    assert_eq!(confirm(PASSWORD).await, 404, "the password is right, but she has no factor");
+
+    // Her account still knows her as Dora when that name goes to somebody else.
+    directory.set("dee", "uid", &["dorothy"]).await;
+    directory.set("eve", "uid", &["dora"]).await;
+    assert_eq!(confirm("her own password").await, 403);
+    assert_eq!(directory.failures("eve").await, 0);
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_role_follows_its_group_unless_an_administrator_chose_its_label() {
+    let Some(office) = Office::start().await else { return };
+    let Office { node, directory } = &office;
+    for group in ["design", "legal", "sales"] {
+        directory.add_group(group, &["bob"]).await;
+    }
+    office.sync().await;
+    let legal = format!("/a/role/{}", office.role_id("legal").await);
+    call(node, "PUT", &legal, json!({"Label": "Lawyers"})).await;
+    node.role(json!({"Label": "Export"})).await;
+    for (old, new) in [("design", "product"), ("legal", "law"), ("sales", "export")] {
+        directory.rename(old, new).await;
+    }
+    office.sync().await;
+    let labels = ["Lawyers", "export (sso)", "product", "staff"];
+    assert_eq!(office.account("bob").await, Account::with(&labels));
+    directory.rename("export", "trade").await;
+    assert_eq!(office.dav("bob", PASSWORD).await, 207);
+    assert_eq!(
+        office.account("bob").await,
+        Account::with(&["Lawyers", "product", "staff", "trade"])
+    );
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_new_active_directory_counts_only_security_groups() {
+    let node = Node::start().await;
+    let mut settings =
+        json!({"Kind": "active-directory", "Url": "ldaps://127.0.0.1:1", "BaseDn": BASE});
+    for _again in 0..2 {
+        let saved = call(&node, "PUT", CONNECTOR, json!({"Settings": settings})).await;
+        assert!(text_of(&saved["Settings"]["GroupFilter"]).contains("groupType"), "{saved}");
+    }
+    settings["GroupFilter"] = json!("(objectClass=group)");
+    let saved = call(&node, "PUT", CONNECTOR, json!({"Settings": settings})).await;
+    assert_eq!(saved["Settings"]["GroupFilter"], "(objectClass=group)");
+    node.stop().await;
+}
