@@ -1,32 +1,34 @@
 //! The key for ID tokens that are signed with RS256.
 //!
-//! `ring` signs, and checks the key and each signature, but cannot generate a key. All parts
-//! are stored, so that this arithmetic, whose time depends on the secret, runs only once.
-//! Source: FIPS 186-5, appendices A.1.3 and B.3.1.
+//! `ring` signs, and checks the key and each signature, but cannot generate a key. The `rsa` crate
+//! does only that.
 
-use num_bigint::BigUint;
+use std::convert::Infallible;
+
 use ring::rsa::{KeyPair, KeyPairComponents, PublicKeyComponents};
+use rsa::rand_core::{TryCryptoRng, TryRng, utils};
+use rsa::traits::{PrivateKeyParts, PublicKeyParts};
+use rsa::{BoxedUint, PrivateKey};
 use zeroize::Zeroizing;
 
 use crate::ports::Random;
 
-const PRIME_BYTES: usize = 128;
-const EXPONENT: u32 = 65_537;
-/// A composite number passes each round of the Miller-Rabin test with at most one chance in four.
-const ROUNDS: usize = 50;
-const SMALL_DIVISORS_END: u32 = 1_000;
+const MODULUS_BITS: usize = 2048;
 
-/// Returns a new key in its stored form. This blocks the thread.
+/// Returns a new key in its stored form: a JSON array of eight big-endian numbers without leading
+/// zeros. This blocks the thread.
 pub(super) fn generate(random: &dyn Random) -> Zeroizing<Vec<u8>> {
-    let mut primes = [draw_prime(random), draw_prime(random)];
-    primes.sort();
-    let ([q, p], e) = (primes, BigUint::from(EXPONENT));
-    let (p_order, q_order) = (&p - 1_u32, &q - 1_u32);
-    let d = e.modinv(&(&p_order * &q_order)).expect("the exponent divides neither order");
-    let inverse = q.modinv(&p).expect("two random primes differ");
-    let parts = [&p * &q, e, &d % p_order, &d % q_order, d, p, q, inverse];
-    let parts = parts.map(|part| part.to_bytes_be());
-    Zeroizing::new(serde_json::to_vec(&parts).expect("bytes can be serialized"))
+    let key = PrivateKey::new(&mut Generator(random), MODULUS_BITS)
+        .expect("the size is allowed, and the generator cannot fail");
+    let ([p, q], Some(d_p), Some(d_q), Some(inverse)) =
+        (key.primes(), key.dp(), key.dq(), key.qinv())
+    else {
+        unreachable!("a new key has two primes and the values that follow from them");
+    };
+    let inverse = Zeroizing::new(inverse.retrieve());
+    let parts: [&BoxedUint; 8] = [key.n(), key.e(), d_p, d_q, key.d(), p, q, &inverse];
+    let parts = Zeroizing::new(parts.map(|part| part.to_be_bytes_trimmed_vartime().into_vec()));
+    Zeroizing::new(serde_json::to_vec(&*parts).expect("bytes can be serialized"))
 }
 
 /// Returns `None` if these bytes are not a stored key.
@@ -37,28 +39,68 @@ pub(super) fn key_pair(stored: &[u8]) -> Option<KeyPair> {
     KeyPair::from_components(&parts).ok()
 }
 
-fn draw_prime(random: &dyn Random) -> BigUint {
-    loop {
-        let mut bytes = [0_u8; PRIME_BYTES];
-        random.fill(&mut bytes);
-        // The top bits give the product its full length.
-        bytes[0] |= 0b1100_0000;
-        bytes[PRIME_BYTES - 1] |= 0b11;
-        let candidate = BigUint::from_bytes_be(&bytes);
-        if &candidate % EXPONENT != BigUint::from(1_u32)
-            && (3..SMALL_DIVISORS_END).all(|divisor: u32| &candidate % divisor != BigUint::ZERO)
-            && (0..ROUNDS).all(|_| passes_round(&candidate, random))
-        {
-            return candidate;
-        }
+/// Gives the `rsa` crate the node's source of randomness.
+struct Generator<'a>(&'a dyn Random);
+
+impl TryRng for Generator<'_> {
+    type Error = Infallible;
+
+    fn try_next_u32(&mut self) -> Result<u32, Infallible> {
+        utils::next_word_via_fill(self)
+    }
+
+    fn try_next_u64(&mut self) -> Result<u64, Infallible> {
+        utils::next_word_via_fill(self)
+    }
+
+    fn try_fill_bytes(&mut self, buffer: &mut [u8]) -> Result<(), Infallible> {
+        self.0.fill(buffer);
+        Ok(())
     }
 }
 
-/// Runs a round of the Miller-Rabin test, which needs only one power for a number that is 3 mod 4.
-fn passes_round(candidate: &BigUint, random: &dyn Random) -> bool {
-    let mut base = [0_u8; PRIME_BYTES];
-    random.fill(&mut base);
-    let minus_one = candidate - 1_u32;
-    let power = BigUint::from_bytes_be(&base).modpow(&(&minus_one / 2_u32), candidate);
-    power == BigUint::from(1_u32) || power == minus_one
+impl TryCryptoRng for Generator<'_> {}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+    use std::sync::atomic::{AtomicU64, Ordering};
+
+    use ring::digest::{SHA256, digest};
+    use ring::rand::SystemRandom;
+    use ring::signature::{RSA_PKCS1_2048_8192_SHA256, RSA_PKCS1_SHA256, UnparsedPublicKey};
+
+    use super::*;
+
+    struct Seeded(AtomicU64);
+
+    impl Random for Seeded {
+        fn fill(&self, buffer: &mut [u8]) {
+            for byte in buffer {
+                let count = self.0.fetch_add(1, Ordering::Relaxed);
+                *byte = digest(&SHA256, &count.to_be_bytes()).as_ref()[0];
+            }
+        }
+    }
+
+    #[test]
+    fn ring_signs_with_a_new_key_whichever_prime_is_larger() {
+        let mut orders = BTreeSet::new();
+        for seed in 0..32 {
+            let stored = generate(&Seeded(AtomicU64::new(seed << 32)));
+            let [_, e, _, _, _, p, q, _] = serde_json::from_slice::<[Vec<u8>; 8]>(&stored).unwrap();
+            assert_eq!(e, [1, 0, 1]);
+            orders.insert(p > q);
+
+            let key = key_pair(&stored).unwrap();
+            let mut signature = [0; MODULUS_BITS / 8];
+            key.sign(&RSA_PKCS1_SHA256, &SystemRandom::new(), b"claims", &mut signature).unwrap();
+            let public_key = UnparsedPublicKey::new(&RSA_PKCS1_2048_8192_SHA256, key.public());
+            public_key.verify(b"claims", &signature).unwrap();
+            if orders.len() == 2 {
+                return;
+            }
+        }
+        panic!("the seeds must cover both orders");
+    }
 }
