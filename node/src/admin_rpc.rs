@@ -57,7 +57,7 @@ pub mod wire {
     tonic::include_proto!("skep.admin.v1");
 }
 
-/// The dependencies of the admin service.
+/// The dependencies of the admin service. Another crate gets them from [`AdminParts::of`].
 #[derive(Clone)]
 pub struct AdminParts {
     /// The id of this node.
@@ -139,7 +139,7 @@ impl AdminService {
         Ok(wire::OwnAddressReply { rpc_address: own.rpc_address })
     }
 
-    fn parts(&self) -> Result<&AdminParts, Status> {
+    pub(crate) fn parts(&self) -> Result<&AdminParts, Status> {
         self.parts
             .get()
             .ok_or_else(|| Status::unavailable("the node is starting; try again in a moment"))

@@ -14,6 +14,7 @@
 //! Invariants: nothing is served before the boot number is durable; no chunk is written before the
 //! cluster has granted that number to this process; nothing keeps running after [`Node::stop`].
 
+mod admin_parts;
 mod arrival;
 mod certificate;
 mod copy_check;
@@ -40,6 +41,8 @@ use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
+use crate::admin_rpc::AdminService;
+use crate::backup::lost_data_folder::LostDataFolder;
 use crate::config::Config;
 use crate::identity::{DataFolder, MembershipStage, StoredIdentity, require_member};
 use crate::join::secret::JoinSecret;
@@ -69,6 +72,7 @@ pub struct Node {
     identity: StoredIdentity,
     metadata: Metadata,
     storage: Storage,
+    admin: AdminService,
     readiness: ReadinessTracker,
     addresses: Addresses,
     /// The servers of both ports, each with its own cancellation token.
@@ -121,6 +125,7 @@ struct NodeBase {
 impl NodeBase {
     /// Loads the identity, master key and certificate, and checks that they belong together.
     fn of(config: Config) -> Result<Self, NodeStartError> {
+        LostDataFolder::check(&config).map_err(NodeStartError::Refused)?;
         // Check this first, so that an uninitialised node is not reported as missing its key.
         let member = require_member(&config.node.data_dir)?;
         let master = MasterKey::load(&config.node.master_key_file)?;
@@ -318,6 +323,8 @@ impl Node {
         }
         self.storage.close().await;
         self.metadata.end_lines();
+        // The use cases must end with the RPC server, before the data folder is unlocked.
+        drop(self.admin);
         self.serving.rpc.end().await;
         self.metadata.close().await;
         tracing::info!(took = ?started.elapsed(), "the node has stopped");

@@ -321,6 +321,7 @@ impl StartingNode {
             identity: base.identity,
             metadata: self.metadata,
             storage: services.storage,
+            admin: self.admin,
             readiness: self.readiness,
             addresses,
             serving: Servers { api, api_stop, rpc: self.rpc },

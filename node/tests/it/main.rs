@@ -3,6 +3,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a test that fails shows the line and the value")]
 
+mod admin_parts;
 mod installing;
 mod page_build;
 mod reference;
