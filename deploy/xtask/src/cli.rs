@@ -22,7 +22,7 @@ pub(crate) enum Command {
     /// Run real clusters under overlapping faults and write chaos-tests/RESULTS.md
     #[command(disable_help_flag = true)]
     Chaos {
-        /// The options of the runner, which --help lists
+        /// The options of the runner, which --help lists, and --tune for the profile `tune`
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
@@ -30,6 +30,8 @@ pub(crate) enum Command {
     Web(WebOptions),
     /// Check crate dependencies, licences, file names, comments, line widths and proofs of rights
     Tidy,
+    /// Check that the public Rust items of the last release keep working
+    Semver,
     /// Switch on deliberate bugs one at a time, and check that a test catches each
     Mutants(crate::mutants::MutantsOptions),
     /// Build a Debian package and a tarball

@@ -14,13 +14,16 @@ mod fault;
 mod freeze;
 mod instructions;
 mod interrupt;
+mod jobs;
 mod licence;
 mod machine;
 mod mutants;
 mod output;
 mod packages;
+mod profile;
 mod releases;
 mod rocksdb;
+mod semver;
 mod source_text;
 mod target;
 mod test_run;
@@ -44,6 +47,7 @@ fn main() -> ExitCode {
         Command::Version { number } => version::run(&number),
         Command::Chaos { arguments } => chaos::run(&arguments),
         Command::Tidy => tidy::run(),
+        Command::Semver => semver::run(),
         Command::Bench(options) => bench::run(&options),
         Command::Instructions(options) => instructions::run(&options),
     };

@@ -45,6 +45,8 @@ pub(crate) enum StepAction {
     PythonLints,
     /// Compares the instruction counts of the microbenchmarks and of whole requests.
     Instructions,
+    /// Compares the public Rust items with those of the last release.
+    Semver,
     /// Builds or tests the web page.
     Page(PageStep),
     /// Runs cargo with these arguments.
@@ -106,6 +108,7 @@ pub(crate) fn of(options: &TestOptions) -> Vec<TestStep> {
     // These steps need builds of their own.
     if options.long {
         steps.extend([
+            TestStep::new("Released Rust items", StepAction::Semver),
             cargo_step("Documentation", "doc --workspace --no-deps --document-private-items"),
             cargo_step(
                 "Histories with porcupine",
@@ -199,6 +202,7 @@ mod tests {
             "Browser tests",
             "Models",
             "Instruction counts",
+            "Released Rust items",
         ] {
             assert!(all.contains(&title), "{title}");
         }
