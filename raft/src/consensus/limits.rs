@@ -381,6 +381,12 @@ pub const END_MARK_DEVICES: usize = 2;
 pub const SPARE_INTERVAL: Duration = Duration::from_secs(1);
 /// The pause after no device has taken a spare copy.
 pub const SPARE_RETRY_PAUSE: Duration = Duration::from_secs(30);
+/// The number of devices that get a spare copy.
+pub(crate) const SPARE_DEVICES: usize = 2;
+/// The shortest pause after which the spare copies of changed states are renewed.
+pub(crate) const SPARE_PAUSE_MIN: Duration = Duration::from_secs(10);
+/// The length of that pause as a multiple of the time that the last renewal took.
+pub(crate) const SPARE_PAUSE_FACTOR: u32 = 20;
 /// The size up to which a spare copy is renewed after every snapshot.
 pub const SPARE_SMALL_BYTES: u64 = 64 * 1024 * 1024;
 /// The interval at which a node looks for diverged states that were set aside.

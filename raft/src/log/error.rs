@@ -87,7 +87,7 @@ pub enum LogError {
     #[error(
         "the log folder {folder} holds no log, though this node had one: mount the right device or \
          correct the configured folder. If the log is lost, remove this node from the cluster and \
-         let it join again"
+         let it join again. If no other node is left, see `skep backup --help` for --offline"
     )]
     Missing {
         /// The path of the log folder.

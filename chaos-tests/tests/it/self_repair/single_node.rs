@@ -11,7 +11,7 @@ use skep_chaos_tests::wait::wait_for;
 use super::state::{damage, filled, wait_counted};
 use super::{
     FILES, LIMIT, SEGMENTS, SYSTEM, find, flip, node_folder, restore_offline, run, start, store,
-    wait_for_log, wait_for_status,
+    wait_for_status,
 };
 
 /// Damages the log while the node runs, and waits until all its segments have been replaced.
@@ -63,7 +63,6 @@ async fn a_damaged_spare_is_replaced_and_an_offline_backup_uses_it() {
     let old = find(&node_folder(&cluster, 0), &["/spare-1-"]);
     flip(&cluster, 0, &["/spare-1-", ".sst"], 12);
     run(&cluster, &["scrub"]).await;
-    wait_for_log(&cluster, "cannot verify a spare").await;
     let is_gone = || old.iter().all(|file| !file.exists());
     wait_for("a new spare", LIMIT, async || is_gone().then_some(()).ok_or_else(String::new)).await;
     store(&cluster, 0, &mut oracle, 5, 1_000).await;

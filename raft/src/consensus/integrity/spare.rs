@@ -89,7 +89,7 @@ impl Spare {
 }
 
 /// Keeps a spare out of the free space that the log and compactions need.
-fn check_room(device: &Path, bytes: u64) -> io::Result<()> {
+pub(super) fn check_room(device: &Path, bytes: u64) -> io::Result<()> {
     let space = rustix::fs::statvfs(device)?;
     let total = space.f_blocks.saturating_mul(space.f_frsize);
     let floor = (total / 100 * FREE_SPACE_FLOOR_PERCENT).min(FREE_SPACE_FLOOR_BYTES_MAX);
