@@ -10,6 +10,7 @@
 mod added_devices;
 pub(crate) mod folder;
 mod inventory;
+pub(crate) mod lost_data_folder;
 pub(crate) mod message_file;
 pub(crate) mod offline;
 pub(crate) mod offsite;
@@ -65,6 +66,12 @@ pub(crate) enum BackupError {
     ClockBehind(NodeId),
     #[error("this node has no state of the group {0}; try another node")]
     NoState(String),
+    #[error(
+        "no configured device has a readable spare copy of the system group; list all disks of the \
+         node in the configuration, and run `skep device adopt` on those that were copied. \
+         Otherwise only an earlier backup helps: see `skep restore-cluster --help`"
+    )]
+    NoSpare,
     #[error(transparent)]
     File(#[from] FileError),
     #[error(transparent)]

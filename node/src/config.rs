@@ -219,7 +219,8 @@ impl Config {
                  more nodes to survive the loss of this one."
                 .to_owned(),
             _ => "One node spreads chunks over its devices (2+1): files survive the loss of one \
-                 device, but not of this node. Add more nodes to protect against that."
+                 device, but not of this node. If its data folder is lost, so are the last \
+                 changes. Add more nodes to protect against that."
                 .to_owned(),
         }
     }

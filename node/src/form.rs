@@ -19,6 +19,7 @@ use skep_raft::handle::Metadata;
 use time::OffsetDateTime;
 use zeroize::Zeroizing;
 
+use crate::backup::lost_data_folder::LostDataFolder;
 use crate::clock::System;
 use crate::config::Config;
 use crate::device_folders::{DeviceFolder, DeviceFolders, weigh};
@@ -90,6 +91,7 @@ pub(crate) async fn form_with(
     options: FormOptions,
     homes: HomeLayout,
 ) -> Result<Formed, NodeStartError> {
+    LostDataFolder::check(config).map_err(NodeStartError::Refused)?;
     let folder = DataFolder::lock(&config.node.data_dir)?;
     folder.check_vacant()?;
     let cluster =

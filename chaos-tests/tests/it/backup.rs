@@ -1,6 +1,7 @@
 //! A disaster recovery drill: a cluster is backed up, grows, re-encodes and deletes data, and then
 //! loses everything but its disks. The backup and the recovery sheet must bring it back.
 
+mod lost_data_folder;
 mod spread;
 
 use std::fs;

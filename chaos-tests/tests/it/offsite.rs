@@ -5,6 +5,7 @@ mod drill;
 mod faults;
 mod format;
 mod memory;
+mod mistakes;
 
 use std::fs;
 use std::path::{Path, PathBuf};

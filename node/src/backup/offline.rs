@@ -1,4 +1,5 @@
 //! Writes a backup from what is intact of a stopped node: its states, their spares and its log.
+//! If the data folder is lost, the spares on the devices are enough.
 
 use std::path::{Path, PathBuf};
 
@@ -6,16 +7,24 @@ use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::NodeState;
 use skep_placement::ids::{DatasourceId, GroupId, Stamp};
 use skep_raft::consensus::recovery::stored_states::{StoredState, is_log_intact, open_newest};
+use skep_raft::consensus::replica::snapshot::SnapshotFolder;
+use skep_raft::options::MetadataOptions;
 
 use super::BackupError;
 use super::folder::{BackedUpGroup, Backup};
+use super::lost_data_folder::LostDataFolder;
 use crate::admin_rpc::backup::RowCursor;
 use crate::clock::System;
 use crate::config::Config;
 use crate::durable_file::FileError;
-use crate::identity::{DataFolder, require_member};
+use crate::identity::{DataFolder, StoredIdentity, require_member};
 use crate::node::device_records;
-use crate::node::metadata::metadata_options;
+use crate::node::metadata::{METADATA_FOLDER, metadata_options};
+
+/// The folder in the backup that stands in for a lost data folder.
+const SCRATCH_FOLDER: &str = "scratch";
+const ONLY_SPARES: &str =
+    "the data folder is lost, so only the spare copies on the devices were read";
 
 /// The facts from which an operator can tell what an offline backup lacks.
 pub(crate) struct OfflineReport {
@@ -31,16 +40,17 @@ pub(crate) fn back_up(
     folder: &Path,
     set_aside: &[PathBuf],
 ) -> Result<OfflineReport, BackupError> {
-    let identity = require_member(&config.node.data_dir)?;
+    let lost = LostDataFolder::find(config);
+    let identity = match &lost {
+        Some(lost) => lost.identity(),
+        None => require_member(&config.node.data_dir)?,
+    };
     let _locked = DataFolder::lock(&config.node.data_dir)?;
     let mut backup = Backup::begin(folder)?;
-    let mut options = metadata_options(config, identity, false)?;
-    options.device_folders = Some(device_records::folders(config, identity));
+    let scratch = SnapshotFolder::new(folder.join(SCRATCH_FOLDER));
+    let (options, warning) = sources(config, identity, scratch.path())?;
+    let mut warnings = Vec::from_iter(warning.map(str::to_owned));
     let mut states = open_newest(&options).map_err(FileError::at("read", &options.data_dir))?;
-    let mut warnings = Vec::new();
-    if !is_log_intact(&options) {
-        warnings.push("the log is damaged, so only its intact entries were applied".to_owned());
-    }
     for path in set_aside {
         let (group, state) =
             StoredState::set_aside(&options, path).map_err(FileError::at("read", path))?;
@@ -48,10 +58,13 @@ pub(crate) fn back_up(
         warnings.push(format!("group {group} is taken from {}", path.display()));
     }
     states.retain(|_, state| !state.is_empty());
-    let system = states.get(&GroupId::SYSTEM);
-    let view =
-        SystemView::new(system.ok_or_else(|| BackupError::NoState("system".to_owned()))?.rows());
-    let has_peers = view.nodes()?.iter().filter(|it| it.state() != NodeState::Removed).count() > 1;
+    let system = states.get(&GroupId::SYSTEM).ok_or_else(|| match &lost {
+        Some(lost) if !lost.has_peers => BackupError::NoSpare,
+        _ => BackupError::NoState("system".to_owned()),
+    })?;
+    let view = SystemView::new(system.rows());
+    let has_peers = lost.is_some_and(|lost| lost.has_peers)
+        || view.nodes()?.iter().filter(|it| it.state() != NodeState::Removed).count() > 1;
     let mut groups = Vec::new();
     for group in view.groups()? {
         let datasource = view.datasource(DatasourceId(group.id))?;
@@ -86,6 +99,30 @@ pub(crate) fn back_up(
     backup.finish()?;
     let stamps = groups.into_iter().map(|(_, state, name)| (name, state.stamp())).collect();
     Ok(OfflineReport { stamps, warnings })
+}
+
+/// Returns the options that name the node's folders, and a warning unless its log is intact.
+fn sources(
+    config: &Config,
+    identity: StoredIdentity,
+    scratch: &Path,
+) -> Result<(MetadataOptions, Option<&'static str>), BackupError> {
+    let is_lost = !config.node.data_dir.join(METADATA_FOLDER).exists();
+    let mut used = config.clone();
+    if is_lost {
+        // The data folder must stay empty for the restore.
+        scratch.clone_into(&mut used.node.data_dir);
+    }
+    let mut options = metadata_options(&used, identity, false)?;
+    options.device_folders = Some(device_records::folders(config, identity));
+    let warning = if is_lost {
+        Some(ONLY_SPARES)
+    } else if is_log_intact(&options) {
+        None
+    } else {
+        Some("the log is damaged, so only its intact entries were applied")
+    };
+    Ok((options, warning))
 }
 
 fn write_rows(

@@ -19,6 +19,7 @@ pub(crate) mod limits;
 pub(crate) mod location;
 pub(crate) mod lock;
 pub(crate) mod manifest;
+pub(crate) mod nearness;
 mod pack;
 mod pages;
 mod plain_file;

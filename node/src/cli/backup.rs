@@ -55,7 +55,7 @@ Examples:
 
 const OFFLINE_NOTE: &str = "\
 The backup lacks any changes after these times, including revocations, so check the shares after a
-restore. Keep the data folder.";
+restore. Keep what is left of the data folder.";
 
 /// Backs up the cluster to a folder or an S3 bucket, or writes only its metadata into DIR.
 #[derive(Debug, Args)]
@@ -70,7 +70,8 @@ pub(super) struct BackupArguments {
     /// A new or empty folder on this machine, for a backup without contents.
     #[arg(value_name = "DIR", required = true)]
     folder: Option<PathBuf>,
-    /// Reads what is intact of a stopped node's metadata. A last resort if no node can start.
+    /// Reads what is intact of a stopped node's metadata, or only the spare copies on its devices
+    /// if its data folder is lost. A last resort if no node can start.
     #[arg(long)]
     offline: bool,
     /// Takes a group from a state that was set aside (metadata/diverged-GROUP). Can be repeated.
@@ -98,6 +99,13 @@ pub(super) fn run(arguments: &BackupArguments) -> Result<(), CliError> {
     }
     if arguments.offline {
         print_report(&offline::back_up(&config, folder, &arguments.with_state)?);
+        let folder = folder.display();
+        let file = config.file.display();
+        output::line(format!(
+            "to restore it, move away what is left of the data folder, and run:\n  \
+             skep restore-cluster {folder} --prepare --config {file}\n  \
+             skep restore-cluster {folder} --yes --config {file}"
+        ));
         return Ok(());
     }
     let mut backup = Backup::begin(folder)?;
@@ -113,7 +121,8 @@ pub(super) fn run(arguments: &BackupArguments) -> Result<(), CliError> {
 
 fn print_report(report: &OfflineReport) {
     for (name, stamp) in &report.stamps {
-        output::line(format!("{name}: as of {}", output::moment(stamp.0)));
+        let moment = if stamp.0 == 0 { "its creation".to_owned() } else { output::moment(stamp.0) };
+        output::line(format!("{name}: as of {moment}"));
     }
     for warning in &report.warnings {
         output::line(format!("warning: {warning}"));
@@ -143,12 +152,18 @@ async fn download_with_retries(config: &Config, backup: &mut Backup) -> Result<(
 
 async fn download_all(config: &Config, backup: &mut Backup) -> Result<(), CliError> {
     let (plan, snapshots) = take_snapshots(config).await?;
-    (backup.cluster, backup.made_at) = (plan.cluster, System.now_micros());
+    backup.made_at = cluster_time(&plan);
+    backup.cluster = plan.cluster;
     for (source, snapshot) in plan.groups.into_iter().zip(snapshots) {
         let group = download(backup, source, snapshot).await?;
         backup.groups.push(group);
     }
     Ok(())
+}
+
+/// Returns the cluster's time in microseconds, or this machine's if the node has not reported one.
+fn cluster_time(plan: &PlanBackupReply) -> u64 {
+    if plan.now_micros == 0 { System.now_micros() } else { plan.now_micros }
 }
 
 /// Takes a snapshot of every group, and repeats that until they are mutually consistent.

@@ -13,6 +13,7 @@ use tonic::{Code, Response, Status};
 use super::errors::CliError;
 use super::{ConfigSource, block_on};
 use crate::admin_rpc::wire::admin_client::AdminClient;
+use crate::backup::lost_data_folder::LostDataFolder;
 use crate::config::Config;
 use crate::identity::require_member;
 use crate::join::client::root_cause;
@@ -58,6 +59,7 @@ impl Admin {
     /// Creates a client for the configured node, or for the node at `address`. Must be called
     /// within a runtime.
     pub(super) fn of(config: &Config, address: Option<String>) -> Result<Self, CliError> {
+        LostDataFolder::check(config).map_err(CliError::failed)?;
         let identity = require_member(&config.node.data_dir)?;
         let tls = Arc::new(NodeTls::new(&NodeCredentials::load(&config.node.data_dir)?)?);
         let expected =

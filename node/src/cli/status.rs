@@ -146,7 +146,7 @@ fn show(status: &Value) {
         whole.text("cluster"),
         whole.text("answered_by")
     ));
-    output::line(can_fail(&StatusRow(&status["can_fail"])));
+    output::line(can_fail(&StatusRow(&status["can_fail"])) + data_folder_exception(status));
     super::backup::status::show(&super::backup::status::within(status));
     output::heading("nodes");
     let nodes = rows(status, "nodes", |row| {
@@ -216,6 +216,18 @@ fn can_fail(margin: &StatusRow<'_>) -> String {
         }
     };
     format!("can fail without an outage: {answer}")
+}
+
+/// Limits a margin of devices if some group needs each of its voters.
+fn data_folder_exception(status: &Value) -> &'static str {
+    let margin = &status["can_fail"];
+    let mut groups = status["groups"].as_array().into_iter().flatten();
+    let needs_all = groups.any(|group| group["voters"].as_array().is_some_and(|it| it.len() < 3));
+    if needs_all && margin["domain"] == "device" && margin["healthy"].as_u64() > Some(0) {
+        ", but not the disk of a data folder"
+    } else {
+        ""
+    }
 }
 
 /// Formats a clock offset.

@@ -41,6 +41,14 @@ pub(super) fn add_to(status: &mut ClusterStatus, replicas: &[ReplicaStatus]) {
              of {healthy}: its groups have too few voters in different {domain}s"
         ));
     }
+    if domain == "device" && healthy > 0 && status.nodes.len() == 1 {
+        status.warnings.push(
+            "the metadata has no replica on another node: if the disk of the data folder fails, \
+             the node is down until you restore it with `skep backup --offline`, and the last \
+             changes are lost"
+                .to_owned(),
+        );
+    }
     status.can_fail = FailureMargin { domain: domain.to_owned(), now, healthy };
 }
 
@@ -109,6 +117,15 @@ mod tests {
             assert_eq!((status.can_fail.now, status.can_fail.healthy), (Some(margin), margin));
             assert_eq!(status.warnings.is_empty(), margin == 2, "{domain} {zones} {voters}");
         }
+    }
+
+    #[test]
+    fn a_single_node_that_survives_a_device_warns_of_its_data_folder() {
+        let (mut status, replicas) = cluster("device", "a", 1);
+        status.devices.extend([2, 3].map(|id| DeviceStatus { id, node: 1, ..Default::default() }));
+        add_to(&mut status, &replicas);
+        assert_eq!(status.can_fail.now, Some(2));
+        assert!(status.warnings.concat().contains("the disk of the data folder"));
     }
 
     #[test]

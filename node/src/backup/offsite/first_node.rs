@@ -29,6 +29,7 @@ use crate::backup::BackupError;
 use crate::backup::folder::{BackedUpGroup, Backup};
 use crate::backup::prepare::{MARK, cluster_map, lock_unused, prepare};
 use crate::backup::restore::StagedRestore;
+use crate::clock::System;
 use crate::config::Config;
 use crate::device_store::{DeviceIdentity, DeviceOptions, DeviceStore, RocksIndexes, is_vacant};
 use crate::durable_file::{self, FileError, MODE_PLAIN};
@@ -93,7 +94,8 @@ fn detach(page: &mut BackupPage, made_at: u64) -> Result<(), StateError> {
         } else if is_of_kind::<ClusterKey>(page.family, row) {
             let mut cluster: ClusterRecord = decode(row)?;
             cluster.backup = Some(Box::new(BackupRecord {
-                last_success_at: made_at,
+                // A time in the future would silence the alert for missing backups.
+                last_success_at: made_at.min(System.now_micros()),
                 awaits_contents: true,
                 ..BackupRecord::default()
             }));

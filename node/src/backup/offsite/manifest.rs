@@ -1,4 +1,8 @@
 //! The manifest, whose presence makes a backup complete. Its fields are only ever added to.
+//!
+//! Invariant: **backups are ordered by their numbers, never by a clock.** The number is part of the
+//! object's name, so a damaged manifest keeps its place. Backups of equal number are ordered by
+//! time: those without one, which count as 0, and those of overlapping runs.
 
 use bytes::Bytes;
 use prost::Message;
@@ -8,6 +12,9 @@ use time::macros::format_description;
 
 use super::errors::OffsiteError;
 use super::target::{BACKUPS, BackupTarget};
+
+/// The parts of an id that give the time: the day, the time of day and the microseconds.
+const TIME_PARTS: usize = 3;
 
 /// The description of one backup.
 #[derive(Clone, Message)]
@@ -24,10 +31,10 @@ pub(crate) struct BackupManifest {
 /// The facts about a backup that operators see.
 #[derive(Clone, Message, Serialize)]
 pub(crate) struct BackupSummary {
-    /// The time of the snapshots in UTC, in a form that sorts.
+    /// The time of the snapshots in UTC, followed by the number unless that is 0.
     #[prost(string, tag = "1")]
     pub(crate) id: String,
-    /// The same time, in seconds since the Unix epoch.
+    /// The time of the snapshots, in seconds since the Unix epoch.
     #[prost(uint64, tag = "2")]
     pub(crate) made_at: u64,
     #[prost(uint64, tag = "3")]
@@ -43,7 +50,14 @@ pub(crate) struct BackupSummary {
     /// The chunks that the backup lacks, because the cluster had lost them.
     #[prost(uint64, tag = "7")]
     pub(crate) unreadable_chunks: u64,
+    /// The place in the order of the target's backups.
+    #[prost(uint64, tag = "8")]
+    pub(crate) number: u64,
 }
+
+/// The place of a backup in the order of its target.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct BackupNumber(pub(super) u64);
 
 /// The rows of one Raft group.
 #[derive(Clone, Message)]
@@ -71,17 +85,32 @@ pub(super) struct ManifestPage {
 pub(crate) struct ListedBackup {
     #[serde(flatten)]
     pub(crate) summary: BackupSummary,
-    /// True if the manifest is unreadable, so that only the id is known.
+    /// True if the manifest is unreadable, so that only the id and the number are known.
     pub(crate) damaged: bool,
 }
 
 impl BackupSummary {
-    pub(super) fn at(micros: u64) -> Self {
+    pub(super) fn new(number: BackupNumber, micros: u64) -> Self {
         let form =
             format_description!("[year][month][day]-[hour][minute][second]-[subsecond digits:6]");
         let moment = OffsetDateTime::UNIX_EPOCH + std::time::Duration::from_micros(micros);
-        let id = moment.format(&form).expect("a moment has all these parts");
-        Self { id, made_at: micros / 1_000_000, ..Self::default() }
+        let time = moment.format(&form).expect("a moment has all these parts");
+        let BackupNumber(number) = number;
+        let id = if number == 0 { time } else { format!("{time}-{number}") };
+        Self { id, made_at: micros / 1_000_000, number, ..Self::default() }
+    }
+}
+
+impl BackupNumber {
+    /// Returns the target's highest number plus one. The cluster cannot count, because a restore
+    /// rewinds it. Call this before the snapshots, so that a slow run never outranks a later one.
+    pub(crate) async fn next(target: &BackupTarget) -> Result<Self, OffsiteError> {
+        let highest = ids(target).await?.last().map_or(0, |id| Self::of(id).0);
+        Ok(Self(highest.saturating_add(1)))
+    }
+
+    fn of(id: &str) -> Self {
+        Self(id.split('-').nth(TIME_PARTS).and_then(|number| number.parse().ok()).unwrap_or(0))
     }
 }
 
@@ -115,7 +144,8 @@ impl BackupManifest {
             listed.push(match Self::read(target, Some(&id)).await {
                 Ok(manifest) => ListedBackup { summary: manifest.summary, damaged: false },
                 Err(OffsiteError::DamagedManifest(id)) => {
-                    let summary = BackupSummary { id, ..BackupSummary::default() };
+                    let BackupNumber(number) = BackupNumber::of(&id);
+                    let summary = BackupSummary { id, number, ..BackupSummary::default() };
                     ListedBackup { summary, damaged: true }
                 }
                 Err(error) => return Err(error),
@@ -134,9 +164,11 @@ pub(super) fn object_name(id: &str) -> String {
     format!("{BACKUPS}/{id}")
 }
 
-/// Returns the sorted ids, without the stray files that other programs leave in folders.
+/// Returns the ids, oldest first, without the stray files that other programs leave in folders.
 async fn ids(target: &BackupTarget) -> Result<Vec<String>, OffsiteError> {
     let mut names = target.names(BACKUPS).await?;
     names.retain(|name| name.chars().all(|it| it.is_ascii_digit() || it == '-'));
+    // The sort is stable, and the names are in the order of their times.
+    names.sort_by_key(|id| BackupNumber::of(id));
     Ok(names)
 }

@@ -132,6 +132,11 @@ impl PackWriter {
         self.await_upload().await
     }
 
+    /// Returns true if all blobs that were added are durable.
+    pub(super) fn is_flushed(&self) -> bool {
+        self.blobs.is_empty() && self.upload.is_none()
+    }
+
     async fn send(&mut self) -> Result<(), OffsiteError> {
         self.await_upload().await?;
         let mut random = [0; ID_BYTES];

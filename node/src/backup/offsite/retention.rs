@@ -53,13 +53,28 @@ impl BackupRetention {
         let mut kept: Vec<&ListedBackup> = left().filter(|it| it.damaged || !has_rule).collect();
         kept.extend(left().find(|it| it.summary.unreadable_chunks == 0));
         for (count, period_of) in rules {
-            let mut periods = BTreeSet::new();
-            let lasts = left().filter(|it| periods.insert(period_of(&it.summary)));
-            kept.extend(lasts.take(count.unwrap_or(0)));
+            kept.extend(lasts_of_periods(left(), count.unwrap_or(0), period_of));
         }
         if kept.is_empty() {
             return Err(OffsiteError::KeepsNothing);
         }
         Ok(kept.into_iter().map(|it| it.summary.id.clone()).collect())
     }
+}
+
+/// Returns the last backups of `count` periods. A period that comes up again has one each time, so
+/// a backup with a wrong date does not replace the true last one of that date.
+fn lasts_of_periods<'a>(
+    newest_first: impl Iterator<Item = &'a ListedBackup>,
+    count: usize,
+    period_of: PeriodOf,
+) -> Vec<&'a ListedBackup> {
+    let mut lasts: Vec<&ListedBackup> = newest_first.collect();
+    lasts.dedup_by_key(|backup| period_of(&backup.summary));
+    let mut periods = BTreeSet::new();
+    lasts.retain(|backup| {
+        periods.insert(period_of(&backup.summary));
+        periods.len() <= count
+    });
+    lasts
 }

@@ -14,7 +14,7 @@ use super::catalog::{BlobMark, Catalog, is_chunk};
 use super::errors::OffsiteError;
 use super::limits::{BATCH_BYTES, REQUESTS_MAX};
 use super::lock::TargetLock;
-use super::manifest::{BackupManifest, BackupSummary, ManifestGroup, ManifestPage};
+use super::manifest::{BackupManifest, BackupNumber, BackupSummary, ManifestGroup, ManifestPage};
 use super::pack::PackWriter;
 use super::pages::{self, PageCutter};
 use super::work_meter::WorkMeter;
@@ -46,13 +46,18 @@ pub(crate) struct BackupRun<'a> {
 }
 
 impl<'a> BackupRun<'a> {
-    pub(crate) fn new(catalog: &'a Catalog, metadata: &'a Backup, meter: &'a WorkMeter) -> Self {
+    pub(crate) fn new(
+        catalog: &'a Catalog,
+        number: BackupNumber,
+        metadata: &'a Backup,
+        meter: &'a WorkMeter,
+    ) -> Self {
         Self {
             catalog,
             metadata,
             meter,
             packs: PackWriter::new(&catalog.target),
-            summary: BackupSummary::at(metadata.made_at),
+            summary: BackupSummary::new(number, metadata.made_at),
             lacking_chunks: 0,
             lacking_bytes: 0,
             bytes_per_second: 0,
@@ -86,6 +91,7 @@ impl<'a> BackupRun<'a> {
             assert!(self.summary.unreadable_chunks > 0, "a readable chunk was left out");
         }
         let manifest = BackupManifest { summary: self.summary, groups, level: metadata.level().0 };
+        assert!(self.packs.is_flushed(), "a manifest is written only after its packs");
         lock.confirm().await?;
         manifest.write(&self.catalog.target).await?;
         Ok(manifest.summary)

@@ -1,4 +1,6 @@
-//! Tests the formats, the parsers and the retention rules. Real targets are in `chaos-tests`.
+//! Tests the formats, the parsers and the retention rules. Real clusters are in `chaos-tests`.
+
+mod runs;
 
 use proptest::prelude::{ProptestConfig, any, prop_assert, prop_assert_eq, proptest};
 use proptest::test_runner::RngSeed;
@@ -8,7 +10,7 @@ use super::credentials::BucketCredentials;
 use super::errors::OffsiteError;
 use super::key::BackupKey;
 use super::location::TargetLocation;
-use super::manifest::{BackupSummary, ListedBackup};
+use super::manifest::{BackupNumber, BackupSummary, ListedBackup};
 use super::pages::PageCutter;
 use super::plain_file::child_path;
 use super::retention::BackupRetention;
@@ -81,7 +83,7 @@ fn a_removed_row_changes_one_page() {
 #[test]
 fn each_rule_keeps_the_last_backup_of_its_periods() {
     // There are two backups a day, from Thursday, 1 January, to Monday, 9 February 1970.
-    let made = |half_days: u64| BackupSummary::at(half_days * 43_200_000_000);
+    let made = |half_days: u64| BackupSummary::new(BackupNumber(0), half_days * 43_200_000_000);
     let mut backups: Vec<_> =
         (0..80).map(|it| ListedBackup { summary: made(it), damaged: false }).collect();
     let kept = |rules: BackupRetention, backups: &[ListedBackup]| -> Vec<String> {
@@ -101,4 +103,21 @@ fn each_rule_keeps_the_last_backup_of_its_periods() {
     assert_eq!(kept(BackupRetention { keep_last: Some(0), ..none() }, &backups), ["0209-00"]);
     let only = BackupRetention { remove: vec![made(0).id], ..none() };
     assert!(matches!(only.kept(&backups[..1]), Err(OffsiteError::KeepsNothing)));
+}
+
+#[test]
+fn a_wrong_date_displaces_neither_a_newer_backup_nor_the_true_one_of_that_date() {
+    for (days, count, expected) in
+        [([1, 2, 23, 3], 1, &[4][..]), ([1, 2, 3, 2], 2, &[2, 3, 4]), ([1, 2, 0, 3], 3, &[2, 3, 4])]
+    {
+        let made = |(number, day): (u64, u64)| ListedBackup {
+            summary: BackupSummary::new(BackupNumber(number), day * 86_400_000_000),
+            damaged: false,
+        };
+        let mut backups: Vec<_> = (1..).zip(days).map(made).collect();
+        let rules = BackupRetention { keep_daily: Some(count), ..BackupRetention::default() };
+        let kept = rules.kept(&backups).unwrap();
+        backups.retain(|backup| kept.contains(&backup.summary.id));
+        assert_eq!(Vec::from_iter(backups.iter().map(|it| it.summary.number)), expected);
+    }
 }

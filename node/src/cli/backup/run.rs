@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use clap::Args;
+use skep_metadata::state::limits::BACKUP_TEXT_BYTES_MAX;
 use skep_metadata::wire::meta::v1::backup_command::What;
 use skep_metadata::wire::meta::v1::{EndBackup, RenewBackup, RunningBackup};
 
@@ -14,7 +15,8 @@ use crate::backup::folder::Backup;
 use crate::backup::offsite::catalog::Catalog;
 use crate::backup::offsite::location::TargetLocation;
 use crate::backup::offsite::lock::{LockHolder, TargetLock};
-use crate::backup::offsite::manifest::BackupSummary;
+use crate::backup::offsite::manifest::{BackupNumber, BackupSummary};
+use crate::backup::offsite::nearness::NearTarget;
 use crate::backup::offsite::run::BackupRun;
 use crate::backup::offsite::target::IfNew;
 use crate::backup::offsite::work_meter::{WorkMeter, WorkStep};
@@ -63,7 +65,16 @@ impl BackupRunArguments {
         };
         self.options.print(&summary, || show(&summary));
         end.made_at = summary.made_at * 1_000_000;
-        if let lost @ 1.. = summary.unreadable_chunks {
+        if let Some(near) = NearTarget::find(&self.target, &config) {
+            output::note(&near.warning());
+            if matches!(near, NearTarget::Inside(_)) {
+                // The command succeeds, but the cluster records no good backup.
+                end.error = near.warning();
+                end.error.truncate(end.error.floor_char_boundary(BACKUP_TEXT_BYTES_MAX));
+            }
+        }
+        let lost = summary.unreadable_chunks;
+        if lost > 0 {
             end.error = format!(
                 "the backup lacks {lost} chunks that the cluster has lost; `skep unreadable` lists \
                  their files"
@@ -71,7 +82,7 @@ impl BackupRunArguments {
         }
         let recorded = calls.retry(command(What::End(end.clone()))).await;
         recorded.map_err(|error| error.with_detail("the backup is stored, but not recorded"))?;
-        if end.error.is_empty() { Ok(()) } else { Err(CliError::failed(end.error)) }
+        if lost == 0 { Ok(()) } else { Err(CliError::failed(end.error)) }
     }
 
     async fn copy(
@@ -89,8 +100,9 @@ impl BackupRunArguments {
             let catalog = Catalog::load(&target, scratch, meter).await?;
             meter.begin("taking snapshots", 0);
             let mut metadata = Backup::begin(&catalog.scratch.join("metadata"))?;
+            let number = BackupNumber::next(&target).await?;
             download_with_retries(config, &mut metadata).await?;
-            let mut run = BackupRun::new(&catalog, &metadata, meter);
+            let mut run = BackupRun::new(&catalog, number, &metadata, meter);
             run.bytes_per_second = self.limit;
             run.copy(calls, &lock).await
         });

@@ -6,13 +6,14 @@ use skep_metadata::wire::meta::v1::{BackupSchedule, ScheduleBackups};
 
 use super::access::TargetOptions;
 use super::calls::{BackupCalls, command};
-use super::status;
+use super::{cluster_time, status};
+use crate::admin_rpc::wire::PlanBackupRequest;
 use crate::backup::offsite::location::TargetLocation;
+use crate::backup::offsite::nearness::NearTarget;
 use crate::backup::offsite::target::IfNew;
 use crate::cli::client::Admin;
 use crate::cli::errors::CliError;
-use crate::cli::{ConfigSource, amount};
-use crate::clock::System;
+use crate::cli::{ConfigSource, amount, output};
 use crate::config::Config;
 use crate::identity::require_member;
 use crate::master_key::MasterKey;
@@ -47,7 +48,7 @@ impl ScheduleArguments {
         let config = self.source.load()?;
         let calls = BackupCalls(Admin::of(&config, None)?);
         let schedule = match &self.target {
-            Some(location) => Some(self.schedule(&config, location).await?),
+            Some(location) => Some(self.schedule(&config, &calls, location).await?),
             None => None,
         };
         if self.off || schedule.is_some() {
@@ -62,12 +63,17 @@ impl ScheduleArguments {
     async fn schedule(
         &self,
         config: &Config,
+        calls: &BackupCalls,
         location: &TargetLocation,
     ) -> Result<BackupSchedule, CliError> {
         let master = MasterKey::load(&config.node.master_key_file)?;
         let target = self.options.open(location, &master, IfNew::Create).await?;
         let scratch = self.options.scratch.as_ref().and_then(|it| std::path::absolute(it).ok());
-        let now = System.now_micros();
+        if let Some(near) = NearTarget::find(location, config) {
+            output::note(&near.warning());
+        }
+        let plan = calls.0.ask(async |it| it.plan_backup(PlanBackupRequest::default()).await);
+        let now = cluster_time(&plan.await?);
         let wait = self.at.map_or(0, |at| (at + DAY_MICROS - now % DAY_MICROS) % DAY_MICROS);
         Ok(BackupSchedule {
             target: location.to_string(),

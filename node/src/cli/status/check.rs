@@ -13,9 +13,10 @@ const DEVICE_FREE_PERCENT_MIN: u64 = 5;
 
 /// Parts of the warnings that describe a choice, a user's quota or routine work instead of a
 /// fault. Every other warning fails the check, including those of newer releases.
-const NO_FAULTS: [&str; 9] = [
+const NO_FAULTS: [&str; 10] = [
     "keeps one copy",
     "has two voters",
+    "has no replica on another node",
     "the contents survive the loss of",
     "is on ZFS",
     "shows all files of the workspace",

@@ -46,7 +46,7 @@
           margin.domain,
         )} once everything is back and repaired.`}{/if}
       <a class="textlink" href="/admin/groups">
-        {#if tolerance.voters == null}{t`A Raft group has no quorum.`}{:else}{t`This holds for both contents and metadata.`}{/if}
+        {#if tolerance.voters == null}{t`A Raft group has no quorum.`}{:else if margin?.domain === 'device'}{t`This does not count the disks of data folders.`}{:else}{t`This holds for both contents and metadata.`}{/if}
       </a>
     </p>
   </section>

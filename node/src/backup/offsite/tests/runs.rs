@@ -1,0 +1,183 @@
+//! Runs and prunes on a target in a folder. The cluster is a list of chunks.
+
+use std::fs;
+
+use bytes::Bytes;
+use prost::Message;
+use skep_metadata::keys::{ChunkKey, StateKey};
+use skep_metadata::store::Family;
+use skep_metadata::wire::meta::v1::{ChunkRecord, PlacedChunk};
+use skep_placement::chunk::ChunkChecksum;
+use skep_placement::ids::{ChunkId, ClusterId, GroupId, InstanceId};
+use tempfile::TempDir;
+
+use crate::admin_rpc::wire::{BackupPage, BackupRow};
+use crate::backup::folder::{BackedUpGroup, Backup};
+use crate::backup::offsite::catalog::{Catalog, is_chunk};
+use crate::backup::offsite::credentials::BucketCredentials;
+use crate::backup::offsite::errors::OffsiteError;
+use crate::backup::offsite::location::TargetLocation;
+use crate::backup::offsite::lock::{LockHolder, TargetLock};
+use crate::backup::offsite::manifest::{BackupManifest, BackupNumber, object_name};
+use crate::backup::offsite::prune::PrunePlan;
+use crate::backup::offsite::retention::BackupRetention;
+use crate::backup::offsite::run::{BackupRun, ChunkSupply};
+use crate::backup::offsite::target::{BackupTarget, IfNew};
+use crate::backup::offsite::work_meter::WorkMeter;
+use crate::master_key::MasterKey;
+
+const DAY_MICROS: u64 = 86_400_000_000;
+const GROUP: GroupId = GroupId(1);
+/// A chunk whose read fails, as if the node had stopped.
+const FAILING: &str = "failing";
+
+struct Chunks<'a>(&'a [&'static str]);
+
+impl ChunkSupply for Chunks<'_> {
+    type Error = OffsiteError;
+
+    async fn read(&self, _: GroupId, chunk: &PlacedChunk) -> Result<Option<Bytes>, OffsiteError> {
+        let record = chunk.record.as_ref().unwrap();
+        match *self.0.iter().find(|text| is_chunk(record, text.as_bytes())).unwrap() {
+            FAILING => Err(OffsiteError::Silent("the node".to_owned())),
+            text => Ok(Some(Bytes::from(text))),
+        }
+    }
+}
+
+impl Chunks<'_> {
+    fn page(&self) -> BackupPage {
+        let rows = (1..).zip(self.0).map(|(counter, text)| {
+            let chunk = ChunkId(InstanceId { counter, ..InstanceId::default() });
+            let value = record(text).encode_to_vec().into();
+            BackupRow { key: ChunkKey { chunk }.to_bytes(), value }
+        });
+        let family = Family::ALL.iter().position(|it| *it == ChunkKey::FAMILY).unwrap();
+        BackupPage { family: family.try_into().unwrap(), rows: rows.collect(), last: true }
+    }
+}
+
+fn record(text: &str) -> ChunkRecord {
+    let blake3 = ChunkChecksum::of(text.as_bytes()).to_bytes().into();
+    ChunkRecord { length: text.len().try_into().unwrap(), blake3, ..ChunkRecord::default() }
+}
+
+struct Site {
+    target: BackupTarget,
+    meter: WorkMeter,
+    folder: TempDir,
+}
+
+impl Site {
+    async fn new() -> Self {
+        let folder = TempDir::new().unwrap();
+        let location = TargetLocation::Folder(folder.path().join("target"));
+        let master = MasterKey::from_bytes(ClusterId([1; 16]), &[1; 32]).unwrap();
+        let credentials = BucketCredentials::default();
+        let target = BackupTarget::open(&location, &credentials, &master, IfNew::Create).await;
+        Self { target: target.unwrap(), meter: WorkMeter::default(), folder }
+    }
+
+    async fn catalog(&self) -> Catalog {
+        Catalog::load(&self.target, self.folder.path(), &self.meter).await.unwrap()
+    }
+
+    /// Makes the next backup with the clock at `day`, and returns its id.
+    async fn back_up(&self, day: u64, chunks: &[&'static str]) -> String {
+        let number = BackupNumber::next(&self.target).await.unwrap();
+        self.run(number, day, Chunks(chunks)).await.unwrap()
+    }
+
+    async fn run(
+        &self,
+        number: BackupNumber,
+        day: u64,
+        chunks: Chunks<'_>,
+    ) -> Result<String, OffsiteError> {
+        let catalog = self.catalog().await;
+        let mut metadata = Backup::begin(&catalog.scratch.join("metadata"))?;
+        let mut file = metadata.create_rows(GROUP)?;
+        file.write(&chunks.page())?;
+        let crc32c = file.finish()?;
+        let rows = chunks.0.len();
+        metadata.groups.push(BackedUpGroup { id: GROUP.0, name: "files".into(), rows, crc32c });
+        metadata.made_at = day * DAY_MICROS;
+        let lock = TargetLock::new(&self.target, LockHolder::Run);
+        let run = BackupRun::new(&catalog, number, &metadata, &self.meter);
+        Ok(lock.hold(run.copy(&chunks, &lock)).await?.id)
+    }
+
+    async fn keep_last(&self, count: usize) {
+        let retention = BackupRetention { keep_last: Some(count), ..BackupRetention::default() };
+        let backups = BackupManifest::list(&self.target).await.unwrap();
+        let catalog = self.catalog().await;
+        let plan = PrunePlan::make(&catalog, backups, &retention).await.unwrap();
+        let lock = TargetLock::new(&self.target, LockHolder::Prune);
+        lock.hold(plan.apply(&catalog, &lock, &self.meter)).await.unwrap();
+    }
+
+    async fn ids(&self) -> Vec<String> {
+        let backups = BackupManifest::list(&self.target).await.unwrap();
+        backups.into_iter().map(|backup| backup.summary.id).collect()
+    }
+
+    async fn newest(&self) -> Result<String, OffsiteError> {
+        Ok(BackupManifest::read(&self.target, None).await?.summary.id)
+    }
+
+    async fn has(&self, chunk: &str) -> bool {
+        self.catalog().await.chunk(&record(chunk)).await.unwrap().is_some()
+    }
+}
+
+#[tokio::test]
+async fn no_clock_changes_the_order_of_backups() {
+    let site = Site::new().await;
+    let mut ids = Vec::new();
+    // Earlier releases wrote no numbers.
+    for day in [500, 900] {
+        ids.push(site.run(BackupNumber(0), day, Chunks(&["old"])).await.unwrap());
+    }
+    assert_eq!(ids[0], "19710516-000000-000000");
+    for day in [600, 620, 600, 600, 0, 601, 602, 603, 700, 604, 604] {
+        ids.push(site.back_up(day, &["new"]).await);
+        assert_eq!(site.newest().await.ok().as_ref(), ids.last());
+    }
+    assert_eq!(site.ids().await, ids);
+    site.keep_last(2).await;
+    assert_eq!(site.ids().await, ids[11..]);
+    assert_eq!(BackupNumber::next(&site.target).await.unwrap(), BackupNumber(12));
+}
+
+#[tokio::test]
+async fn a_damaged_manifest_keeps_its_place() {
+    let site = Site::new().await;
+    site.back_up(20, &["first"]).await;
+    let damaged = site.back_up(1, &["second"]).await;
+    fs::write(site.folder.path().join("target").join(object_name(&damaged)), "damage").unwrap();
+    let newest = site.newest().await;
+    assert!(matches!(newest, Err(OffsiteError::DamagedManifest(id)) if id == damaged));
+    assert_eq!(BackupNumber::next(&site.target).await.unwrap(), BackupNumber(3));
+}
+
+#[tokio::test]
+async fn a_prune_keeps_every_chunk_of_the_kept_backups() {
+    let site = Site::new().await;
+    site.back_up(1, &["in all", "in two", "only in the first"]).await;
+    site.back_up(2, &["in all", "in two"]).await;
+    site.back_up(3, &["in all", "only in the last"]).await;
+    site.keep_last(2).await;
+    for chunk in ["in all", "in two", "only in the last"] {
+        assert!(site.has(chunk).await, "the chunk {chunk:?} is gone");
+    }
+    assert!(!site.has("only in the first").await);
+}
+
+#[tokio::test]
+async fn a_run_that_fails_before_its_last_pack_leaves_no_manifest() {
+    let site = Site::new().await;
+    let complete = site.back_up(1, &["stored"]).await;
+    let failed = site.run(BackupNumber(2), 2, Chunks(&["stored", "new", FAILING])).await;
+    assert!(matches!(failed, Err(OffsiteError::Silent(_))));
+    assert_eq!(site.ids().await, [complete]);
+}
