@@ -198,6 +198,8 @@ pub const HOUSEKEEPING: Duration = Duration::from_secs(600);
 pub const HOUSEKEEPING_STEP: u32 = 500;
 /// The maximum time that a WebDAV request waits for the job it started.
 pub const DAV_JOB_WAIT: Duration = Duration::from_secs(120);
+/// The time for which desktop sync clients are still shown a workspace whose access has ended.
+pub(crate) const DESKTOP_STUB_TIME: Duration = Duration::from_secs(30 * 86_400);
 /// The maximum number of jobs that the retries of a WebDAV request with one idempotency key start.
 pub const DAV_JOBS_PER_KEY: usize = 16;
 /// The maximum number of users in one page of a listing.

@@ -34,6 +34,7 @@ pub mod cluster;
 mod cluster_reads;
 pub(crate) mod collected_size;
 pub mod content;
+pub(crate) mod desktops;
 pub mod files;
 pub(crate) mod group_watch;
 pub mod history;

@@ -5,6 +5,7 @@
 
 mod account;
 mod chunks;
+mod refusal;
 
 use axum::Router;
 use axum::body::Body;
@@ -18,6 +19,7 @@ use percent_encoding::percent_decode_str;
 use skep_metadata::state::name::folded_login;
 use skep_metadata::wire::meta::v1::Precondition;
 
+use self::refusal::NamedPaths;
 use crate::app::{App, Caller};
 use crate::auth::rights::WriteTree;
 use crate::dav::{self, if_header, path, transfer};
@@ -66,7 +68,16 @@ async fn dispatch(app: App, request: Request) -> Result<Response, Failure> {
     if !is_own(&caller, address) || destination.is_some_and(|it| !is_own(&caller, it)) {
         return Err(elsewhere(&caller));
     }
-    if destination.is_some() {
+    let named = NamedPaths::of(address, &parts);
+    match serve(caller.clone(), parts, body).await {
+        Ok(response) => Ok(response),
+        Err(failure) => Err(Box::pin(named.explain(&caller, failure)).await),
+    }
+}
+
+async fn serve(caller: Caller, mut parts: Parts, body: Body) -> Result<Response, Failure> {
+    let address = DavAddress::of(parts.uri.path()).ok_or_else(|| elsewhere(&caller))?;
+    if destination_of(&parts.headers).is_some() {
         refuse_bin(&caller, &path::destination(&parts)?).await?;
     }
     if address.area == DavArea::Uploads {
@@ -123,13 +134,13 @@ fn leaves_share(caller: &Caller, from: &UserPath, to: &UserPath) -> bool {
 
 /// Copies an entry, and recycles the original unless it has changed meanwhile. Nothing can be moved
 /// out of a share, but the person has already moved the local file, and the client would retry
-/// indefinitely.
+/// indefinitely. The files keep their ETags, on which the client's next uploads depend.
 async fn move_out_of_share(
     caller: Caller,
     from: &UserPath,
     parts: &Parts,
 ) -> Result<Response, Failure> {
-    let caller = if_header::attach_to_caller(caller, from, parts)?;
+    let caller = if_header::attach_to_caller(caller.keeping_version_ids(), from, parts)?;
     let (service, request) = (caller.service(), StatRequest::default());
     let original = service.stat(caller.at(from)?, request, caller.context()).await?;
     let copied = transfer::copy(&caller, from, parts).await?;

@@ -1,8 +1,10 @@
 """Syncs all workspaces of a user with the command-line clients of Nextcloud and ownCloud."""
 
 import itertools
+import json
 import os
 import re
+import shutil
 import signal
 import subprocess
 from pathlib import Path
@@ -13,6 +15,8 @@ from scene import ADMIN, NODES, assert_equal, files, main, new_user, run, write
 LARGE_BYTES = 10_500_000
 # They also wait with a file that has only just changed, so edits are dated back.
 CLOCK = itertools.count(1_600_000_000, 10)
+# Root would not notice the files and folders that a client makes read-only.
+NOBODY = 65534
 
 
 class Desktop:
@@ -27,7 +31,17 @@ class Desktop:
         return [self.program, *options, self.folder, self.node]
 
     def sync(self, succeeds=True):
-        return run(*self.command(), succeeds=succeeds)
+        if os.geteuid() != 0:
+            return run(*self.command(), succeeds=succeeds)
+        run("chown", "-R", f"{NOBODY}:{NOBODY}", ".")
+        return run(*self.command(), succeeds=succeeds, user=NOBODY, group=NOBODY, extra_groups=[])
+
+    def keeps(self, *contents):
+        """Syncs twice, and checks that these contents are still somewhere in the folder."""
+        self.sync(succeeds=None)
+        self.sync(succeeds=None)
+        lost = set(contents) - set(self.files().values())
+        assert not lost, f"{self.program} has lost {lost}, and has {sorted(self.files())}"
 
     def write(self, path, content):
         write(self.folder / path, content, next(CLOCK))
@@ -98,9 +112,9 @@ def revocation(one, two, cell):
     unsent = f"{cell['Slug']}/notes.txt"
     one.write(unsent, b"unsent")
     ADMIN.call("DELETE", f"/a/share/cell/{cell['Uuid']}")
-    one.sync(succeeds=None)
+    one.keeps(b"unsent")
     one.move(unsent, "personal-files/rescued.txt")
-    run("rm", "-r", one.folder / cell["Slug"])
+    run("rm", "-r", one.folder / cell["Slug"], two.folder / cell["Slug"])
     assert exchange(one, two)["personal-files/rescued.txt"] == b"unsent"
 
 
@@ -134,6 +148,131 @@ def converge(second_program, first_node_pid):
     assert 0 < one.idle_requests() <= 5
 
 
+def new_at_the_top(desktop, skep):
+    desktop.write("note.txt", b"note")
+    desktop.write("Thesis/1.txt", b"thesis")
+    desktop.keeps(b"note", b"thesis")
+    desktop.write("later.txt", b"later")
+    desktop.keeps(b"note", b"thesis", b"later")
+    for name in ["note.txt", "Thesis", "later.txt"]:
+        desktop.move(name, f"personal-files/{name}")
+    arrives(desktop, "personal-files/Thesis/1.txt", b"thesis")
+
+
+def read_only_cell(desktop, skep):
+    cell = share("handbook", desktop.user, ["read"])["Slug"]
+    desktop.sync()
+    desktop.write(f"{cell}/new/1.txt", b"new")
+    desktop.keeps(b"new")
+
+
+def frozen(desktop, skep):
+    with_unsent_work(desktop, "personal-files/work")
+    run(*skep("datasource", "freeze", "personal"))
+    try:
+        desktop.keeps(b"edited", b"added")
+    finally:
+        run(*skep("datasource", "freeze", "personal", "--undo"))
+    # The client retries a refused file only after a pause, or when it has changed.
+    os.utime(desktop.folder / "personal-files/work/added.txt", (next(CLOCK),) * 2)
+    arrives(desktop, "personal-files/work/added.txt", b"added")
+
+
+def closed_workspace(desktop, skep):
+    with_unsent_work(desktop, "personal-files/work")
+    outside_the_office(desktop, "acl")
+    arrives(desktop, "personal-files/work/sub/plan.txt", b"edited")
+
+
+def closed_folder(desktop, skep):
+    with_unsent_work(desktop, "personal-files/work")
+    outside_the_office(desktop, f"acl:{desktop.user.stat('personal-files/work')['Uuid']}")
+    arrives(desktop, "personal-files/work/sub/plan.txt", b"edited")
+
+
+def ended_cell(desktop, skep):
+    cell = share("team", desktop.user, ["read", "write"])
+    with_unsent_work(desktop, cell["Slug"])
+    ADMIN.call("DELETE", f"/a/share/cell/{cell['Uuid']}")
+    desktop.keeps(b"edited", b"added")
+    desktop.move(f"{cell['Slug']}/sub", "personal-files/rescued")
+    arrives(desktop, "personal-files/rescued/plan.txt", b"edited")
+
+
+def moved_on_the_server(desktop, skep):
+    with_unsent_work(desktop, "personal-files/work")
+    target = f"common-files/{desktop.user.login}"
+    desktop.user.send("MOVE", "/dav/personal-files/work", Destination=f"/dav/{target}")
+    desktop.keeps(b"edited", b"added")
+    arrives(desktop, f"{target}/sub/plan.txt", b"edited")
+    desktop.user.send("DELETE", f"/dav/{target}")
+
+
+def moved_out_of_a_cell(desktop, skep):
+    cell = share("team", desktop.user, ["read", "write"])["Slug"]
+    with_unsent_work(desktop, f"{cell}/work")
+    desktop.move(f"{cell}/work", "personal-files/work")
+    arrives(desktop, "personal-files/work/sub/plan.txt", b"edited")
+    assert not any("conflict" in name for name in desktop.files())
+
+
+def own_cell(desktop, skep):
+    desktop.user.put("personal-files/plans/plan.txt", b"plan")
+    room = {"Label": "plans", "RootNodes": [{"Path": "personal-files/plans"}]}
+    desktop.user.call("PUT", "/a/share/cell", {"Room": room})
+    desktop.sync()
+    assert list(desktop.files().values()).count(b"plan") == 1
+
+
+def with_unsent_work(desktop, folder):
+    desktop.user.put(f"{folder}/sub/plan.txt", b"first")
+    desktop.user.put(f"{folder}/sub/other.txt", b"other")
+    desktop.sync()
+    desktop.write(f"{folder}/sub/plan.txt", b"edited")
+    desktop.write(f"{folder}/added.txt", b"added")
+
+
+def outside_the_office(desktop, resource):
+    """Syncs while a policy lets the user read a resource only from another network."""
+    options = json.dumps({"cidr": "192.0.2.0/24", "not": True})
+    rule = {"id": "office", "effect": "deny", "actions": ["read"], "resources": [resource]}
+    rule["subjects"] = [f"user:{desktop.user.login}"]
+    rule["conditions"] = {"RemoteAddress": {"type": "CIDRCondition", "jsonOptions": options}}
+    ADMIN.call("PUT", "/a/policy", {"Uuid": "office", "ResourceGroup": "acl", "Policies": [rule]})
+    try:
+        desktop.keeps(b"edited", b"added", b"other")
+    finally:
+        ADMIN.call("DELETE", "/a/policy/office")
+
+
+def arrives(desktop, path, content):
+    desktop.sync(succeeds=None)
+    assert desktop.user.send("GET", f"/dav/{path}") == content, path
+
+
+def unsent_work(program, binary, config):
+    """Checks that no answer makes a client destroy what the server has not got."""
+    found = Path(shutil.which(program))
+    unpacked = found.parent.parent / program.removeprefix("nextcloudcmd-")
+    if os.geteuid() == 0 and program != "nextcloudcmd":
+        # Other users may be unable to enter the folder of the tools.
+        for part in [found.parent, unpacked]:
+            run("cp", "-a", part, ".")
+        program = Path("bin", program).absolute()
+    failures = []
+    for case in [
+        *(new_at_the_top, read_only_cell, frozen, closed_workspace, closed_folder, ended_cell),
+        *(moved_on_the_server, moved_out_of_a_cell, own_cell),
+    ]:
+        desktop = Desktop(case.__name__, program, new_user(), NODES[0])
+        desktop.user.put("common-files/unchanged.txt", b"unchanged")
+        try:
+            case(desktop, lambda *words: [binary, *words, "--config", config])
+        except AssertionError as failure:
+            failures.append(f"{case.__name__}: {failure}")
+    assert not failures, "\n".join(failures)
+
+
 def idle(*counts):
     """Prints the requests of a sync without changes, for each number of files."""
     user, requests = new_user(), set()
@@ -150,4 +289,4 @@ def idle(*counts):
     assert len(requests) == 1 and 0 < max(requests) <= 5, requests
 
 
-main(converge, idle)
+main(converge, unsent_work, idle)

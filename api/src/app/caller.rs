@@ -129,6 +129,13 @@ impl Caller {
         self
     }
 
+    /// Marks a request whose copy stands in for a move, so that the files keep their ETags.
+    pub(crate) fn keeping_version_ids(mut self) -> Self {
+        self.context.keeps_version_ids =
+            self.service().metadata().level() >= skep_metadata::level::Level::THREE;
+        self
+    }
+
     pub(crate) fn app(&self) -> &App {
         &self.app
     }

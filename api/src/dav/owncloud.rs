@@ -1,15 +1,19 @@
 //! The values of ownCloud's properties, which sync clients and rclone ask for.
 
 use bytes::Bytes;
+use skep_metadata::state::lineage;
 use skep_metadata::state::rights::bits;
-use skep_metadata::wire::meta::v1::Entry;
+use skep_metadata::wire::meta::v1::{Entry, WorkspaceRecord};
 use skep_placement::chunk::{FileHasher, hash};
+use skep_placement::ids::EntryId;
 
 use crate::app::Caller;
 use crate::auth::rights::{ReadTree, WriteTree, if_allowed};
 use crate::error_code::Failure;
 use crate::exchange::conditions::RIGHTS_SUFFIX;
 use crate::exchange::digest::hex;
+use crate::service::desktops::is_desktop;
+use crate::service::desktops::workspaces::shares_ids;
 use crate::service::files::tree::is_folder;
 use crate::service::paths::user_path::UserPath;
 
@@ -22,7 +26,8 @@ pub(crate) const CHECKSUM_TYPES: [&str; 3] = ["SHA1", "SHA256", "MD5"];
 /// A caller's access to one workspace.
 #[derive(Debug, Default)]
 pub(super) struct WorkspaceAccess {
-    workspace: Bytes,
+    ids: FileIds,
+    is_desktop: bool,
     writable_roots: Vec<UserPath>,
     /// A hash of everything besides the tree that decides what a listing shows.
     digest: String,
@@ -37,15 +42,25 @@ impl WorkspaceAccess {
         // Each new generation is greater than all earlier ones, in any group.
         let newest = caller.view().groups()?.iter().map(|group| group.generation).max();
         let fingerprint = newest.unwrap_or_default();
-        Ok(Self { fingerprint, digest: fingerprint.to_string(), ..Self::default() })
+        let is_desktop = is_desktop(caller);
+        Ok(Self { is_desktop, fingerprint, digest: fingerprint.to_string(), ..Self::default() })
+    }
+
+    /// Returns the access to the stub of the workspace with this id.
+    pub(super) fn of_stub(workspace: Bytes) -> Self {
+        Self { ids: FileIds { workspace, are_shared: false }, is_desktop: true, ..Self::default() }
     }
 
     /// Returns the access to the workspace that a path is in.
     pub(super) fn of(caller: &Caller, path: &UserPath) -> Result<Self, Failure> {
         let (top, mut access) = (caller.place(path.prefix(1))?, Self::of_list(caller)?);
-        access.workspace = top.workspace().id.clone();
+        access.ids = FileIds::of(caller, top.workspace())?;
         let mut hasher = FileHasher::new();
-        hasher.update(&[&access.workspace[..], access.digest.as_bytes()].concat());
+        hasher.update(&[&access.ids.workspace[..], access.digest.as_bytes()].concat());
+        if access.is_desktop {
+            // A desktop keeps the letters and ids of a folder's members until this ETag changes.
+            hasher.update(format!("desktop {}", access.ids.are_shared).as_bytes());
+        }
         for root in top.roots(caller.view(), caller.who())? {
             let is_writable = caller.may::<WriteTree>(&root);
             access.writable_roots.extend(is_writable.then(|| root.root_path()));
@@ -67,11 +82,14 @@ impl WorkspaceAccess {
 
     /// Returns an entry's id. A workspace keeps its own when it gets another root.
     pub(super) fn id(&self, path: &UserPath, entry: &Entry) -> String {
-        file_id(&self.workspace, if path.below().is_empty() { &[] } else { &entry.entry[..] })
+        self.ids.of_entry(if path.below().is_empty() { &[] } else { &entry.entry[..] })
     }
 
     /// Returns the caller's rights as letters: G read, W write, C add files, K add folders,
     /// D delete, N rename and V move.
+    ///
+    /// A desktop gets C and K on every folder, because it deletes what is new in a folder without
+    /// them. If the upload is refused instead, it keeps the file and reports an error.
     pub(super) fn permissions(&self, path: &UserPath, entry: &Entry) -> String {
         let most = match self.writable_roots.iter().find(|root| path.is_within(root)) {
             Some(root) if root == path => bits::ADD | bits::CHANGE,
@@ -80,16 +98,39 @@ impl WorkspaceAccess {
         };
         let rights = entry.rights.unwrap_or(bits::ALL) & most;
         let letters = |right: u32, text: &'static str| if rights & right == 0 { "" } else { text };
-        let writing =
-            if is_folder(entry) { letters(bits::ADD, "CK") } else { letters(bits::CHANGE, "W") };
+        let writing = match is_folder(entry) {
+            true if self.is_desktop => "CK",
+            true => letters(bits::ADD, "CK"),
+            false => letters(bits::CHANGE, "W"),
+        };
         ["G", letters(bits::REMOVE, "DNV"), writing].concat()
     }
 }
 
-/// Returns the id by which clients follow a move. It differs between workspaces, because a user can
-/// see one entry in several, and a client would take that for a move too.
-pub(super) fn file_id(workspace: &[u8], entry: &[u8]) -> String {
-    hex(&hash(&[workspace, entry].concat())[..16])
+/// The ids of one workspace's entries, by which clients follow a move.
+#[derive(Debug, Default)]
+pub(super) struct FileIds {
+    workspace: Bytes,
+    /// True if an id survives a move to another workspace or datasource. It must not if the caller
+    /// can see one entry in two workspaces, because a client would take that for a move too.
+    are_shared: bool,
+}
+
+impl FileIds {
+    pub(super) fn of(caller: &Caller, workspace: &WorkspaceRecord) -> Result<Self, Failure> {
+        Ok(Self { workspace: workspace.id.clone(), are_shared: shares_ids(caller, workspace)? })
+    }
+
+    /// Returns the id of an entry, or that of the workspace itself if `entry` is empty.
+    pub(super) fn of_entry(&self, entry: &[u8]) -> String {
+        // The roots of all datasources have the same entry id.
+        let named = if self.are_shared && !entry.is_empty() && entry != EntryId::ROOT.0 {
+            hash(lineage::of(entry))
+        } else {
+            hash(&[&self.workspace[..], entry].concat())
+        };
+        hex(&named[..16])
+    }
 }
 
 /// Returns the checksums of a file that its upload has left, such as `SHA1:0a1b`.

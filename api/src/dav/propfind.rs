@@ -18,7 +18,7 @@ use roxmltree::Node;
 use skep_metadata::state::rights::bits;
 use skep_metadata::wire::meta::v1::Entry;
 
-use self::members::{ListedEntry, Members};
+use self::members::{ListedEntry, Members, Subfolders};
 use super::context;
 use super::live::{LiveProperty, PropertySource};
 use super::lock_xml::ListingLocks;
@@ -31,6 +31,8 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::charged_response::charged;
 use crate::request::dav_address::DavArea;
 use crate::service::content::quota::Usage;
+use crate::service::desktops::closed_folders::subfolders_at_best;
+use crate::service::desktops::is_desktop;
 use crate::service::files::listing::{FolderReader, ListRequest};
 use crate::service::files::locks::LocksBelow;
 use crate::service::files::properties::{PropertyName, properties_of};
@@ -44,8 +46,6 @@ pub(super) const BEGIN: &str =
 pub(super) const END: &str = "</D:multistatus>\n";
 /// Finder's user agent. Its users report that it connects very slowly if it gets free space.
 const FINDER: &str = "WebDAVFS";
-/// The user agent of the sync clients, which refuse a file whose modification time is 0.
-const SYNC_CLIENT: &str = "mirall";
 
 /// The extent of a listing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -164,6 +164,9 @@ pub(super) async fn propfind(
     let itself = writer.listed(caller, path, entry).await?;
     let mut size = caller.service().collected_size().for_listing();
     size.add(writer.locks.bytes())?;
+    if let Some(folder) = folder.as_ref().filter(|_| writer.shows_stubs(caller)) {
+        writer.subfolders = Box::pin(subfolders_at_best(caller, folder.place(), &mut size)).await?;
+    }
     Ok(charged(writer.respond(vec![itself], folder), size))
 }
 
@@ -270,6 +273,8 @@ struct PropertyWriter {
     depth: ListingDepth,
     mount: Mount,
     locks: ListingLocks,
+    /// The folders that are listed as stubs unless the listing has them.
+    subfolders: Subfolders,
     now_micros: u64,
     mtime_min: u64,
 }
@@ -283,6 +288,7 @@ impl PropertyWriter {
             depth,
             mount,
             locks: ListingLocks::default(),
+            subfolders: Subfolders::new(),
             now_micros: 0,
             mtime_min: 0,
         }
@@ -297,13 +303,18 @@ impl PropertyWriter {
         };
         Ok(Self {
             now_micros: caller.service().now_micros(),
-            mtime_min: caller.context().facts.user_agent.contains(SYNC_CLIENT).into(),
+            // Sync clients refuse a file whose modification time is 0.
+            mtime_min: is_desktop(caller).into(),
             ..Self::new(selection, depth, Mount::of(parts.uri.path()))
         })
     }
 
     fn has(&self, live: LiveProperty) -> bool {
         self.live.contains(&live)
+    }
+
+    fn shows_stubs(&self, caller: &Caller) -> bool {
+        self.mount.area == DavArea::Sync && is_desktop(caller)
     }
 
     fn needs_usage(&self) -> bool {
@@ -334,7 +345,7 @@ impl PropertyWriter {
     }
 
     /// Streams the answer. `items` begins with the entry that the request names.
-    fn respond(self, mut items: Vec<ListedEntry>, folder: Option<FolderReader>) -> Response {
+    fn respond(mut self, mut items: Vec<ListedEntry>, folder: Option<FolderReader>) -> Response {
         let named_folder = items.first().filter(|item| is_folder(&item.entry));
         // The depth means nothing for a file. Source: RFC 4918, section 10.2.
         let skipped = match (self.depth, named_folder) {
@@ -345,7 +356,8 @@ impl PropertyWriter {
         if !self.depth.has_members() {
             items.truncate(1);
         }
-        let body = Members::new(items, folder).into_body([BEGIN, END], move |text, item| {
+        let members = Members::new(items, folder).with_stubs(std::mem::take(&mut self.subfolders));
+        let body = members.into_body([BEGIN, END], move |text, item| {
             if skipped.as_ref() != Some(&item.path) {
                 self.write(text, item);
             }

@@ -5,7 +5,7 @@ use axum::response::{AppendHeaders, IntoResponse, Response};
 use http::StatusCode;
 use http::request::Parts;
 
-use super::owncloud::file_id;
+use super::owncloud::FileIds;
 use super::path::Mount;
 use super::refuse_root;
 use crate::app::Caller;
@@ -44,7 +44,8 @@ pub(crate) fn written(
     let etag = ["\"", put.entry.etag.as_str(), "\""].concat();
     let mut headers = vec![("etag", etag.clone())];
     if matches!(Mount::of(parts.uri.path()).area, DavArea::Sync | DavArea::Uploads) {
-        let id = file_id(&caller.place(path.clone())?.workspace().id, &put.entry.entry);
+        let ids = FileIds::of(caller, caller.place(path.clone())?.workspace())?;
+        let id = ids.of_entry(&put.entry.entry);
         headers.extend([("oc-etag", etag), ("oc-fileid", id)]);
     }
     if parts.headers.contains_key(MTIME) {

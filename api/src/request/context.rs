@@ -56,6 +56,9 @@ pub struct RequestContext {
     pub even_if_frozen: bool,
     /// The start of the request, if it may be a step of a save in several steps.
     pub(crate) save_step_at: Option<Instant>,
+    /// True if copied files keep their ETags, because the copy stands in for a move. This needs
+    /// level 3.
+    pub(crate) keeps_version_ids: bool,
     /// Present if the request only reads.
     pub(crate) read_ahead: Option<Arc<ReadAhead>>,
     /// True if the whole body had arrived before the caller was authenticated.
@@ -190,6 +193,7 @@ impl RequestContext {
             connection: None,
             even_if_frozen: false,
             save_step_at: None,
+            keeps_version_ids: false,
             read_ahead: None,
             has_early_body: false,
             asker: Arc::default(),

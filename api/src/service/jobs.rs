@@ -188,7 +188,8 @@ impl Service {
                 .try_for_each(|from| check_move(from, target.subject()))?;
         }
         let label = transfer_label(kind, nodes.len());
-        let submitted = StoredConditions::of(&context.conditions);
+        let mut submitted = StoredConditions::of(&context.conditions);
+        submitted.keeps_version_ids = context.keeps_version_ids;
         let mut parameters = TransferParameters {
             nodes,
             target: target.subject().path().to_string(),

@@ -10,7 +10,8 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use skep_metadata::wire::meta::v1::TokenKind;
 
-use crate::app::App;
+use crate::app::{App, Caller};
+use crate::auth::rights::ReadTree;
 use crate::auth::steps;
 use crate::dav::{self, owncloud};
 use crate::error_code::{ErrorCode, Failure};
@@ -19,7 +20,12 @@ use crate::exchange::wire::{Context, RestResult, answer};
 use crate::pages::web::form_from_anywhere;
 use crate::request::context::RequestContext;
 use crate::secret::Secret;
+use crate::service::content::quota::Usage;
+use crate::service::files::tree::StatRequest;
 use crate::service::sign_in::device::{self, DeviceRequest};
+
+/// The quota by which clients know that there is none.
+const NO_QUOTA: i8 = -3;
 
 pub(super) fn routes() -> Router<App> {
     Router::new()
@@ -88,7 +94,12 @@ async fn ocs_data(
         ("GET", "cloud/user") => {
             let user = steps::account(caller.view(), caller.user())?;
             let name = if user.display_name.is_empty() { &user.login } else { &user.display_name };
-            Ok(json!({"id": user.login, "display-name": name, "displayname": name}))
+            let mut data = json!({"id": user.login, "display-name": name, "displayname": name});
+            // Clients sign in with this call, so it must work while the personal files do not.
+            if let Ok(Some(quota)) = Box::pin(quota(&caller)).await {
+                data["quota"] = quota;
+            }
+            Ok(data)
         }
         ("DELETE", "core/apppassword") => {
             caller.service().close_session(caller.own()?, caller.view(), caller.context()).await?;
@@ -96,6 +107,26 @@ async fn ocs_data(
         }
         _ => Err(Failure::not_found(call.1)),
     }
+}
+
+/// Describes the space in the caller's personal files, if it has any.
+async fn quota(caller: &Caller) -> Result<Option<Value>, Failure> {
+    let roots = caller.roots::<ReadTree>()?;
+    let Some(mut home) = roots.into_iter().find(|root| root.subject().home().is_some()) else {
+        return Ok(None);
+    };
+    let service = caller.service();
+    let free = service.free_bytes(&home)?.unwrap_or_default();
+    let entry = service.stat_if_exists(&mut home, StatRequest::default(), caller.context()).await?;
+    let size = entry.map_or(0, |entry| entry.size);
+    let limited = service.usage(home, caller.context()).await?;
+    let Usage { used, available } = limited.unwrap_or(Usage { used: size, available: free });
+    let total = used.saturating_add(available);
+    let percent = used.saturating_mul(100).checked_div(total).unwrap_or_default();
+    let limit = if limited.is_some() { json!(total) } else { json!(NO_QUOTA) };
+    Ok(Some(json!({
+        "used": used, "free": available, "total": total, "relative": percent, "quota": limit,
+    })))
 }
 
 async fn begin_sign_in(State(app): State<App>, site: Site, context: Context) -> Response {

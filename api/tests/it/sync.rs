@@ -1,5 +1,7 @@
 //! Tests the parts of the sync protocol that the command-line clients do not reach.
 
+mod desktops;
+
 use serde_json::json;
 use skep_api::app::AppOptions;
 

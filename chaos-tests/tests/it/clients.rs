@@ -1,6 +1,7 @@
 //! Runs everyday programs against real nodes. The scenarios are in `chaos-tests/clients`.
 
 use skep_chaos_tests::cluster::{Cluster, ClusterOptions, PASSWORD};
+use skep_chaos_tests::processes::skep_binary;
 use skep_chaos_tests::skipped::{is_short_run, short_or_long};
 
 use crate::programs::{has, program, run};
@@ -30,6 +31,19 @@ async fn two_desktops_end_with_equal_folders() {
     let second = short_or_long("nextcloudcmd", "owncloudcmd");
     let probe = format!("command -v nextcloudcmd && command -v {second}");
     scenario(&cluster, &format!("desktops.py converge {second} {}", cluster.pid(0)), &probe).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn newer_desktops_keep_their_unsent_work() {
+    if is_short_run("clients::newer_desktops_keep_their_unsent_work") {
+        return;
+    }
+    let cluster = Cluster::start(ClusterOptions::nodes(1)).await;
+    let skep = format!("{} {}", skep_binary().display(), cluster.file.nodes[0].config.display());
+    for program in ["nextcloudcmd-trixie", "nextcloudcmd-sid"] {
+        let line = format!("desktops.py unsent_work {program} {skep}");
+        scenario(&cluster, &line, &format!("command -v {program}")).await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

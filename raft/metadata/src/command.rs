@@ -20,6 +20,7 @@ mod copy_entry;
 mod datasource;
 mod delete_entry;
 mod described;
+mod desktop;
 mod device;
 mod flag_bins;
 mod folder;
@@ -270,6 +271,7 @@ fn identity(transaction: &mut Transaction<'_>, command: &IdentityCommand) -> Res
         What::SetRoles(command) => membership::set_roles(transaction, command),
         What::SetMembers(command) => membership::set_members(transaction, command),
         What::DeleteUser(command) => user::delete(transaction, command),
+        What::PutDesktopWorkspaces(command) => desktop::put(transaction, command),
         What::SetPassword(command) => user::set_password(transaction, command),
         What::PutGrants(command) => grant::put_many(transaction, command),
         What::PutGrant(command) => grant::put(transaction, command),

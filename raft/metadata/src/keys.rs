@@ -24,6 +24,7 @@ mod counter;
 mod current;
 mod datasource;
 mod delete;
+mod desktop;
 mod device;
 mod entry_meta;
 mod folder_name;
@@ -102,6 +103,7 @@ pub use counter::{Counter, CounterKey};
 pub use current::CurrentKey;
 pub use datasource::{DatasourceByNameKey, DatasourceKey};
 pub use delete::DeleteKey;
+pub use desktop::DesktopWorkspacesKey;
 pub use device::{DeviceKey, DeviceNonceKey};
 pub use entry_meta::EntryMetaKey;
 pub use folder_name::FolderNameKey;
@@ -304,12 +306,22 @@ impl KeyKind {
     }
 }
 
+/// The numbers of the kinds that were added after [`KeyKind`] was released, which cannot grow. They
+/// are stored on disk, and no number may be in both lists.
+#[derive(Clone, Copy, Debug)]
+#[repr(u8)]
+pub(crate) enum LaterKind {
+    DesktopWorkspaces = 220,
+}
+
 /// A typed key, which defines its encoding, its column family and the type of its value.
 pub trait StateKey: Sized {
     /// The type of the value stored under the key.
     type Record: Message + Default;
-    /// The kind, which is encoded as the first byte.
+    /// The kind or, for a key that has no variant of its own, the kind that it belongs to.
     const KIND: KeyKind;
+    /// The first byte of the encoded key.
+    const NUMBER: u8 = Self::KIND.number();
     /// The column family that stores the key.
     const FAMILY: Family;
 
@@ -336,7 +348,7 @@ pub(crate) const KEY_CAPACITY_BYTES: usize = 64;
 /// Returns the common prefix of all keys of kind `K` that start with `parts`.
 pub fn prefix<K: StateKey>(parts: &[&dyn KeyPart]) -> Bytes {
     let mut bytes = BytesMut::with_capacity(KEY_CAPACITY_BYTES);
-    bytes.put_u8(K::KIND.number());
+    bytes.put_u8(K::NUMBER);
     parts.iter().for_each(|part| part.write(&mut bytes));
     bytes.freeze()
 }
@@ -362,12 +374,13 @@ pub(crate) fn malformed(kind: KeyKind, bytes: &[u8]) -> StateError {
     StateError::corrupt(format!("malformed key of kind {kind:?}: {bytes:02x?}"))
 }
 
-/// Defines a kind of key as a struct of its parts.
+/// Defines a kind of key as a struct of its parts. `Kind as Later` takes the key's number from
+/// [`LaterKind`].
 macro_rules! state_key {
     (
         $(#[$meta:meta])*
         $name:ident { $($(#[$part_meta:meta])* $part:ident: $part_type:ty),* $(,)? }
-        in $family:ident, $kind:ident holds $record:ty
+        in $family:ident, $kind:ident $(as $later:ident)? holds $record:ty
     ) => {
         $(#[$meta])*
         #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -378,17 +391,18 @@ macro_rules! state_key {
         impl $crate::keys::StateKey for $name {
             type Record = $record;
             const KIND: $crate::keys::KeyKind = $crate::keys::KeyKind::$kind;
+            $(const NUMBER: u8 = $crate::keys::LaterKind::$later as u8;)?
             const FAMILY: $crate::store::Family = $crate::store::Family::$family;
 
             fn write(&self, bytes: &mut bytes::BytesMut) {
-                bytes::BufMut::put_u8(bytes, $crate::keys::KeyKind::$kind.number());
+                bytes::BufMut::put_u8(bytes, Self::NUMBER);
                 $($crate::keys::KeyPart::write(&self.$part, bytes);)*
             }
 
             fn from_bytes(bytes: &[u8]) -> Result<Self, $crate::store::StateError> {
                 let malformed = || $crate::keys::malformed(Self::KIND, bytes);
                 let mut reader =
-                    $crate::keys::Reader::begin(Self::KIND, bytes).ok_or_else(malformed)?;
+                    $crate::keys::Reader::begin(Self::NUMBER, bytes).ok_or_else(malformed)?;
                 let key = Self {
                     $($part: $crate::keys::KeyPart::read(&mut reader).ok_or_else(malformed)?,)*
                 };

@@ -20,6 +20,8 @@ mod broken;
 mod chat;
 #[path = "state_machine/collection.rs"]
 mod collection;
+#[path = "state_machine/desktops.rs"]
+mod desktops;
 #[path = "state_machine/entry_limit.rs"]
 mod entry_limit;
 #[path = "state_machine/fairness.rs"]

@@ -5,11 +5,14 @@
 //!   listing for a complete one.
 //! - A recycle bin is never listed as a member. A mirror job would empty it.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::vec::IntoIter;
 
 use axum::body::Body;
+use bytes::Bytes;
 use futures_util::stream;
+use skep_metadata::state::rights::bits;
 use skep_metadata::wire::meta::v1::{Entry, EntryKind};
 
 use crate::dav::owncloud::WorkspaceAccess;
@@ -24,6 +27,12 @@ use crate::service::paths::user_path::UserPath;
 
 /// The number of buffered bytes at which a piece of the response is sent.
 const PIECE_BYTES: usize = 32 * 1024;
+
+/// The ETag of a stub. No open folder has it, so a client always tries to open the stub.
+const STUB_ETAG: &str = "closed";
+
+/// The ids of folders by their names.
+pub(super) type Subfolders = BTreeMap<String, Bytes>;
 
 /// An entry that is waiting to be written to the response.
 #[derive(Default)]
@@ -50,6 +59,18 @@ impl ListedEntry {
         Self::of(path, Entry { kind: EntryKind::Folder.into(), ..Entry::default() })
     }
 
+    /// Returns a [stub](crate::service::desktops).
+    pub(super) fn stub(path: UserPath, id: Bytes, access: Option<Arc<WorkspaceAccess>>) -> Self {
+        let entry = Entry {
+            entry: id,
+            kind: EntryKind::Folder.into(),
+            etag: STUB_ETAG.to_owned(),
+            rights: Some(bits::READ),
+            ..Entry::default()
+        };
+        Self { path, entry, around: Surroundings { usage: None, access } }
+    }
+
     pub(in crate::dav) fn href(&self, mount: &Mount) -> String {
         mount.href(&self.path) + if is_folder(&self.entry) { "/" } else { "" }
     }
@@ -61,6 +82,8 @@ pub(in crate::dav) struct Members {
     /// The rest of the current page of `folder`.
     page: IntoIter<Entry>,
     folder: Option<FolderReader>,
+    /// The subfolders that the pages have not had yet. Those that remain are stubs.
+    unseen: Subfolders,
     around: Surroundings,
 }
 
@@ -68,7 +91,13 @@ impl Members {
     /// The folder's members get the surroundings of the first known entry.
     pub(in crate::dav) fn new(known: Vec<ListedEntry>, folder: Option<FolderReader>) -> Self {
         let around = known.first().map(|first| first.around.clone()).unwrap_or_default();
-        Self { known: known.into_iter(), page: IntoIter::default(), folder, around }
+        let unseen = Subfolders::new();
+        Self { known: known.into_iter(), page: IntoIter::default(), folder, unseen, around }
+    }
+
+    /// Adds a stub for each of these subfolders that the folder's listing lacks.
+    pub(super) fn with_stubs(self, unseen: Subfolders) -> Self {
+        Self { unseen, ..self }
     }
 
     /// Writes all entries between two texts. The second is sent only if the whole folder was read.
@@ -99,11 +128,15 @@ impl Members {
         let Some(folder) = &mut self.folder else { return Ok(None) };
         loop {
             if let Some(entry) = self.page.find(|entry| !entry.is_bin()) {
+                self.unseen.remove(&entry.name);
                 let path = folder.place().path().child(&entry.name)?;
                 return Ok(Some(ListedEntry { path, entry, around: self.around.clone() }));
             }
-            let Some(page) = Box::pin(folder.next_page()).await? else { return Ok(None) };
+            let Some(page) = Box::pin(folder.next_page()).await? else { break };
             self.page = page.into_iter();
         }
+        let Some((name, id)) = self.unseen.pop_first() else { return Ok(None) };
+        let path = folder.place().path().child(&name)?;
+        Ok(Some(ListedEntry::stub(path, id, self.around.access.clone())))
     }
 }

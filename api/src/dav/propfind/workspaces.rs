@@ -1,7 +1,8 @@
 //! The list of a user's workspaces and cells, as a folder.
 //!
 //! Invariant: a workspace is left out only if it is hidden or gone, never because it is
-//! unavailable. A sync client would delete its local copy.
+//! unavailable. A sync client would delete its local copy. For the same reason, a desktop gets a
+//! [stub](crate::service::desktops) of one that it has seen before.
 
 use std::sync::Arc;
 
@@ -11,11 +12,10 @@ use skep_placement::chunk::FileHasher;
 use super::PropertyWriter;
 use super::members::ListedEntry;
 use crate::app::Caller;
-use crate::auth::rights::{ReadTree, if_allowed};
 use crate::dav::owncloud::WorkspaceAccess;
 use crate::error_code::Failure;
 use crate::exchange::digest::hex;
-use crate::service::files::tree::StatRequest;
+use crate::service::desktops::workspaces::{open_top, show};
 use crate::service::paths::user_path::UserPath;
 
 /// The number of workspaces that are read at the same time.
@@ -45,6 +45,9 @@ pub(super) async fn described(
         }
         items.extend(try_join_all(reads).await?.into_iter().flatten());
     }
+    if writer.shows_stubs(caller) {
+        Box::pin(adjust_for_desktop(caller, &mut items)).await?;
+    }
     let mut list = summary(&items);
     list.around.access = Some(Arc::new(WorkspaceAccess::of_list(caller)?));
     items.insert(0, list);
@@ -56,12 +59,25 @@ async fn describe(
     writer: &PropertyWriter,
     item: &ListedEntry,
 ) -> Result<Option<ListedEntry>, Failure> {
-    let Some(proof) = if_allowed(caller.at::<ReadTree>(&item.path))? else { return Ok(None) };
-    let (mut proof, request) = (proof.browsing(), StatRequest::default());
-    let found = caller.service().stat_if_exists(&mut proof, request, caller.context()).await?;
-    let Some(mut entry) = found else { return Ok(None) };
+    let Some(mut entry) = open_top(caller, &item.path).await? else { return Ok(None) };
     entry.mtime = entry.mtime.max(item.entry.mtime);
     writer.listed(caller, &item.path, entry).await.map(Some)
+}
+
+/// Adds the stubs, and removes the cells whose folders the desktop would get twice.
+async fn adjust_for_desktop(caller: &Caller, items: &mut Vec<ListedEntry>) -> Result<(), Failure> {
+    let mut open = Vec::new();
+    for slug in items.iter().filter_map(|item| item.path.slug()) {
+        open.extend(caller.view().shared_workspace_by_slug(slug)?);
+    }
+    let list = show(caller, open).await?;
+    items.retain(|item| item.path.slug().is_none_or(|slug| !list.twins.contains(slug)));
+    for stub in list.stubs {
+        let access = Arc::new(WorkspaceAccess::of_stub(stub.id.clone()));
+        let path = UserPath::default().child(&stub.slug)?;
+        items.push(ListedEntry::stub(path, stub.id, Some(access)));
+    }
+    Ok(())
 }
 
 /// Describes the list. Its ETag changes with that of any workspace, and with the rights there.

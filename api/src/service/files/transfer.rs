@@ -102,6 +102,7 @@ impl Service {
             recycle_root: bin_root(&place).filter(|_| request.overwrite),
             recycle_note_json: note_of_place(&place),
             bin: id_bytes(self.draw_entry().0),
+            keeps_version_ids: context.keeps_version_ids,
         };
         let proposed = self
             .propose_transfer(&from, &to, tree_command::What::CopyEntry(command), context)

@@ -136,6 +136,11 @@ impl ClaimedJob {
             .waiting(limits::JOB_READ_WAIT)
     }
 
+    /// Returns true if copied files keep their ETags.
+    pub(super) fn keeps_version_ids(&self) -> bool {
+        self.submitted.keeps_version_ids
+    }
+
     /// Returns the context for the command that makes the result visible. It carries all conditions
     /// of the original request.
     pub(crate) fn commit_context(&self) -> RequestContext {

@@ -345,6 +345,7 @@ impl<'a> StagedCopy<'a> {
             from: Some(self.endpoints.source.subject().entry()),
             to: Some(self.built_path(names)),
             seed: id_bytes(self.derived("share", &entry.entry)),
+            keeps_version_ids: self.running.keeps_version_ids(),
             ..CopyEntry::default()
         };
         let what = tree_command::What::CopyEntry(command);
@@ -355,11 +356,10 @@ impl<'a> StagedCopy<'a> {
 
     /// Creates a file that shares the version which was current at the source instant.
     async fn share_version(&self, names: &[String], entry: &Entry) -> Result<(), Failure> {
-        let about = names.join("/");
         let command = UseVersion {
             path: Some(self.built_path(names)),
             entry: id_bytes(self.id_for(names, entry)),
-            version: id_bytes(self.derived("version", about.as_bytes())),
+            version: self.version_for(names, entry),
             of_entry: entry.entry.clone(),
             of_version: entry.version.clone(),
             condition: Some(Precondition { must_not_exist: true, ..Precondition::default() }),
@@ -427,6 +427,14 @@ impl<'a> StagedCopy<'a> {
             return lineage::successor(&source.entry, derived);
         }
         staged_id(&self.running.job, &self.running.position(), &source.entry, derived)
+    }
+
+    /// Returns the id of the version that is staged for the file `source`.
+    fn version_for(&self, names: &[String], source: &Entry) -> bytes::Bytes {
+        if self.running.keeps_version_ids() {
+            return source.version.clone();
+        }
+        id_bytes(self.derived("version", names.join("/").as_bytes()))
     }
 
     fn hidden(&self) -> [u8; 16] {

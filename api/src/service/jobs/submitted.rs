@@ -19,6 +19,9 @@ pub(crate) struct StoredConditions {
     /// The fencing number, or 0.
     fence: u64,
     lists: Vec<StoredStateList>,
+    /// True if copied files keep their ETags.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) keeps_version_ids: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -60,6 +63,7 @@ impl StoredConditions {
             tokens: conditions.tokens.iter().map(|token| shown(token)).collect(),
             fence: conditions.fence,
             lists: lists.collect(),
+            keeps_version_ids: false,
         }
     }
 

@@ -378,6 +378,7 @@ async fn copy_at_once(
         from: Some(endpoints.source.subject().entry()),
         to: Some(endpoints.target.subject().entry()),
         seed: id_bytes(derived_id(running.id(), item, "copy", b"")),
+        keeps_version_ids: running.keeps_version_ids(),
         condition: Some(Precondition {
             entry: id_bytes(source.0),
             ..endpoints.condition.clone().unwrap_or_default()

@@ -37,7 +37,7 @@ const LONG: &[DebianPackage] = &[
 
 /// Installs the programs that are missing.
 pub(super) fn install_missing(options: &TestOptions) -> Result<(), Fault> {
-    let [python, rclone, joplin, minio] = folders()?;
+    let [python, rclone, joplin, minio, nextcloud] = folders()?;
     packages::ensure_if_possible(QUICK);
     install(&python, "pip", Command::new("python3").args(["-m", "venv"]));
     let mut pip = Command::new(python.join("bin/pip"));
@@ -60,6 +60,11 @@ pub(super) fn install_missing(options: &TestOptions) -> Result<(), Fault> {
              npm rebuild --global sqlite3 --prefix \"$0\""
         );
         install(&joplin, "joplin", Command::new("sh").args(["-c", &script]));
+        // Newer sync clients delete local files in cases in which that of Debian 12 keeps them.
+        let unpack = target::workspace_root().join("chaos-tests/clients/unpack-nextcloudcmd.sh");
+        for suite in ["trixie", "sid"] {
+            install(&nextcloud, &format!("nextcloudcmd-{suite}"), Command::new(&unpack).arg(suite));
+        }
     }
     Ok(())
 }
@@ -75,9 +80,9 @@ pub(super) fn lint_scripts() -> Result<Option<bool>, Fault> {
 }
 
 /// Returns the folders whose `bin` has the programs.
-pub(super) fn folders() -> Result<[PathBuf; 4], Fault> {
+pub(super) fn folders() -> Result<[PathBuf; 5], Fault> {
     let tools = target::target_dir()?.join("tools");
-    Ok(["python", "rclone", "joplin", "minio"].map(|name| tools.join(name)))
+    Ok(["python", "rclone", "joplin", "minio", "nextcloud"].map(|name| tools.join(name)))
 }
 
 /// Runs an installer with the folder as its last argument, unless the folder has the program.

@@ -70,6 +70,10 @@ pub(super) fn init(transaction: &mut Transaction<'_>, command: &InitCluster) -> 
     let mut admin = required(command.admin.as_ref(), "administrator")?.clone();
     admin.admin = true;
     admin.disabled = false;
+    // The group rises to the founder's level only after this command.
+    if level >= Some(Level::THREE) {
+        super::desktop::begin(transaction, id(&admin.id, "user id")?);
+    }
     user::add(transaction, admin)?;
     Ok(Done { number: node.0, numbers: devices, created: true, ..Done::default() })
 }

@@ -77,10 +77,10 @@ pub(super) fn apply(transaction: &mut Transaction<'_>, command: &CopyEntry) -> R
     } else {
         lock::check_new_member(transaction, &target.folder)?;
     }
-    let copy = copy_top(transaction, &command.seed, &source, &target)?;
+    let copy = copy_top(transaction, command, &source, &target)?;
     let mut count = 1;
     if !command.shallow && source.is_folder() {
-        count += copy_below(transaction, &command.seed, &source, copy.clone())?;
+        count += copy_below(transaction, command, &source, copy.clone())?;
     }
     let shown = entry::show(transaction.state(), &copy, false)?;
     Ok(Done { entry: Some(shown), created, count, final_path, ..Done::default() })
@@ -89,16 +89,16 @@ pub(super) fn apply(transaction: &mut Transaction<'_>, command: &CopyEntry) -> R
 /// Copies the entry that the command names. A file may fill the name that a save has freed.
 fn copy_top(
     transaction: &mut Transaction<'_>,
-    seed: &[u8],
+    command: &CopyEntry,
     source: &Located,
     target: &Target,
 ) -> Result<Located, Stop> {
-    let entry = EntryId(derive(seed, b"entry", source.entry));
+    let entry = EntryId(derive(&command.seed, b"entry", source.entry));
     if source.is_folder() {
-        return copy_one(transaction, seed, &source.current, target, entry);
+        return copy_one(transaction, command, &source.current, target, entry);
     }
     save::create_copy(transaction, target, entry, |transaction, entry| {
-        copy_one(transaction, seed, &source.current, target, entry)
+        copy_one(transaction, command, &source.current, target, entry)
     })
 }
 
@@ -107,7 +107,7 @@ fn copy_top(
 /// are left out, because a copy would not record when and where their entries were deleted.
 fn copy_below(
     transaction: &mut Transaction<'_>,
-    seed: &[u8],
+    command: &CopyEntry,
     folder: &Located,
     copy: Located,
 ) -> Result<u64, Stop> {
@@ -126,8 +126,8 @@ fn copy_below(
             }
             let target = Target { folder: Rc::clone(&copy), name: key.name.0, existing: None };
             let member: EntryId = read::stored_id(&current.entry, "an entry id")?;
-            let entry = EntryId(derive(seed, b"entry", member));
-            let made = copy_one(transaction, seed, &current, &target, entry)?;
+            let entry = EntryId(derive(&command.seed, b"entry", member));
+            let made = copy_one(transaction, command, &current, &target, entry)?;
             transaction.check_size()?;
             count += 1;
             if made.is_folder() {
@@ -142,7 +142,7 @@ fn copy_below(
 /// Copies a single entry, without descendants, to an unused name.
 fn copy_one(
     transaction: &mut Transaction<'_>,
-    seed: &[u8],
+    command: &CopyEntry,
     current: &CurrentRecord,
     target: &Target,
     entry: EntryId,
@@ -154,8 +154,13 @@ fn copy_one(
         let key = VersionKey { entry: source, number: Descending(current.version_number) };
         let copied = read::expect(transaction.state(), &key)?;
         content::share(transaction, ContentId(copied.content))?;
+        let version_id = if command.keeps_version_ids {
+            current.version.clone()
+        } else {
+            derive(&command.seed, b"version", source).to_vec().into()
+        };
         let mut version = VersionRecord {
-            version: derive(seed, b"version", source).to_vec().into(),
+            version: version_id,
             author: Some(transaction.actor().clone()),
             created_at: transaction.stamp(),
             mtime: current.mtime,

@@ -139,6 +139,9 @@ pub(super) fn add(transaction: &mut Transaction<'_>, given: UserRecord) -> Resul
     membership::index_user(transaction, None, &user)?;
     count_administrators(transaction, None, Some(&user))?;
     write(transaction, user, user_id);
+    if transaction.level() >= Level::THREE {
+        super::desktop::begin(transaction, user_id);
+    }
     super::part::place_homes(transaction, user_id)
 }
 
@@ -233,6 +236,7 @@ pub(super) fn delete(
     grant::delete_of_user(transaction, key.user)?;
     token::end(transaction, key.user, true)?;
     super::sign_in::forget_user(transaction, key.user);
+    super::desktop::forget(transaction, key.user);
     transaction.delete(&UserByLoginKey { login: TrailingName(user.login) });
     transaction.delete(&key);
     rights_revision::raise(transaction);

@@ -8,8 +8,8 @@ use skep_placement::ids::Stamp;
 
 use super::InvariantChecker;
 use crate::keys::{
-    InboxKey, MailDueKey, MemberKey, MessageByIdKey, MessageKey, OwnedKind, ParticipantKey,
-    ReadMarkKey, RoleKey, Room, RoomKey, StateKey, TrailingName, UserByGroupKey,
+    DesktopWorkspacesKey, InboxKey, MailDueKey, MemberKey, MessageByIdKey, MessageKey, OwnedKind,
+    ParticipantKey, ReadMarkKey, RoleKey, Room, RoomKey, StateKey, TrailingName, UserByGroupKey,
     UserGroupByNameKey, UserGroupKey, UserKey, UserRolesKey, WatchByUserKey, WatchKey,
     WorkspaceKey,
 };
@@ -25,6 +25,9 @@ pub fn people_violations(state: &dyn ReadState) -> Result<Vec<String>, StateErro
     let mut check = InvariantChecker::of(state);
     check.user_groups()?;
     check.memberships()?;
+    for (DesktopWorkspacesKey { user }, _) in check.all::<DesktopWorkspacesKey>()? {
+        check.has(&UserKey { user })?;
+    }
     let mut owned = BTreeSet::new();
     for (_, user) in check.all::<UserKey>()? {
         owned.extend(owned_key(&user.owner, OwnedKind::User, &user.id));

@@ -6,8 +6,6 @@ use skep_placement::ids::{
     PoolId, RecordId, Stamp, VersionId,
 };
 
-use super::KeyKind;
-
 /// A value that can be a part of a key.
 pub trait KeyPart {
     /// Appends the encoded value to `bytes`.
@@ -26,9 +24,9 @@ pub struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    pub(crate) fn begin(kind: KeyKind, bytes: &'a [u8]) -> Option<Self> {
+    pub(crate) fn begin(number: u8, bytes: &'a [u8]) -> Option<Self> {
         let (first, rest) = bytes.split_first()?;
-        (*first == kind.number()).then_some(Self { rest })
+        (*first == number).then_some(Self { rest })
     }
 
     pub(crate) fn finish(&mut self) -> bool {

@@ -306,6 +306,14 @@ fn the_keys_of_moves_are_frozen() {
 }
 
 #[test]
+fn the_key_of_synced_workspaces_is_frozen() {
+    let key = DesktopWorkspacesKey { user: RECORD };
+    assert_eq!(hex(&key), format!("dc{}", "cd".repeat(16)));
+    holds(&key, &DesktopWorkspacesKey { user: RecordId([1; 16]) });
+    assert!(UserKey::from_bytes(&key.to_bytes()).is_err());
+}
+
+#[test]
 fn the_key_of_a_space_is_frozen() {
     let key = SpaceKey { datasource: DatasourceId(2), name: TrailingName("n".to_owned()) };
     assert_eq!(hex(&key), "e800000000000000026e");

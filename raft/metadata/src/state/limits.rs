@@ -393,6 +393,9 @@ pub(crate) const ENTRIES_INSPECTED_MAX: u64 = 50_000;
 /// refused.
 pub const POOLS_MAX: u64 = 64;
 
+/// The maximum number of workspaces that are remembered for one user's sync clients.
+pub const DESKTOP_WORKSPACES_MAX: usize = 2_000;
+
 /// The maximum number of workers with settings.
 pub const WORKERS_MAX: usize = 64;
 

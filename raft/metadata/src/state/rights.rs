@@ -253,6 +253,30 @@ pub fn decide(
     })
 }
 
+/// Decides about a workspace or a root as if every condition on requests, such as one on the
+/// address or the time of day, had the result that gives more access. It authorizes nothing.
+///
+/// # Errors
+/// [`StateError`] if the state cannot be read.
+pub fn decide_at_best(
+    view: &SystemView,
+    identity: &Identity,
+    facts: &Facts,
+    action: Action,
+    resource: &Resource,
+) -> Result<Decision, StateError> {
+    let principal = match Principal::of(view, identity)? {
+        Ok(principal) => principal,
+        Err(reason) => return Ok(Decision::Denied { reason }),
+    };
+    let (Resource::Workspace(workspace) | Resource::Root { workspace, .. }) = resource else {
+        return Ok(Decision::Denied { reason: Denial::Meaningless });
+    };
+    let mut evaluation = layers::Evaluation::new(view, &principal, &identity.scopes, facts)?;
+    evaluation.facts = None;
+    files::decide(&evaluation, action, *workspace, resource)
+}
+
 type Verdict = Result<(), Denial>;
 
 /// Decides about a resource that is not a file.

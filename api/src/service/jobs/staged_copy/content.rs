@@ -116,12 +116,11 @@ impl StagedCopy<'_> {
         }
         // Copying may have taken a long time, so recheck the rights.
         let target = self.fresh_target().await?;
-        let about = names.join("/");
         let is_older = carried.as_ref().is_some_and(|carried| carried.is_older);
         let put = PutFile {
             path: Some(self.built_path(names)),
             entry: id_bytes(self.id_for(names, entry)),
-            version: id_bytes(self.derived("version", about.as_bytes())),
+            version: self.version_for(names, entry),
             size: written.size,
             blake3: Bytes::copy_from_slice(&written.blake3),
             md5: written.md5.map(|md5| Bytes::copy_from_slice(&md5)).unwrap_or_default(),
