@@ -1,11 +1,9 @@
 //! The REST API: the Cells v4 endpoints under `/a`, and Skep's own under `/a/skep`.
 
-use axum::Router;
-use axum::routing::{get, post, put};
 use http::Uri;
 
-use crate::app::App;
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::route_table::{RouteTable, delete, get, post, put};
 
 pub(crate) mod acl;
 pub(crate) mod activity;
@@ -46,8 +44,8 @@ pub(crate) mod ws;
 
 use crate::exchange::wire::RestFailure;
 
-pub(crate) fn routes() -> Router<App> {
-    Router::new()
+pub(crate) fn routes() -> RouteTable {
+    RouteTable::new()
         .route("/frontend/session", post(session::session))
         .route("/frontend/state", get(frontend::state))
         .route("/frontend/bootconf", get(frontend::boot_configuration))
@@ -76,7 +74,7 @@ pub(crate) fn routes() -> Router<App> {
         .route("/user-meta/search", post(user_meta::search))
         .route("/user-meta/bookmarks", post(user_meta::bookmarks))
         .route("/user-meta/tags/{namespace}", get(namespaces::tags).post(namespaces::add_tag))
-        .route("/user-meta/tags/{namespace}/{tags}", axum::routing::delete(namespaces::remove_tags))
+        .route("/user-meta/tags/{namespace}/{tags}", delete(namespaces::remove_tags))
         .route("/tree/create", post(tree::create))
         .route("/tree/delete", post(tree::delete))
         .route("/tree/batch", post(batch::batch))
@@ -86,14 +84,14 @@ pub(crate) fn routes() -> Router<App> {
         .route("/changes", get(changes::changes))
         .route("/jobs/user", post(jobs::list).put(jobs::control))
         .route("/jobs/user/{name}", put(jobs::start).post(jobs::start))
-        .route("/scheduler/jobs/{id}", axum::routing::delete(jobs::scheduler::delete_job))
+        .route("/scheduler/jobs/{id}", delete(jobs::scheduler::delete_job))
         .route("/skep/jobs/{id}", get(jobs::details::show))
         .route("/skep/jobs/{id}/again", post(jobs::details::run_again))
         .route("/auth/token/personal", post(tokens::create))
         .route("/auth/token/s3", post(tokens::create_key_pair))
         .route("/auth/token/impersonate", post(tokens::impersonate))
         .route("/auth/tokens", post(tokens::list).delete(tokens::delete_all))
-        .route("/auth/tokens/{id}", axum::routing::delete(tokens::delete))
+        .route("/auth/tokens/{id}", delete(tokens::delete))
         .merge(people::routes())
         .merge(activity::routes())
         .route("/skep/cluster", get(cluster::overview))

@@ -147,7 +147,8 @@ fn without_nulls<T: DeserializeOwned>(body: &[u8]) -> Option<T> {
     }
     let mut value = serde_json::from_slice(body).ok()?;
     strip(&mut value);
-    serde_json::from_slice(value.to_string().as_bytes()).ok()
+    // Any other way to parse would compile a second parser for each type.
+    Json::from_bytes(value.to_string().as_bytes()).ok().map(|Json(message)| message)
 }
 
 /// Estimates the number of values in JSON, without parsing it.

@@ -9,10 +9,8 @@ mod pages;
 mod provider;
 mod reset;
 
-use axum::Router;
 use axum::extract::{Query, Request, State};
 use axum::response::{IntoResponse, Redirect, Response};
-use axum::routing::{get, post};
 use http::header::{CACHE_CONTROL, CONTENT_TYPE, SET_COOKIE};
 use serde::Deserialize;
 use skep_metadata::wire::meta::v1::TokenKind;
@@ -22,6 +20,7 @@ use crate::app::App;
 use crate::auth::oauth::{Authorization, client_name};
 use crate::auth::steps;
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::route_table::{RouteTable, get, post};
 use crate::exchange::site::Site;
 use crate::exchange::wire::Context;
 use crate::pages::language::text;
@@ -37,8 +36,8 @@ const ASSETS: [(&str, &str, &str); 3] = [
     ("/login/comb-honey.svg", "image/svg+xml", include_str!("sign_in/comb-honey.svg")),
 ];
 
-pub(crate) fn routes() -> Router<App> {
-    let router = Router::new()
+pub(crate) fn routes() -> RouteTable {
+    let router = RouteTable::new()
         .route("/login", get(show).post(submit))
         // The former address, for bookmarks and scripts.
         .route("/web/login", get(show).post(submit))

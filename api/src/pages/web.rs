@@ -3,11 +3,9 @@
 //! The session is stored in a cookie that scripts and other sites cannot use. Every form carries a
 //! proof (a CSRF token) that ties it to its session.
 
-use axum::Router;
 use axum::body::Body;
 use axum::extract::{FromRequest, Path, Query, Request, State};
 use axum::response::{IntoResponse, Redirect, Response};
-use axum::routing::{get, post};
 use http::header::{
     CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, REFERRER_POLICY, SET_COOKIE,
 };
@@ -25,6 +23,7 @@ use crate::auth::token;
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::charged_response::{charged, reserve_page};
 use crate::exchange::download::{Disposition, DownloadMode, file_response};
+use crate::exchange::route_table::{RouteTable, get, post};
 use crate::exchange::site::Site;
 use crate::pages::sign_in::first_page;
 use crate::request::body::read_whole;
@@ -43,8 +42,8 @@ const PAGE: u32 = 500;
 const FORM_BYTES: usize = 16 * 1024;
 const STYLE: &str = include_str!("web/style.css");
 
-pub(crate) fn routes() -> Router<App> {
-    Router::new()
+pub(crate) fn routes() -> RouteTable {
+    RouteTable::new()
         .route("/", get(start))
         .route("/web", get(home))
         .route("/web/logout", post(logout))

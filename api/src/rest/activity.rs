@@ -1,16 +1,15 @@
 //! `/a/activity`: the inbox, the activity of files and people, and watches.
 
-use axum::Router;
-use axum::routing::post;
 use serde::{Deserialize, Serialize};
 use skep_metadata::wire::meta::v1::InboxQuery;
 use skep_placement::ids::EntryId;
 use utoipa::ToSchema;
 
-use crate::app::{App, Caller};
+use crate::app::Caller;
 use crate::auth::rights::if_allowed;
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::rest_error::RestError;
+use crate::exchange::route_table::{RouteTable, post};
 use crate::exchange::wire::{RestRequest, RestResult, answer, number};
 use crate::limits;
 use crate::service::activity::shown::{self, ActivityItem};
@@ -24,8 +23,8 @@ use crate::service::scan_turns::ScanKind;
 const CHANGE: &str = "change";
 const READ: &str = "read";
 
-pub(crate) fn routes() -> Router<App> {
-    Router::new()
+pub(crate) fn routes() -> RouteTable {
+    RouteTable::new()
         .route("/activity/stream", post(activity_stream))
         .route("/activity/subscribe", post(subscribe))
         .route("/activity/subscriptions", post(subscriptions))

@@ -1,11 +1,9 @@
 //! The calls that the web page needs beyond those of Cells. Any other client may use them too.
 
-use axum::Router;
-use axum::routing::{get, post, put};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::app::App;
+use crate::exchange::route_table::{RouteTable, get, post, put};
 use crate::exchange::wire::{RestRequest, RestResult, answer};
 
 pub(crate) mod bins;
@@ -16,8 +14,8 @@ pub(crate) mod signed;
 pub(crate) mod text;
 pub(crate) mod uploads;
 
-pub(crate) fn routes() -> Router<App> {
-    Router::new()
+pub(crate) fn routes() -> RouteTable {
+    RouteTable::new()
         .route("/skep/start", get(start))
         .route(
             "/skep/organisation",

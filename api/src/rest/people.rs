@@ -9,8 +9,6 @@ pub(crate) mod roles;
 pub(crate) mod search;
 pub(crate) mod summary;
 
-use axum::Router;
-use axum::routing::{get, post, put};
 use skep_metadata::state::people::parse_role;
 use skep_metadata::state::resource_policy::Visibility;
 use skep_metadata::wire::meta::v1::ResourcePolicy;
@@ -19,12 +17,12 @@ use skep_placement::ids::RecordId;
 use super::messages::PolicyMessage;
 use super::namespaces::policy_of;
 use super::users;
-use crate::app::App;
 use crate::error_code::Failure;
+use crate::exchange::route_table::{RouteTable, get, post, put};
 use crate::service::people::malformed;
 
-pub(crate) fn routes() -> Router<App> {
-    Router::new()
+pub(crate) fn routes() -> RouteTable {
+    RouteTable::new()
         .route("/user", post(search::search_users))
         .route(
             "/user/{*login}",

@@ -6,15 +6,13 @@ mod log_message;
 pub(crate) mod policies;
 mod references;
 
-use axum::Router;
-use axum::routing::{delete, get, post};
-
-use crate::app::{App, Caller};
+use crate::app::Caller;
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::route_table::{RouteTable, delete, get, post};
 use crate::exchange::wire::RestRequest;
 
-pub(super) fn routes() -> Router<App> {
-    Router::new()
+pub(super) fn routes() -> RouteTable {
+    RouteTable::new()
         .route("/policy", post(policies::list_policy_groups).put(policies::put_policy_group))
         .route("/policy/{uuid}", delete(policies::delete_policy_group))
         .route("/skep/policy/try", post(policies::try_policy_group))

@@ -9,9 +9,7 @@ mod messages;
 mod resources;
 mod rules;
 
-use axum::Router;
 use axum::response::Response;
-use axum::routing::{get, patch, post, put};
 use http::HeaderMap;
 use http::header::{ETAG, IF_MATCH};
 use skep_metadata::wire::meta::v1::{ResourcePolicy, WorkspaceScope};
@@ -19,8 +17,9 @@ use skep_placement::ids::RecordId;
 use utoipa::OpenApi;
 
 use super::messages::{DoneResponse, PolicyMessage, SentNode};
-use crate::app::{App, Caller};
+use crate::app::Caller;
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::route_table::{RouteTable, get, patch, post, put};
 use crate::exchange::wire::{RestResult, answer};
 use crate::limits;
 use crate::rest::people::policies_of;
@@ -49,8 +48,8 @@ use crate::service::sharing::{Share, no_share, viewer};
 ))]
 pub(crate) struct SharingApi;
 
-pub(crate) fn routes() -> Router<App> {
-    Router::new()
+pub(crate) fn routes() -> RouteTable {
+    RouteTable::new()
         .route("/share/cell", put(cells::put_cell))
         .route("/share/cell/{uuid}", get(cells::get_cell).delete(cells::delete_cell))
         .route("/share/link", put(links::put_link))

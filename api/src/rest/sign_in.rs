@@ -6,19 +6,18 @@ mod mail;
 mod passwords;
 mod sessions;
 
-use axum::Router;
 use axum::extract::Query;
 use axum::response::Response;
-use axum::routing::{delete, get, post, put};
 use http::Uri;
 use serde::Deserialize;
 use skep_placement::ids::RecordId;
 use utoipa::{IntoParams, OpenApi};
 
 use super::messages::DoneResponse;
-use crate::app::{App, Caller};
+use crate::app::Caller;
 use crate::auth::rights::Account;
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::route_table::{RouteTable, delete, get, post, put};
 use crate::exchange::wire::answer;
 use crate::service::people::identity::{by_login, record_id};
 use crate::service::sign_in::AccountProof;
@@ -54,8 +53,8 @@ use crate::service::sign_in::AccountProof;
 ))]
 pub(crate) struct SignInApi;
 
-pub(super) fn routes() -> Router<App> {
-    Router::new()
+pub(super) fn routes() -> RouteTable {
+    RouteTable::new()
         .route("/skep/sessions", get(sessions::list).delete(sessions::end_others))
         .route("/skep/sessions/{uuid}", delete(sessions::end))
         .route("/auth/token/document", post(sessions::document_token))

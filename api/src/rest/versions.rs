@@ -1,8 +1,6 @@
 //! `/n/node/{Uuid}/versions`: lists, restores, describes and deletes the versions of a file.
 
-use axum::Router;
 use axum::extract::{Path, State};
-use axum::routing::post;
 use http::HeaderMap;
 use serde::{Deserialize, Serialize};
 use skep_metadata::wire::meta::v1::VersionRecord;
@@ -17,6 +15,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::conditions::version_id;
 use crate::exchange::digest::hex;
 use crate::exchange::rest_error::RestError;
+use crate::exchange::route_table::{self, RouteTable, post};
 use crate::exchange::wire::{Context, RestRequest, RestResult, answer, seconds};
 use crate::limits;
 use crate::service::history::forecast::removals;
@@ -98,10 +97,10 @@ pub(crate) struct VersionChangeResponse {
     pub node: TreeNode,
 }
 
-pub(crate) fn routes() -> Router<App> {
-    Router::new()
+pub(crate) fn routes() -> RouteTable {
+    RouteTable::new()
         .route("/node/{uuid}/versions", post(list))
-        .route("/node/{uuid}/versions/{version}", axum::routing::delete(delete).patch(describe))
+        .route("/node/{uuid}/versions/{version}", route_table::delete(delete).patch(describe))
         .route("/node/{uuid}/versions/{version}/promote", post(promote))
 }
 

@@ -42,14 +42,13 @@ impl Routes {
         let with_rest_errors = |routes: Router<App>| {
             routes.fallback(rest::unknown).method_not_allowed_fallback(rest::wrong_method)
         };
-        let plain_pages = web::routes()
-            .merge(pages::sign_in::routes())
+        let plain_pages = Router::from(web::routes().merge(pages::sign_in::routes()))
             .merge(pages::public::routes())
             .route_layer(from_fn_with_state(app.clone(), pages::organisation::provide))
             .route_layer(from_fn(pages::language::negotiate));
         let others: Router = Router::new()
             .nest(REST_PREFIX, with_rest_errors(Router::new()))
-            .nest("/n", with_rest_errors(rest::versions::routes()))
+            .nest("/n", with_rest_errors(rest::versions::routes().into()))
             .merge(dav::routes())
             .merge(sync::routes())
             .merge(plain_pages)
@@ -59,7 +58,7 @@ impl Routes {
             .merge(openapi::routes())
             .fallback(web::unknown)
             .with_state(app.clone());
-        let rest = with_rest_errors(rest::routes()).with_state(app.clone());
+        let rest = with_rest_errors(rest::routes().into()).with_state(app.clone());
         Self { app, rest, matcher: others.clone().layer(from_fn(report_match)), others }
     }
 

@@ -2,10 +2,8 @@
 //!
 //! Source: OpenID Connect Core 1.0 and Discovery 1.0; RFC 6749; RFC 7009.
 
-use axum::Router;
 use axum::extract::{Query, RawQuery, Request, State};
 use axum::response::{IntoResponse, Redirect, Response};
-use axum::routing::{get, post};
 use http::header::SET_COOKIE;
 use http::{HeaderMap, StatusCode};
 use serde::Deserialize;
@@ -20,6 +18,7 @@ use crate::auth::credentials::Credentials;
 use crate::auth::oauth::{self, Authorization};
 use crate::auth::same_site;
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::route_table::{RouteTable, get, post};
 use crate::exchange::site::Site;
 use crate::exchange::wire::{Context, RestResult, answer, log};
 use crate::limits;
@@ -28,8 +27,8 @@ use crate::request::body::read_whole;
 use crate::secret::Secret;
 use crate::service::sign_in::id_token::user_claims;
 
-pub(super) fn routes() -> Router<App> {
-    Router::new()
+pub(super) fn routes() -> RouteTable {
+    RouteTable::new()
         .route("/oidc/.well-known/openid-configuration", get(configuration))
         .route("/oidc/.well-known/jwks.json", get(keys))
         .route("/oidc/oauth2/auth", get(authorize).post(authorize_by_form))

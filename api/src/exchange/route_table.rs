@@ -1,0 +1,157 @@
+//! Registers handlers with axum under one erased type.
+//!
+//! axum instantiates its wrappers for each type of handler, and proves for each of them that the
+//! handler's whole future is `Send`. With hundreds of handlers, that would double this crate's
+//! build. Here only the call is compiled per handler, and the extraction per list of extractors.
+//! The price is one more allocation per request.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::{FromRequest, Request};
+use axum::response::{IntoResponse, Response};
+use axum::routing::{MethodFilter, MethodRouter};
+use futures_util::future::BoxFuture;
+
+use crate::app::App;
+
+type PendingResponse = BoxFuture<'static, Response>;
+
+/// Like axum's [`Router`], for the handlers that [`get`], [`post`] and their siblings wrap.
+#[derive(Default)]
+pub(crate) struct RouteTable(Router<App>);
+
+impl RouteTable {
+    pub(crate) fn new() -> Self {
+        Self::default()
+    }
+
+    pub(crate) fn route(self, path: &str, methods: Methods) -> Self {
+        Self(self.0.route(path, methods.0))
+    }
+
+    pub(crate) fn merge(self, other: Self) -> Self {
+        Self(self.0.merge(other.0))
+    }
+}
+
+impl From<RouteTable> for Router<App> {
+    fn from(table: RouteTable) -> Self {
+        table.0
+    }
+}
+
+/// The handlers of one path.
+pub(crate) struct Methods(MethodRouter<App>);
+
+impl Methods {
+    fn on(self, method: MethodFilter, endpoint: Endpoint) -> Self {
+        Self(self.0.on::<Endpoint, ()>(method, endpoint))
+    }
+}
+
+macro_rules! method {
+    ($name:ident, $filter:ident) => {
+        #[doc = concat!("Serves `", stringify!($filter), "` with a handler.")]
+        pub(crate) fn $name<H, Arguments, Via>(handler: H) -> Methods
+        where
+            H: Handler<Arguments, Future: Future<Output: IntoResponse> + Send + 'static>,
+            Arguments: FromRequest<App, Via> + Send + 'static,
+            Via: 'static,
+        {
+            Methods(MethodRouter::new()).$name(handler)
+        }
+
+        impl Methods {
+            #[doc = concat!("Also serves `", stringify!($filter), "`.")]
+            pub(crate) fn $name<H, Arguments, Via>(self, handler: H) -> Self
+            where
+                H: Handler<Arguments, Future: Future<Output: IntoResponse> + Send + 'static>,
+                Arguments: FromRequest<App, Via> + Send + 'static,
+                Via: 'static,
+            {
+                let start = Arc::new(move |arguments: Arguments| handler.start(arguments));
+                self.on(MethodFilter::$filter, Endpoint::new::<Arguments, Via>(start))
+            }
+        }
+    };
+}
+
+method!(get, GET);
+method!(post, POST);
+method!(put, PUT);
+method!(patch, PATCH);
+method!(delete, DELETE);
+
+/// A function whose `Arguments` are a tuple of axum's extractors.
+///
+/// The implementations must not demand `Send` of the future, or each use would prove it again.
+pub(crate) trait Handler<Arguments>: Copy + Send + Sync + 'static {
+    type Future;
+
+    fn call(self, arguments: Arguments) -> Self::Future;
+
+    /// Runs the handler. As a method, this is compiled in the codegen unit of the handler itself.
+    #[inline(never)]
+    fn start(self, arguments: Arguments) -> PendingResponse
+    where
+        Self::Future: Future<Output: IntoResponse> + Send + 'static,
+        Arguments: Send + 'static,
+    {
+        Box::pin(async move { self.call(arguments).await.into_response() })
+    }
+}
+
+macro_rules! handler {
+    ($($name:ident: $extractor:ident),*) => {
+        impl<H, F, $($extractor),*> Handler<($($extractor,)*)> for H
+        where
+            H: FnOnce($($extractor),*) -> F + Copy + Send + Sync + 'static,
+        {
+            type Future = F;
+
+            fn call(self, ($($name,)*): ($($extractor,)*)) -> F {
+                self($($name),*)
+            }
+        }
+    };
+}
+
+handler!();
+handler!(a: A);
+handler!(a: A, b: B);
+handler!(a: A, b: B, c: C);
+handler!(a: A, b: B, c: C, d: D);
+handler!(a: A, b: B, c: C, d: D, e: E);
+handler!(a: A, b: B, c: C, d: D, e: E, g: G);
+
+/// The only type of handler that axum sees.
+#[derive(Clone)]
+struct Endpoint(Arc<dyn Fn(Request, App) -> PendingResponse + Send + Sync>);
+
+impl Endpoint {
+    fn new<Arguments, Via>(start: Arc<dyn Fn(Arguments) -> PendingResponse + Send + Sync>) -> Self
+    where
+        Arguments: FromRequest<App, Via> + Send + 'static,
+        Via: 'static,
+    {
+        Self(Arc::new(move |request: Request, app: App| -> PendingResponse {
+            let start = Arc::clone(&start);
+            Box::pin(async move {
+                let arguments = match Arguments::from_request(request, &app).await {
+                    Ok(arguments) => arguments,
+                    Err(rejection) => return rejection.into_response(),
+                };
+                start(arguments).await
+            })
+        }))
+    }
+}
+
+impl axum::handler::Handler<(), App> for Endpoint {
+    type Future = PendingResponse;
+
+    fn call(self, request: Request, app: App) -> PendingResponse {
+        (self.0)(request, app)
+    }
+}
