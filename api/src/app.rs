@@ -2,6 +2,7 @@
 //! also turns a request's credentials into a [`Caller`].
 
 use std::net::IpAddr;
+use std::pin::pin;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
@@ -10,8 +11,8 @@ use ipnet::IpNet;
 use skep_admission::Limit;
 use skep_admission::budget::{Budget, BudgetPermit};
 use skep_admission::fair_queue::FairQueue;
-use skep_admission::fair_share;
 use skep_admission::slots::{Slot, Slots};
+use skep_admission::{fair_share, out_of_line};
 use skep_metadata::state::rights::Facts;
 use skep_metadata::system_view::SystemView;
 use skep_placement::ids::RecordId;
@@ -341,6 +342,14 @@ impl App {
         credentials: &Credentials,
         context: &RequestContext,
     ) -> Result<Caller, Failure> {
+        out_of_line::pinned(pin!(self.authenticate(credentials, context))).await
+    }
+
+    async fn authenticate(
+        &self,
+        credentials: &Credentials,
+        context: &RequestContext,
+    ) -> Result<Caller, Failure> {
         if let Some(call) = &context.operator {
             return Box::pin(self.operator_caller(call, context)).await;
         }
@@ -405,6 +414,15 @@ impl App {
     /// Builds the [`Caller`] for a request, after its credentials have been checked against `view`.
     /// From here on, the request is charged to the caller's account.
     pub(crate) async fn caller_for(
+        &self,
+        who: SignedIn,
+        view: SystemView,
+        context: &RequestContext,
+    ) -> Result<Caller, Failure> {
+        out_of_line::pinned(pin!(self.admit_caller(who, view, context))).await
+    }
+
+    async fn admit_caller(
         &self,
         who: SignedIn,
         view: SystemView,

@@ -12,9 +12,9 @@ use std::time::Duration;
 use axum::Router;
 use axum::extract::Request;
 use futures_util::FutureExt;
-use skep_admission::Limit;
 use skep_admission::budget::Budget;
 use skep_admission::slots::{Slot, Slots};
+use skep_admission::{Limit, out_of_line};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
@@ -103,6 +103,16 @@ pub fn routes(app: App) -> Router {
 /// Serves requests until `shutdown` is cancelled. Then stops accepting connections, finishes
 /// in-flight requests, and flushes pending refusals to the audit log.
 pub async fn serve(
+    options: ServerOptions,
+    listener: TcpListener,
+    tls: Option<Arc<rustls::ServerConfig>>,
+    app: App,
+    shutdown: CancellationToken,
+) -> Drained {
+    out_of_line::boxed(|| serve_until_drained(options, listener, tls, app, shutdown)).await
+}
+
+async fn serve_until_drained(
     options: ServerOptions,
     listener: TcpListener,
     tls: Option<Arc<rustls::ServerConfig>>,

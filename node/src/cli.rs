@@ -216,6 +216,8 @@ fn dispatch(command: Command) -> Result<(), CliError> {
 
 /// Runs a short command's future on this thread.
 fn block_on<T>(work: impl Future<Output = Result<T, CliError>>) -> Result<T, CliError> {
+    // One type for all commands saves compiling the runtime's code for each.
+    let work: std::pin::Pin<Box<dyn Future<Output = _>>> = Box::pin(work);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     runtime
         .map_err(|error| CliError::failed(format!("cannot start the async runtime: {error}")))?

@@ -5,6 +5,8 @@ use std::future::Future;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
+use skep_admission::out_of_line;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -56,6 +58,11 @@ impl Tasks {
 
     /// Spawns a task, which must finish soon after [`Tasks::stopping`] is cancelled.
     pub fn spawn(&self, name: &'static str, work: impl Future<Output = ()> + Send + 'static) {
+        // One type for all tasks saves compiling the runtime's code for each.
+        self.spawn_boxed(name, out_of_line::boxed(|| work));
+    }
+
+    fn spawn_boxed(&self, name: &'static str, work: BoxFuture<'static, ()>) {
         let alarm = PanicGuard { name, failed: self.failed.clone() };
         let watched = async move {
             let _alarm = alarm;

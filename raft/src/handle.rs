@@ -8,8 +8,11 @@ mod repair;
 mod services;
 
 use std::fmt;
+use std::pin::pin;
 use std::sync::{Arc, Mutex};
 
+use futures_util::future::BoxFuture;
+use skep_admission::out_of_line;
 use skep_metadata::level::Level;
 use skep_metadata::store::ReadState;
 use skep_metadata::system_view::SystemView;
@@ -92,9 +95,10 @@ impl Metadata {
     ) -> Result<Proposed, ProposeError> {
         // Without the box, this large future would enlarge that of every request that may write.
         let answered = if allowances::apply_to(&self.context, group) {
-            allowances::propose(&self.context, &self.division, group, command, deadline).await
+            let work = allowances::propose(&self.context, &self.division, group, command, deadline);
+            out_of_line::pinned(pin!(work)).await
         } else {
-            Box::pin(self.context.propose(group, command, deadline)).await
+            self.propose_boxed(group, command, deadline).await
         };
         match answered? {
             Outcome { stamp, index, what: Some(outcome::What::Done(done)) } => {
@@ -113,6 +117,16 @@ impl Metadata {
         }
     }
 
+    /// Compiles the path of a command in this crate. See [`out_of_line`].
+    fn propose_boxed(
+        &self,
+        group: GroupId,
+        command: Command,
+        deadline: Instant,
+    ) -> BoxFuture<'_, Result<Outcome, ProposeError>> {
+        out_of_line::boxed(|| self.context.propose(group, command, deadline))
+    }
+
     /// Runs a linearizable query: it sees every command acknowledged before this call.
     ///
     /// # Errors
@@ -123,7 +137,7 @@ impl Metadata {
         query: Query,
         deadline: Instant,
     ) -> Result<Answer, QueryError> {
-        self.context.query(group, query, deadline).await
+        out_of_line::pinned(pin!(self.context.query(group, query, deadline))).await
     }
 
     /// Begins a linearizable read whose query is not known yet. Returns `None` while this node has
@@ -139,7 +153,7 @@ impl Metadata {
     /// # Errors
     /// No such view is available before the deadline.
     pub async fn system(&self, deadline: Instant) -> Result<SystemView, QueryError> {
-        self.context.system(deadline).await
+        out_of_line::pinned(pin!(self.context.system(deadline))).await
     }
 
     /// Returns a possibly stale view of the local system replica. Use it for the cluster map,
@@ -166,7 +180,7 @@ impl Metadata {
                 damage.cause
             )));
         }
-        wait_until_fresh(&replica, deadline).await?;
+        out_of_line::boxed(|| wait_until_fresh(&replica, deadline)).await?;
         Ok(replica.watched_state())
     }
 

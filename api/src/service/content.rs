@@ -4,10 +4,12 @@
 //! rights, then reference the bytes in one command. Until then [`Written`] owns the bytes, so an
 //! early return deletes them.
 
+use std::pin::pin;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::StreamExt;
+use skep_admission::out_of_line;
 use skep_metadata::wire::meta::v1::{Absence, Entry, Precondition, PutFile};
 use skep_placement::ids::DatasourceId;
 use tokio::time::Instant;
@@ -92,6 +94,17 @@ impl Service {
 
     /// Like [`Service::put_file`], with the options that only some protocols have.
     pub(crate) async fn put_file_with(
+        &self,
+        proof: Authorized<WriteContent, Place>,
+        request: PutRequest,
+        extras: PutExtras,
+        body: ByteStream,
+        context: &RequestContext,
+    ) -> Result<PutResult, Failure> {
+        out_of_line::pinned(pin!(self.store_file(proof, request, extras, body, context))).await
+    }
+
+    async fn store_file(
         &self,
         mut proof: Authorized<WriteContent, Place>,
         mut request: PutRequest,

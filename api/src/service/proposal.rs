@@ -6,11 +6,12 @@
 //! command without effect. The command is then reauthorized and retried, so the caller sees an
 //! error only if the right was really lost.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::OptionFuture;
-use skep_admission::Limit;
+use skep_admission::{Limit, out_of_line};
 use skep_metadata::apply::rehearse;
 use skep_metadata::level::Level;
 use skep_metadata::system_view::SystemView;
@@ -111,19 +112,22 @@ impl Service {
         context: &RequestContext,
         further: &FurtherDecisions<'_>,
     ) -> Result<Proposed, Failure> {
-        let place = proof.subject();
-        place.refuse_top_level()?;
-        let restrictions = self.restrictions_for(proof, &what, context).await?;
-        let what = command::What::Tree(TreeCommand { what: Some(what) });
-        let mut command = Command { restrictions, ..self.command_for(proof, what, context) };
-        Box::pin(self.prepare_save(proof, &mut command, context)).await?;
-        let proposed = self.submit(proof, place.group(), command, context, further).await;
-        if let (Err(failure), Some(home)) = (&proposed, place.home())
-            && matches!(failure.code, ErrorCode::NotFound | ErrorCode::ParentNotFound)
-        {
-            self.forget_home(home);
-        }
-        proposed
+        let work = pin!(async {
+            let place = proof.subject();
+            place.refuse_top_level()?;
+            let restrictions = self.restrictions_for(proof, &what, context).await?;
+            let what = command::What::Tree(TreeCommand { what: Some(what) });
+            let mut command = Command { restrictions, ..self.command_for(proof, what, context) };
+            Box::pin(self.prepare_save(proof, &mut command, context)).await?;
+            let proposed = self.submit(proof, place.group(), command, context, further).await;
+            if let (Err(failure), Some(home)) = (&proposed, place.home())
+                && matches!(failure.code, ErrorCode::NotFound | ErrorCode::ParentNotFound)
+            {
+                self.forget_home(home);
+            }
+            proposed
+        });
+        out_of_line::pinned(work).await
     }
 
     /// Commits written content. A change of rights that does not concern the caller never makes the
@@ -251,16 +255,28 @@ impl Service {
         context: &RequestContext,
         further: &FurtherDecisions<'_>,
     ) -> Result<Proposed, Failure> {
+        let work = pin!(self.submit_with_retries(proof, group, &mut command, context, further));
+        out_of_line::pinned(work).await
+    }
+
+    async fn submit_with_retries<A: Action, S: Subject>(
+        &self,
+        proof: &Authorized<A, S>,
+        group: GroupId,
+        command: &mut Command,
+        context: &RequestContext,
+        further: &FurtherDecisions<'_>,
+    ) -> Result<Proposed, Failure> {
         let (mut deadline, who) = (context.deadline(), proof.who().identity());
         let is_paced = group == GroupId::SYSTEM && !who.admin;
         loop {
-            let lane = CommandLane::of(&command);
+            let lane = CommandLane::of(command);
             let turn = is_paced.then(|| self.system_turns.wait(account::id(), lane, deadline));
             let turn = OptionFuture::from(turn).await.transpose()?;
-            let view = self.authorize(proof, &mut command, deadline).await?;
-            further(&view, &mut command)?;
+            let view = self.authorize(proof, command, deadline).await?;
+            further(&view, command)?;
             if is_paced
-                && skep_metadata::wire::encoded_bytes(&command) > limits::REHEARSED_COMMAND_BYTES
+                && skep_metadata::wire::encoded_bytes(command) > limits::REHEARSED_COMMAND_BYTES
             {
                 self.refuse_before_log(proof, view, command.clone()).await?;
             } else {

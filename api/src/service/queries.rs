@@ -3,8 +3,10 @@
 //! Invariant: every answer is filtered by the caller's *reach* (the rights in each folder), and
 //! that reach is at least as recent as the data in the answer.
 
+use std::pin::pin;
+
 use futures_util::FutureExt;
-use skep_admission::boxed;
+use skep_admission::{boxed, out_of_line};
 use skep_metadata::state::rights;
 use skep_metadata::wire::meta::v1::{Answer, answer, query};
 use skep_placement::ids::GroupId;
@@ -40,19 +42,23 @@ impl Service {
         question: PlaceQuestion<'_>,
         context: &RequestContext,
     ) -> Result<Answer, Failure> {
-        proof.subject().refuse_top_level()?;
-        let deadline = context.deadline();
-        loop {
-            let answer = self.query_once(proof, question, deadline, context).await?;
-            if answer.rights_index <= proof.index() {
-                return Ok(answer);
+        let work = pin!(async {
+            proof.subject().refuse_top_level()?;
+            let deadline = context.deadline();
+            loop {
+                let answer = self.query_once(proof, question, deadline, context).await?;
+                if answer.rights_index <= proof.index() {
+                    return Ok(answer);
+                }
+                let used = proof.reach().cloned();
+                Box::pin(proof.renew_in_place(self.metadata(), self.now_micros(), deadline))
+                    .await?;
+                if proof.reach() == used.as_ref() {
+                    return Ok(answer);
+                }
             }
-            let used = proof.reach().cloned();
-            Box::pin(proof.renew_in_place(self.metadata(), self.now_micros(), deadline)).await?;
-            if proof.reach() == used.as_ref() {
-                return Ok(answer);
-            }
-        }
+        });
+        out_of_line::pinned(work).await
     }
 
     async fn query_once<A: Action>(

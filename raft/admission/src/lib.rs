@@ -18,6 +18,8 @@ mod limit;
 pub mod limits;
 pub mod log_allowance;
 pub mod metrics;
+#[doc(hidden)]
+pub mod out_of_line;
 pub mod rate;
 pub mod slots;
 pub mod time_shares;

@@ -2,6 +2,8 @@
 
 use std::sync::{Arc, PoisonError};
 
+use futures_util::future::BoxFuture;
+use skep_admission::out_of_line;
 use skep_placement::ids::GroupId;
 
 use super::Metadata;
@@ -31,6 +33,18 @@ impl Metadata {
         options: MetadataOptions,
         peers: Arc<dyn Peers>,
     ) -> Result<Self, StartError> {
+        Self::open_boxed(options, peers).await
+    }
+
+    /// Compiles Raft's core in this crate. See [`out_of_line`].
+    fn open_boxed(
+        options: MetadataOptions,
+        peers: Arc<dyn Peers>,
+    ) -> BoxFuture<'static, Result<Self, StartError>> {
+        out_of_line::boxed(|| Self::open(options, peers))
+    }
+
+    async fn open(options: MetadataOptions, peers: Arc<dyn Peers>) -> Result<Self, StartError> {
         options.validate().map_err(|faults| StartError::Options { faults })?;
         rollback::check_start(&options)?;
         let log = open_or_abandon_log(&options, peers.as_ref()).await?;
@@ -47,24 +61,26 @@ impl Metadata {
     }
 
     async fn start_replicas(&self) -> Result<(), StartError> {
-        let rounds = read_rounds::run(Arc::clone(&self.context));
+        let rounds = out_of_line::boxed(|| read_rounds::run(Arc::clone(&self.context)));
         self.tasks.lock().unwrap_or_else(PoisonError::into_inner).spawn(rounds);
         system_placement::start(&self.context).await?;
         groups::start_known(&self.context).await?;
         let mut tasks = self.tasks.lock().unwrap_or_else(PoisonError::into_inner);
-        tasks.spawn(forwarder::run(Arc::clone(&self.context)));
-        tasks.spawn(line::run(Arc::clone(&self.context.lines), self.context.stop.subscribe()));
-        tasks.spawn(pulse::run(Arc::clone(&self.context)));
-        tasks.spawn(groups::run(Arc::clone(&self.context)));
-        tasks.spawn(rebuild::run(Arc::clone(&self.context)));
-        tasks.spawn(rejoin::run(Arc::clone(&self.context)));
-        tasks.spawn(device_marks::run(Arc::clone(&self.context)));
-        tasks.spawn(spare_keeper::run(Arc::clone(&self.context)));
-        tasks.spawn(diverged::run(Arc::clone(&self.context)));
-        tasks.spawn(growth::run(Arc::clone(&self.context)));
-        tasks.spawn(full_leader::run(Arc::clone(&self.context)));
-        tasks.spawn(reconciler::run(Arc::clone(&self.context)));
-        tasks.spawn(clock_monitor::run(Arc::clone(&self.context)));
+        tasks.spawn(out_of_line::boxed(|| forwarder::run(Arc::clone(&self.context))));
+        tasks.spawn(out_of_line::boxed(|| {
+            line::run(Arc::clone(&self.context.lines), self.context.stop.subscribe())
+        }));
+        tasks.spawn(out_of_line::boxed(|| pulse::run(Arc::clone(&self.context))));
+        tasks.spawn(out_of_line::boxed(|| groups::run(Arc::clone(&self.context))));
+        tasks.spawn(out_of_line::boxed(|| rebuild::run(Arc::clone(&self.context))));
+        tasks.spawn(out_of_line::boxed(|| rejoin::run(Arc::clone(&self.context))));
+        tasks.spawn(out_of_line::boxed(|| device_marks::run(Arc::clone(&self.context))));
+        tasks.spawn(out_of_line::boxed(|| spare_keeper::run(Arc::clone(&self.context))));
+        tasks.spawn(out_of_line::boxed(|| diverged::run(Arc::clone(&self.context))));
+        tasks.spawn(out_of_line::boxed(|| growth::run(Arc::clone(&self.context))));
+        tasks.spawn(out_of_line::boxed(|| full_leader::run(Arc::clone(&self.context))));
+        tasks.spawn(out_of_line::boxed(|| reconciler::run(Arc::clone(&self.context))));
+        tasks.spawn(out_of_line::boxed(|| clock_monitor::run(Arc::clone(&self.context))));
         Ok(())
     }
 

@@ -2,6 +2,7 @@
 //! shares and comments follow. If the source changes meanwhile, the copy is hidden again and
 //! catches up.
 
+use skep_admission::out_of_line;
 use skep_metadata::wire::meta::v1::{Entry, MoveEntry, tree_command};
 use skep_placement::ids::EntryId;
 
@@ -30,7 +31,9 @@ pub(super) async fn move_across(
     }
     for _ in 0..TRIES {
         if !position.linked
-            && let Err(failure) = StagedCopy::new(running, endpoints, source).build(position).await
+            && let Err(failure) =
+                out_of_line::boxed(|| StagedCopy::new(running, endpoints, source).build(position))
+                    .await
         {
             return Err(withdrawn(running, endpoints, position, failure).await);
         }

@@ -8,6 +8,7 @@ pub(crate) mod entry_finder;
 use std::collections::BTreeMap;
 
 use futures_util::{StreamExt, stream};
+use skep_admission::out_of_line;
 use skep_metadata::state::rights::bits;
 use skep_placement::ids::{DatasourceId, EntryId};
 
@@ -30,6 +31,10 @@ struct VisibleRoot {
 /// [`ErrorCode::NotFound`] if none of the caller's workspaces contains it;
 /// [`ErrorCode::Unavailable`] if a datasource that might contain it does not respond.
 pub(crate) async fn place_of_uuid(caller: &Caller, uuid: EntryId) -> Result<Place, Failure> {
+    out_of_line::boxed(|| search_workspaces(caller, uuid)).await
+}
+
+async fn search_workspaces(caller: &Caller, uuid: EntryId) -> Result<Place, Failure> {
     skep_admission::fair_share::pause().await;
     let caller = &caller.charged();
     let roots = roots(caller)?;

@@ -4,6 +4,9 @@
 //! whose result depends on the folder existing uses [`Service::query_creating_home`]. All other
 //! reads use [`Service::query`], which never writes.
 
+use std::pin::pin;
+
+use skep_admission::out_of_line;
 use skep_metadata::level::Level;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
@@ -41,24 +44,27 @@ impl Service {
         question: PlaceQuestion<'_>,
         context: &RequestContext,
     ) -> Result<Answer, Failure> {
-        if proof.subject().is_top_level() {
-            let what = question(proof.subject());
-            let what = Box::pin(self.query_top_level(proof, what, context)).await?;
-            return Ok(Answer { what: Some(what), ..Answer::default() });
-        }
-        let is_present = proof.subject().instant() == 0;
-        match self.query_with(proof, question, context).await {
-            Ok(answer) if is_present && home_is_missing(proof.subject(), &answer) => {}
-            answered => return answered,
-        }
-        if proof.reach().is_some() {
-            // A hidden home folder looks like a missing one. `ensure_home` remembers that it
-            // exists, so this does not cost a write on every query.
-            self.ensure_home(proof, context).await?;
-        } else {
-            Box::pin(self.create_home(proof, context)).await?;
-        }
-        self.query_with(proof, question, context).await
+        let work = pin!(async {
+            if proof.subject().is_top_level() {
+                let what = question(proof.subject());
+                let what = Box::pin(self.query_top_level(proof, what, context)).await?;
+                return Ok(Answer { what: Some(what), ..Answer::default() });
+            }
+            let is_present = proof.subject().instant() == 0;
+            match self.query_with(proof, question, context).await {
+                Ok(answer) if is_present && home_is_missing(proof.subject(), &answer) => {}
+                answered => return answered,
+            }
+            if proof.reach().is_some() {
+                // A hidden home folder looks like a missing one. `ensure_home` remembers that it
+                // exists, so this does not cost a write on every query.
+                self.ensure_home(proof, context).await?;
+            } else {
+                out_of_line::boxed(|| self.create_home(proof, context)).await?;
+            }
+            self.query_with(proof, question, context).await
+        });
+        out_of_line::pinned(work).await
     }
 
     /// Creates the user's home folder before a change inside it, unless it is known to exist.
@@ -70,7 +76,7 @@ impl Service {
         let revision = proof.who().identity().revision;
         match proof.subject().home() {
             Some(home) if !self.home_is_known(home, revision) => {
-                Box::pin(self.create_home(proof, context)).await
+                out_of_line::boxed(|| self.create_home(proof, context)).await
             }
             _ => Ok(()),
         }

@@ -1,7 +1,9 @@
 //! Fetches a datasource's read id before the query is known, while the gateway still checks rights.
 
+use std::pin::pin;
 use std::sync::{Arc, Weak};
 
+use skep_admission::out_of_line;
 use skep_metadata::wire::meta::v1::{Answer, Query};
 use skep_placement::ids::{Generation, GroupId};
 use tokio::time::Instant;
@@ -42,6 +44,10 @@ impl EarlyRead {
 
     /// Runs the query. Returns `None` after any failure, in time for an ordinary query to follow.
     pub async fn finish(self, query: Query, deadline: Instant) -> Option<Answer> {
+        out_of_line::pinned(pin!(self.answer(query, deadline))).await
+    }
+
+    async fn answer(self, query: Query, deadline: Instant) -> Option<Answer> {
         let attempt = deadline.min(Instant::now() + limits::READ_ID_ATTEMPT);
         self.context.admit_query(&query, attempt).await.ok()?;
         let Some(replica) = self.replica else {
