@@ -9,6 +9,7 @@ mod rivals;
 
 use crate::fault::Fault;
 use crate::interrupt::Interrupt;
+use crate::profile::Profile;
 use crate::{build, output, packages, rocksdb, target};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -47,10 +48,10 @@ pub(crate) fn run(options: &BenchOptions) -> Result<ExitCode, Fault> {
         output::heading("Building");
         packages::ensure(&packages::TO_BUILD)?;
         // Use a copy, because another build may replace the binary while the benchmark runs.
-        let ours = copy(&build::skep()?, &folder.join("skep-measured"))?;
+        let ours = copy(&build::skep_in(options.profile())?, &folder.join("skep-measured"))?;
         command.arg("--skep").arg(ours).args(["--commit", &described(&root)?]);
         if let Some(commit) = &options.compare {
-            let before = build_commit(&root, commit, &folder)?;
+            let before = build_commit(&root, commit, options.profile(), &folder)?;
             command.arg("--before").arg(before).args(["--before-name", commit]);
         }
         output::heading("Measuring");
@@ -90,22 +91,28 @@ pub(crate) fn build_bench() -> Result<PathBuf, Fault> {
 }
 
 /// Builds `skep` at the given commit in a temporary worktree.
-fn build_commit(root: &Path, commit: &str, folder: &Path) -> Result<PathBuf, Fault> {
+fn build_commit(
+    root: &Path,
+    commit: &str,
+    profile: Profile,
+    folder: &Path,
+) -> Result<PathBuf, Fault> {
     let id = git(root, &["rev-parse", "--verify", "--quiet", &format!("{commit}^{{commit}}")])
         .map_err(|_unknown| Fault::new(format!("--compare {commit}: no such commit")))?;
     let tree = folder.join(format!("worktree-{}", std::process::id()));
     let tree_text = tree.display().to_string();
     git(root, &["worktree", "add", "--detach", "--force", &tree_text, &id])?;
     output::line(&format!("building {commit} ({}) in {tree_text}", id.get(..12).unwrap_or(&id)));
-    let mut command = target::cargo()?;
-    command.current_dir(&tree).args(["build", "--release", "--quiet", "--package", "skep"]);
+    let mut command = target::cargo_within(profile.peaks())?;
+    command.current_dir(&tree).args(["build", "--quiet", "--package", "skep"]);
+    command.args(["--profile", profile.name()]);
     // In a shared folder, cargo would later take this commit's crates for up-to-date builds of the
     // working tree, whose files are older.
     let separate = target::target_dir()?.join("compared");
     command.env("CARGO_TARGET_DIR", &separate);
     let built = succeed(&mut command, &format!("{commit} cannot be built"));
-    let copied =
-        built.and_then(|()| copy(&separate.join("release/skep"), &folder.join("skep-compared")));
+    let binary = separate.join(profile.name()).join("skep");
+    let copied = built.and_then(|()| copy(&binary, &folder.join("skep-compared")));
     git(root, &["worktree", "remove", "--force", &tree_text])?;
     copied
 }
@@ -187,7 +194,7 @@ mod tests {
     #[test]
     fn the_error_names_an_unknown_commit() {
         let folder = tempfile::tempdir().expect("a temporary folder can be created");
-        let fault = build_commit(folder.path(), "no-such-commit", folder.path())
+        let fault = build_commit(folder.path(), "no-such-commit", Profile::Release, folder.path())
             .expect_err("there is none")
             .to_string();
         assert!(fault.contains("no-such-commit"), "{fault}");

@@ -5,7 +5,8 @@
 
 use crate::duration_text;
 use crate::fault::Fault;
-use crate::{output, rocksdb, target};
+use crate::profile::Profile;
+use crate::{jobs, output, rocksdb, target};
 use indicatif::{ProgressBar, ProgressStyle};
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,21 +19,29 @@ use std::time::{Duration, Instant};
 
 /// Builds `skep` and returns the binary's path.
 pub(crate) fn skep() -> Result<PathBuf, Fault> {
-    skep_in("release")
+    skep_in(Profile::Release)
 }
 
 /// Like [`skep`], with this Cargo profile.
-pub(crate) fn skep_in(profile: &str) -> Result<PathBuf, Fault> {
+pub(crate) fn skep_in(profile: Profile) -> Result<PathBuf, Fault> {
     let target = target::target_dir()?;
     rocksdb::ensure()?;
+    report_memory(profile);
     let start = Instant::now();
     let bar = ProgressBar::new(estimated_units().unwrap_or(400));
     bar.set_style(style("{spinner} building skep [{bar:30}] {pos}/{len} {elapsed} {wide_msg}"));
     bar.enable_steady_tick(Duration::from_millis(200));
-    let outcome = compile(profile, &bar);
+    let mut outcome = compile(profile, &bar);
+    let incremental = target.join(profile.name()).join("incremental");
+    if outcome.as_ref().is_err_and(|fault| is_compiler_crash(&fault.to_string()))
+        && std::fs::remove_dir_all(&incremental).is_ok()
+    {
+        bar.suspend(|| output::warning("the compiler crashed; trying without its saved state"));
+        outcome = compile(profile, &bar);
+    }
     bar.finish_and_clear();
     outcome?;
-    let binary = target.join(profile).join("skep");
+    let binary = target.join(profile.name()).join("skep");
     if !binary.is_file() {
         return Err(Fault::new(format!("cargo built no {}", binary.display())));
     }
@@ -44,6 +53,28 @@ pub(crate) fn skep_in(profile: &str) -> Result<PathBuf, Fault> {
     Ok(binary)
 }
 
+fn report_memory(profile: Profile) {
+    let Some(free) = jobs::free_bytes() else { return };
+    let needed = profile.peaks().largest_bytes();
+    if free < needed {
+        output::warning(&format!(
+            "the compiler needs up to {}, but only {} are free; if it is killed, close other \
+             programs or add swap space, and start again",
+            duration_text::bytes(needed),
+            duration_text::bytes(free)
+        ));
+    }
+    let jobs = profile.peaks().jobs();
+    output::good(&format!("compilers at once: {jobs}, with {} free", duration_text::bytes(free)));
+}
+
+/// Recognises a crash of rustc, which the incremental state of another commit can cause.
+fn is_compiler_crash(diagnostics: &str) -> bool {
+    ["internal compiler error", "the compiler unexpectedly panicked"]
+        .iter()
+        .any(|sign| diagnostics.contains(sign))
+}
+
 /// Creates a progress bar style from a constant template.
 pub(crate) fn style(template: &str) -> ProgressStyle {
     ProgressStyle::with_template(template)
@@ -51,12 +82,12 @@ pub(crate) fn style(template: &str) -> ProgressStyle {
         .progress_chars("=> ")
 }
 
-fn compile(profile: &str, bar: &ProgressBar) -> Result<(), Fault> {
-    let mut command = target::cargo()?;
+fn compile(profile: Profile, bar: &ProgressBar) -> Result<(), Fault> {
+    let mut command = target::cargo_within(profile.peaks())?;
     command.args([
         "build",
         "--profile",
-        profile,
+        profile.name(),
         "--package",
         "skep",
         "--message-format=json-render-diagnostics",

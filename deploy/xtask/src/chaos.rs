@@ -3,11 +3,14 @@
 use crate::bench::{copy, described, succeed};
 use crate::fault::Fault;
 use crate::interrupt::Interrupt;
+use crate::profile::Profile;
 use crate::{build, packages, target};
 use std::process::{Command, ExitCode};
 
 /// Runs the command.
 pub(crate) fn run(arguments: &[String]) -> Result<ExitCode, Fault> {
+    let (tune, arguments): (Vec<_>, Vec<_>) = arguments.iter().partition(|word| *word == "--tune");
+    let profile = if tune.is_empty() { Profile::Release } else { Profile::Tune };
     let (root, target) = (target::workspace_root(), target::target_dir()?);
     packages::ensure(&packages::TO_BUILD)?;
     let mut cargo = target::cargo()?;
@@ -18,13 +21,17 @@ pub(crate) fn run(arguments: &[String]) -> Result<ExitCode, Fault> {
     succeed(&mut cargo, "the chaos runner cannot be built")?;
     let mut runner = Command::new(target.join("debug/skep-chaos"));
     let mut commit = described(&root).unwrap_or_else(|_no_repository| "unknown".to_owned());
-    if !arguments.iter().any(|word| word == "--help" || word == "-h") {
+    if !arguments.iter().any(|word| *word == "--help" || *word == "-h") {
         packages::ensure_if_possible(&packages::TO_TEST);
         if std::env::var_os("SKEP_BIN").is_some() {
             commit += ", binary from SKEP_BIN";
         } else {
+            if profile == Profile::Tune {
+                commit += ", profile tune";
+            }
+            let binary = build::skep_in(profile)?;
             // Use a copy, because another build may replace the binary while nodes restart.
-            runner.env("SKEP_BIN", copy(&build::skep()?, &target.join("skep-under-chaos"))?);
+            runner.env("SKEP_BIN", copy(&binary, &target.join("skep-under-chaos"))?);
         }
     }
     runner.arg("--results").arg(root.join("chaos-tests")).args(["--commit", &commit]);

@@ -23,6 +23,7 @@ use crate::cli::DemoOptions;
 use crate::fault::Fault;
 use crate::interrupt::Interrupt;
 use crate::machine::{self, SpaceRequirement};
+use crate::profile::Profile;
 use crate::{build, output, packages, target, web};
 use cluster::DemoCluster;
 use folder::DemoFolder;
@@ -107,8 +108,8 @@ fn start(
     }
 }
 
-fn profile(options: &DemoOptions) -> &'static str {
-    if options.release { "release" } else { "demo" }
+fn profile(options: &DemoOptions) -> Profile {
+    if options.release { Profile::Release } else { Profile::Demo }
 }
 
 fn check_machine(
@@ -117,7 +118,7 @@ fn check_machine(
     loads: &plan::Loads,
 ) -> Result<(), Fault> {
     let target = target::target_dir()?;
-    let is_built = target.join(profile(options)).join("skep").is_file();
+    let is_built = target.join(profile(options).name()).join("skep").is_file();
     let build_bytes = if is_built { 1 << 30 } else { 4 << 30 };
     machine::check_disk(&[
         SpaceRequirement { purpose: "the build", path: target, bytes: build_bytes },
@@ -127,7 +128,7 @@ fn check_machine(
             bytes: loads.room_bytes(),
         },
     ])?;
-    machine::check_memory(!is_built)?;
+    machine::check_memory()?;
     if cluster::running(folder).is_none() {
         cluster::stop_all(folder)?;
         machine::check_ports(options.port, NODES)?;

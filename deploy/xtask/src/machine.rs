@@ -9,8 +9,6 @@ use std::path::{Path, PathBuf};
 
 /// The minimum available memory to run three nodes under load.
 const MEMORY_BYTES_MIN: u64 = 1500 << 20;
-/// With less available memory than this, the kernel may kill the RocksDB build.
-const MEMORY_BYTES_BUILD: u64 = 3 << 30;
 
 /// A disk space requirement.
 #[derive(Clone, Debug)]
@@ -64,8 +62,8 @@ pub(crate) fn check_disk(wanted: &[SpaceRequirement]) -> Result<(), Fault> {
     Ok(())
 }
 
-/// Checks that there is enough memory for the nodes, and warns if the build may run out.
-pub(crate) fn check_memory(will_build: bool) -> Result<(), Fault> {
+/// Checks that there is enough memory for the nodes.
+pub(crate) fn check_memory() -> Result<(), Fault> {
     let meminfo = fs::read_to_string("/proc/meminfo")
         .map_err(|cause| Fault::at("read", Path::new("/proc/meminfo"), cause))?;
     let Some(available) = available_bytes(&meminfo) else {
@@ -80,12 +78,6 @@ pub(crate) fn check_memory(will_build: bool) -> Result<(), Fault> {
         )));
     }
     output::good(&format!("memory: {} available", bytes(available)));
-    if will_build && available < MEMORY_BYTES_BUILD {
-        output::warning(
-            "compiling RocksDB takes up to 2 GiB per core; if it is killed, set \
-             CARGO_BUILD_JOBS=1 and start again",
-        );
-    }
     Ok(())
 }
 
@@ -122,7 +114,7 @@ fn nearest_existing(path: &Path) -> PathBuf {
         .map_or_else(|| PathBuf::from("/"), Path::to_path_buf)
 }
 
-fn available_bytes(meminfo: &str) -> Option<u64> {
+pub(crate) fn available_bytes(meminfo: &str) -> Option<u64> {
     let line = meminfo.lines().find_map(|line| line.strip_prefix("MemAvailable:"))?;
     let kib: u64 = line.trim().strip_suffix("kB")?.trim().parse().ok()?;
     kib.checked_mul(1024)

@@ -10,6 +10,7 @@
 use crate::build::style;
 use crate::duration_text::duration;
 use crate::fault::Fault;
+use crate::jobs::Peaks;
 use crate::{output, target};
 use indicatif::ProgressBar;
 use serde::Deserialize;
@@ -192,7 +193,7 @@ fn compile_in(sources: &CrateSources, work: &Path) -> Result<(), Fault> {
         }
     };
     thread::scope(|scope| {
-        for _ in 0..thread::available_parallelism().map_or(1, usize::from) {
+        for _ in 0..Peaks::ROCKSDB.jobs() {
             scope.spawn(work_off);
         }
     });

@@ -4,6 +4,7 @@
 //! outlives the checkout.
 
 use crate::fault::Fault;
+use crate::jobs::Peaks;
 use crate::rocksdb;
 use std::env;
 use std::path::{Path, PathBuf};
@@ -36,8 +37,14 @@ pub(crate) fn target_dir() -> Result<PathBuf, Fault> {
 
 /// Creates a cargo command for the workspace that uses the target folder and the prebuilt RocksDB.
 pub(crate) fn cargo() -> Result<Command, Fault> {
+    cargo_within(Peaks::UNOPTIMISED)
+}
+
+/// Like [`cargo`], with as many jobs as the free memory allows for compilers of this size.
+pub(crate) fn cargo_within(peaks: Peaks) -> Result<Command, Fault> {
     let mut command = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     command.current_dir(workspace_root()).env("CARGO_TARGET_DIR", target_dir()?);
+    peaks.limit_jobs(&mut command);
     // The outer cargo sets these variables, and they describe only xtask.
     command.env_remove("CARGO_MANIFEST_DIR").env_remove("CARGO_MANIFEST_PATH");
     for (name, _value) in env::vars_os() {

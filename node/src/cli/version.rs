@@ -12,7 +12,7 @@ pub(super) struct VersionArguments {}
 
 pub(super) fn run(_arguments: &VersionArguments) -> Result<(), CliError> {
     output::line(concat!("skep ", env!("CARGO_PKG_VERSION")));
-    output::line(if cfg!(debug_assertions) { "build: debug" } else { "build: release" });
+    output::line(concat!("build: ", env!("SKEP_PROFILE")));
     output::line(if skep_api::page::is_built() { "web: included" } else { "web: none" });
     output::line(format!("level: {}", skep_metadata::level::Level::NEWEST));
     Ok(())

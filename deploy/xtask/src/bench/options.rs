@@ -1,5 +1,6 @@
 //! The options of `cargo xtask bench`. Most are forwarded to `skep-bench` unchanged.
 
+use crate::profile::Profile;
 use clap::Args;
 use std::path::PathBuf;
 
@@ -35,6 +36,9 @@ pub(crate) struct BenchOptions {
     #[arg(long, value_name = "FILTER", num_args = 0..=1, default_missing_value = "")]
     #[arg(exclusive = true)]
     pub(crate) micro: Option<String>,
+    /// Build with the profile `tune`, which takes minutes after an edit; stores no results
+    #[arg(long)]
+    pub(crate) tune: bool,
     /// List the rows and exit
     #[arg(long)]
     pub(crate) list: bool,
@@ -122,7 +126,12 @@ impl BenchOptions {
     /// Counts are stored with their comparison.
     pub(super) fn is_full_run(&self) -> bool {
         let is_alone = self.compare.is_none() && self.peer.target.is_none();
-        self.rows.is_none() && (is_alone || self.counts) && !self.list
+        self.rows.is_none() && (is_alone || self.counts) && !self.list && !self.tune
+    }
+
+    /// Returns the profile of the measured binaries.
+    pub(super) fn profile(&self) -> Profile {
+        if self.tune { Profile::Tune } else { Profile::Release }
     }
 }
 
@@ -169,5 +178,12 @@ mod tests {
             XtaskCli::try_parse_from(["xtask", "bench", "--target-login", "x"]).is_err(),
             "--target-login requires --target"
         );
+    }
+
+    #[test]
+    fn only_a_release_replaces_the_stored_results() {
+        assert!(options(&["--counts"]).is_full_run());
+        assert!(!options(&["--counts", "--tune"]).is_full_run());
+        assert!(!options(&["--tune"]).is_full_run());
     }
 }
