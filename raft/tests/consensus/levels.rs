@@ -2,13 +2,62 @@
 
 use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::cluster_command::What;
-use skep_metadata::wire::meta::v1::{Command, RaiseLevel, RegisterBoot};
+use skep_metadata::wire::meta::v1::{
+    Command, ConnectorCommand, ConnectorRecord, GroupRole, IdentityCommand, PutConnector,
+    RaiseLevel, RegisterBoot, SignInCommand, command, connector_command, identity_command,
+    sign_in_command,
+};
 use skep_placement::ids::GroupId;
 
 use super::harness::{self, Cluster, DATA, Settings, create_folder, later, soon};
 
 fn raise(level: u32) -> Command {
     harness::cluster(What::RaiseLevel(RaiseLevel { level, prepared_nodes: vec![1] }))
+}
+
+fn boot(supported: Level) -> Command {
+    harness::cluster(What::RegisterBoot(RegisterBoot {
+        node: 1,
+        boot: 1,
+        version: supported.announce("test"),
+        rpc_address: "127.0.0.1:2".to_owned(),
+        process: vec![1; 16].into(),
+        ..RegisterBoot::default()
+    }))
+}
+
+/// Returns a command that creates a connector, which level 2 has.
+fn put_connector(name: &str, role: GroupRole) -> Command {
+    let put = PutConnector { connector: Some(ConnectorRecord::default()), roles: vec![role] };
+    let what = Some(connector_command::What::Put(put));
+    let connector = ConnectorCommand { name: name.to_owned(), changed_at_was: 0, what };
+    let what = Some(sign_in_command::What::Connector(connector));
+    let what = Some(identity_command::What::SignIn(SignInCommand { what }));
+    Command { what: Some(command::What::Identity(IdentityCommand { what })), ..Command::default() }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_field_of_level_3_is_refused_until_the_level_has_risen() {
+    let cluster = Cluster::begin(Settings::default()).await;
+    let metadata = &cluster.node(1).metadata;
+    let propose = async |command| metadata.propose(GroupId::SYSTEM, command, later()).await;
+    let role = GroupRole {
+        key: "staff".to_owned(),
+        label: "Staff".to_owned(),
+        id: vec![9; 16].into(),
+        ..GroupRole::default()
+    };
+    let new = put_connector("new", GroupRole { label_follows: true, ..role.clone() });
+    propose(boot(Level::THREE)).await.unwrap();
+    propose(raise(2)).await.unwrap();
+    propose(put_connector("old", role)).await.unwrap();
+    let refusal = propose(new.clone()).await.unwrap_err().to_string();
+    assert!(refusal.contains("needs level 3: finish the upgrade first"), "{refusal}");
+    assert_eq!(metadata.system(later()).await.unwrap().connector("new").unwrap(), None);
+    propose(raise(3)).await.unwrap();
+    propose(new).await.unwrap();
+    assert!(metadata.system(later()).await.unwrap().connector("new").unwrap().is_some());
+    cluster.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -21,15 +70,7 @@ async fn a_new_field_waits_for_its_level() {
     let refusal = metadata.propose(DATA, new.clone(), later()).await.unwrap_err().to_string();
     assert!(refusal.contains("finish the upgrade first"), "{refusal}");
     assert_eq!(level().await, Level::ONE);
-    let boot = RegisterBoot {
-        node: 1,
-        boot: 1,
-        version: Level::TWO.announce("test"),
-        rpc_address: "127.0.0.1:2".to_owned(),
-        process: vec![1; 16].into(),
-        ..RegisterBoot::default()
-    };
-    for command in [harness::cluster(What::RegisterBoot(boot)), raise(2)] {
+    for command in [boot(Level::TWO), raise(2)] {
         metadata.propose(GroupId::SYSTEM, command, later()).await.unwrap();
     }
     metadata.propose(DATA, new, later()).await.unwrap();
