@@ -6,6 +6,7 @@
 
 use std::sync::Arc;
 
+use skep_admission::out_of_line;
 use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{
     CopyEntry, Entry, EntryKind, FolderSums, MoveEntry, Precondition, tree_command,
@@ -352,7 +353,7 @@ async fn transfer(
             other => return other,
         }
     }
-    StagedCopy::new(running, endpoints, source).build(position).await
+    out_of_line::boxed(|| StagedCopy::new(running, endpoints, source).build(position)).await
 }
 
 async fn move_at_once(
