@@ -46,8 +46,7 @@ impl PageCutter {
 
 /// Returns true if a row of this column family has the kind `K`.
 pub(super) fn is_of_kind<K: StateKey>(family: u32, row: &BackupRow) -> bool {
-    Family::ALL.get(family as usize) == Some(&K::FAMILY)
-        && row.key.first() == Some(&K::KIND.number())
+    Family::ALL.get(family as usize) == Some(&K::FAMILY) && row.key.first() == Some(&K::NUMBER)
 }
 
 pub(super) fn decode<M: Message + Default>(row: &BackupRow) -> Result<M, StateError> {
