@@ -190,9 +190,14 @@ pub(super) fn roots(call: &Call) -> S3Result<Vec<KeyRoot>> {
 /// Returns the slug to which a listing of a joint bucket is confined, if there is one.
 ///
 /// The holder of a key pair may take `data` for a bucket of their own, and a sync to it deletes
-/// whatever it lists. A delimiter makes no difference, since rclone walks the tree by levels.
+/// whatever it lists. A listing of one level shows only the workspaces' names, so it stays allowed,
+/// except for rclone, whose sync walks the tree by levels.
 fn only_workspace(call: &Call) -> S3Result<Option<String>> {
     if call.address.bucket != DATA_BUCKET || call.credential != Credential::KeyPair {
+        return Ok(None);
+    }
+    let walks = call.header("user-agent").is_some_and(|agent| agent.contains("rclone"));
+    if call.parameters.text("delimiter") == "/" && !walks {
         return Ok(None);
     }
     let prefix = sent_key(call, "prefix");

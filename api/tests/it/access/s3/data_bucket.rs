@@ -13,8 +13,18 @@ use crate::people_fixtures::text_of;
 const LISTINGS: [&str; 4] = ["list-type=1", "list-type=2", "versions", "uploads"];
 
 impl Office {
-    /// Lists a bucket by a URL that a key pair has signed.
+    /// Lists a bucket as rclone, by a URL that a key pair has signed.
     async fn list_by_pair(&self, pair: &Value, bucket: &str, query: &str) -> TestResponse {
+        self.list_with("rclone/v1.73.0", pair, bucket, query).await
+    }
+
+    async fn list_with(
+        &self,
+        agent: &str,
+        pair: &Value,
+        bucket: &str,
+        query: &str,
+    ) -> TestResponse {
         let operation = query.split('&').next().filter(|first| !first.contains('='));
         let operation = operation.map(|name| format!("?{name}")).unwrap_or_default();
         let expires = now_micros() / 1_000_000 + 600;
@@ -26,7 +36,9 @@ impl Office {
             .append_pair("Expires", &expires.to_string())
             .append_pair("Signature", &STANDARD.encode(hmac::sign(&key, signed.as_bytes())))
             .finish();
-        self.node.send(request("", "GET", &format!("/{bucket}?{query}&{signature}"), "")).await
+        let mut listing = request("", "GET", &format!("/{bucket}?{query}&{signature}"), "");
+        listing.headers_mut().insert("user-agent", agent.parse().unwrap());
+        self.node.send(listing).await
     }
 
     /// Gives Ana the key `a` and an upload of `b` in `photos` and in `photos-old`. Returns a pair.
@@ -81,6 +93,24 @@ async fn data_lists_only_the_named_workspace_while_io_and_tokens_list_all() {
         assert_eq!(keys(office.list_by_pair(&pair, "io", listing).await), all, "{listing}");
         let by_token = request(&office.ana.token, "GET", &format!("/data?{listing}"), "");
         assert_eq!(keys(office.node.send(by_token).await), all, "{listing}");
+    }
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn other_programs_may_list_only_the_top_level_of_data() {
+    let office = Office::with(&[]).await;
+    let pair = office.fill_photos().await;
+    for listing in LISTINGS {
+        let query = format!("{listing}&delimiter=/");
+        let top = office.list_with("aws-cli/2.31.0", &pair, "data", &query).await;
+        assert!(texts_of(&top, "Prefix").contains(&"photos/".to_owned()), "{}", top.text());
+        assert!(texts_of(&top, "Key").is_empty(), "{}", top.text());
+        for delimiter in ["", "&delimiter=%7C"] {
+            let query = format!("{listing}{delimiter}");
+            let refused = office.list_with("aws-cli/2.31.0", &pair, "data", &query).await;
+            assert_eq!(texts_of(&refused, "Code"), ["InvalidRequest"], "{query}");
+        }
     }
     office.node.stop().await;
 }
