@@ -7,6 +7,7 @@
 use bytes::Bytes;
 use prost::Message;
 use serde::Serialize;
+use skep_metadata::level::Level;
 use time::OffsetDateTime;
 use time::macros::format_description;
 
@@ -102,11 +103,16 @@ impl BackupSummary {
 }
 
 impl BackupNumber {
-    /// Returns the target's highest number plus one. The cluster cannot count, because a restore
-    /// rewinds it. Call this before the snapshots, so that a slow run never outranks a later one.
-    pub(crate) async fn next(target: &BackupTarget) -> Result<Self, OffsiteError> {
-        let highest = ids(target).await?.last().map_or(0, |id| Self::of(id).0);
-        Ok(Self(highest.saturating_add(1)))
+    /// Returns the target's highest number. The cluster cannot count, because a restore rewinds
+    /// it. Call this before the snapshots, so that a slow run never outranks a later one.
+    pub(crate) async fn highest(target: &BackupTarget) -> Result<Self, OffsiteError> {
+        Ok(ids(target).await?.last().map_or(Self(0), |id| Self::of(id)))
+    }
+
+    /// Returns the number for the next backup of a cluster at this level. Below level 3 it does not
+    /// rise, because an older release may still write a later backup, which has no number.
+    pub(crate) fn next_at(self, level: Level) -> Self {
+        if level >= Level::THREE { Self(self.0.saturating_add(1)) } else { self }
     }
 
     fn of(id: &str) -> Self {
@@ -131,7 +137,7 @@ impl BackupManifest {
         let plain = target.key.open(name.as_bytes(), sealed);
         let manifest = plain.and_then(|plain| Self::decode(plain).ok());
         let manifest = manifest.ok_or(OffsiteError::DamagedManifest(id))?;
-        if manifest.level > skep_metadata::level::Level::NEWEST.0 {
+        if manifest.level > Level::NEWEST.0 {
             return Err(OffsiteError::Format(manifest.level));
         }
         Ok(manifest)

@@ -100,8 +100,9 @@ impl BackupRunArguments {
             let catalog = Catalog::load(&target, scratch, meter).await?;
             meter.begin("taking snapshots", 0);
             let mut metadata = Backup::begin(&catalog.scratch.join("metadata"))?;
-            let number = BackupNumber::next(&target).await?;
+            let highest = BackupNumber::highest(&target).await?;
             download_with_retries(config, &mut metadata).await?;
+            let number = highest.next_at(metadata.level());
             let mut run = BackupRun::new(&catalog, number, &metadata, meter);
             run.bytes_per_second = self.limit;
             run.copy(calls, &lock).await

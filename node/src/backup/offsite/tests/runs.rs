@@ -5,6 +5,7 @@ use std::fs;
 use bytes::Bytes;
 use prost::Message;
 use skep_metadata::keys::{ChunkKey, StateKey};
+use skep_metadata::level::Level;
 use skep_metadata::store::Family;
 use skep_metadata::wire::meta::v1::{ChunkRecord, PlacedChunk};
 use skep_placement::chunk::ChunkChecksum;
@@ -84,7 +85,7 @@ impl Site {
 
     /// Makes the next backup with the clock at `day`, and returns its id.
     async fn back_up(&self, day: u64, chunks: &[&'static str]) -> String {
-        let number = BackupNumber::next(&self.target).await.unwrap();
+        let number = BackupNumber::highest(&self.target).await.unwrap().next_at(Level::NEWEST);
         self.run(number, day, Chunks(chunks)).await.unwrap()
     }
 
@@ -146,7 +147,18 @@ async fn no_clock_changes_the_order_of_backups() {
     assert_eq!(site.ids().await, ids);
     site.keep_last(2).await;
     assert_eq!(site.ids().await, ids[11..]);
-    assert_eq!(BackupNumber::next(&site.target).await.unwrap(), BackupNumber(12));
+    assert_eq!(BackupNumber::highest(&site.target).await.unwrap(), BackupNumber(11));
+}
+
+#[tokio::test]
+async fn an_older_release_can_still_write_the_newest_backup() {
+    let site = Site::new().await;
+    site.run(BackupNumber(0), 1, Chunks(&["by the old release"])).await.unwrap();
+    let number = BackupNumber::highest(&site.target).await.unwrap().next_at(Level::TWO);
+    site.run(number, 2, Chunks(&["during the upgrade"])).await.unwrap();
+    let last = site.run(BackupNumber(0), 3, Chunks(&["after going back"])).await.unwrap();
+    site.keep_last(1).await;
+    assert_eq!(site.ids().await, [last]);
 }
 
 #[tokio::test]
@@ -157,7 +169,7 @@ async fn a_damaged_manifest_keeps_its_place() {
     fs::write(site.folder.path().join("target").join(object_name(&damaged)), "damage").unwrap();
     let newest = site.newest().await;
     assert!(matches!(newest, Err(OffsiteError::DamagedManifest(id)) if id == damaged));
-    assert_eq!(BackupNumber::next(&site.target).await.unwrap(), BackupNumber(3));
+    assert_eq!(BackupNumber::highest(&site.target).await.unwrap(), BackupNumber(2));
 }
 
 #[tokio::test]
