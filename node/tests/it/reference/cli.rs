@@ -34,11 +34,7 @@ fn the_page_is_current() {
     });
     let mut page = after_help(&root) + &table(["Command", "Purpose"], contents);
     // Nearly every command has the arguments of this one, so no section names them.
-    let plain = root
-        .find_subcommand("config")
-        .unwrap()
-        .find_subcommand("check")
-        .unwrap();
+    let plain = root.find_subcommand("config").unwrap().find_subcommand("check").unwrap();
     let implied: Vec<_> = arguments(plain).collect();
     let mut shared = frequent_flags(&root);
     shared.retain(|flag| !implied.contains(flag));
@@ -61,20 +57,14 @@ fn frequent_flags(root: &Command) -> Vec<Argument> {
         }
     }
     let mut flags: Vec<_> = uses.keys().cloned().collect();
-    flags.sort_by(|left, right| {
-        left.name
-            .cmp(&right.name)
-            .then(uses[right].cmp(&uses[left]))
-    });
+    flags.sort_by(|left, right| left.name.cmp(&right.name).then(uses[right].cmp(&uses[left])));
     flags.dedup_by(|left, right| left.name == right.name);
     flags.retain(|flag| uses[flag] >= SHARED_USES_MIN);
     flags
 }
 
 fn visible(parent: &Command) -> impl Iterator<Item = &Command> {
-    parent
-        .get_subcommands()
-        .filter(|command| !command.is_hide_set())
+    parent.get_subcommands().filter(|command| !command.is_hide_set())
 }
 
 /// Describes a command and its subcommands. `explained` has the latest meaning of each name, which
@@ -82,11 +72,7 @@ fn visible(parent: &Command) -> impl Iterator<Item = &Command> {
 fn section(command: &Command, implied: &[Argument], explained: &mut Vec<Argument>) -> String {
     let name = command.get_bin_name().unwrap();
     let level = "#".repeat(name.split(' ').count());
-    let about = command
-        .get_long_about()
-        .or_else(|| command.get_about())
-        .unwrap()
-        .to_string();
+    let about = command.get_long_about().or_else(|| command.get_about()).unwrap().to_string();
     let usage = command.clone().render_usage().to_string();
     let mut text = format!("\n{level} {name}\n\n{}.\n", about.trim_end_matches('.'));
     for alias in command.get_visible_aliases() {
@@ -112,9 +98,7 @@ fn section(command: &Command, implied: &[Argument], explained: &mut Vec<Argument
 }
 
 fn after_help(command: &Command) -> String {
-    let block = command
-        .get_after_help()
-        .map(|text| format!("\n```text\n{text}\n```\n"));
+    let block = command.get_after_help().map(|text| format!("\n```text\n{text}\n```\n"));
     block.unwrap_or_default().replace(EXAMPLE_CONFIG, "")
 }
 
@@ -122,46 +106,25 @@ fn after_help(command: &Command) -> String {
 fn list(arguments: &[Argument]) -> String {
     let item = |Argument { name, meaning, .. }: &Argument| format!("- {name}: {meaning}\n");
     let items: String = arguments.iter().map(item).collect();
-    if items.is_empty() {
-        items
-    } else {
-        format!("\n{items}")
-    }
+    if items.is_empty() { items } else { format!("\n{items}") }
 }
 
 fn arguments(command: &Command) -> impl Iterator<Item = Argument> {
     let is_built_in =
         |argument: &Arg| matches!(argument.get_action(), ArgAction::Help | ArgAction::Version);
     let all = command.get_arguments();
-    all.filter(move |argument| !argument.is_hide_set() && !is_built_in(argument))
-        .map(describe)
+    all.filter(move |argument| !argument.is_hide_set() && !is_built_in(argument)).map(describe)
 }
 
 fn describe(argument: &Arg) -> Argument {
-    let help = argument
-        .get_long_help()
-        .or_else(|| argument.get_help())
-        .unwrap()
-        .to_string();
+    let help = argument.get_long_help().or_else(|| argument.get_help()).unwrap().to_string();
     let mut meaning = format!("{}.", help.trim_end_matches('.').replace('\n', " "));
-    let mut defaults = Vec::from_iter(
-        argument
-            .get_env()
-            .map(|name| format!("${}", name.display())),
-    );
+    let mut defaults =
+        Vec::from_iter(argument.get_env().map(|name| format!("${}", name.display())));
     if argument.get_action().takes_values() {
-        defaults.extend(
-            argument
-                .get_default_values()
-                .iter()
-                .map(|text| text.display().to_string()),
-        );
-        let values = code_list(
-            argument
-                .get_possible_values()
-                .iter()
-                .map(|value| value.get_name()),
-        );
+        defaults
+            .extend(argument.get_default_values().iter().map(|text| text.display().to_string()));
+        let values = code_list(argument.get_possible_values().iter().map(|value| value.get_name()));
         if !values.is_empty() {
             meaning += &format!(" Values: {values}.");
         }
@@ -172,9 +135,5 @@ fn describe(argument: &Arg) -> Argument {
     }
     let short = argument.get_short().map(|letter| format!("-{letter}"));
     let name = code_list(short.into_iter().chain([argument.to_string()]));
-    Argument {
-        name,
-        meaning,
-        is_flag: !argument.is_positional(),
-    }
+    Argument { name, meaning, is_flag: !argument.is_positional() }
 }
