@@ -22,8 +22,9 @@ pub(crate) struct Peaks {
 
 impl Peaks {
     pub(crate) const OPTIMISED: Self =
-        Self { largest_mib: &[6500, 5000, 2500, 2500], other_mib: 1000 };
-    pub(crate) const UNOPTIMISED: Self = Self { largest_mib: &[4000, 3000, 2000], other_mib: 1000 };
+        Self { largest_mib: &[7400, 6900, 2500, 1900], other_mib: 1000 };
+    pub(crate) const UNOPTIMISED: Self =
+        Self { largest_mib: &[3200, 3000, 2400, 2000], other_mib: 1300 };
     pub(crate) const ROCKSDB: Self = Self { largest_mib: &[], other_mib: 2100 };
 
     /// Returns the memory that the largest compiler needs.

@@ -37,7 +37,7 @@ impl Office {
             .append_pair("Signature", &STANDARD.encode(hmac::sign(&key, signed.as_bytes())))
             .finish();
         let mut listing = request("", "GET", &format!("/{bucket}?{query}&{signature}"), "");
-        listing.headers_mut().insert("user-agent", agent.parse().unwrap());
+        listing.headers_mut().insert("user-agent", agent.parse().expect("the agent is text"));
         self.node.send(listing).await
     }
 
