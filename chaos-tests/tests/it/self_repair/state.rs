@@ -7,8 +7,8 @@ use skep_chaos_tests::skipped::{is_short_run, skip};
 use skep_chaos_tests::wait::wait_for;
 
 use super::{
-    FILES, LIMIT, STEPS, SYSTEM, find, flip, node_folder, run, scrub, start, store,
-    wait_for_status, wait_until_equal,
+    FILES, LIMIT, STEPS, SYSTEM, find, flip, node_folder, scrub, start, store, wait_for_status,
+    wait_until_equal,
 };
 
 /// Makes the nodes purge their logs, so that a state cannot be rebuilt from the local log.
@@ -20,12 +20,15 @@ pub(super) fn damage(cluster: &Cluster, node: usize, group: usize, kind: &str) {
 }
 
 pub(super) async fn wait_counted(cluster: &Cluster, node: usize, group: usize, what: &str) {
+    wait_for(what, LIMIT, async || counted(cluster, node, group, what).await).await;
+}
+
+async fn counted(cluster: &Cluster, node: usize, group: usize, what: &str) -> Result<(), String> {
     let (name, label) = (format!("skep_raft_{what}_total"), format!("group=\"{group}\""));
-    wait_for(&name, LIMIT, async || match cluster.client(node).counter_of(&name, &label).await? {
+    match cluster.client(node).counter_of(&name, &label).await? {
         0 => Err(format!("none of group {group} on node {node}")),
         _ => Ok(()),
-    })
-    .await;
+    }
 }
 
 /// Starts a cluster whose replica states have been written to files and whose datasource logs have
@@ -44,12 +47,14 @@ pub(super) async fn filled(nodes: usize) -> (Cluster, Oracle) {
 async fn damaged_states_are_rebuilt_while_running_and_at_start() {
     let (mut cluster, mut oracle) = filled(3).await;
     // The caches hide this damage from clients, so only a check that reads the files can find it.
+    // A compaction can also write the files anew from the caches, and leave nothing to rebuild.
     for group in [SYSTEM, FILES] {
-        damage(&cluster, 0, group, ".sst");
-    }
-    run(&cluster, &["scrub"]).await;
-    for group in [SYSTEM, FILES] {
-        wait_counted(&cluster, 0, group, "replicas_rebuilt").await;
+        wait_for("a rebuild", LIMIT, async || {
+            damage(&cluster, 0, group, ".sst");
+            wait_until_equal(&cluster).await;
+            counted(&cluster, 0, group, "replicas_rebuilt").await
+        })
+        .await;
     }
     store(&cluster, 0, &mut oracle, 3, 1_000).await;
 
