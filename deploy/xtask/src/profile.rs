@@ -7,7 +7,7 @@ use crate::jobs::Peaks;
 pub(crate) enum Profile {
     /// For packages and published figures.
     Release,
-    /// Nearly as fast as a release, and quick to build again after an edit.
+    /// Optimised like a release, but quicker to build again after an edit.
     Tune,
     /// Slow, but quick to build for the first time.
     Demo,

@@ -47,7 +47,7 @@ pub(super) async fn filled(nodes: usize) -> (Cluster, Oracle) {
 async fn damaged_states_are_rebuilt_while_running_and_at_start() {
     let (mut cluster, mut oracle) = filled(3).await;
     // The caches hide this damage from clients, so only a check that reads the files can find it.
-    // A compaction can also write the files anew from the caches, and leave nothing to rebuild.
+    // A compaction can also rewrite the files from the caches, and leave nothing to rebuild.
     for group in [SYSTEM, FILES] {
         wait_for("a rebuild", LIMIT, async || {
             damage(&cluster, 0, group, ".sst");

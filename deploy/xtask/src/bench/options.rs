@@ -36,7 +36,7 @@ pub(crate) struct BenchOptions {
     #[arg(long, value_name = "FILTER", num_args = 0..=1, default_missing_value = "")]
     #[arg(exclusive = true)]
     pub(crate) micro: Option<String>,
-    /// Build with the profile `tune`, which takes minutes after an edit; stores no results
+    /// Build with the profile `tune`, which is quicker after an edit; stores no results
     #[arg(long)]
     pub(crate) tune: bool,
     /// List the rows and exit
