@@ -125,6 +125,8 @@ pub struct Authorized<A, S> {
     action: rights::Action,
     clearance: Clearance,
     is_browsing: bool,
+    /// True if an operator acts in the name of `who`.
+    is_by_operator: bool,
     /// The charge for the proof's memory, if its request has made many proofs or a large one.
     memory: Option<BudgetPermit<RecordId>>,
     proves: PhantomData<fn() -> A>,
@@ -171,7 +173,16 @@ impl<A: Action, S: Subject> Authorized<A, S> {
 
     fn cleared(who: Arc<SignedIn>, subject: S, clearance: Clearance) -> Self {
         let (action, proves) = (A::ACTION, PhantomData);
-        Self { who, subject, action, clearance, is_browsing: false, memory: None, proves }
+        Self {
+            who,
+            subject,
+            action,
+            clearance,
+            is_browsing: false,
+            is_by_operator: false,
+            memory: None,
+            proves,
+        }
     }
 
     /// Keeps a charge until the proof is dropped.
@@ -246,6 +257,12 @@ impl<A: Action, S: Subject> Authorized<A, S> {
     /// Returns true if the proof allows only viewing the content in the page.
     pub(crate) fn is_preview(&self) -> bool {
         matches!(self.action, rights::Action::PreviewContent | rights::Action::ViewContent)
+    }
+
+    /// Returns true for an operator, and for an administrator whose credential has no scopes.
+    pub(crate) fn is_by_administrator(&self) -> bool {
+        let who = self.who.identity();
+        self.is_by_operator || self.who.is_operator() || (who.admin && who.scopes.is_empty())
     }
 
     /// Returns the subject of the proof.
@@ -351,8 +368,26 @@ impl<A: Action> Authorized<A, Place> {
 impl<A: ContentAction> Authorized<A, Place> {
     /// Converts a proof for content to one common type. Renewals still check the original action.
     pub(crate) fn into_reading(self) -> Authorized<PreviewContent, Place> {
-        let Self { who, subject, action, clearance, is_browsing, memory, proves: _ } = self;
-        Authorized { who, subject, action, clearance, is_browsing, memory, proves: PhantomData }
+        let Self {
+            who,
+            subject,
+            action,
+            clearance,
+            is_browsing,
+            is_by_operator,
+            memory,
+            proves: _,
+        } = self;
+        Authorized {
+            who,
+            subject,
+            action,
+            clearance,
+            is_browsing,
+            is_by_operator,
+            memory,
+            proves: PhantomData,
+        }
     }
 }
 
@@ -384,7 +419,7 @@ impl Authorized<WriteTree, Place> {
         }
         let who = Arc::new(SignedIn::named(view, login)?);
         let subject = Place::find(view, &who, path)?;
-        Self::decide(view, who, subject)
+        Ok(Self { is_by_operator: true, ..Self::decide(view, who, subject)? })
     }
 }
 

@@ -32,7 +32,9 @@ pub(crate) struct PurgeRequest {
 pub(crate) struct PurgeStep {
     /// The number of files.
     files: usize,
-    /// The size of all their versions. Contents that other files share are not freed.
+    /// The number of versions of other files that were deleted by their ids.
+    versions: u64,
+    /// The size of both. Contents that other files share are not freed.
     bytes: u64,
     /// The size of the contents that only their grace period still kept. The first step frees them,
     /// unless `OlderThanSeconds` is set.
@@ -81,7 +83,13 @@ pub(crate) async fn purge(request: RestRequest) -> RestResult {
         Ok(entry) => format!("{entry}.{part}"),
         Err(_at_end) => next_part.map(|next| format!(".{next}")).unwrap_or_default(),
     };
-    Ok(answer(PurgeStep { files: page.files.len(), bytes: page.bytes, condemned_bytes, cursor }))
+    Ok(answer(PurgeStep {
+        files: page.files.len(),
+        versions: page.hidden_versions,
+        bytes: page.bytes,
+        condemned_bytes,
+        cursor,
+    }))
 }
 
 /// Returns the part and the entry after which a purge continues.

@@ -60,7 +60,10 @@ async fn policies_are_listed_created_updated_and_deleted() {
         .iter()
         .filter_map(|policy| policy["Uuid"].as_str())
         .collect();
-    assert_eq!(uuids, ["keep-all", "default-policy", "regular-pruning", "keep-until-deleted"]);
+    assert_eq!(
+        uuids,
+        ["keep-all", "default-policy", "regular-pruning", "keep-until-deleted", "keep-for-history"]
+    );
     assert_eq!(
         listed["Policies"][1]["KeepPeriods"][2],
         json!({"IntervalStart": "30d", "MaxNumber": 0})
@@ -85,7 +88,7 @@ async fn policies_are_listed_created_updated_and_deleted() {
     let all = node.rest(&token, "GET", "/a/config/versioning", &Value::Null).await.json();
     assert_eq!(
         all["Policies"].as_array().map(Vec::len),
-        Some(5),
+        Some(6),
         "updating a policy does not duplicate it"
     );
 

@@ -227,14 +227,11 @@ async fn failed_restore_changes_nothing() {
         .rest(&token, "DELETE", &format!("/n/node/{uuid}/versions/{version}"), &Value::Null)
         .await;
     assert_eq!(deleted.status, 200, "{}", deleted.text());
-    let task = restore(&node, &token, "common-files/d", &then).await;
+    let purge = json!({"Datasource": "pydiods1", "Confirm": true});
+    assert_eq!(node.rest(&token, "POST", "/a/skep/purge", &purge).await.status, 200);
+    let task = restore(&node, &token, "common-files/d/f", &then).await;
     assert_eq!(task["Status"], "Error", "{task}");
-    assert!(
-        task["StatusMessage"]
-            .as_str()
-            .is_some_and(|why| why.contains("Keep all") && why.contains("the file is f")),
-        "{task}"
-    );
+    assert!(task["StatusMessage"].as_str().is_some_and(|why| why.contains("Keep all")), "{task}");
     assert_eq!(node.names(&token, "common-files/d").await, ["f", "g"], "nothing was restored");
     let begin = |at: String| {
         json!({

@@ -122,6 +122,8 @@ async fn deleted_versions_return_410_and_unknown_ones_404() {
         .rest(&token, "DELETE", &format!("/n/node/{uuid}/versions/{}", versions[0]), &Value::Null)
         .await;
     assert_eq!(deleted.status, 200, "{}", deleted.text());
+    let purge = json!({"Datasource": "pydiods1", "Confirm": true});
+    assert_eq!(node.rest(&token, "POST", "/a/skep/purge", &purge).await.json()["Versions"], 1);
     for way in [
         format!("common-files/v.txt?versionId={}", versions[0]),
         format!("common-files@{then}/v.txt"),

@@ -9,8 +9,8 @@ use super::people::rest::RestTarget;
 use super::{amount, output};
 
 const AFTER_HELP: &str = "\
-A purged file can no longer be read from the history or restored. Live files, their old versions
-and recycle bins are never purged. An interrupted purge can be repeated.
+A purged file can no longer be read from the history or restored. Live and recycled files lose
+only the versions that somebody has deleted. An interrupted purge can be repeated.
 
 Examples:
   skep purge --config /etc/skep/skep.toml
@@ -36,6 +36,7 @@ pub(super) struct PurgeArguments {
 /// The sums of all steps in one datasource.
 struct Purged {
     files: u64,
+    versions: u64,
     bytes: u64,
     condemned_bytes: u64,
 }
@@ -44,19 +45,26 @@ pub(super) fn run(arguments: &PurgeArguments) -> Result<(), CliError> {
     let (mut results, mut has_found_any) = (Vec::new(), false);
     let verb = if arguments.yes { "purged" } else { "would purge" };
     for name in chosen_datasources(arguments)? {
-        let Purged { files, bytes, condemned_bytes } = purge(arguments, &name)?;
-        has_found_any |= files > 0 || condemned_bytes > 0;
+        let Purged { files, versions, bytes, condemned_bytes } = purge(arguments, &name)?;
+        has_found_any |= files > 0 || versions > 0 || condemned_bytes > 0;
         if !arguments.target.json {
             let noun = if files == 1 { "file" } else { "files" };
             let size = output::bytes(bytes);
-            output::line(format!("{name}: {verb} {files} permanently deleted {noun}, {size}"));
+            let others = match versions {
+                0 => String::new(),
+                1 => " and 1 deleted version".to_owned(),
+                _ => format!(" and {versions} deleted versions"),
+            };
+            let what = format!("{files} permanently deleted {noun}{others}");
+            output::line(format!("{name}: {verb} {what}, {size}"));
             if condemned_bytes > 0 {
                 let size = output::bytes(condemned_bytes);
                 output::line(format!("{name}: {verb} {size} awaiting collection"));
             }
         }
         results.push(json!({
-            "Datasource": name, "Files": files, "Bytes": bytes, "CondemnedBytes": condemned_bytes
+            "Datasource": name, "Files": files, "Bytes": bytes, "CondemnedBytes": condemned_bytes,
+            "Versions": versions
         }));
     }
     if arguments.target.json {
@@ -93,14 +101,16 @@ fn purge(arguments: &PurgeArguments, name: &str) -> Result<Purged, CliError> {
         "Confirm": arguments.yes,
     });
     let (mut files, mut bytes, mut condemned_bytes) = (0, 0, 0);
+    let mut versions = 0;
     let progress = ProgressBar::new_spinner();
     loop {
         let step = arguments.target.call("POST /a/skep/purge", &request)?;
         files += step["Files"].as_u64().unwrap_or(0);
+        versions += step["Versions"].as_u64().unwrap_or(0);
         bytes += step["Bytes"].as_u64().unwrap_or(0);
         condemned_bytes += step["CondemnedBytes"].as_u64().unwrap_or(0);
         let Some(cursor) = step["Cursor"].as_str().filter(|cursor| !cursor.is_empty()) else {
-            return Ok(Purged { files, bytes, condemned_bytes });
+            return Ok(Purged { files, versions, bytes, condemned_bytes });
         };
         request["Cursor"] = json!(cursor);
         progress.set_message(format!("{name}: {files} files so far, {}", output::bytes(bytes)));

@@ -11,7 +11,7 @@ use crate::admin_rpc::wire::{
 
 const AFTER_HELP: &str = "\
 Only known damage counts; `skep scrub --wait` finds the rest. If devices are silent, bring them
-back first. Otherwise, upload these files again and delete their unreadable versions.
+back first. Otherwise, upload these files again, delete their unreadable versions and purge.
 
 Examples:
   skep unreadable --config /etc/skep/skep.toml";

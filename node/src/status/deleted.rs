@@ -58,6 +58,7 @@ impl DeletedScans {
         // The advice names datasources, so it needs the sums of their parts.
         super::parts::sum_up(status, &metadata.system_stale());
         advise(status, metadata.level());
+        advise_on_buckets(status, metadata);
     }
 }
 
@@ -102,7 +103,7 @@ async fn read_page(
             bytes: page.bytes + if page.cursor.is_empty() { row.unlinked_bytes } else { 0 },
             expired_bytes: page.bytes,
             cursor: page.cursor,
-            files: Vec::new(),
+            ..meta::DeletedPage::default()
         }),
         _ => None,
     }
@@ -137,6 +138,20 @@ fn advise(status: &mut ClusterStatus, level: Level) {
             "datasource {name} keeps {} of deleted files for ever, although its history has passed \
              them; `skep datasource set {name} --policy keep-until-deleted` frees them{when}",
             size(*expired_bytes)
+        ));
+    }
+}
+
+/// Points out the policy `none` of the buckets, which earlier levels set without being asked.
+fn advise_on_buckets(status: &mut ClusterStatus, metadata: &Metadata) {
+    let buckets = metadata.system_stale().datasource_by_name("buckets");
+    if buckets.ok().flatten().is_some_and(|record| record.current_only) {
+        let when =
+            if metadata.level() < Level::THREE { " once the upgrade is finished" } else { "" };
+        status.advice.push(format!(
+            "datasource buckets keeps overwritten objects for a day, and full disks purge its \
+             deleted ones; `skep datasource set buckets --policy keep-for-history` keeps both as \
+             long as its history{when}"
         ));
     }
 }

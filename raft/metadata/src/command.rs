@@ -5,6 +5,7 @@
 #![deny(clippy::wildcard_enum_match_arm, clippy::float_arithmetic)]
 #![cfg_attr(not(test), deny(clippy::indexing_slicing))]
 
+mod abandoned;
 mod activity;
 mod adopt;
 mod backup;

@@ -9,6 +9,7 @@
 //! - Keys of one kind sort like the tuples of their parts.
 //! - Kind numbers and families never change.
 
+mod abandoned;
 mod answer;
 mod audit;
 mod by_id;
@@ -31,6 +32,7 @@ mod folder_name;
 mod gone;
 mod grant;
 mod group;
+mod hidden;
 mod history;
 mod idempotent;
 mod inline;
@@ -85,6 +87,7 @@ use prost::Message;
 
 use crate::store::{Family, StateError};
 
+pub use abandoned::AbandonedKey;
 pub use answer::AnswerKey;
 pub use audit::AuditKey;
 pub use by_id::ByIdKey;
@@ -110,6 +113,7 @@ pub use folder_name::FolderNameKey;
 pub use gone::GoneKey;
 pub use grant::{GrantByWorkspaceKey, GrantKey};
 pub use group::GroupKey;
+pub use hidden::{HiddenExpiryKey, HiddenKey};
 pub use history::HistoryKey;
 pub use idempotent::{IdempotentExpiryKey, IdempotentKey};
 pub use inline::inline;
@@ -312,6 +316,9 @@ impl KeyKind {
 #[repr(u8)]
 pub(crate) enum LaterKind {
     DesktopWorkspaces = 220,
+    Hidden = 225,
+    HiddenExpiry = 226,
+    Abandoned = 227,
 }
 
 /// A typed key, which defines its encoding, its column family and the type of its value.

@@ -237,6 +237,10 @@ impl SystemView {
         datasource: &DatasourceRecord,
     ) -> Result<VersioningPolicyRecord, StateError> {
         match RecordId::try_from(datasource.policy.as_ref()) {
+            Ok(id) if policy::follows_history(&id.0) && datasource.history_seconds != 0 => {
+                let keep_all_seconds = datasource.history_seconds;
+                Ok(VersioningPolicyRecord { keep_all_seconds, ..policy::keep_for_history() })
+            }
             Ok(id) => self.policy(id)?.ok_or_else(|| {
                 StateError::corrupt(format!(
                     "datasource {} refers to the missing policy {id}",

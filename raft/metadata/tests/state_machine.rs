@@ -34,6 +34,8 @@ mod fuzz;
 mod gate;
 #[path = "state_machine/group.rs"]
 mod group;
+#[path = "state_machine/hidden_versions.rs"]
+mod hidden_versions;
 #[path = "state_machine/identities.rs"]
 mod identities;
 #[path = "state_machine/identity.rs"]
@@ -68,6 +70,8 @@ mod origins;
 mod pair;
 #[path = "state_machine/past_model.rs"]
 mod past_model;
+#[path = "state_machine/path_pins.rs"]
+mod path_pins;
 #[path = "state_machine/people.rs"]
 mod people;
 #[path = "state_machine/policies.rs"]

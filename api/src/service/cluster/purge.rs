@@ -1,4 +1,4 @@
-//! Frees permanently deleted files at an administrator's request, one page of entries at a time.
+//! Frees permanently deleted files and hidden versions on request, one page of entries at a time.
 //!
 //! The datasource's group checks again that each file is deleted, so a restore in between wins, and
 //! any step can be repeated.
@@ -68,21 +68,26 @@ impl Service {
             return Err(Failure::new(ErrorCode::Conflict, why));
         }
         let datasource = DatasourceId(record.id);
+        let deleted_until = wanted.deleted_until;
         let found = self.query_as_cluster(datasource, query::What::Deleted(wanted)).await?;
         let Some(answer::What::Deleted(page)) = found.what else {
             return Err(Failure::new(ErrorCode::Internal, "the group did not list deleted files"));
         };
-        if mode == ActionMode::DryRun || page.files.is_empty() {
+        if mode == ActionMode::DryRun || (page.files.is_empty() && page.hidden_versions == 0) {
             return Ok(page);
         }
         check_may_purge(view, record)?;
-        let mut left: &[Bytes] = &page.files;
-        while !left.is_empty() {
-            let what = Some(content_command::What::PurgeFiles(PurgeFiles { files: left.to_vec() }));
-            let what = command::What::Content(ContentCommand { what });
-            let context = context.continued().once();
-            let next = self.propose(&proof, datasource.into(), what, &context).await?.done.cursor;
-            left = &left[left.iter().position(|file| *file == next).unwrap_or(left.len())..];
+        for (files, hidden_until) in [(&page.files, 0), (&page.files_with_hidden, deleted_until)] {
+            let mut left: &[Bytes] = files;
+            while !left.is_empty() {
+                let purge = PurgeFiles { files: left.to_vec(), hidden_until };
+                let what = Some(content_command::What::PurgeFiles(purge));
+                let what = command::What::Content(ContentCommand { what });
+                let context = context.continued().once();
+                let next =
+                    self.propose(&proof, datasource.into(), what, &context).await?.done.cursor;
+                left = &left[left.iter().position(|file| *file == next).unwrap_or(left.len())..];
+            }
         }
         Ok(page)
     }

@@ -73,6 +73,7 @@ impl Service {
         request: OpenRequest,
         context: &RequestContext,
     ) -> Result<ContentAnswer, Failure> {
+        let with_hidden = self.reads_hidden(proof);
         let question = |place: &Place| {
             query::What::Content(ContentQuery {
                 path: Some(place.entry()),
@@ -84,6 +85,7 @@ impl Service {
                 length: request.length,
                 chunks_max: limits::CHUNKS_PER_PAGE,
                 at: if request.version.is_some() { 0 } else { place.instant() },
+                with_hidden,
                 ..ContentQuery::default()
             })
         };

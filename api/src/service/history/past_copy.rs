@@ -6,6 +6,7 @@
 //! into the source's folder keeps the restrictions, by the lineage of its ids.
 
 use bytes::Bytes;
+use skep_metadata::level::Level;
 use skep_metadata::query::path_bytes;
 use skep_metadata::state::lineage;
 use skep_metadata::wire::meta::v1::{
@@ -47,7 +48,7 @@ impl Service {
             );
             return Err(Failure::new(ErrorCode::PreconditionFailed, why));
         }
-        self.check_return_of_copy(&mut from, to.subject(), context).await?;
+        let mut parents = self.check_return_of_copy(&mut from, to.subject(), context).await?;
         if is_own_past(from.subject(), to.subject()) && !request.shallow {
             let at = from.subject().instant();
             if let Some(done) = Box::pin(self.copy_back(&mut to, at, &request, context)).await? {
@@ -68,11 +69,11 @@ impl Service {
                 return Err(Failure::new(ErrorCode::AlreadyExists, why));
             }
             let (steps, at) = self.steps(
-                (from.subject(), &to),
+                (&from, &to),
                 &was,
                 &below,
                 there.as_ref(),
-                request.target_condition.as_ref(),
+                parents.guard(request.target_condition.clone()).as_ref(),
             )?;
             let steps = steps.into_iter().map(|what| BatchStep { what: Some(what) }).collect();
             match self
@@ -99,7 +100,9 @@ impl Service {
                     return Err(self.pruned(from.subject()));
                 }
                 // The target was created, changed or removed since it was read. Retry.
-                Err(failure) if is_race(&failure) && request.target_condition.is_none() => {}
+                Err(failure) if is_race(&failure) && request.target_condition.is_none() => {
+                    parents = self.check_return_of_copy(&mut from, to.subject(), &context).await?;
+                }
                 Err(failure) => return Err(failure),
             }
         }
@@ -149,7 +152,7 @@ impl Service {
     }
 
     /// Returns all of a folder's descendants at the instant, parents first, and true if some have
-    /// left the reach of the caller. Fails if they do not fit into one command.
+    /// left the reach of the caller or lost their content. Fails if they exceed one command.
     async fn past_descendants(
         &self,
         from: &mut Authorized<ReadContent, Place>,
@@ -183,7 +186,7 @@ impl Service {
     }
 
     /// Reads one page of a recursive listing of `path` at the instant `at`. The path may be
-    /// id-based, so that it survives renames.
+    /// id-based, so that it survives renames. A copy from the past lacks the missing contents.
     pub(in crate::service) async fn walk_page(
         &self,
         from: &mut Authorized<ReadContent, Place>,
@@ -192,7 +195,14 @@ impl Service {
         after: Vec<String>,
         context: &RequestContext,
     ) -> Result<WalkPage, Failure> {
-        let question = WalkQuery { path: Some(path), after, at, ..WalkQuery::default() };
+        let question = WalkQuery {
+            path: Some(path),
+            after,
+            at,
+            skips_missing: from.subject().instant() != 0 && self.metadata().level() >= Level::THREE,
+            with_hidden: self.reads_hidden(from),
+            ..WalkQuery::default()
+        };
         match self.query(from, query::What::Walk(question), context).await?.what {
             Some(answer::What::Walk(page)) => Ok(page),
             other => Err(absent_or_fault(from.subject(), other)),
@@ -202,12 +212,14 @@ impl Service {
     /// Returns the steps that recreate the tree, and the index of the step that creates its root.
     fn steps(
         &self,
-        (source, to): (&Place, &Authorized<WriteTree, Place>),
+        (from, to): (&Authorized<ReadContent, Place>, &Authorized<WriteTree, Place>),
         was: &Entry,
         below: &[WalkEntry],
         there: Option<&Entry>,
         condition: Option<&Precondition>,
     ) -> Result<(Vec<batch_step::What>, usize), Failure> {
+        let source = from.subject();
+        let with_hidden = self.reads_hidden(from);
         let (target, path) = (to.subject(), to.subject().entry());
         let is_restore = keeps_lineage((source, target), was, there);
         let kept = self.kept_lineages(source, to)?;
@@ -228,7 +240,7 @@ impl Service {
             && (lineage::are_related(&file.entry, &was.entry) || !kept.contains(&was.entry))
             && !target.is_in_recycle_bin()
             && let batch_step::What::UseVersion(used) =
-                self.recreate_step(path.clone(), Bytes::new(), was)
+                self.recreate_step(path.clone(), Bytes::new(), was, with_hidden)
         {
             let (etags_any, at) = (vec![file.etag.clone()], steps.len());
             let condition = Some(Precondition { etags_any, ..Precondition::default() });
@@ -260,16 +272,22 @@ impl Service {
         }
         let at = steps.len();
         let item = id_for(was);
-        steps.push(self.recreate_step(path, item.clone(), was));
+        steps.push(self.recreate_step(path, item.clone(), was, with_hidden));
         for walked in below.iter().filter(|walked| !walked.is_of_bin()) {
             let Some(entry) = &walked.entry else { continue };
             let path = EntryPath { base: item.clone(), names: walked.names.clone() };
-            steps.push(self.recreate_step(path, id_for(entry), entry));
+            steps.push(self.recreate_step(path, id_for(entry), entry, with_hidden));
         }
         Ok((steps, at))
     }
 
-    fn recreate_step(&self, path: EntryPath, entry: Bytes, was: &Entry) -> batch_step::What {
+    fn recreate_step(
+        &self,
+        path: EntryPath,
+        entry: Bytes,
+        was: &Entry,
+        with_hidden: bool,
+    ) -> batch_step::What {
         if is_folder(was) {
             return batch_step::What::CreateFolder(CreateFolder {
                 path: Some(path),
@@ -286,6 +304,7 @@ impl Service {
             of_version: was.version.clone(),
             condition: Some(Precondition { must_not_exist: true, ..Precondition::default() }),
             keep_mtime: true,
+            with_hidden,
             mtime: was.mtime,
             ..UseVersion::default()
         })

@@ -100,7 +100,7 @@ impl Service {
     /// Restores a place atomically. With `dry_run`, only reports what would change.
     ///
     /// # Errors
-    /// [`ErrorCode::OutsideRetention`], [`ErrorCode::Gone`] if a content was pruned,
+    /// [`ErrorCode::OutsideRetention`], [`ErrorCode::Gone`] if nothing of the place is kept,
     /// [`ErrorCode::TooLarge`] if the differences do not fit into one command,
     /// [`ErrorCode::Conflict`] if the subtree keeps changing; [`ErrorCode::IntoShares`],
     /// [`ErrorCode::Unknown`].
@@ -219,6 +219,8 @@ impl Service {
                 }
                 Ok(_done) => return Ok(restored),
                 Err(changed) if changed.code == ErrorCode::PreconditionFailed => {}
+                // A version has gone since the plan was made. The next plan skips its file.
+                Err(it) if matches!(it.code, ErrorCode::Gone | ErrorCode::VersionNotFound) => {}
                 // It is safe to go on without knowing the outcome: if this step was not applied,
                 // the next one finds the same differences again.
                 Err(lost) if lost.code == ErrorCode::Unknown && !is_last => {

@@ -2,13 +2,14 @@
 //!
 //! To read versions, use [`Service::versions`] and [`Service::open_file`].
 
+use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{
     DeleteVersion, DescribeVersion, Entry, LocateAnswer, LocateQuery, Precondition, Query,
     UseVersion, VersionRecord, answer, query, tree_command,
 };
 use skep_placement::ids::{EntryId, VersionId};
 
-use crate::auth::rights::{Authorized, WriteContent};
+use crate::auth::rights::{Action, Authorized, WriteContent};
 use crate::error_code::{ErrorCode, Failure};
 use crate::request::context::RequestContext;
 use crate::service::files::tree::entry_of;
@@ -65,7 +66,18 @@ impl Service {
         self.change_version(proof, tree_command::What::DescribeVersion(command), context).await
     }
 
-    /// Deletes a version that is not the current one.
+    /// Returns true if the caller may read and restore hidden versions at past instants.
+    pub(in crate::service) fn shows_hidden<A: Action>(&self, proof: &Authorized<A, Place>) -> bool {
+        proof.is_by_administrator() && self.metadata().level() >= Level::THREE
+    }
+
+    /// Like [`Service::shows_hidden`], and false unless the proof's own place is in the past.
+    pub(in crate::service) fn reads_hidden<A: Action>(&self, proof: &Authorized<A, Place>) -> bool {
+        proof.subject().instant() != 0 && self.shows_hidden(proof)
+    }
+
+    /// Deletes a version that is not the current one. Administrators still find it in the past,
+    /// until the history has passed this moment.
     ///
     /// # Errors
     /// As [`Service::revert`]; [`ErrorCode::AlreadyExists`] for the current version.

@@ -68,6 +68,9 @@ pub(crate) struct JobPosition {
     pub is_incomplete: bool,
     /// The number of earlier items of which a part was left out.
     pub incomplete_items: u64,
+    /// The first files of all items that were left out, because their contents are no longer kept.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub missing: Vec<String>,
     /// True if any item has found its target taken.
     pub has_overwritten: bool,
 }
@@ -97,6 +100,16 @@ impl JobPosition {
         serde_json::to_string(self).expect("plain fields have a JSON form")
     }
 
+    /// Adds to [`Self::missing`]. A page that is read again names the same files.
+    pub(crate) fn note_missing(&mut self, paths: Vec<String>) {
+        const NAMED_MAX: usize = 20;
+        for path in paths {
+            if self.missing.len() < NAMED_MAX && !self.missing.contains(&path) {
+                self.missing.push(path);
+            }
+        }
+    }
+
     /// Returns the position at the start of the next item.
     pub(crate) fn next_item(&self) -> Self {
         let (generations, switch_overs) = (self.generations.clone(), self.switch_overs);
@@ -106,6 +119,7 @@ impl JobPosition {
             switch_overs,
             incomplete_items: self.incomplete_items + u64::from(self.is_incomplete),
             has_overwritten: self.has_overwritten,
+            missing: self.missing.clone(),
             ..Self::default()
         }
     }

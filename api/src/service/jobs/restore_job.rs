@@ -38,6 +38,7 @@ pub(super) async fn run(running: &ClaimedJob) -> Result<(), Failure> {
     settings.in_steps = !running.position().linked;
     settings.began_at = running.position().at;
     let (mut all, mut is_begun) = (Restored::default(), running.position().stepwise);
+    let mut rewritten = 0;
     running.show(100, "comparing".to_owned());
     for _ in 0..limits::RESTORE_STEPS {
         let done = step(running, &mut proof, &mut settings).await;
@@ -49,7 +50,8 @@ pub(super) async fn run(running: &ClaimedJob) -> Result<(), Failure> {
             removed: all.removed + done.removed,
             ..done
         };
-        show(running, all, &settings.plan.skipped_notes);
+        rewritten += settings.plan.rewritten;
+        show(running, all, &settings.plan.skipped_notes, rewritten);
         if all.left == 0 {
             return Ok(());
         }
@@ -92,7 +94,7 @@ async fn step(
     }
 }
 
-fn show(running: &ClaimedJob, all: Restored, skipped_notes: &[String]) {
+fn show(running: &ClaimedJob, all: Restored, skipped_notes: &[String], rewritten: u64) {
     let Restored { made, reverted, moved, removed, looked_at, left, skipped } = all;
     let done = made + reverted + moved + removed;
     let (permille, rest) = match left {
@@ -102,13 +104,31 @@ fn show(running: &ClaimedJob, all: Restored, skipped_notes: &[String]) {
     };
     let skipped = match skipped {
         0 => String::new(),
-        _ => format!(", {skipped} skipped ({})", skipped_notes.join("; ")),
+        _ => format!(", {skipped} skipped ({})", fitting(skipped_notes, skipped)),
+    };
+    let rewritten = match rewritten {
+        0 => String::new(),
+        _ => format!("; {rewritten} had been deleted and saved again, so any shares stay ended"),
     };
     let said = format!(
         "{made} undeleted, {reverted} got an older version, {moved} moved back, \
-         {removed} removed{skipped}; {rest}"
+         {removed} removed{skipped}{rewritten}; {rest}"
     );
     running.show(permille, said);
+}
+
+/// Joins as many notes as a job's message has room for, beside its counts.
+fn fitting(notes: &[String], skipped: u64) -> String {
+    let mut bytes = 0;
+    let fits = |note: &&str| {
+        bytes += note.len() + "; ".len();
+        bytes <= limits::JOB_MESSAGE_BYTES * 9 / 10
+    };
+    let named: Vec<&str> = notes.iter().map(String::as_str).take_while(fits).collect();
+    match skipped.saturating_sub(named.len() as u64) {
+        0 => named.join("; "),
+        others => format!("{}; and {others} more", named.join("; ")),
+    }
 }
 
 /// Appends to the error that earlier steps have already restored part of the folder.

@@ -92,6 +92,8 @@ pub(super) struct StagedCopy<'a> {
     keeps_versions: bool,
     /// True if a page of the past has lacked something that the user could see then.
     is_incomplete: bool,
+    /// The files that the last page has left out, because their contents are no longer kept.
+    missing: Vec<String>,
     item: usize,
     planned: room::PlannedSize,
     /// The lineages that the item's members keep. They may differ after a retry, which recognizes
@@ -128,6 +130,7 @@ impl<'a> StagedCopy<'a> {
             same_datasource,
             keeps_versions: position.route.is_some(),
             is_incomplete: false,
+            missing: Vec::new(),
             item: position.item,
             planned: room::PlannedSize::default(),
             kept: KeptLineages::default(),
@@ -194,6 +197,7 @@ impl<'a> StagedCopy<'a> {
         loop {
             let (entries, more) = self.members_after(&[], &mut position.after).await?;
             position.is_incomplete |= self.is_incomplete;
+            position.note_missing(std::mem::take(&mut self.missing));
             position.built = position.built.saturating_add(entries);
             position.work_done = self.running.work().done();
             self.running.set_position(position.clone());
@@ -233,6 +237,7 @@ impl<'a> StagedCopy<'a> {
             return Err(Failure::new(ErrorCode::Conflict, why));
         }
         self.is_incomplete |= page.is_incomplete && self.is_past();
+        self.missing = std::mem::take(&mut page.missing);
         // Count entries only when walking from the item's root. A subfolder is walked separately
         // only while catching up with changes to the source, and its entries may already have been
         // counted under its old name.
@@ -364,6 +369,7 @@ impl<'a> StagedCopy<'a> {
             of_version: entry.version.clone(),
             condition: Some(Precondition { must_not_exist: true, ..Precondition::default() }),
             keep_mtime: true,
+            with_hidden: self.running.service().reads_hidden(&self.endpoints.source),
             mtime: entry.mtime,
             ..UseVersion::default()
         };

@@ -65,8 +65,10 @@ pub(super) async fn run(running: &ClaimedJob, kind: JobKind) -> Result<(), Failu
                     not their comments, shares or older versions";
         running.show(1_000, said.to_owned());
     } else if incomplete > 0 {
-        let what = "skipped what has since been moved out of your reach";
-        running.show(1_000, format!("done; {what}, in {incomplete} of {items} items"));
+        let what = "skipped what is no longer kept or has been moved out of your reach";
+        let missing = running.position().missing.join("; ");
+        let named = if missing.is_empty() { missing } else { format!(", such as {missing}") };
+        running.show(1_000, format!("done; {what}, in {incomplete} of {items} items{named}"));
     }
     Ok(())
 }

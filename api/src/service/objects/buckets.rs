@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use skep_metadata::level::Level;
+use skep_metadata::state::policy;
 use skep_metadata::state::rights::{self, bits};
 use skep_metadata::wire::meta::v1::{
     ChangeDatasource, Permission, PutGrant, Query, ReleaseRoot, SpaceName, TotalsQuery,
@@ -26,7 +27,7 @@ use crate::service::workspaces::{WorkspaceChange, WorkspaceRequest};
 
 /// The attribute of a workspace that was created as a bucket. Its value is the requested region.
 pub(crate) const MARK: &str = "S3_BUCKET";
-/// The datasource of new buckets. It keeps no versions, so that backup tools can free space.
+/// The datasource of new buckets. It keeps only its history, so that backup tools can free space.
 const DATASOURCE: &str = "buckets";
 
 /// Returns a workspace in which the caller has any right.
@@ -136,6 +137,11 @@ async fn ensure_datasource(caller: &Caller) -> Result<(), Failure> {
         let made = service.change_cluster(proof, view, action, ActionMode::Apply, caller.context());
         or_existing(made.await.map(drop))?;
     }
+    // Another request may have created it a moment ago.
+    let created = datasource_named(refreshed(caller).await?.view(), DATASOURCE)?;
+    if created.awaits_voters {
+        service.metadata().wait_for_first_voters(created.whole()).await;
+    }
     let caller = refreshed(caller).await?;
     let record = datasource_named(caller.view(), DATASOURCE)?;
     let default = view.cluster().map(Option::unwrap_or_default)?.default_policy;
@@ -147,9 +153,11 @@ async fn ensure_datasource(caller: &Caller) -> Result<(), Failure> {
                 .propose_cluster(&caller.administer()?, spread, &caller.context().aside())
                 .await?;
         }
+        let kept = (caller.view().level()? >= Level::THREE).then(|| policy::keep_for_history().id);
         let change = cluster_command::What::ChangeDatasource(ChangeDatasource {
             datasource: record.id,
-            clear_policy: true,
+            clear_policy: kept.is_none(),
+            policy: kept.unwrap_or_default(),
             ..ChangeDatasource::default()
         });
         service.propose_cluster(&caller.administer()?, change, caller.context()).await?;

@@ -8,7 +8,7 @@ use crate::people_fixtures::{Person, text_of};
 
 impl Office {
     /// Runs a restore that must finish, and returns its message.
-    async fn restored_by(&self, who: &Person, path: &str, at: &str) -> String {
+    pub(super) async fn restored_by(&self, who: &Person, path: &str, at: &str) -> String {
         let task =
             run(&self.node, &who.token, "restore-instant", &json!({"node": path, "at": at})).await;
         assert_eq!(task["Status"], "Finished", "{task}");

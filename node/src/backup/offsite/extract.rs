@@ -142,7 +142,7 @@ impl Extraction<'_> {
             let (_, version) = row?;
             let (name, mtime_micros) = if version.number == file.version_number {
                 (name.to_owned(), file.mtime)
-            } else if self.with_versions && !version.is_placeholder {
+            } else if self.with_versions && !version.is_placeholder && version.hidden_at == 0 {
                 (format!("{name}.~{}~", version.number), version.mtime)
             } else {
                 continue;

@@ -6,7 +6,9 @@ use skep_placement::ids::{DatasourceId, GroupId, NodeId, PoolId, RecordId};
 use super::group_limit::groups_max;
 use super::operator::capacity;
 use super::{node, placement, policy};
-use crate::keys::{DatasourceByNameKey, DatasourceKey, GroupKey, LimitsKey, TrailingName};
+use crate::keys::{DatasourceByNameKey, DatasourceKey, GroupKey, LimitsKey, NodeKey, TrailingName};
+use crate::level::Level;
+use crate::state::policy::follows_history;
 use crate::state::rejection::{Stop, id, invalid, refuse, required};
 use crate::state::transaction::Transaction;
 use crate::state::{cluster, read};
@@ -95,6 +97,8 @@ pub(super) fn add(
         quota_bytes: new.quota_bytes,
         degraded_writes_device: new.degraded_writes_device,
         created_at: transaction.stamp(),
+        awaits_voters: transaction.level() >= Level::THREE
+            && read::count::<NodeKey>(transaction.state(), &[])? > 1,
         ..DatasourceRecord::default()
     };
     transaction.put(&DatasourceKey { datasource }, &record);
@@ -116,6 +120,12 @@ pub(super) fn change(
     record.quota_bytes = command.quota_bytes.unwrap_or(record.quota_bytes);
     record.quota_entries = command.quota_entries.unwrap_or(record.quota_entries);
     if command.history_seconds != 0 {
+        if transaction.level() >= Level::THREE
+            && follows_history(&record.policy)
+            && record.history_seconds != command.history_seconds
+        {
+            record.policy_changed_at = transaction.stamp();
+        }
         record.history_seconds = command.history_seconds;
     }
     record.recycle_seconds = command.recycle_seconds.unwrap_or(record.recycle_seconds);

@@ -128,6 +128,7 @@ pub(crate) fn about_step(step: &BatchStep) -> Option<AuditDescription<'_>> {
         What::SetMeta(command) => AuditDescription::noted(command),
         What::UseVersion(command) => AuditDescription::entry("use-version", command.path.as_ref()),
         What::SetTimes(command) => AuditDescription::entry("set-times", command.path.as_ref()),
+        What::ReturnEntry(command) if command.stays_deleted => return None,
         What::ReturnEntry(command) => {
             let action = if command.to.is_some() { "restore" } else { "use-version" };
             AuditDescription::entry(action, command.path.as_ref())

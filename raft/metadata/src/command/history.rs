@@ -9,11 +9,12 @@
 
 use skep_placement::ids::EntryId;
 
-use super::prune;
+use super::{abandoned, prune};
 use crate::keys::{
     ByIdKey, ChangeKey, CurrentKey, Descending, FeedBeginKey, FolderNameKey, GoneKey,
-    HistoryHorizonKey, HistoryKey, ReapKey, SumsKey, TerminatedName,
+    HiddenExpiryKey, HistoryHorizonKey, HistoryKey, ReapKey, SumsKey, TerminatedName,
 };
+use crate::level::Level;
 use crate::state::path::Located;
 use crate::state::rejection::{Stop, invalid};
 use crate::state::transaction::{Transaction, take_saturating};
@@ -99,7 +100,7 @@ fn parent_of(place: &EntryPlace) -> Result<EntryId, StateError> {
 }
 
 /// Reaps permanently deleted entries, top-down. The outcome counts them. Its cursor is empty if no
-/// more are due.
+/// more are due. From level 3, it first drops hidden versions and frees abandoned copies.
 pub(super) fn reap(transaction: &mut Transaction<'_>, command: &ReapEntries) -> Result<Done, Stop> {
     let rules = prune::rules(command.policy.as_ref())?;
     let horizon = transaction.get(&HistoryHorizonKey {})?.unwrap_or(0);
@@ -107,6 +108,12 @@ pub(super) fn reap(transaction: &mut Transaction<'_>, command: &ReapEntries) -> 
     // are dropped only when the feed is pruned.
     let change = oldest(transaction, 1)?.first().map_or(u64::MAX, |(_, change)| change.stamp);
     let mut room = usize::try_from(command.limit.clamp(1, limits::PRUNED_ROWS_MAX)).unwrap_or(1);
+    // A file's hidden versions must go before it is reaped, or it could be left with only those.
+    if transaction.level() >= Level::THREE
+        && (drop_hidden(transaction, horizon, room)? || abandoned::free(transaction, room)?)
+    {
+        return Ok(Done { cursor: vec![1].into(), ..Done::default() });
+    }
     let is_due = |key: &ReapKey| key.since.0 <= horizon && key.since.0 < change;
     let rows = read::rows::<ReapKey>(transaction.state(), &[], Direction::Forward).take(room);
     let rows = rows.take_while(|row| row.as_ref().map_or(true, |(key, _)| is_due(key)));
@@ -137,6 +144,22 @@ pub(super) fn reap(transaction: &mut Transaction<'_>, command: &ReapEntries) -> 
     let more = next.is_some_and(|(key, _)| is_due(&key));
     let cursor = if more { vec![1].into() } else { bytes::Bytes::new() };
     Ok(Done { count, cursor, ..Done::default() })
+}
+
+/// Drops the versions that were hidden by the horizon. Returns true if more may be due.
+fn drop_hidden(
+    transaction: &mut Transaction<'_>,
+    horizon: u64,
+    limit: usize,
+) -> Result<bool, StateError> {
+    let due = read::rows::<HiddenExpiryKey>(transaction.state(), &[], Direction::Forward)
+        .take(limit)
+        .take_while(|row| !row.as_ref().is_ok_and(|(key, ())| key.since.0 > horizon))
+        .collect::<Result<Vec<_>, StateError>>()?;
+    for (key, ()) in &due {
+        prune::drop_versions(transaction, key.entry, &[key.number])?;
+    }
+    Ok(due.len() == limit)
 }
 
 /// Detaches a folder's members and queues them for reaping, then removes the folder once it is

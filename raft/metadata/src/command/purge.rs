@@ -1,8 +1,8 @@
-//! Purges permanently deleted files: drops their versions early, to make room.
+//! Purges permanently deleted files and hidden versions: drops them early, to make room.
 //!
-//! Invariants: only files at or below a permanently deleted entry lose versions. Their names stay
-//! in the history, where they look like pruned versions. A content is still kept while another
-//! file refers to it or a reader has pinned it.
+//! Invariants: a file loses a version that is not hidden only at or below a permanently deleted
+//! entry. Its name stays in the history, where it looks like a pruned version. A content is still
+//! kept while another file refers to it or a reader has pinned it.
 
 use skep_placement::ids::{ContentId, EntryId, Stamp};
 
@@ -10,7 +10,7 @@ use super::{prune, version};
 use crate::keys::{ByIdKey, ContentKey, CurrentKey, ReapKey, VersionKey};
 use crate::state::rejection::{Stop, id};
 use crate::state::transaction::Transaction;
-use crate::state::{audit, content, deletion, limits, read, tree};
+use crate::state::{audit, content, deletion, hidden_version, limits, read, tree};
 use crate::store::{Direction, ReadState, StateError};
 use crate::wire::meta::v1::{
     AuditRecord, ByIdRecord, Done, PurgeDeleted, PurgeFiles, VersionRecord,
@@ -19,6 +19,8 @@ use crate::wire::meta::v1::{
 /// A stamp so old that every grace period since then has passed. It is not 0, because a content
 /// that is queued with the stamp 0 is collected even if a reader has pinned it.
 const LONG_AGO: u64 = 1;
+/// The audit log's words for the versions that a purge of files drops.
+const OF_DELETED_FILES: &str = "versions of deleted files";
 
 /// Purges files in the order of their deletion. In the outcome, the count is the versions dropped,
 /// the number is the bytes queued for collection, and the cursor is the last finished entry. If the
@@ -42,7 +44,7 @@ pub(super) fn apply(
             None => last = Some(entry),
         }
     }
-    record_purge(transaction, &done, "the disks are full")?;
+    record_purge(transaction, &done, "the disks are full", OF_DELETED_FILES)?;
     Ok(Done { cursor: last.map(tree::bytes_of).unwrap_or_default(), ..done })
 }
 
@@ -52,18 +54,24 @@ pub(super) fn apply(
 pub(super) fn files(transaction: &mut Transaction<'_>, command: &PurgeFiles) -> Result<Done, Stop> {
     let mut done = Done::default();
     for file in &command.files {
-        if !drop_all_versions(transaction, id(file, "entry id")?, &mut done)? {
+        let entry = id(file, "entry id")?;
+        let is_complete = match command.hidden_until {
+            0 => drop_all_versions(transaction, entry, &mut done)?,
+            until => drop_hidden_versions(transaction, entry, until, &mut done)?,
+        };
+        if !is_complete {
             done.cursor.clone_from(file);
             break;
         }
     }
-    record_purge(transaction, &done, "requested by an administrator")?;
+    let what = if command.hidden_until == 0 { OF_DELETED_FILES } else { "hidden versions" };
+    record_purge(transaction, &done, "requested by an administrator", what)?;
     Ok(done)
 }
 
 /// Drops the versions of a file if it may be purged. Returns false if the command has done as much
 /// work as it may, and some could be left.
-fn drop_all_versions(
+pub(super) fn drop_all_versions(
     transaction: &mut Transaction<'_>,
     entry: EntryId,
     done: &mut Done,
@@ -90,10 +98,32 @@ fn drop_all_versions(
     Ok(is_complete)
 }
 
+/// Like [`drop_all_versions`], for the versions of any file that were hidden by the stamp `until`.
+fn drop_hidden_versions(
+    transaction: &mut Transaction<'_>,
+    entry: EntryId,
+    until: u64,
+    done: &mut Done,
+) -> Result<bool, Stop> {
+    let versions = hidden_version::of_file(transaction.state(), entry, until)
+        .take(limits::VERSIONS_PER_WINDOW_MAX)
+        .collect::<Result<Vec<_>, _>>()?;
+    for (key, version) in &versions {
+        if done.count > 0 && transaction.reads() > limits::UPKEEP_READS {
+            return Ok(false);
+        }
+        version::drop_version(transaction, key, version)?;
+        done.number += end_grace(transaction, ContentId(version.content))?;
+        done.count += 1;
+    }
+    Ok(versions.len() < limits::VERSIONS_PER_WINDOW_MAX)
+}
+
 fn record_purge(
     transaction: &mut Transaction<'_>,
     done: &Done,
     why: &str,
+    what: &str,
 ) -> Result<(), StateError> {
     if done.count == 0 {
         return Ok(());
@@ -103,7 +133,7 @@ fn record_purge(
         actor: Some(transaction.actor().clone()),
         action: "purge-deleted".to_owned(),
         outcome: "done".to_owned(),
-        detail: format!("{why}; versions of deleted files dropped: {}", done.count),
+        detail: format!("{why}; {what} dropped: {}", done.count),
         bytes: done.number,
         ..AuditRecord::default()
     };
@@ -180,7 +210,11 @@ fn drop_at_once(
         file.purged_size = Some(version.size);
         transaction.put(by_id, file);
     }
-    let content = ContentId(version.content);
+    end_grace(transaction, ContentId(version.content))
+}
+
+/// Ends the grace period of a content if no version refers to it, and returns its size if so.
+fn end_grace(transaction: &mut Transaction<'_>, content: ContentId) -> Result<u64, StateError> {
     let unused = transaction.get(&ContentKey { content })?.filter(|record| record.references == 0);
     let Some(mut record) = unused else { return Ok(0) };
     content::dequeue_condemned(transaction, content, &record)?;

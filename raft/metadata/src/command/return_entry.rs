@@ -15,7 +15,7 @@ use crate::state::rejection::{Stop, refuse};
 use crate::state::rights::bits;
 use crate::state::transaction::{Transaction, take_saturating};
 use crate::state::tree::{self, Parents, Target};
-use crate::state::{bin_role, entry, lock, reach};
+use crate::state::{bin_role, entry, hidden_version, lock, reach};
 use crate::store::StateError;
 use crate::wire::meta::v1::{
     ByIdRecord, Change, DatasourceLimits, Done, EntryPath, MoveEntry, RejectionCode, ReturnEntry,
@@ -32,6 +32,9 @@ pub(super) fn apply(
     let changed_at = last.located.current.changed_at.max(last.unlinked_at);
     if changed_at > command.planned_at && changed_at != transaction.stamp() {
         return Err(outdated());
+    }
+    if command.stays_deleted {
+        return leave_behind(transaction, &last);
     }
     let path = Some(path::of_id(id));
     if let Some(to) = &command.to {
@@ -59,6 +62,7 @@ pub(super) fn apply(
             of_version,
             mtime,
             keep_mtime: true,
+            with_hidden: command.with_hidden,
             ..UseVersion::default()
         };
         return version::use_again(transaction, &revert);
@@ -68,6 +72,25 @@ pub(super) fn apply(
         return note::set_times(transaction, &SetTimes { path, mtime });
     }
     Ok(Done { entry: Some(entry::show(transaction.state(), &located, false)?), ..Done::default() })
+}
+
+/// Takes a purged file out of its deleted folder, which must not return with it.
+fn leave_behind(transaction: &mut Transaction<'_>, last: &LastPlace) -> Result<Done, Stop> {
+    let file = &last.located;
+    let is_in_deleted_folder = last.unlinked_at != 0 && file.place.is_some();
+    if !is_in_deleted_folder
+        || file.is_folder()
+        || !hidden_version::is_missing(transaction.state(), &file.current, true)?
+    {
+        return Err(outdated());
+    }
+    // Its size has counted since the deletion of the folder, and is about to be added again.
+    transaction.count(|totals| {
+        take_saturating(&mut totals.unlinked_bytes, file.current.size);
+        Ok(())
+    })?;
+    tree::discard_duplicate(transaction, file, Change::Deleted)?;
+    Ok(Done::default())
 }
 
 /// Outdates the plans that would undelete something, because a purge is about to run.
@@ -105,10 +128,13 @@ fn check_whole(
     last: &LastPlace,
     planned_at: u64,
 ) -> Result<(), Stop> {
+    let is_abandoned = transaction.level() >= Level::THREE
+        && last.records.iter().any(|record| record.never_visible && record.unlinked_at != 0);
     let is_whole = last.unlinked_at > transaction.get(&HistoryHorizonKey {})?.unwrap_or(0)
         && transaction.get(&LimitsKey {})?.unwrap_or_default().purged_at <= planned_at
         && last.above.first() == Some(&EntryId::ROOT)
         && !last.records.iter().any(|record| record.reaped)
+        && !is_abandoned
         && (last.located.is_folder() || !last.located.current.version.is_empty());
     if is_whole { Ok(()) } else { Err(outdated()) }
 }

@@ -7,6 +7,7 @@ use skep_placement::ids::{ContentId, EntryId, VersionId};
 
 use super::{note, put_file, replacement};
 use crate::keys::{ByIdKey, Descending, VersionByIdKey, VersionKey};
+use crate::level::Level;
 use crate::state::feed::{self, TreeChange};
 use crate::state::path::Located;
 use crate::state::reach::{self, Sight};
@@ -14,7 +15,7 @@ use crate::state::rejection::{Stop, id, refuse, text};
 use crate::state::rights::bits;
 use crate::state::transaction::{Transaction, take, take_saturating};
 use crate::state::tree::{self, Parents};
-use crate::state::{content, entry, history, limits, lock, precondition, read};
+use crate::state::{content, entry, hidden_version, history, limits, lock, precondition, read};
 use crate::store::StateError;
 use crate::wire::meta::v1::{
     ChangeKind, CurrentRecord, DeleteVersion, DescribeVersion, Done, RejectionCode, TagVersion,
@@ -56,6 +57,7 @@ pub(super) fn use_again(
         mtime: new_mtime(transaction, command, &used),
         description: command.description.clone(),
         rights_index: transaction.rights_index(),
+        hidden_at: 0,
         ..used
     };
     let created = target.existing.is_none();
@@ -84,12 +86,16 @@ pub(super) fn use_again(
 fn used(transaction: &Transaction<'_>, command: &UseVersion) -> Result<VersionRecord, Stop> {
     if !command.of_entry.is_empty() {
         let (sight, entry) = (transaction.source_sight(), id(&command.of_entry, "entry id")?);
-        let (_, version) = find(sight, entry, &command.of_version)?;
+        let (_, version) = find(sight, entry, &command.of_version, command.with_hidden)?;
         check_source(sight, entry, &version)?;
         return Ok(version);
     }
     let mut located = file(transaction, command.path.as_ref())?;
-    let (_, version) = find_of(transaction, &located, &command.of_version)?;
+    let (_, version) = if command.with_hidden {
+        find(transaction.sight(), located.entry, &command.of_version, true)?
+    } else {
+        find_of(transaction, &located, &command.of_version)?
+    };
     // Rules can test the size and the time, so judge the file as it was with that version.
     (located.current.size, located.current.mtime) = (version.size, version.mtime);
     if !transaction.sight().shows(&located)? {
@@ -167,7 +173,7 @@ pub(super) fn tag(transaction: &mut Transaction<'_>, command: &TagVersion) -> Re
     Ok(Done { entry: Some(entry::show(transaction.state(), &located, false)?), ..Done::default() })
 }
 
-/// Deletes a version that is not the current one.
+/// Hides a version that is not the current one. Below level 3, it is dropped instead.
 pub(super) fn delete(
     transaction: &mut Transaction<'_>,
     command: &DeleteVersion,
@@ -182,7 +188,13 @@ pub(super) fn delete(
         ));
     }
     reach::check_destruction(transaction, &located)?;
-    drop_version(transaction, &key, &version)?;
+    if transaction.level() >= Level::THREE {
+        let hidden = VersionRecord { hidden_at: transaction.stamp(), ..version.clone() };
+        transaction.put(&key, &hidden);
+        hidden_version::list(transaction, key.entry, &hidden);
+    } else {
+        drop_version(transaction, &key, &version)?;
+    }
     feed::record_note_change(
         transaction,
         TreeChange::in_place(ChangeKind::Meta, &located, false),
@@ -199,6 +211,7 @@ pub(super) fn drop_version(
     version: &VersionRecord,
 ) -> Result<(), StateError> {
     transaction.delete(key);
+    hidden_version::unlist(transaction, key.entry, version);
     let version_id: VersionId = read::stored_id(&version.version, "a version id")?;
     transaction.delete(&VersionByIdKey { entry: key.entry, version: version_id });
     transaction.count(|totals| {
@@ -226,7 +239,7 @@ fn find_of(
     located: &Located,
     version: &[u8],
 ) -> Result<(VersionKey, VersionRecord), Stop> {
-    let found = find(transaction.sight(), located.entry, version);
+    let found = find(transaction.sight(), located.entry, version, false);
     let unknown = matches!(
         &found,
         Err(Stop::Refused(rejection)) if rejection.code() == RejectionCode::VersionNotFound
@@ -245,11 +258,15 @@ fn find(
     sight: Sight<'_>,
     entry: EntryId,
     version: &[u8],
+    with_hidden: bool,
 ) -> Result<(VersionKey, VersionRecord), Stop> {
     let version: VersionId = id(version, "version id")?;
     let number = read::get(sight.state, &VersionByIdKey { entry, version })?;
     let key = VersionKey { entry, number: Descending(number.ok_or_else(|| no_version(version))?) };
     let record = read::expect(sight.state, &key)?;
+    if record.is_hidden() && !with_hidden {
+        return Err(no_version(version));
+    }
     if sight.shows_version(entry, &record)? { Ok((key, record)) } else { Err(no_version(version)) }
 }
 

@@ -7,10 +7,11 @@ use skep_placement::ids::{ContentId, InstanceId, Stamp};
 
 use super::{InvariantChecker, count};
 use crate::keys::{
-    ChargedBytesKey, ChunkKey, CondemnedKey, ContentKey, DeleteKey, ManifestKey, PinKey, RepairKey,
-    StampKey, StateKey, UploadExpiryKey, VersionByIdKey, VersionKey,
+    ByIdKey, ChargedBytesKey, ChunkKey, CondemnedKey, ContentKey, DeleteKey, HiddenExpiryKey,
+    HiddenKey, ManifestKey, PinKey, RepairKey, StampKey, StateKey, UploadExpiryKey, VersionByIdKey,
+    VersionKey,
 };
-use crate::state::{chunk, content, quota_charge, read};
+use crate::state::{chunk, content, hidden_version, quota_charge, read};
 use crate::store::{Direction, Family, StateError};
 use crate::wire::meta::v1::{ContentRecord, ManifestPart};
 
@@ -62,7 +63,25 @@ impl InvariantChecker<'_> {
             format!("{listed} contents are listed as condemned, {condemned} are")
         });
         self.charges()?;
+        self.hidden_versions()?;
         self.pins()
+    }
+
+    /// Checks that no hidden version is current, and that both indexes list exactly those versions.
+    fn hidden_versions(&mut self) -> Result<(), StateError> {
+        let mut by_file = BTreeSet::new();
+        let mut by_expiry = BTreeSet::new();
+        for (VersionKey { entry, .. }, version) in self.all::<VersionKey>()? {
+            let Some((listed, expiry)) = hidden_version::keys(entry, &version) else { continue };
+            let last = read::expect(self.state, &ByIdKey { entry })?.last_version;
+            self.ensure(version.number < last, || format!("the last version of {entry} is hidden"));
+            by_file.insert((listed, ()));
+            by_expiry.insert((expiry, ()));
+        }
+        let are_listed = self.all::<HiddenKey>()?.into_iter().eq(by_file)
+            && self.all::<HiddenExpiryKey>()?.into_iter().eq(by_expiry);
+        self.ensure(are_listed, || "the indexes of hidden versions are wrong".to_owned());
+        Ok(())
     }
 
     /// Checks that each writer's count is the size of the contents that are charged to it.

@@ -318,3 +318,14 @@ fn the_key_of_a_space_is_frozen() {
     let key = SpaceKey { datasource: DatasourceId(2), name: TrailingName("n".to_owned()) };
     assert_eq!(hex(&key), "e800000000000000026e");
 }
+
+#[test]
+fn the_keys_of_hidden_versions_and_abandoned_copies_are_frozen() {
+    let entry = EntryId([1; 16]);
+    let id = "01".repeat(16);
+    let by_file = HiddenKey { entry, since: Stamp(3), number: 2 };
+    assert_eq!(hex(&by_file), format!("e1{id}00000000000000030000000000000002"));
+    let expiry = HiddenExpiryKey { since: Stamp(3), entry, number: 2 };
+    assert_eq!(hex(&expiry), format!("e20000000000000003{id}0000000000000002"));
+    assert_eq!(hex(&AbandonedKey { entry }), format!("e3{id}"));
+}

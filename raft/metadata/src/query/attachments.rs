@@ -76,6 +76,10 @@ fn rows(state: &dyn ReadState, entry: EntryId) -> impl Iterator<Item = Row> {
     let versions =
         read::rows::<VersionKey>(state, &[&entry], Direction::Backward).filter_map(move |row| {
             let labelled = row.map(|(_, version)| {
+                // A hidden version stays with the source, whose past is the only one that shows it.
+                if version.is_hidden() {
+                    return None;
+                }
                 let (number, description) = (version.number, version.description);
                 let label = VersionLabel { number, description, previous };
                 previous = number;

@@ -30,14 +30,14 @@ pub(super) fn content(sight: &Sight<'_>, query: &ContentQuery) -> Result<Found, 
         }
         let wanted = if query.at == 0 { &query.version } else { &located.current.version };
         let is_past = query.at != 0 || query.was_listed;
-        let Some(version) = version(sight, &located, wanted, is_past)? else {
-            let depth = u64::try_from(depth).unwrap_or(u64::MAX);
+        let with_hidden = query.with_hidden && query.at != 0;
+        let found = version(sight, &located, wanted, is_past)?;
+        let Some(version) = found.filter(|it| with_hidden || !it.is_hidden()) else {
             let pruned = query.at != 0 || history::had_version(sight, &located, wanted)?;
             return Ok(Found::Absence(Absence {
-                depth,
                 unavailable_version: true,
                 pruned,
-                ..Absence::default()
+                ..absence(depth)
             }));
         };
         // Security rules can test a file's size or time. Check them against the requested version

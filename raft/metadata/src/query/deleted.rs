@@ -1,4 +1,4 @@
-//! Finds the permanently deleted files that still take space.
+//! Finds the permanently deleted files and the hidden versions that still take space.
 //!
 //! No queue lists the files that a versioning policy keeps beyond the history, so this pages
 //! through all entries.
@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use skep_placement::ids::EntryId;
 
 use crate::keys::{ByIdKey, VersionKey};
-use crate::state::{deletion, limits, read, tree};
+use crate::state::{deletion, hidden_version, limits, read, tree};
 use crate::store::{Direction, ReadState, StateError};
 use crate::wire::meta::v1::{DeletedPage, DeletedQuery, EntryKind};
 
@@ -37,9 +37,29 @@ pub(super) fn page(state: &dyn ReadState, query: &DeletedQuery) -> Result<Delete
             page.files.push(tree::bytes_of(entry));
             page.bytes += bytes;
             page.expired_bytes += if record.reaped { bytes } else { 0 };
+        } else if record.last_version > 1 {
+            add_hidden(state, entry, query.deleted_until, &mut page)?;
         }
     }
     Ok(page)
+}
+
+/// Adds the versions of a file that were hidden by the stamp `until`.
+fn add_hidden(
+    state: &dyn ReadState,
+    entry: EntryId,
+    until: u64,
+    page: &mut DeletedPage,
+) -> Result<(), StateError> {
+    let before = page.hidden_versions;
+    for row in hidden_version::of_file(state, entry, until) {
+        page.bytes += row?.1.size;
+        page.hidden_versions += 1;
+    }
+    if page.hidden_versions > before {
+        page.files_with_hidden.push(tree::bytes_of(entry));
+    }
+    Ok(())
 }
 
 /// Returns the size of all versions of a file, or `None` if it has none left.

@@ -7,6 +7,7 @@
 //! Invariant: an entry that cannot return is *skipped*. It stays where it is, and so do the entry
 //! that has its name and the folders that hold it.
 
+mod missing;
 mod readers;
 mod skipping;
 mod walk;
@@ -15,6 +16,8 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use skep_placement::ids::EntryId;
+
+pub(super) use skipping::noted_path;
 
 use super::{Found, absent, look_up, not_a_folder, past, path_bytes};
 use crate::keys::ByIdKey;
@@ -51,6 +54,7 @@ pub(super) fn plan(sight: &Sight<'_>, query: &RestoreQuery) -> Result<Found, Sta
         newer: Vec::new(),
         kept: BTreeSet::new(),
         spared: BTreeSet::new(),
+        incomplete: BTreeSet::new(),
         readers: readers::ReaderChanges::default(),
     };
     planner.start((was, trail), is, chain)?;
@@ -75,6 +79,8 @@ struct RestorePlanner<'a> {
     kept: BTreeSet<EntryId>,
     /// The entries that must stay because of a skipped one.
     spared: BTreeSet<EntryId>,
+    /// The purged files and all folders of the deleted trees that return without those files.
+    incomplete: BTreeSet<EntryId>,
     readers: readers::ReaderChanges,
 }
 

@@ -22,7 +22,10 @@ pub(super) fn versions(sight: &Sight<'_>, query: &VersionsQuery) -> Result<Found
     let rows = read::rows_from(state, &[&located.entry], &from).map(
         |row: Result<(VersionKey, VersionRecord), StateError>| row.map(|(_, version)| version),
     );
-    let rows = rows.filter(|row| !row.as_ref().is_ok_and(|version| version.is_placeholder));
+    let rows = rows.filter(|row| {
+        !row.as_ref().is_ok_and(|version| version.is_placeholder || version.is_hidden())
+    });
+    let rows = rows.filter(|row| !row.as_ref().is_ok_and(|version| sight.hides_draft(version)));
     let mut versions = Vec::new();
     for version in rows.take(limit + 1) {
         let version = version?;

@@ -10,9 +10,12 @@ use super::{Found, look_up_at, not_a_folder, page, past, path_bytes};
 use crate::keys::CurrentKey;
 use crate::state::reach::{Sight, Trail};
 use crate::state::rights::bits;
-use crate::state::{bin_role, entry, limits, read};
+use crate::state::{bin_role, entry, hidden_version, limits, read};
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::{CurrentRecord, EntryKind, WalkEntry, WalkPage, WalkQuery};
+
+/// The maximum number of missing files that a page names.
+const MISSING_MAX: usize = 20;
 
 /// A folder whose members are being walked.
 struct FolderCursor<'a> {
@@ -77,6 +80,16 @@ pub(super) fn walk(sight: &Sight<'_>, query: &WalkQuery) -> Result<Found, StateE
             open.push(here);
             continue;
         }
+        if query.skips_missing
+            && current.kind() == EntryKind::File
+            && hidden_version::is_missing(state, &current, query.with_hidden)?
+        {
+            if !is_of_bin {
+                note_missing(&mut answer, &open, &name);
+            }
+            open.push(here);
+            continue;
+        }
         if answer.entries.len() == limit || paths_bytes >= limits::PAGE_PATHS_BYTES {
             answer.more = true;
             break;
@@ -102,6 +115,15 @@ pub(super) fn walk(sight: &Sight<'_>, query: &WalkQuery) -> Result<Found, StateE
         }
     }
     Ok(Found::Walk(answer))
+}
+
+/// Reports a file that is left out. `above` leads to its folder.
+fn note_missing(answer: &mut WalkPage, above: &[FolderCursor<'_>], name: &str) {
+    answer.is_incomplete = true;
+    if answer.missing.len() < MISSING_MAX {
+        let names: Vec<&str> = above.iter().map(|it| it.after.as_str()).chain([name]).collect();
+        answer.missing.push(super::restore::noted_path(&names.join("/")));
+    }
 }
 
 /// Rebuilds the stack of folders along the last visited path, as far as they still exist.

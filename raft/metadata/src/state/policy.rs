@@ -339,15 +339,25 @@ pub fn seconds_of(text: &str) -> Option<u64> {
 
 /// Returns the policies that are built in at a level.
 pub(crate) fn built_in_at(level: Level) -> Vec<VersioningPolicyRecord> {
-    built_in().into_iter().chain((level >= Level::TWO).then(keep_until_deleted)).collect()
+    built_in()
+        .into_iter()
+        .chain((level >= Level::TWO).then(keep_until_deleted))
+        .chain((level >= Level::THREE).then(keep_for_history))
+        .collect()
 }
 
 /// Looks up one of the policies that are built in at a level, without building the others.
 pub(crate) fn find_built_in(level: Level, id: &[u8]) -> Option<&'static VersioningPolicyRecord> {
-    static POLICIES: LazyLock<[Vec<VersioningPolicyRecord>; 2]> =
-        LazyLock::new(|| [Level::ONE, Level::TWO].map(built_in_at));
-    let [first, later] = &*POLICIES;
-    let policies = if level >= Level::TWO { later } else { first };
+    static POLICIES: LazyLock<[Vec<VersioningPolicyRecord>; 3]> =
+        LazyLock::new(|| [Level::ONE, Level::TWO, Level::THREE].map(built_in_at));
+    let [first, second, later] = &*POLICIES;
+    let policies = if level >= Level::THREE {
+        later
+    } else if level >= Level::TWO {
+        second
+    } else {
+        first
+    };
     policies.iter().find(|policy| policy.id.as_ref() == id)
 }
 
@@ -362,6 +372,28 @@ pub fn keep_until_deleted() -> VersioningPolicyRecord {
         node_deleted: DeletedStrategy::KeepNone.into(),
         ..built_in().into_iter().next().unwrap_or_default()
     }
+}
+
+/// The id of [`keep_for_history`].
+const KEEP_FOR_HISTORY: [u8; 16] = 5_u128.to_be_bytes();
+
+/// Returns the policy of new buckets, which keeps exactly what the history shows. Its period is
+/// that of the default history; `SystemView::policy_of` puts in a datasource's own.
+#[must_use]
+pub fn keep_for_history() -> VersioningPolicyRecord {
+    VersioningPolicyRecord {
+        id: KEEP_FOR_HISTORY.to_vec().into(),
+        uuid: "keep-for-history".to_owned(),
+        name: "Keep as long as the history".to_owned(),
+        keep_all_seconds: limits::HISTORY_SECONDS,
+        keep_periods: current_only().keep_periods,
+        ..keep_until_deleted()
+    }
+}
+
+/// Returns true if the policy with this id depends on the length of its datasource's history.
+pub(crate) fn follows_history(id: &[u8]) -> bool {
+    id == KEEP_FOR_HISTORY
 }
 
 /// Returns the policies that are built in at every level. Their ids are fixed.

@@ -16,8 +16,10 @@ use skep_placement::ids::{EntryId, Stamp};
 pub(crate) use target::{Parents, Target, target};
 
 use crate::keys::{
-    ByIdKey, CurrentKey, Descending, GoneKey, HistoryKey, ReapKey, RecycledKey, TerminatedName,
+    AbandonedKey, ByIdKey, CurrentKey, Descending, GoneKey, HistoryKey, ReapKey, RecycledKey,
+    TerminatedName,
 };
+use crate::level::Level;
 use crate::state::feed::{self, TreeChange};
 use crate::state::path::Located;
 use crate::state::rejection::{Stop, invalid, refuse};
@@ -308,7 +310,8 @@ fn unlink(
     let Some((parent, name)) = &located.place else { return Ok(false) };
     transaction.delete(&CurrentKey::new(*parent, name));
     let remembered = save_history(transaction, *parent, name, &located.current, why)?;
-    transaction.put(&GoneKey::new(*parent, name), &GoneRecord { since: transaction.stamp() });
+    let gone = GoneRecord { since: transaction.stamp(), was_borrowed: false };
+    transaction.put(&GoneKey::new(*parent, name), &gone);
     if let Some(sums) = transaction.sums(*parent)?.filter(|sums| sums.no_name_gone) {
         transaction.set_sums(*parent, FolderSums { no_name_gone: false, ..sums });
     }
@@ -342,6 +345,9 @@ pub(crate) fn discard_duplicate(
     record.unlinked_at = transaction.stamp();
     record.replaced = why == Change::Replaced;
     record.never_visible = never_visible::holds_for(transaction, located)?;
+    if record.never_visible && !record.replaced && transaction.level() >= Level::THREE {
+        transaction.put(&AbandonedKey { entry: located.entry }, &String::new());
+    }
     record.rights_index = transaction.rights_index();
     leave_bin(transaction, located.entry, &mut record);
     transaction.put(&key, &record);

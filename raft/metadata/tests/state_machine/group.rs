@@ -4,15 +4,16 @@ use prost::Message;
 use skep_metadata::apply::apply_batch;
 use skep_metadata::invariants;
 use skep_metadata::keys::{StampKey, StateKey};
+use skep_metadata::level::Level;
 use skep_metadata::query;
 use skep_metadata::state::{ApplyPosition, GroupKind};
 use skep_metadata::store::{Direction, Family, MemoryStore, StateStore};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::outcome::What;
 use skep_metadata::wire::meta::v1::{
-    Batch, ChunkList, Code, Command, ContentCommand, Done, EntryPath, InstanceId, NewContent,
-    Outcome, Proposal, PutFile, Query, Rejection, RejectionCode, StoredChunk, TreeCommand, answer,
-    command, content_command, new_content, query as asked, tree_command,
+    Batch, ChunkList, Code, Command, ContentCommand, Done, EntryPath, ExpireLocks, InstanceId,
+    NewContent, Outcome, Proposal, PutFile, Query, Rejection, RejectionCode, StoredChunk,
+    TreeCommand, answer, command, content_command, new_content, query as asked, tree_command,
 };
 use skep_placement::chunk::FileHasher;
 use skep_placement::ids::DatasourceId;
@@ -33,6 +34,15 @@ pub(crate) type Rows = Vec<(Family, Vec<u8>, Vec<u8>)>;
 impl Group {
     pub(crate) fn datasource() -> Self {
         Self::on(Box::new(MemoryStore::new()), GroupKind::Datasource(DatasourceId(1)))
+    }
+
+    /// Returns an empty datasource that has risen to a level.
+    pub(crate) fn datasource_at(level: Level) -> Self {
+        let mut group = Self::datasource();
+        let what = Some(tree(tree_command::What::ExpireLocks(ExpireLocks { limit: 1 })));
+        let command = Some(Command { what, level: level.to_wire(), ..Command::default() });
+        group.batch(vec![Proposal { command, ..Proposal::default() }]);
+        group
     }
 
     pub(crate) fn system() -> Self {

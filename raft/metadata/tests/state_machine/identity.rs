@@ -8,9 +8,9 @@ use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::tree_command::What;
 use skep_metadata::wire::meta::v1::{
     BatchStep, Command, CopyEntry, CreateFolder, DeleteEntry, Done, EmptyBins, Entry, EntryPath,
-    FlagBins, MoveEntry, Proposal, PruneHistory, PurgeDeleted, RejectionCode, RestorePlan,
-    RestoreQuery, Restrictions, ReturnEntry, Saver, TreeBatch, WalkQuery, answer, batch_step,
-    content_command, new_content, outcome, query,
+    FlagBins, MoveEntry, Proposal, PruneHistory, PurgeDeleted, PurgeFiles, RejectionCode,
+    RestorePlan, RestoreQuery, Restrictions, ReturnEntry, Saver, TreeBatch, WalkQuery, answer,
+    batch_step, content_command, new_content, outcome, query,
 };
 
 use super::group::{Group, code, path, put_of, tree};
@@ -57,9 +57,10 @@ fn parse(group: &mut Group, line: &str) -> What {
     }
 }
 
-/// Applies a command at level 2, with the other fields of `base`.
+/// Applies a command at level 2 or above, with the other fields of `base`.
 fn apply(group: &mut Group, what: What, base: Command) -> Option<Done> {
-    let command = Some(Command { what: Some(tree(what)), level: Level::TWO.to_wire(), ..base });
+    let level = base.level.max(Level::TWO.to_wire());
+    let command = Some(Command { what: Some(tree(what)), level, ..base });
     match group.batch(vec![Proposal { command, ..Proposal::default() }]).remove(0).what {
         Some(outcome::What::Done(done)) => Some(done),
         _ => None,
@@ -75,7 +76,7 @@ fn play(group: &mut Group, script: &str, base: &Command) {
 
 fn saver(request_micros: u64) -> Command {
     Command {
-        saver: Some(Saver { credential: vec![1].into(), request_micros }),
+        saver: Some(Saver { credential: vec![1].into(), request_micros, ..Saver::default() }),
         ..Command::default()
     }
 }
@@ -100,7 +101,8 @@ fn plan(group: &mut Group, at: u64, limit: u32, began_at: u64) -> (RestorePlan, 
         limit,
         root: path("/"),
         began_at,
-        checks_rights: false,
+        may_split: Level::of(&*group.store.snapshot()).unwrap() >= Level::THREE,
+        ..RestoreQuery::default()
     };
     let answer::What::Restore(plan) = group.query(query::What::Restore(asked)) else {
         panic!("no plan")
@@ -143,6 +145,31 @@ fn a_save_may_pause_for_fifteen_seconds_and_upload_for_longer() {
         play(&mut group, "put /f", &saver(upload * SECOND));
         play(&mut group, "rm /f~", &saver(0));
         assert_eq!(entries(&group)["f"].version_number, versions, "{pause} s");
+    }
+}
+
+#[test]
+fn a_name_passes_on_restrictions_for_an_hour_from_level_3() {
+    let cases =
+        [(Level::TWO, 16, false), (Level::THREE, 3_500, true), (Level::THREE, 3_700, false)];
+    for (level, pause, inherits) in cases {
+        let mut group = Group::datasource();
+        let mut base = Command { level: level.to_wire(), ..saver(0) };
+        play(&mut group, "put /old, put /old", &base);
+        let denied = super::group::entry_id(1);
+        let put =
+            put_of("/f", denied.clone(), group.id(), 16, new_content::From::Inlined(group.id()));
+        apply(&mut group, What::PutFile(put), base.clone()).unwrap();
+        base.restrictions.get_or_insert_default().entries.push(denied.clone());
+        play(&mut group, "rm /f", &base);
+        group.clock += pause * SECOND;
+        let old = entries(&group)["old"].entry.clone();
+        play(&mut group, "mv /old /f", &base);
+        let file = entries(&group)["f"].clone();
+        let lineage = if inherits { denied } else { old };
+        assert!(skep_metadata::state::lineage::are_related(&file.entry, &lineage), "{pause} s");
+        assert_eq!(file.version_number, 2);
+        group.check();
     }
 }
 
@@ -245,5 +272,38 @@ proptest! {
         let left: Vec<Bytes> = entries(&group).into_values().map(|it| it.entry).collect();
         prop_assert!(existing.values().all(|it| left.contains(&it.entry)));
         group.check();
+    }
+}
+
+#[test]
+fn a_deleted_folder_returns_without_its_purged_files() {
+    let whole = ["w", "w/d", "w/d/kept", "w/d/sub", "w/other"].as_slice();
+    for (level, limit, left) in [
+        (Level::THREE, 100, whole),
+        (Level::THREE, 1, whole),
+        (Level::TWO, 100, ["w", "w/other"].as_slice()),
+    ] {
+        let mut group = Group::datasource_at(level);
+        for folder in ["w", "w/d", "w/d/sub", "w/all"] {
+            group.mkdir(folder).unwrap();
+        }
+        for file in ["w/d/kept", "w/d/sub/purged", "w/all/purged", "w/purged", "w/other"] {
+            group.put(file, b"text").unwrap();
+        }
+        let at = group.next_stamp() - 1;
+        group.put("w/d/newer-purged", b"text").unwrap();
+        let purged = entries(&group).into_iter().filter(|(path, _)| path.ends_with("purged"));
+        let purge = PurgeFiles { files: purged.map(|(_, it)| it.entry).collect(), hidden_until: 0 };
+        play(
+            &mut group,
+            "destroy w/d, destroy w/all, destroy w/purged, destroy w/other",
+            &Command::default(),
+        );
+        group.content(content_command::What::PurgeFiles(purge)).unwrap();
+        let began_at = group.next_stamp() - 1;
+        assert_eq!(plan(&mut group, at, limit, 0).0.skipped, 3);
+        assert_eq!(restore(&mut group, at, limit, began_at), 3);
+        group.check();
+        assert_eq!(Vec::from_iter(entries(&group).into_keys()), left);
     }
 }

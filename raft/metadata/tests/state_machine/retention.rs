@@ -150,7 +150,7 @@ fn a_purge_frees_exactly_the_files_that_are_counted_as_deleted() {
     assert_eq!((found.files.len(), found.bytes, found.expired_bytes), (2, 10_002, 10_000));
     assert_eq!(deleted(&group, Bytes::new(), between).bytes, 10_000);
     for dropped in [4, 0] {
-        let purge = Content::PurgeFiles(PurgeFiles { files: files.clone() });
+        let purge = Content::PurgeFiles(PurgeFiles { files: files.clone(), hidden_until: 0 });
         assert_eq!(group.content(purge).unwrap().count, dropped);
         group.check();
     }

@@ -9,8 +9,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use skep_metadata::keys::{
-    ChangeKey, FeedBeginKey, HistoryHorizonKey, LimitsKey, LockExpiryKey, PruneDueKey, ReapKey,
-    RecycledKey,
+    AbandonedKey, ChangeKey, FeedBeginKey, HiddenExpiryKey, HistoryHorizonKey, LimitsKey,
+    LockExpiryKey, PruneDueKey, ReapKey, RecycledKey,
 };
 use skep_metadata::level::Level;
 use skep_metadata::state::ages::Ages;
@@ -138,13 +138,19 @@ fn inspect(state: &dyn ReadState, clock: u64) -> Result<DueWork, StateError> {
     let horizon = read::get(state, &HistoryHorizonKey {})?.unwrap_or(0);
     let first = read::rows::<PruneDueKey>(state, &[], Direction::Forward).next().transpose()?;
     let lock = read::rows::<LockExpiryKey>(state, &[], Direction::Forward).next().transpose()?;
+    let hidden =
+        read::rows::<HiddenExpiryKey>(state, &[], Direction::Forward).next().transpose()?;
+    let abandoned =
+        read::rows::<AbandonedKey>(state, &[], Direction::Forward).next().transpose()?;
     Ok(DueWork {
         ages: Ages::read(state, clock)?,
         locks: lock.is_some_and(|(key, ())| key.expires_at.0 <= clock),
         limits: read::get(state, &LimitsKey {})?.unwrap_or_default(),
         indexed: note_index::inspect(state)?,
         versions: first.is_some_and(|(key, ())| key.due.0 <= clock),
-        reaps: reap.is_some_and(|since| since <= horizon),
+        reaps: reap.is_some_and(|since| since <= horizon)
+            || hidden.is_some_and(|(key, ())| key.since.0 <= horizon)
+            || abandoned.is_some(),
         recycled: read::rows::<RecycledKey>(state, &[], Direction::Forward)
             .next()
             .transpose()?

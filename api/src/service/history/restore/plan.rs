@@ -45,7 +45,10 @@ impl Service {
         }
         let mut steps = vec![unchanged(place, &plan.etag)];
         if plan.total != 0 {
-            self.check_parents(place, &plan.former_parents, context).await?;
+            let parents = self.check_parents(place, &plan.former_parents, context).await?;
+            if let Some(What::HoldsStill(still)) = steps.first_mut() {
+                still.condition = parents.guard(still.condition.take());
+            }
             if plan.etag.is_empty() {
                 steps.extend(recreate_parents(&place.entry(), &plan.former_parents, &mut || {
                     self.draw_id()
@@ -86,6 +89,8 @@ impl Service {
             root: Some(place.root()),
             began_at: settings.began_at,
             checks_rights: proof.reach().is_some(),
+            with_hidden: self.shows_hidden(proof),
+            may_split: self.metadata().level() >= Level::THREE,
         });
         let answer = self.query_creating_home(proof, question, context).await?;
         match answer.what {
@@ -105,7 +110,8 @@ impl Service {
         if let Some(back) = step.back {
             counts.made += u64::from(step.is_undeletion);
             counts.moved += u64::from(back.to.is_some() && !step.is_undeletion);
-            counts.reverted += u64::from(!back.of_version.is_empty() || back.to.is_none());
+            let is_in_place = back.to.is_none() && !back.stays_deleted;
+            counts.reverted += u64::from(!back.of_version.is_empty() || is_in_place);
             return What::ReturnEntry(ReturnEntry {
                 version: id_bytes(self.draw_version().0),
                 planned_at,

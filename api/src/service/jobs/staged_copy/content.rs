@@ -150,6 +150,7 @@ impl StagedCopy<'_> {
                 .unwrap_or_default(),
             chunks_max: limits::CHUNKS_PER_PAGE,
             at: self.source_instant,
+            with_hidden: self.running.service().reads_hidden(&self.endpoints.source),
             ..Default::default()
         };
         let question = self.endpoints.source.query(query::What::Content(question));

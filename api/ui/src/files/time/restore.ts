@@ -1,7 +1,8 @@
 // Restores items from their instant.
 
-import { confirm, toast } from '../../core/overlays.svelte';
+import { confirm, openDialog, toast } from '../../core/overlays.svelte';
 import { t } from '../../language/language';
+import Failed from '../../ui/Failed.svelte';
 import { describe, pathInTime, type Item } from '../item';
 import { change, freePath, runJob } from '../operations';
 
@@ -9,21 +10,29 @@ import { change, freePath, runJob } from '../operations';
 export async function restorePast(items: Item[], where: 'over' | 'beside') {
   const restored: Item[] = [];
   let skipped = 0;
+  const notes: string[] = [];
   await change(items, t`Restoring…`, async (some) => {
     for (const item of some) {
       if (where === 'beside') {
         const target = await freePath(item.path, item.isFolder);
-        await runJob('copy', { nodes: [pathInTime(item)], target });
+        const said = await runJob('copy', { nodes: [pathInTime(item)], target });
+        const note = /^done; (skipped .*)/s.exec(said)?.[1];
+        if (note) notes.push(`${item.name}: ${note}`);
       } else {
         const said = await restoreInPlace(item);
         if (said === undefined) continue;
-        skipped += Number(/, (\d+) skipped/.exec(said)?.[1] ?? 0);
+        const found = /, (\d+) skipped \((.*)\)/s.exec(said);
+        skipped += Number(found?.[1] ?? 0);
+        if (found) notes.push(`${item.name}: ${found[2]}`);
       }
       restored.push(item);
     }
   });
-  if (skipped > 0) toast(t`${describe(restored)} restored, ${skipped} skipped`);
-  else if (restored.length > 0) toast(t`${describe(restored)} restored`);
+  if (restored.length === 0) return;
+  const what = describe(restored);
+  const title = skipped > 0 ? t`${what} restored, ${skipped} skipped` : t`${what} restored`;
+  if (notes.length > 0) openDialog(Failed, { title, error: new Error(notes.join('; ')) });
+  else toast(title);
 }
 
 /** Returns the job's message, or nothing if the person does not want new readers. */

@@ -11,11 +11,16 @@ use crate::store::StateError;
 use crate::wire::meta::v1::{CurrentRecord, EntryKind};
 
 /// The maximum number of skipped entries that a plan names, and of characters in each path.
-const NOTES_MAX: usize = 5;
-const NOTED_PATH_CHARACTERS_MAX: usize = 80;
+const NOTES_MAX: usize = 1_000;
+const NOTED_PATH_CHARACTERS_MAX: usize = 250;
 
 const CHANGED: &str = "it was changed during the restore";
 const FORBIDDEN: &str = "you may not change it";
+
+/// Formats a relative path for a report.
+pub(in crate::query) fn noted_path(path: &str) -> String {
+    format!("./{path:.NOTED_PATH_CHARACTERS_MAX$}")
+}
 
 impl RestorePlanner<'_> {
     /// Returns the reason why an entry cannot return, if there is one.
@@ -100,8 +105,7 @@ impl RestorePlanner<'_> {
     pub(super) fn report(&mut self, names: &[String], why: &str) {
         self.plan.skipped += 1;
         if self.plan.skipped_notes.len() < NOTES_MAX {
-            let path = names.join("/");
-            self.plan.skipped_notes.push(format!("./{path:.NOTED_PATH_CHARACTERS_MAX$}: {why}"));
+            self.plan.skipped_notes.push(format!("{}: {why}", noted_path(&names.join("/"))));
         }
     }
 

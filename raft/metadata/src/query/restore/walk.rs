@@ -33,7 +33,7 @@ impl RestorePlanner<'_> {
             let Some(was) = was.filter(|was| folder.into != self.root || !was.is_bin(&name)) else {
                 continue;
             };
-            if is.as_ref() != Some(&was) || self.has_changed_below(&was)? {
+            if is.as_ref() != Some(&was) || self.needs_visit(&was)? {
                 let trail = self.sight.member_at(&folder.trail, &name, &was, at)?;
                 self.bring_back(PastName { folder, name: &name, was, is, trail })?;
             }
@@ -66,6 +66,9 @@ impl RestorePlanner<'_> {
         if !past.trail.allows(bits::READ) {
             return self.skip_hidden(&past, is_in_place);
         }
+        if past.was.kind() == EntryKind::File && self.incomplete.contains(&entry) {
+            return self.skip_missing(&past, is_in_place);
+        }
         if let Some(bin) =
             past.is.as_ref().filter(|is| is.is_bin(past.name) && past.was.can_be_bin())
         {
@@ -88,8 +91,16 @@ impl RestorePlanner<'_> {
             return Ok(());
         }
         self.plan.is_elsewhere |= past.folder.names.is_none() && !is_in_place && !last.is_deleted();
+        if self.lacks_content(&past, &last)? {
+            return self.skip_missing(&past, is_in_place);
+        }
         match self.obstacle(&past, &last, is_in_place)? {
-            None => self.add_return(&past, &last, is_in_place)?,
+            None => {
+                if !is_in_place && !self.leave_purged_behind(&past, &last)? {
+                    return self.skip_missing(&past, is_in_place);
+                }
+                self.add_return(&past, &last, is_in_place)?;
+            }
             Some(why) if is_in_place => self.report(&past.folder.path_of(past.name), why),
             Some(why) => return self.skip(&past, why),
         }
@@ -104,11 +115,6 @@ impl RestorePlanner<'_> {
     ) -> Result<(), StateError> {
         let is_reverted = !self.has_same_content(&past.was, &last.located.current)?;
         let is_unlinked = last.unlinked_at != 0 && !is_in_place;
-        if (is_reverted && self.version_of(&past.was)?.is_none())
-            || (is_unlinked && self.is_purged(&last.located.current)?)
-        {
-            self.plan.pruned.get_or_insert_with(|| past.folder.path_of(past.name).join("/"));
-        }
         self.plan.has_withheld |=
             (is_reverted || is_unlinked) && !past.trail.allows(bits::DOWNLOAD);
         let is_listed = self.returns.len() < self.limit();
@@ -121,6 +127,8 @@ impl RestorePlanner<'_> {
             }
         }
         if is_listed {
+            let is_rewritten = last.records.iter().any(|it| it.shares_ended_at > self.query.at);
+            self.plan.rewritten += u64::from(is_rewritten);
             let back = ReturnEntry {
                 path: Some(path::of_id(last.located.entry)),
                 to: (!is_in_place).then(|| self.address_of(past)),
@@ -130,6 +138,7 @@ impl RestorePlanner<'_> {
                     bytes::Bytes::new()
                 },
                 mtime: past.was.mtime,
+                with_hidden: self.query.with_hidden,
                 ..ReturnEntry::default()
             };
             let is_undeletion = !is_in_place && last.is_deleted();
@@ -147,7 +156,7 @@ impl RestorePlanner<'_> {
     /// Queues the members of a changed folder. A folder in a bin stays as it was deleted.
     fn queue(&mut self, past: PastName<'_>, into: EntryId) -> Result<(), StateError> {
         let entry = id_of(&past.was)?;
-        if !past.folder.is_bin && (entry != into || self.has_changed_below(&past.was)?) {
+        if !past.folder.is_bin && (entry != into || self.needs_visit(&past.was)?) {
             self.open.push(PastFolder {
                 entry,
                 into,
@@ -158,6 +167,11 @@ impl RestorePlanner<'_> {
             });
         }
         Ok(())
+    }
+
+    /// Returns true if an entry may differ from its past, even if its own record is the same.
+    fn needs_visit(&self, was: &CurrentRecord) -> Result<bool, StateError> {
+        Ok(self.incomplete.contains(&id_of(was)?) || self.has_changed_below(was)?)
     }
 
     pub(super) fn has_changed_below(&self, was: &CurrentRecord) -> Result<bool, StateError> {
@@ -186,24 +200,5 @@ impl RestorePlanner<'_> {
     ) -> Result<Option<VersionRecord>, StateError> {
         let key = VersionKey { entry: id_of(file)?, number: Descending(file.version_number) };
         read::get(self.sight.state, &key)
-    }
-
-    /// Returns true if a deleted file, or one in a deleted folder, has lost its last version.
-    fn is_purged(&self, top: &CurrentRecord) -> Result<bool, StateError> {
-        if top.kind() == EntryKind::File {
-            return Ok(self.version_of(top)?.is_none());
-        }
-        let mut open = vec![id_of(top)?];
-        while let Some(folder) = open.pop() {
-            for row in past::members(self.sight.state, folder, "", 0) {
-                let (_, member) = row?;
-                if member.kind() == EntryKind::Folder {
-                    open.push(id_of(&member)?);
-                } else if self.version_of(&member)?.is_none() {
-                    return Ok(true);
-                }
-            }
-        }
-        Ok(false)
     }
 }

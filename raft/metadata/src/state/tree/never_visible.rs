@@ -1,5 +1,5 @@
 //! Tracks the entries that a job has staged but never linked into the visible tree. Nobody can
-//! restore them, so the versioning policy does not keep their versions.
+//! restore them, so neither the history nor the versioning policy keeps their versions.
 //!
 //! Invariant: an entry is marked only if neither it nor anything below it was ever below the root.
 //! - A detached folder is marked when it is created, and is empty then.
@@ -9,7 +9,7 @@
 //!   move into or out of it afterwards.
 //!
 //! The mark changes in the same transaction as the tree, so retries and crashes cannot separate
-//! them. It only decides which versions a reaped file keeps. A content that another version refers
+//! them. It only decides which versions a deleted file keeps. A content that another version refers
 //! to is still protected by its reference count.
 
 use skep_placement::ids::EntryId;
