@@ -17,6 +17,7 @@ use http::request::Parts;
 use http::{HeaderValue, Method, StatusCode};
 use percent_encoding::percent_decode_str;
 use skep_metadata::state::name::folded_login;
+use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::Precondition;
 
 use self::refusal::NamedPaths;
@@ -69,7 +70,10 @@ async fn dispatch(app: App, request: Request) -> Result<Response, Failure> {
         return Err(elsewhere(&caller));
     }
     let named = NamedPaths::of(address, &parts);
-    match serve(caller.clone(), parts, body).await {
+    // Below level 3, any rename can begin a save, and sync clients send unrelated ones in a row.
+    let may_save = caller.service().metadata().level() >= Level::THREE;
+    let saver = if may_save { caller.clone().saving_in_steps() } else { caller.clone() };
+    match serve(saver, parts, body).await {
         Ok(response) => Ok(response),
         Err(failure) => Err(Box::pin(named.explain(&caller, failure)).await),
     }

@@ -7,7 +7,7 @@ pub mod metadata;
 pub(crate) mod page_hints;
 pub mod properties;
 pub(super) mod restrictions;
-mod saves;
+pub(crate) mod saves;
 pub(crate) mod search;
 pub mod transfer;
 pub mod tree;

@@ -289,6 +289,7 @@ impl Service {
             condition: check.condition,
             changeable: check.access == LockAccess::Change,
             removable: check.access == LockAccess::Removal,
+            ..HoldsStill::default()
         };
         let steps = vec![BatchStep { what: Some(batch_step::What::HoldsStill(still)) }];
         let what = tree_command::What::Batch(TreeBatch { steps });

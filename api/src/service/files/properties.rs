@@ -131,7 +131,7 @@ fn steps(path: &EntryPath, patch: PropertyPatch) -> Vec<BatchStep> {
         path: Some(path.clone()),
         condition: patch.condition,
         changeable: true,
-        removable: false,
+        ..HoldsStill::default()
     };
     let notes = patch.changes.into_iter().map(|change| {
         batch_step::What::SetMeta(SetMeta {

@@ -8,16 +8,22 @@ use skep_metadata::state::{lineage, rights};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::tree_command::What;
 use skep_metadata::wire::meta::v1::{
-    Command, EntryPath, LocateManyQuery, Query, Restrictions, Saver, TreeCommand, answer, command,
-    query,
+    BatchStep, Command, Entry, EntryPath, HoldsStill, LocateAnswer, LocateManyQuery, Query,
+    Restrictions, Saver, TreeBatch, TreeCommand, answer, batch_step, command, query,
 };
 use skep_placement::ids::EntryId;
 
-use crate::auth::rights::{Action, Authorized};
+use super::tree::{StatRequest, is_folder};
+use crate::app::Caller;
+use crate::auth::rights::{Action, Authorized, ReadTree, WriteTree};
 use crate::error_code::Failure;
+use crate::request::conditions::RequestConditions;
 use crate::request::context::RequestContext;
-use crate::service::Service;
 use crate::service::paths::place::Place;
+use crate::service::{Service, id_bytes};
+
+/// The user agents of Finder and davfs2, which send some saves as a deletion and an upload.
+const DELETING_FIRST: [&str; 2] = ["WebDAVFS", "davfs2"];
 
 impl Service {
     /// Completes a tree command that may overwrite a file, or may be a step of a save.
@@ -60,6 +66,8 @@ impl Service {
             command.saver = Some(Saver {
                 credential: who.identity().user.0.into_iter().chain(token).collect(),
                 request_micros: u64::try_from(began.elapsed().as_micros()).unwrap_or(0),
+                deletes_first: self.metadata().level() >= Level::THREE
+                    && DELETING_FIRST.iter().any(|it| context.facts.user_agent.contains(it)),
             });
         }
         command.restrictions = (sent != Restrictions::default()).then_some(sent);
@@ -81,6 +89,12 @@ impl Service {
             What::CopyEntry(copy) if !all.entries.is_empty() => vec![&copy.to],
             What::MoveEntry(moved) => vec![&moved.from, &moved.to],
             What::DeleteEntry(delete) => vec![&delete.path],
+            What::Batch(batch) => match batch.steps.first().and_then(|it| it.what.as_ref()) {
+                Some(batch_step::What::HoldsStill(check)) if !check.arriving.is_empty() => {
+                    vec![&check.path]
+                }
+                _ => return Ok(Vec::new()),
+            },
             _ => return Ok(Vec::new()),
         };
         let paths = paths.into_iter().flatten().cloned().collect();
@@ -94,25 +108,74 @@ impl Service {
         paths: Vec<EntryPath>,
         context: &RequestContext,
     ) -> Result<Vec<Bytes>, Failure> {
-        let wanted = LocateManyQuery {
-            paths,
-            without_names: true,
-            with_save_partners: true,
-            ..LocateManyQuery::default()
-        };
-        let question = Query { what: Some(query::What::LocateMany(wanted)), reach: None };
-        let answer = self.metadata().query(place.group(), question, context.deadline()).await?;
-        let Some(answer::What::LocateMany(mut located)) = answer.what else {
-            return Ok(Vec::new());
-        };
-        let last = located.found.pop().unwrap_or_default();
-        if last.save_partner.is_empty()
-            || last.entry.is_some() != matches!(what, What::DeleteEntry(_))
-        {
+        let mut found = locate(self, place, paths, context).await?;
+        let last = found.pop().unwrap_or_default();
+        let mut files = vec![last.save_partner, last.predecessor.clone()];
+        files.retain(|id| !id.is_empty());
+        files.dedup();
+        if files.is_empty() || last.entry.is_some() != matches!(what, What::DeleteEntry(_)) {
             return Ok(Vec::new());
         }
-        let source = located.found.pop().and_then(|found| found.entry).map(|it| it.entry);
-        Ok(source.into_iter().chain([last.save_partner]).collect())
+        let Some(source) = found.pop().and_then(|found| found.entry) else { return Ok(files) };
+        // A file that already has all restrictions of its predecessor has none to inherit.
+        let view = self.metadata().system_stale();
+        let restricted = rights::restrictions(&view)?.entries;
+        let predecessor = Entry { entry: last.predecessor, ..Entry::default() };
+        if restricted.iter().any(|it| lineage::are_related(it, &source.entry))
+            && rights::restricts_alike(&view, &predecessor, &source)?
+        {
+            files.retain(|id| *id != predecessor.entry);
+        }
+        files.push(source.entry);
+        Ok(files)
+    }
+}
+
+/// Refuses to let a job bring a file to a free name that would pass on restrictions. Only a single
+/// command can do that.
+pub(crate) async fn check_arrival_by_job(
+    caller: &Caller,
+    source: Authorized<ReadTree, Place>,
+    target: &Authorized<WriteTree, Place>,
+    keeps_lineage: bool,
+) -> Result<(), Failure> {
+    let service = caller.service();
+    let mut context = caller.context().continued().with_conditions(RequestConditions::default());
+    context.repeatable = None;
+    let path = target.subject().entry();
+    let found = locate(service, target.subject(), vec![path.clone()], &context).await?;
+    if found.iter().all(|it| it.predecessor.is_empty()) {
+        return Ok(());
+    }
+    let source = service.stat(source, StatRequest::default(), &context).await?;
+    if is_folder(&source) {
+        return Ok(());
+    }
+    // The root is related to no file.
+    let arriving = if keeps_lineage { source.entry } else { id_bytes(EntryId::ROOT.0) };
+    let check = HoldsStill { path: Some(path), arriving, ..HoldsStill::default() };
+    let steps = vec![BatchStep { what: Some(batch_step::What::HoldsStill(check)) }];
+    service.propose_tree(target, What::Batch(TreeBatch { steps }), &context).await.map(drop)
+}
+
+/// Finds the entries at some paths, and the other files that a save there may concern.
+async fn locate(
+    service: &Service,
+    place: &Place,
+    paths: Vec<EntryPath>,
+    context: &RequestContext,
+) -> Result<Vec<LocateAnswer>, Failure> {
+    let wanted = LocateManyQuery {
+        paths,
+        without_names: true,
+        with_save_partners: service.metadata().level() >= Level::TWO,
+        with_predecessors: service.metadata().level() >= Level::THREE,
+        ..LocateManyQuery::default()
+    };
+    let question = Query { what: Some(query::What::LocateMany(wanted)), reach: None };
+    match service.metadata().query(place.group(), question, context.deadline()).await?.what {
+        Some(answer::What::LocateMany(located)) => Ok(located.found),
+        _ => Ok(Vec::new()),
     }
 }
 

@@ -6,7 +6,7 @@ use super::Office;
 use crate::people_fixtures::text_of;
 
 /// The ways of saving `D/f.txt` after which it keeps everything.
-const SAVES: [&str; 8] = [
+pub(super) const SAVES: [&str; 8] = [
     "PUT D/f.txt new 204",
     "PUT D/tmp new 201\nMOVE D/tmp D/f.txt 204",
     "PUT D/tmp new 201\nCOPY D/tmp D/f.txt 204",
@@ -128,13 +128,15 @@ async fn a_file_that_is_deleted_and_written_again_continues_without_its_shares()
         let (id, link) = (office.document(file).await, office.link(file).await);
         let cell = office.share(&[&format!("common-files/{file}")], "r").await;
         office.play(bob, &format!("GET {cell}/{file} 200")).await;
-        office.play(ana, script).await;
+        let agent = if file == "a.txt" { "WebDAVFS/3.0.0" } else { "rclone" };
+        office.play_with(agent, "/dav", script).await;
         assert_eq!(office.identity(file).await, (id, 4, true), "{file}");
         assert_eq!(office.served(&link).await, "404", "{file}");
         office.play(bob, &format!("GET {cell}/{file} 404")).await;
         assert_eq!(office.served(&office.link(file).await).await, "new", "{file}");
     }
-    office.play(ana, "DELETE ~/a.txt 204\nDELETE ~/recycle_bin/a.txt 204\nPUT ~/a.txt x 201").await;
+    office.play(ana, "DELETE ~/a.txt 204\nDELETE ~/recycle_bin/a.txt 204").await;
+    office.play_with("WebDAVFS/3.0.0", "/dav", "PUT ~/a.txt x 201").await;
     assert_eq!(office.identity("a.txt").await.1, 1, "nothing continues a permanent deletion");
     office.node.stop().await;
 }
@@ -165,7 +167,7 @@ async fn only_one_credential_continues_a_file_and_only_through_webdav() {
         let id = office.document(file).await;
         office.play(&office.ana, &format!("DELETE ~/{file} 204")).await;
         match who {
-            Some(who) => office.play(who, &format!("PUT ~/{file} new 201")).await,
+            Some(who) => office.play(who, &format!("PUT ~/t new 201\nMOVE ~/t ~/{file} 201")).await,
             None => office.create(&["common-files/c.txt"]).await,
         }
         assert_eq!(office.identity(&format!("recycle_bin/{file}")).await, (id, 3, true));
@@ -217,7 +219,8 @@ async fn an_overwrite_recycles_a_source_with_a_past_and_what_the_policy_would_dr
     datasource["VersioningPolicyName"] = json!("default-policy");
     node.call_as(admin, "POST", url, datasource).await;
     office.set(&bob.id, "deny", "common-files/f.txt").await;
-    office.play(ana, "PUT ~/tmp new 201\nMOVE ~/tmp ~/f.txt 204").await;
+    office.play(bob, "PUT ~/his new 201").await;
+    office.play(ana, "MOVE ~/his ~/f.txt 204").await;
     assert_eq!(office.text("recycle_bin/f.txt").await, "third");
     office.play(bob, "GET ~/recycle_bin/f.txt 404").await;
     office.node.stop().await;

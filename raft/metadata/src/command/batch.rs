@@ -70,6 +70,10 @@ fn holds_still(transaction: &mut Transaction<'_>, command: &HoldsStill) -> Resul
             reach::check_below(transaction, located, bits::DOWNLOAD, "downloaded")?;
         }
         Some(located) if command.changeable => lock::check_change(transaction, located)?,
+        None if !command.arriving.is_empty() => {
+            let target = tree::target(transaction, command.path.as_ref(), Parents::MUST_EXIST)?;
+            super::save::check_arrival_by_job(transaction, &target, &command.arriving)?;
+        }
         None if command.changeable || command.removable => {
             let target = tree::target(transaction, command.path.as_ref(), Parents::MUST_EXIST)?;
             target.check_visible(transaction)?;

@@ -67,7 +67,9 @@ pub(super) fn apply(transaction: &mut Transaction<'_>, command: &CopyEntry) -> R
         if Replacement::Copy(source.entry).lifts_restriction(transaction, existing)?
             || overwrite::continues(transaction, &source, existing)?
         {
-            overwrite::keep_in_bin(transaction, existing, bin.as_ref())?;
+            if !save::acts_as_upload(transaction, &source)? {
+                overwrite::keep_in_bin(transaction, existing, bin.as_ref())?;
+            }
             let saved = replacement::add_as_version(transaction, &source, &target, existing)?;
             let shown = entry::show(transaction.state(), &saved, false)?;
             return Ok(Done { entry: Some(shown), count: 1, ..Done::default() });

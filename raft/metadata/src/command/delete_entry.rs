@@ -40,18 +40,27 @@ pub(super) fn apply(
     {
         return Err(replacement::refusal());
     }
-    let freed = save::freeing(transaction, &located, FreedBy::Deletion)?;
+    save::leaving(transaction, &located, |it| carry_out(it, command, &located))
+}
+
+/// Deletes an entry that may be deleted, unless that is the last step of a save.
+fn carry_out(
+    transaction: &mut Transaction<'_>,
+    command: &DeleteEntry,
+    located: &Located,
+) -> Result<Done, Stop> {
+    let freed = save::freeing(transaction, located, FreedBy::Deletion)?;
     let as_it_was =
-        Done { entry: Some(entry::show(transaction.state(), &located, false)?), ..Done::default() };
+        Done { entry: Some(entry::show(transaction.state(), located, false)?), ..Done::default() };
     let bin = Bin { root: command.recycle_root.as_ref(), id: &command.bin };
-    if save::complete(transaction, &located, bin.root.and(Some(&bin)))? {
+    if save::complete(transaction, located, bin.root.and(Some(&bin)))? {
         return Ok(as_it_was);
     }
-    if save::is_lock_file(transaction, &located)? {
-        tree::discard_duplicate(transaction, &located, Change::Deleted)?;
+    if save::is_lock_file(transaction, located)? {
+        tree::discard_duplicate(transaction, located, Change::Deleted)?;
         return Ok(as_it_was);
     }
-    let done = remove(transaction, command, &located, as_it_was)?;
+    let done = remove(transaction, command, located, as_it_was)?;
     save::mark(transaction, located.entry, freed)?;
     Ok(done)
 }

@@ -50,7 +50,7 @@ pub(super) fn apply(transaction: &mut Transaction<'_>, command: &MoveEntry) -> R
     transaction.as_source(|transaction| lock::check_removal(transaction, &source))?;
     reach::check_move(transaction, &source, &target.folder, &target.name)?;
     root::check_move(transaction, &source, &target.folder)?;
-    carry_out(transaction, command, source, target)
+    save::leaving(transaction, &source, |it| carry_out(it, command, source.clone(), target))
 }
 
 /// Moves a source that may go to the target's folder, and deals with the entry at its new name.
@@ -186,7 +186,9 @@ fn save_into(
         return Err(refuse(RejectionCode::Forbidden, detail));
     }
     let freed = save::freeing(transaction, source, FreedBy::Unspecified)?;
-    overwrite::keep_in_bin(transaction, existing, bin_of(command).as_ref())?;
+    if !save::acts_as_upload(transaction, source)? {
+        overwrite::keep_in_bin(transaction, existing, bin_of(command).as_ref())?;
+    }
     let source = &overwrite::named_source(transaction, source, &target.name)?;
     let saved = replacement::add_as_version(transaction, source, target, existing)?;
     if Replacement::Successor(saved.entry).lifts_restriction(transaction, source)? {

@@ -173,6 +173,21 @@ pub(super) fn copy_into_existing(
     copy_notes(transaction, (source, file), notes)
 }
 
+/// Like [`copy_into_existing`], for only the notes that policies test.
+pub(super) fn copy_tested(
+    transaction: &mut Transaction<'_>,
+    source: EntryId,
+    file: EntryId,
+) -> Result<(), StateError> {
+    let mut notes = of_entry(transaction, source)?;
+    let restrictions = transaction.restrictions();
+    notes.retain(|(key, note)| {
+        restrictions.namespaces.contains(&key.namespace.0)
+            && !opens(restrictions, &key.namespace.0, note)
+    });
+    copy_notes(transaction, (source, file), notes)
+}
+
 /// Like [`copy_into_existing`], unless the notes of both files would exceed the limits for one.
 pub(super) fn merge(
     transaction: &mut Transaction<'_>,

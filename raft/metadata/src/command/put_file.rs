@@ -9,7 +9,9 @@ use crate::state::path::Located;
 use crate::state::rejection::{Stop, id, invalid, refuse, text};
 use crate::state::transaction::Transaction;
 use crate::state::tree::{self, Parents, Target, Weight};
-use crate::state::{bin_role, content, entry, implicit, limits, precondition, reach};
+use crate::state::{
+    bin_role, content, entry, hidden_version, implicit, limits, precondition, reach,
+};
 use crate::wire::meta::v1::{
     ByIdRecord, Change, ChangeKind, Done, EntryKind, PutFile, RejectionCode, VersionRecord,
 };
@@ -55,6 +57,8 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutFile) -> Resul
         media_type: command.media_type.clone(),
         properties: command.properties.clone(),
         is_placeholder: false,
+        hidden_at: 0,
+        is_draft: false,
     };
     let created = target.existing.is_none();
     let located = match &target.existing {
@@ -182,6 +186,7 @@ fn write_version(
     let (entry, stamp) = (by_id.entry, transaction.stamp());
     record.last_version += 1;
     (record.freed, version.is_placeholder) = (None, false);
+    version.is_draft = false;
     record.rights_index = transaction.rights_index();
     version.number = record.last_version;
     if record.last_version > 1 {
@@ -199,6 +204,7 @@ pub(super) fn store_version(
 ) -> Result<(), Stop> {
     let entry = by_id.entry;
     transaction.put(by_id, &version.number);
+    hidden_version::list(transaction, entry, version);
     transaction.put(&VersionKey { entry, number: Descending(version.number) }, version);
     transaction.count(|totals| {
         totals.versions += 1;

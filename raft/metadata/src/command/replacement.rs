@@ -68,7 +68,11 @@ impl Replacement {
 
     /// Returns true if `file` has a note that a security policy tests, and the replacement lacks
     /// that note or has a different value.
-    fn lacks_note(self, transaction: &Transaction<'_>, file: EntryId) -> Result<bool, StateError> {
+    pub(super) fn lacks_note(
+        self,
+        transaction: &Transaction<'_>,
+        file: EntryId,
+    ) -> Result<bool, StateError> {
         for namespace in &transaction.restrictions().namespaces {
             let note_of = |entry| {
                 let key = EntryMetaKey { entry, namespace: TrailingName(namespace.clone()) };

@@ -3,23 +3,29 @@
 //!
 //! Invariants:
 //! - The successor has the original's restrictions from the command in which it gets the name.
+//!   From level 3, `inheritance` sees to that even if no save is recognised.
 //! - The two become one file only once the original is deleted, so that a kept original never gets
-//!   another document's content. Shares continue only if the original was renamed first.
+//!   another document's content. Shares continue only if the original was set aside under the name
+//!   of a backup, and show no version that was never current in it.
 //! - Every step leaves a complete tree. If the next one never comes, both files simply remain.
 
 mod fresh;
+mod inheritance;
 mod leftovers;
+mod names;
 
 use skep_placement::ids::{ContentId, EntryId};
 
-pub(super) use fresh::is_set_aside_or_back;
+pub(super) use fresh::{acts_as_upload, is_set_aside_or_back};
+pub(super) use inheritance::{check_arrival_by_job, leaving};
 pub(super) use leftovers::{is_lock_file, mark_placeholder};
 
 use super::copy_entry::derive;
 use super::recycle::{self, Bin};
 use super::replacement::{self, Replacement};
 use super::{note, overwrite, put_file};
-use crate::keys::{ByIdKey, LockKey, VersionKey};
+use crate::keys::{ByIdKey, Descending, LockKey, VersionKey};
+use crate::level::Level;
 use crate::state::path::{self, Located};
 use crate::state::reach::origin;
 use crate::state::rejection::Stop;
@@ -49,7 +55,7 @@ pub(super) fn freeing(
     let earlier = freed_name::of(transaction.state(), file.entry)?;
     if by == FreedBy::Deletion
         && let Some(earlier) = earlier.filter(|it| is_under_way(transaction, it))
-        && fresh::is_backup_name(&earlier.name, name)
+        && is_set_aside(transaction, file, &earlier)?
     {
         return Ok(Some(earlier));
     }
@@ -83,16 +89,16 @@ pub(super) fn create_file(
     entry: EntryId,
     version: &mut VersionRecord,
 ) -> Result<Located, Stop> {
-    let Some((original, freed)) = original_of(transaction, target)? else {
-        return put_file::new_file(transaction, target, entry, version);
-    };
-    if let Some(file) = take_from_bin(transaction, original, &freed, target)? {
+    let saved = original_of(transaction, target)?;
+    if let Some((original, freed)) = &saved
+        && (freed.by() != FreedBy::Deletion || deletes_first(transaction))
+        && let Some(file) = take_from_bin(transaction, *original, freed, target)?
+    {
         return put_file::add_version(transaction, target, &file, version);
     }
-    let entry = successor_id(transaction, original, entry);
-    let made = put_file::new_file(transaction, target, entry, version)?;
-    pair(transaction, (original, freed), made.entry)?;
-    Ok(made)
+    create_successor(transaction, target, saved, entry, |transaction, entry| {
+        put_file::new_file(transaction, target, entry, version)
+    })
 }
 
 /// Lets `write` create a copy at a free name, under the id that it is given. That is `entry`,
@@ -103,12 +109,27 @@ pub(super) fn create_copy(
     entry: EntryId,
     write: impl FnOnce(&mut Transaction<'_>, EntryId) -> Result<Located, Stop>,
 ) -> Result<Located, Stop> {
-    let Some((original, freed)) = original_of(transaction, target)? else {
-        return write(transaction, entry);
+    let saved = original_of(transaction, target)?;
+    create_successor(transaction, target, saved, entry, write)
+}
+
+fn create_successor(
+    transaction: &mut Transaction<'_>,
+    target: &Target,
+    saved: Option<(EntryId, FreedName)>,
+    entry: EntryId,
+    write: impl FnOnce(&mut Transaction<'_>, EntryId) -> Result<Located, Stop>,
+) -> Result<Located, Stop> {
+    let entry = match &saved {
+        Some((original, _)) if transaction.level() < Level::THREE => {
+            successor_id(transaction, *original, entry)
+        }
+        Some(_) | None => entry,
     };
-    let entry = successor_id(transaction, original, entry);
-    let made = write(transaction, entry)?;
-    pair(transaction, (original, freed), made.entry)?;
+    let made = inheritance::create(transaction, target, entry, write)?;
+    if let Some(saved) = saved {
+        pair(transaction, saved, made.entry)?;
+    }
     Ok(made)
 }
 
@@ -119,17 +140,21 @@ pub(super) fn fill(
     source: &Located,
     target: &Target,
 ) -> Result<Option<Located>, Stop> {
-    let Some((original, freed)) = original_of(transaction, target)? else { return Ok(None) };
-    if !fresh::is_fresh(transaction, source, original, &freed)? {
-        return Ok(None);
-    }
+    let (original, freed) = match original_of(transaction, target)? {
+        Some((original, freed)) if fresh::is_fresh(transaction, source, original, &freed)? => {
+            (original, freed)
+        }
+        Some(_) | None => return inheritance::move_in(transaction, source, target),
+    };
     let is_rename = source.chain.last() == Some(&target.folder.entry);
     let revived =
         if is_rename { take_from_bin(transaction, original, &freed, target)? } else { None };
     let is_revived = revived.is_some();
-    if !is_revived && !is_restricted(transaction, original) {
-        pair(transaction, (original, freed), source.entry)?;
-        return Ok(None);
+    if !is_revived && (transaction.level() >= Level::THREE || !is_restricted(transaction, original))
+    {
+        let heir = inheritance::move_in(transaction, source, target)?;
+        pair(transaction, (original, freed), heir.as_ref().unwrap_or(source).entry)?;
+        return Ok(heir);
     }
     // Restrictions name a lineage, so the content needs an id of that lineage.
     let drawn = derive(&transaction.stamp().to_be_bytes(), b"entry", source.entry);
@@ -155,18 +180,52 @@ pub(super) fn complete(
     let freed = freed_name::of(transaction.state(), original.entry)?;
     let freed = freed.filter(|it| it.by() == FreedBy::Rename && is_under_way(transaction, it));
     let Some(freed) = freed else { return Ok(false) };
+    if transaction.level() >= Level::THREE && !is_set_aside(transaction, original, &freed)? {
+        return Ok(false);
+    }
     let Some((successor, target)) = successor_of(transaction, original, &freed)? else {
         return Ok(false);
     };
     let locks = lock::on(transaction.state(), successor.entry)?;
     tree::discard_duplicate(transaction, &successor, Change::Replaced)?;
     let file = move_back(transaction, original, &freed, &target)?;
-    overwrite::keep_in_bin(transaction, &file, bin)?;
+    keep_saved_in_bin(transaction, &file, bin)?;
     absorb(transaction, &successor, &target, Ok(file))?;
     for (key, held) in locks {
         lock::put(transaction, &LockKey { entry: original.entry, ..key }, &held)?;
     }
     Ok(true)
+}
+
+/// Returns true if a file has left the name `freed` for one that programs use while they save.
+fn is_set_aside(
+    transaction: &Transaction<'_>,
+    file: &Located,
+    freed: &FreedName,
+) -> Result<bool, StateError> {
+    let Some((parent, name)) = &file.place else { return Ok(false) };
+    if transaction.level() < Level::THREE {
+        return Ok(fresh::is_backup_name(&freed.name, name));
+    }
+    if freed.parent == parent.0.as_slice() {
+        return Ok(names::is_backup(&freed.name, name));
+    }
+    Ok(path::names_of(transaction.state(), *parent)?.iter().any(|it| names::is_folder_of_save(it)))
+}
+
+/// Returns true if the caller's program saves a file by deleting it and uploading another.
+fn deletes_first(transaction: &Transaction<'_>) -> bool {
+    transaction.level() < Level::THREE || transaction.saver().is_some_and(|it| it.deletes_first)
+}
+
+/// Treats a save like an overwrite below level 3. From then on it is like an upload.
+fn keep_saved_in_bin(
+    transaction: &mut Transaction<'_>,
+    file: &Located,
+    bin: Option<&Bin<'_>>,
+) -> Result<(), Stop> {
+    let bin = bin.filter(|_| transaction.level() < Level::THREE);
+    overwrite::keep_in_bin(transaction, file, bin)
 }
 
 /// Returns true if the caller took the last step of this save just before the present request.
@@ -231,13 +290,15 @@ fn successor_of(
     Ok(is_successor.then_some((file, target)))
 }
 
-/// Records the successor, and gives it the notes that restrict the original.
+/// Records the successor. Below level 3, also gives it the notes that restrict the original.
 fn pair(
     transaction: &mut Transaction<'_>,
     (original, freed): (EntryId, FreedName),
     successor: EntryId,
 ) -> Result<(), StateError> {
-    replacement::add_restricting_notes(transaction, original, successor)?;
+    if transaction.level() < Level::THREE {
+        replacement::add_restricting_notes(transaction, original, successor)?;
+    }
     let (successor, filled_at) = (tree::bytes_of(successor), transaction.stamp());
     mark(transaction, original, Some(FreedName { successor, filled_at, ..freed }))
 }
@@ -260,7 +321,7 @@ fn take_from_bin(
     let file = move_back(transaction, &recycled, freed, target)?;
     note::write(transaction, original, recycle::NOTE, None)?;
     let root = recycled.chain.iter().rev().nth(1).map(|root| path::of_id(*root));
-    overwrite::keep_in_bin(transaction, &file, Some(&Bin { root: root.as_ref(), id: &[] }))?;
+    keep_saved_in_bin(transaction, &file, Some(&Bin { root: root.as_ref(), id: &[] }))?;
     Ok(Some(file))
 }
 
@@ -292,16 +353,22 @@ fn absorb(
 ) -> Result<Located, Stop> {
     let rows = read::rows::<VersionKey>(transaction.state(), &[&source.entry], Direction::Backward);
     let rows = rows.collect::<Result<Vec<_>, StateError>>()?;
-    for (_, mut version) in rows.into_iter().filter(|(_, it)| !it.is_placeholder) {
+    for (_, mut version) in rows.into_iter().filter(|(_, it)| !it.is_placeholder && !it.is_hidden())
+    {
         content::share(transaction, ContentId(version.content))?;
         version.created_at = transaction.stamp();
         if version.version == source.current.version {
             version.mtime = source.current.mtime;
         }
-        file = Ok(match file {
+        let written = match file {
             Ok(file) => put_file::add_version(transaction, target, &file, &mut version)?,
             Err(entry) => put_file::new_file(transaction, target, entry, &mut version)?,
-        });
+        };
+        if version.version != source.current.version && transaction.level() >= Level::THREE {
+            let key = VersionKey { entry: written.entry, number: Descending(version.number) };
+            transaction.put(&key, &VersionRecord { is_draft: true, ..version });
+        }
+        file = Ok(written);
     }
     let file = file
         .map_err(|_unused| StateError::corrupt(format!("file {} has no version", source.entry)))?;

@@ -35,6 +35,9 @@ pub(super) fn many(sight: &Sight<'_>, query: &LocateManyQuery) -> Result<Found, 
         if query.with_save_partners && sight.reach.is_none() {
             one.save_partner = freed_name::partner(sight.state, path)?;
         }
+        if query.with_predecessors && sight.reach.is_none() {
+            one.predecessor = freed_name::predecessor(sight.state, path)?;
+        }
         if query.without_names {
             (one.names, one.recycled_from) = Default::default();
         }
@@ -61,6 +64,7 @@ fn show(sight: &Sight<'_>, located: Option<Located>) -> Result<Option<LocateAnsw
     let record = read::get(sight.state, &ByIdKey { entry: located.entry })?.unwrap_or_default();
     Ok(Some(LocateAnswer {
         save_partner: bytes::Bytes::new(),
+        predecessor: bytes::Bytes::new(),
         shares_ended_at: record.shares_ended_at,
         has_only_bin_name: bin_role::has_bin_name(&names) && !is_in_bin && !record.is_bin(),
         recycled_at: record.recycled_at,

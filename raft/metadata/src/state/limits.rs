@@ -15,6 +15,10 @@ pub(crate) const ENTRIES_TOUCHED_MAX: u64 = 10_000;
 pub(crate) const SAVE_PAUSE_SECONDS: u64 = 15;
 /// The maximum number of versions of a temporary file that can continue a saved one.
 pub(crate) const SAVE_VERSIONS_MAX: u64 = 8;
+/// The time for which a free name passes on the restrictions of the file that had it.
+pub(crate) const INHERITANCE_SECONDS: u64 = 3_600;
+/// The maximum number of versions of a file that gets a new id in order to inherit restrictions.
+pub(crate) const HEIR_VERSIONS_MAX: usize = 500;
 /// The time within which an upload must begin to replace its author's empty placeholder.
 pub(crate) const PLACEHOLDER_SECONDS: u64 = 60;
 /// The maximum size of an editor's lock file, which skips the recycle bin.

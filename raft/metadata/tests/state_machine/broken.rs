@@ -288,7 +288,7 @@ fn name_corruption_is_detected() {
     assert_detected("has history but no entry or tombstone", without::<GoneKey>);
     assert_detected("has both an entry and a tombstone", |group| {
         let (key, _) = last::<CurrentKey>(group);
-        with(&GoneKey::new(key.parent, &key.name.0), &GoneRecord { since: 5 })
+        with(&GoneKey::new(key.parent, &key.name.0), &GoneRecord { since: 5, was_borrowed: false })
     });
     assert_detected("refer to missing history rows", without::<HistoryKey>);
     assert_detected("linked entries", without::<CurrentKey>);

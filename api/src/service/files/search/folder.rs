@@ -94,6 +94,7 @@ impl SearchedFolder {
         let question = query::What::LocateMany(LocateManyQuery {
             without_names: false,
             with_save_partners: false,
+            with_predecessors: false,
             paths,
             // The visitors of a link must not learn logins.
             with_author: !caller.identity().link,

@@ -3,9 +3,11 @@
 
 use skep_placement::ids::EntryId;
 
+use super::names;
 use crate::command::overwrite;
 use crate::command::replacement::{self, Replacement};
 use crate::keys::{CurrentKey, Descending, VersionKey};
+use crate::level::Level;
 use crate::state::path::Located;
 use crate::state::rejection::Stop;
 use crate::state::transaction::Transaction;
@@ -36,6 +38,28 @@ pub(super) fn is_fresh(
         && !is_rotated(&record.name, &freed.name)
         && is_unattached(transaction, source)?
         && !Replacement::Successor(original).lifts_restriction(transaction, source)?)
+}
+
+/// Returns true if the caller has just written `source` as a temporary file. Moving or copying it
+/// over a file is then like an upload, which leaves no copy of that file in the recycle bin.
+pub(in crate::command) fn acts_as_upload(
+    transaction: &Transaction<'_>,
+    source: &Located,
+) -> Result<bool, Stop> {
+    if transaction.level() < Level::THREE || transaction.saver().is_none() || source.is_folder() {
+        return Ok(false);
+    }
+    let (_, record) = tree::by_id(transaction, source.entry)?;
+    let is_temporary = names::is_temporary(&record.name) && record.freed.is_none();
+    Ok(record.created_by == transaction.actor().user
+        && record.recycled_at == 0
+        && if is_temporary {
+            super::is_recent(transaction, record.created_at, limits::INHERITANCE_SECONDS)
+        } else {
+            let written_at = last_written_at(transaction, source.entry)?;
+            super::is_recent(transaction, written_at, limits::SAVE_PAUSE_SECONDS)
+                && !overwrite::has_older_content(transaction, source)?
+        })
 }
 
 /// Returns true if a file has no share and few versions, and nothing has taken its former name.
@@ -69,8 +93,10 @@ pub(in crate::command) fn is_set_aside_or_back(
     }
     let (_, from) = tree::by_id(transaction, source.entry)?;
     let (_, to) = tree::by_id(transaction, existing.entry)?;
+    let is_backup = is_backup_name(&from.name, &to.name)
+        || (transaction.level() >= Level::THREE && names::is_backup(&from.name, &to.name));
     Ok(from.freed.as_ref().is_some_and(|freed| freed.successor == existing.current.entry)
-        || (is_backup_name(&from.name, &to.name) && from.created_at < to.created_at)
+        || (is_backup && from.created_at < to.created_at)
         || (is_rotated(&from.name, &to.name) && overwrite::has_older_content(transaction, source)?))
 }
 

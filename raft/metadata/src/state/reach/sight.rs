@@ -422,6 +422,9 @@ impl<'a> Sight<'a> {
         entry: EntryId,
         version: &VersionRecord,
     ) -> Result<bool, StateError> {
+        if self.hides_draft(version) {
+            return Ok(false);
+        }
         let since = self.since_of(entry)?;
         if version.created_at > since {
             return Ok(true);
@@ -432,6 +435,11 @@ impl<'a> Sight<'a> {
             None => read::get(self.state, &ByIdKey { entry })?
                 .is_some_and(|record| record.last_version == version.number),
         })
+    }
+
+    /// Returns true if the caller comes through a share, in which this version was never current.
+    pub(crate) fn hides_draft(&self, version: &VersionRecord) -> bool {
+        version.is_draft && self.since() != 0
     }
 
     /// Adds the caller's rights to an entry, and removes what the caller must not learn.
