@@ -108,7 +108,7 @@ impl Node {
     /// Replaces the roles and teams of a user.
     pub(crate) async fn set_roles(&self, user: &Person, roles: &[&str]) {
         let roles: Vec<Value> = roles.iter().map(|id| json!({"Uuid": id})).collect();
-        let path = format!("/a/user/roles/{}", user.login);
+        let path = format!("/a/user/roles/{}", user.id);
         self.call_as(&self.admin().await, "PUT", &path, json!({"Roles": roles})).await;
     }
 

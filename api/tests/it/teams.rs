@@ -307,3 +307,32 @@ async fn a_team_can_be_allowed_but_not_denied_because_its_members_can_leave() {
     }
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_external_user_gets_no_role_or_grant_by_its_login_alone() {
+    let node = Node::start().await;
+    let admin = node.admin().await;
+    let ana = node.person("ana").await;
+    let guest = node.external(&ana, "auditor").await;
+    let role = node.role(json!({"Label": "Auditors"})).await;
+    let members = format!("/a/skep/team/{}/members", node.team(&admin, "Audit", &[]).await);
+    for (name, status) in [(&guest.login, 409), (&guest.id, 200)] {
+        let grant = json!({"Login": name, "Workspace": "common-files", "Permission": "r"});
+        for (method, path, body) in [
+            ("PUT", format!("/a/user/roles/{name}"), json!({"Roles": [{"Uuid": role}]})),
+            ("PATCH", members.clone(), json!({"Add": [name]})),
+            ("PUT", "/a/skep/grant".to_owned(), grant),
+        ] {
+            assert_eq!(
+                node.rest(&admin.token, method, &path, &body).await.status,
+                status,
+                "{path}"
+            );
+        }
+    }
+    let path = "/a/user/roles/auditor";
+    node.call_as(&admin, "PUT", path, json!({"Uuid": guest.id, "Roles": []})).await;
+    let own = node.team(&ana, "Guests", &[]).await;
+    node.call_as(&ana, "PUT", path, json!({"Roles": [{"Uuid": own}]})).await;
+    node.stop().await;
+}

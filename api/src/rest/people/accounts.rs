@@ -117,17 +117,17 @@ pub(crate) async fn put_user(Path(login): Path<String>, request: RestRequest) ->
     params(("Login" = String, Path, description = "the user's login")),
     responses((status = 200, body = UserMessage), (status = 404, body = RestError))
 )]
-pub(crate) async fn put_user_roles(Path(login): Path<String>, request: RestRequest) -> RestResult {
+pub(crate) async fn put_user_roles(Path(name): Path<String>, request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let sent: PutUserRequest = request.json()?;
-    let login = Viewer::calling(&caller)?.user_named(&login)?.login;
+    let login = Viewer::calling(&caller)?.user_named(&name)?.login;
     let listed = sent.roles.ok_or_else(|| malformed("Roles: send a list, which may be empty"))?;
     let form = roles::RolesForm {
         roles: role_ids(&listed)?,
         id: Some(sent.uuid.as_str()).filter(|id| !id.is_empty()).map(role_id).transpose()?,
         revision: sent.attributes.unwrap_or_default().remove(attributes::REVISION),
     };
-    let viewer = roles::replace(&caller, &login, &form).await?;
+    let viewer = roles::replace(&caller, &name, &form).await?;
     Ok(answer(UserMessage::of_user(&viewer, &by_login(&viewer.view, &login)?)?))
 }
 

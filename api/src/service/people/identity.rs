@@ -245,7 +245,8 @@ impl Service {
         Ok(view.grants_of(record_id(&user.id))?)
     }
 
-    /// Sets a user's permission in a whole workspace.
+    /// Sets a user's permission in a whole workspace. To get one, somebody else's external user
+    /// must be named by its id.
     ///
     /// # Errors
     /// [`ErrorCode::NotFound`] for an unknown login or slug; [`ErrorCode::Conflict`] if it was
@@ -258,7 +259,11 @@ impl Service {
         context: &RequestContext,
     ) -> Result<(), Failure> {
         let WorkspaceGrant { login, slug, permission } = grant;
-        let user = by_login(view, login)?;
+        let by_id = login.parse().ok().map(|id| view.user(id)).transpose()?.flatten();
+        let user = by_id.map_or_else(|| by_login(view, login), Ok)?;
+        if permission.is_some() {
+            check_meant(&user, login, proof.who().identity().user)?;
+        }
         let workspace = workspace_named(view, slug)?;
         let (who, permission) = (Identity::of_user(&user)?, permission.unwrap_or_default());
         let put = PutGrant {
@@ -301,6 +306,18 @@ impl Service {
 pub(crate) fn by_login(view: &SystemView, login: &str) -> Result<UserRecord, Failure> {
     view.user_by_login(login)?
         .ok_or_else(|| Failure::new(ErrorCode::NotFound, format!("there is no user {login}")))
+}
+
+/// Fails if `name` is only the login of an external user that `giver` does not own. Anybody can
+/// create one under the login of a future colleague, and would get what is meant for that person.
+pub(super) fn check_meant(user: &UserRecord, name: &str, giver: RecordId) -> Result<(), Failure> {
+    let id = record_id(&user.id);
+    let is_foreign = !user.owner.is_empty() && record_id(&user.owner) != giver;
+    if is_foreign && name.parse::<RecordId>().ok() != Some(id) {
+        let why = format!("{name} is somebody's external user; if you mean it, name it as {id}");
+        return Err(Failure::new(ErrorCode::Conflict, why));
+    }
+    Ok(())
 }
 
 pub(crate) fn record_id(bytes: &[u8]) -> RecordId {

@@ -18,7 +18,7 @@ use super::{Viewer, change, check_label, forbidden, malformed, require};
 use crate::app::Caller;
 use crate::error_code::{ErrorCode, Failure};
 use crate::service::id_bytes;
-use crate::service::people::identity::record_id;
+use crate::service::people::identity::{check_meant, record_id};
 use crate::service::revision::{check_revision, check_save};
 
 /// The fields that a client sent for a role or team. Those that are absent stay unchanged.
@@ -120,7 +120,11 @@ pub(crate) async fn change_members(caller: &Caller, sent: &TeamChange) -> Result
             Ok(id) => Ok(id_bytes(id.0)),
             Err(_login) => find(name),
         };
-        let add = sent.add.iter().map(find).collect::<Result<BTreeSet<_>, _>>()?;
+        let meant = |name: &String| {
+            let user = viewer.user_named(name)?;
+            check_meant(&user, name, viewer.subjects.user).map(|()| user.id)
+        };
+        let add = sent.add.iter().map(meant).collect::<Result<BTreeSet<_>, _>>()?;
         let remove = sent.remove.iter().map(any).collect::<Result<BTreeSet<_>, _>>()?;
         for user in remove.iter().filter(|_| !team.auto_applies.is_empty()) {
             if let Some(user) = viewer.view.user(record_id(user))?
@@ -161,17 +165,21 @@ pub(crate) struct RolesForm {
 /// Replaces those roles and teams of a user that the caller may change.
 pub(crate) async fn replace(
     caller: &Caller,
-    login: &str,
+    name: &str,
     form: &RolesForm,
 ) -> Result<Viewer, Failure> {
     let plan = |viewer: &Viewer| {
-        let user = viewer.user_named(login)?;
+        let user = viewer.user_named(name)?;
         if form.id.is_some_and(|id| id != record_id(&user.id))
             || form.revision.as_ref().is_some_and(|sent| *sent != user.changed_at.to_string())
         {
             return Err(super::attributes::outdated());
         }
-        Ok(replacement(viewer, &user, &form.roles)?.map(What::SetRoles))
+        let set = replacement(viewer, &user, &form.roles)?;
+        if set.is_some() && form.id.is_none() {
+            check_meant(&user, name, viewer.subjects.user)?;
+        }
+        Ok(set.map(What::SetRoles))
     };
     change(caller, plan).await
 }

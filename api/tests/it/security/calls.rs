@@ -291,3 +291,23 @@ async fn a_dry_run_finds_the_requests_that_a_draft_would_change() {
     assert_eq!(changed(json!({"Uuid": "test"}), "Allowed").await, "/dav/common-files/b.exe");
     office.node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_sign_in_rule_binds_the_external_users_of_its_subject() {
+    let office = Office::start().await;
+    let Office { node, bob, .. } = &office;
+    let guest = node.external(bob, "guest").await;
+    let other = node.external(&node.person("ana").await, "other").await;
+    let role = node.role(json!({"Label": "On site"})).await;
+    node.set_roles(bob, &[&role]).await;
+    for subject in ["user:bob", &format!("role:{role}")] {
+        office.store(&deny(subject, "oidc", "login", from_outside())).await;
+        for (who, address, status) in
+            [(&guest, OFFICE, 200), (&guest, OUTSIDE, 403), (&other, OUTSIDE, 200)]
+        {
+            let line = format!("GET /a/user/{}", who.login);
+            assert_eq!(office.send(address, who, &line, "").await.status, status, "{subject}");
+        }
+    }
+    office.node.stop().await;
+}

@@ -153,18 +153,24 @@ impl Rules {
     /// # Errors
     /// The state cannot be read.
     pub fn person(&self, view: &SystemView, user: &UserRecord) -> Result<Person, StateError> {
-        if self.names_roles { Person::of_user(view, user) } else { Person::without_roles(user) }
+        if self.names_roles {
+            Person::of_user(view, user)
+        } else {
+            Person::with_owner(view, user, Person::without_roles)
+        }
     }
 
     /// Decides whether a request is admitted. A user must also still be allowed to sign in, so that
     /// a session cannot be used from an address or client from which signing in is forbidden.
+    /// The same holds for the owner of an external user.
     ///
     /// # Errors
     /// [`Closed`] if the request is refused.
     pub fn admit(&self, person: &Person, facts: &Facts) -> Result<(), Closed> {
         let call = Call::of(person, facts);
-        if person.is_user() {
-            pass(&self.sign_ins, &call, "oidc", "login")
+        let of_owner = person.owner.as_deref().map(|owner| Call::of(owner, facts));
+        for sign_in in person.is_user().then_some(&call).into_iter().chain(&of_owner) {
+            pass(&self.sign_ins, sign_in, "oidc", "login")
                 .map_err(|closed| Closed { is_sign_in: true, ..closed })?;
         }
         pass(&self.calls, &call, &call.resource, call.method)

@@ -20,6 +20,8 @@ pub struct Person {
     pub(super) subjects: Vec<String>,
     profile: UserProfile,
     has_account: bool,
+    /// The owner of an external user, who could sign in as that user.
+    pub(super) owner: Option<Box<Person>>,
 }
 
 impl Person {
@@ -28,7 +30,18 @@ impl Person {
     /// # Errors
     /// The state cannot be read.
     pub fn of_user(view: &SystemView, user: &UserRecord) -> Result<Self, StateError> {
-        Self::in_state(view.state(), user)
+        Self::with_owner(view, user, |user| Self::in_state(view.state(), user))
+    }
+
+    /// Describes a user, and in the same way its owner.
+    pub(super) fn with_owner(
+        view: &SystemView,
+        user: &UserRecord,
+        describe: impl Fn(&UserRecord) -> Result<Self, StateError>,
+    ) -> Result<Self, StateError> {
+        let owner = people::optional_id(&user.owner).map(|id| view.shared_user(id)).transpose()?;
+        let owner = owner.flatten().map(|owner| describe(&owner)).transpose()?;
+        Ok(Self { owner: owner.map(Box::new), ..describe(user)? })
     }
 
     /// Describes a user for the [`Rules::admit`] of this view. Returns `None` for an unknown user.
@@ -41,7 +54,8 @@ impl Person {
         }
         let Some(record) = view.shared_user(user)? else { return Ok(None) };
         let person = Arc::new(Rules::of(view)?.person(view, &record)?);
-        if person.subjects.len() <= SUBJECTS_SHARED_MAX {
+        let of_owner = person.owner.as_ref().map_or(0, |owner| owner.subjects.len());
+        if person.subjects.len() + of_owner <= SUBJECTS_SHARED_MAX {
             view.decoded.people.insert(user, Arc::clone(&person));
         }
         Ok(Some(person))
@@ -61,7 +75,7 @@ impl Person {
         let profile = people::profile_of(user);
         let subjects =
             vec![["profile:", people::profile_name(profile)].concat(), format!("user:{id}")];
-        Ok(Self { subjects, profile, has_account: true })
+        Ok(Self { subjects, profile, has_account: true, owner: None })
     }
 
     /// Describes a visitor of a link. Rules about anonymous callers apply to visitors too.
@@ -76,13 +90,17 @@ impl Person {
     #[must_use]
     pub fn anonymous() -> Self {
         let subjects = vec!["profile:anon".to_owned()];
-        Self { subjects, profile: UserProfile::Anon, has_account: false }
+        Self { subjects, profile: UserProfile::Anon, has_account: false, owner: None }
     }
 
     /// Describes a user who has this one's profile, but no role that others lack.
     pub(crate) fn anybody_of_profile(&self) -> Self {
         let everybody = format!("role:{}", people::role_text(ROOT_GROUP));
-        Self { subjects: vec![format!("profile:{}", self.profile()), everybody], ..*self }
+        Self {
+            subjects: vec![format!("profile:{}", self.profile()), everybody],
+            owner: None,
+            ..*self
+        }
     }
 
     /// Returns the name of the profile.
