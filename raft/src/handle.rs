@@ -24,6 +24,7 @@ use tokio::time::Instant;
 use crate::consensus::EarlyRead;
 use crate::consensus::context::Context;
 use crate::consensus::parts::allowances;
+use crate::consensus::placement::first_voters;
 use crate::consensus::requests::read::wait_until_fresh;
 use crate::errors::{ProposeError, QueryError};
 use crate::fair_share::FairShares;
@@ -93,8 +94,19 @@ impl Metadata {
         command: Command,
         deadline: Instant,
     ) -> Result<Proposed, ProposeError> {
+        let mut shares_quota = false;
+        let mut is_open = group == GroupId::SYSTEM;
+        if !is_open && let Ok(Some(record)) = self.system_stale().datasource(DatasourceId(group.0))
+        {
+            shares_quota = record.has_divided_quota();
+            is_open = !record.awaits_voters;
+        }
+        if !is_open {
+            out_of_line::boxed(|| first_voters::wait_until_open(&self.context, group, deadline))
+                .await?;
+        }
         // Without the box, this large future would enlarge that of every request that may write.
-        let answered = if allowances::apply_to(&self.context, group) {
+        let answered = if shares_quota {
             let work = allowances::propose(&self.context, &self.division, group, command, deadline);
             out_of_line::pinned(pin!(work)).await
         } else {

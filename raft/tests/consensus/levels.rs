@@ -3,11 +3,11 @@
 use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::cluster_command::What;
 use skep_metadata::wire::meta::v1::{
-    Command, ConnectorCommand, ConnectorRecord, GroupRole, IdentityCommand, PutConnector,
-    RaiseLevel, RegisterBoot, SignInCommand, command, connector_command, identity_command,
-    sign_in_command,
+    Command, ConnectorCommand, ConnectorRecord, CreateDatasource, GroupRole, IdentityCommand,
+    PutConnector, RaiseLevel, RegisterBoot, SignInCommand, command, connector_command,
+    identity_command, sign_in_command,
 };
-use skep_placement::ids::GroupId;
+use skep_placement::ids::{DatasourceId, GroupId, NodeId};
 
 use super::harness::{self, Cluster, DATA, Settings, create_folder, later, soon};
 
@@ -16,8 +16,12 @@ fn raise(level: u32) -> Command {
 }
 
 fn boot(supported: Level) -> Command {
+    boot_of(1, supported)
+}
+
+fn boot_of(node: u64, supported: Level) -> Command {
     harness::cluster(What::RegisterBoot(RegisterBoot {
-        node: 1,
+        node,
         boot: 1,
         version: supported.announce("test"),
         rpc_address: "127.0.0.1:2".to_owned(),
@@ -88,4 +92,34 @@ async fn an_entry_of_an_unknown_level_stops_the_node() {
     })
     .await;
     node.metadata.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_write_to_a_new_datasource_waits_for_the_voters_that_are_up() {
+    let mut cluster = Cluster::grown(3, Settings::default()).await;
+    let first = cluster.node(1).metadata.clone();
+    let propose = async |command| first.propose(GroupId::SYSTEM, command, later()).await.unwrap();
+    for node in 1..=3 {
+        propose(boot_of(node, Level::THREE)).await;
+    }
+    let raise = RaiseLevel { level: 3, prepared_nodes: vec![1, 2, 3] };
+    propose(harness::cluster(What::RaiseLevel(raise))).await;
+    for nodes_up in [3, 2] {
+        if nodes_up == 2 {
+            cluster.kill(NodeId(3)).await;
+        }
+        let new = CreateDatasource {
+            name: format!("with-{nodes_up}"),
+            profile: harness::init().default_profile,
+            bootstrap_node: 1,
+            ..CreateDatasource::default()
+        };
+        let group =
+            GroupId(propose(harness::cluster(What::CreateDatasource(new))).await.done.number);
+        cluster.node(2).metadata.propose(group, create_folder("a", 1), later()).await.unwrap();
+        assert!(cluster.node(1).replica(group).await.unwrap().voters.len() > 1);
+        let record = first.system(later()).await.unwrap().datasource(DatasourceId(group.0));
+        assert!(!record.unwrap().unwrap().awaits_voters);
+    }
+    cluster.close().await;
 }

@@ -33,7 +33,10 @@ pub(super) fn apply(
     match required(command.what.as_ref(), "operation")? {
         What::Spread(command) => spread(transaction, command),
         What::Add(command) => add(transaction, command),
-        What::Open(part) => change(transaction, *part, |part| part.is_forming = false),
+        What::Open(part) => change(transaction, *part, |part| {
+            part.is_forming = false;
+            part.awaits_voters = false;
+        }),
         What::Discard(part) => discard(transaction, *part),
         What::Mark(mark) => change(transaction, mark.part, |part| part.is_full = mark.is_full),
         What::Place(space) => {
@@ -154,7 +157,16 @@ fn forget(transaction: &mut Transaction<'_>, space: &SpaceName) -> Result<(), St
 
 fn with_settings(part: DatasourceRecord, whole: &DatasourceRecord) -> DatasourceRecord {
     let DatasourceRecord { id, name, is_forming, is_full, spaces, .. } = part;
-    DatasourceRecord { id, name, is_forming, is_full, spaces, parent: whole.id, ..whole.clone() }
+    DatasourceRecord {
+        id,
+        name,
+        is_forming,
+        is_full,
+        spaces,
+        parent: whole.id,
+        awaits_voters: false,
+        ..whole.clone()
+    }
 }
 
 fn change(

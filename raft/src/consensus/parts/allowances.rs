@@ -32,18 +32,7 @@ const ROUND_STEP: u64 = 1_024;
 /// Stored bytes and entries.
 type Amounts = [u64; 2];
 
-/// Returns true if a group is a part that shares a quota.
-pub(crate) fn apply_to(context: &Context, group: GroupId) -> bool {
-    group != GroupId::SYSTEM
-        && context
-            .system_stale()
-            .datasource(DatasourceId(group.0))
-            .ok()
-            .flatten()
-            .is_some_and(|it| it.has_divided_quota())
-}
-
-/// Proposes a command to such a part. `turn` lets this node run one round at a time.
+/// Proposes a command to a part that shares a quota. `turn` lets this node run one round at a time.
 pub(crate) fn propose<'a>(
     context: &'a Arc<Context>,
     turn: &'a Mutex<()>,
@@ -190,6 +179,9 @@ impl DivisionRound<'_> {
             division::raised(quota[0], &held.0, &targets.0),
             division::raised(quota[1], &held.1, &targets.1),
         );
+        assert_eq!(held.0.len(), parts.len(), "all parts are lowered before any is raised");
+        assert!(division::fits(quota[0], &held.0, &first.0), "the bytes would exceed the quota");
+        assert!(division::fits(quota[1], &held.1, &first.1), "the entries would exceed the quota");
         let (others, raised) = (parts.split_off(1), (first.0.split_off(1), first.1.split_off(1)));
         self.set_all(&parts, Step::Raise, round, &first).await?;
         Ok(Some(Room::Made(OpenRound { number: round, others, raised, _turn: turn })))

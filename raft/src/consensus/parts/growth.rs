@@ -1,5 +1,5 @@
 //! Adds the parts that spread datasources lack. The system group's leader creates a part, and the
-//! part's own leader opens it.
+//! part's own leader opens it. A new datasource is opened in the same way.
 //!
 //! Invariant: a part is opened only once it has all its voters and knows the quota that it shares.
 //! Nobody waits for that, because new spaces go to the parts that are open.
@@ -31,6 +31,10 @@ const CHANGE_PAUSE: Duration = Duration::from_millis(250);
 const IDLE_PAUSE: Duration = Duration::from_secs(10);
 /// The interval at which a part is checked for being full or, while it forms, without a quorum.
 const INSPECTION_INTERVAL: Duration = Duration::from_secs(600);
+
+/// The time after which a new datasource opens with a majority of its voters. Unlike a part, it
+/// has callers who wait, and a node that is down must not keep them out.
+const ALL_VOTERS_WAIT: Duration = Duration::from_secs(5);
 
 /// Runs until the node shuts down.
 pub(crate) async fn run(context: Arc<Context>) {
@@ -70,18 +74,18 @@ async fn keep_tending(context: &Arc<Context>) {
     loop {
         applied.borrow_and_update();
         let mut parts = context.system_stale().datasources().unwrap_or_default();
-        parts.retain(|part| part.is_spread);
+        parts.retain(|part| part.is_spread || part.awaits_voters);
         for part in &parts {
             let last = inspected_at.entry(part.id).or_insert_with(Instant::now);
-            let is_due = last.elapsed() >= INSPECTION_INTERVAL;
-            if is_due {
+            let waited = last.elapsed();
+            if waited >= INSPECTION_INTERVAL {
                 *last = Instant::now();
             }
-            if let Err(error) = tend(context, part, is_due).await {
+            if let Err(error) = tend(context, part, waited).await {
                 tracing::debug!(part = part.name, %error, "a part will be looked after later");
             }
         }
-        if parts.iter().any(|part| part.is_forming) {
+        if parts.iter().any(|part| part.is_forming || part.awaits_voters) {
             sleep(FORMING_PAUSE).await;
         } else {
             sleep(CHANGE_PAUSE).await;
@@ -90,19 +94,31 @@ async fn keep_tending(context: &Arc<Context>) {
     }
 }
 
-/// Takes the step that a part needs from this node, if any.
+/// Takes the step that a part needs from this node, if any. `waited` is the time since this node
+/// first saw or last inspected it.
 async fn tend(
     context: &Arc<Context>,
     part: &DatasourceRecord,
-    inspects: bool,
+    waited: Duration,
 ) -> Result<(), ProposeError> {
+    let inspects = waited >= INSPECTION_INTERVAL;
     let leads = |group| context.replica(group).is_some_and(|replica| replica.leads());
     let (leads_part, leads_system) = (leads(GroupId(part.id)), leads(GroupId::SYSTEM));
     let round = DivisionRound { context, deadline: Instant::now() + limits::DEFAULT_DEADLINE };
     let lacks_parts = leads_system
         && part.parent == 0
         && context.system_stale().missing_parts(part.whole()).map_err(unavailable)? > 0;
-    let what = if lacks_parts {
+    let what = if part.awaits_voters {
+        let has_voters = if waited < ALL_VOTERS_WAIT {
+            first_voters::are_complete
+        } else {
+            first_voters::are_majority
+        };
+        if !leads_part || !has_voters(context, GroupId(part.id)) {
+            return Ok(());
+        }
+        What::Open(part.id)
+    } else if lacks_parts {
         What::Add(AddParts { datasource: part.id, bootstrap_node: context.options.node.0 })
     } else if part.is_forming && leads_part && first_voters::are_complete(context, GroupId(part.id))
     {
