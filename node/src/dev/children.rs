@@ -28,6 +28,9 @@ const PLANNED_SETTINGS: [&str; 7] = [
 /// The timeout for one set-up command, such as `skep init`.
 const STEP_TIMEOUT: Duration = Duration::from_secs(120);
 
+/// The pause before a busy node is asked again.
+const RETRY_PAUSE: Duration = Duration::from_millis(500);
+
 /// The nodes that were started.
 #[derive(Debug, Default)]
 pub(super) struct Children {
@@ -207,9 +210,7 @@ pub(super) async fn init(
 
 /// Joins `node` to the cluster of `first`.
 pub(super) async fn join(first: &NodePlan, node: &NodePlan) -> Result<(), DevError> {
-    let mut make = skep(&["join-token", "--config"])?;
-    make.arg(&first.config_file);
-    let token = finish(&first.name, make).await?;
+    let token = join_token(first).await?;
     let token_file = node.config_file.with_file_name("join-token");
     durable_file::write(&token_file, &token, MODE_SECRET)?;
     let mut command = skep(&["join", "--config"])?;
@@ -217,6 +218,24 @@ pub(super) async fn join(first: &NodePlan, node: &NodePlan) -> Result<(), DevErr
     let done = finish(&node.name, command).await;
     std::fs::remove_file(&token_file).map_err(FileError::at("remove", &token_file))?;
     done.map(|_said| ())
+}
+
+/// Creates a join token. A node that is busy or is electing a leader is asked again.
+async fn join_token(node: &NodePlan) -> Result<Vec<u8>, DevError> {
+    let begun = tokio::time::Instant::now();
+    loop {
+        let mut command = skep(&["join-token", "--config"])?;
+        command.arg(&node.config_file);
+        match finish(&node.name, command).await {
+            Err(DevError::Refused(why))
+                if (why.contains("try again") || why.contains("trying again"))
+                    && begun.elapsed() < STEP_TIMEOUT =>
+            {
+                tokio::time::sleep(RETRY_PAUSE).await;
+            }
+            made => return made,
+        }
+    }
 }
 
 /// The state of the cluster as a node sees it, as JSON.
