@@ -33,6 +33,8 @@ fn main() -> Result<(), Box<dyn Error>> {
         .bytes(["."])
         .btree_map(["."])
         .boxed(".skep.meta.v1.ClusterRecord.backup")
+        .boxed(".skep.meta.v1.Precondition.parents_pin")
+        .boxed(".skep.meta.v1.Precondition.path_pin")
         .boxed(".skep.meta.v1.PutFile.carried")
         .boxed(".skep.meta.v1.UserRecord.connected")
         .compile_fds(descriptors)?;

@@ -23,7 +23,7 @@ use crate::metrics;
 use crate::ports::{ByteStream, ContentWriteRequest, Written};
 use crate::request::context::RequestContext;
 use crate::service::content::quota::Growth;
-use crate::service::files::tree::{StatRequest, is_folder, parent_fault};
+use crate::service::files::tree::{is_folder, parent_fault};
 use crate::service::paths::place::Place;
 
 pub(super) mod arriving_bytes;
@@ -107,7 +107,7 @@ impl Service {
     async fn store_file(
         &self,
         mut proof: Authorized<WriteContent, Place>,
-        mut request: PutRequest,
+        request: PutRequest,
         extras: PutExtras,
         mut body: ByteStream,
         context: &RequestContext,
@@ -129,12 +129,10 @@ impl Service {
         // Inline bodies are so small that an early check would save nothing. The commit checks
         // them.
         let inline = request.expected_length.filter(|length| *length <= INLINE_LENGTH_BYTES_MAX);
-        let mut pin = UploadPin::default();
+        let mut pin = UploadPin::AT_COMMIT;
         if let Some(length) = inline {
             if !arrives_promptly(&mut body, length).await {
-                let found = self.stat_creating_home(&mut proof, StatRequest::default(), context);
-                let found = Box::pin(found).await?;
-                pin = UploadPin::of(proof.subject(), &found);
+                pin = Box::pin(self.take_pin(&mut proof, context)).await?.0;
             }
         } else {
             (pin, body) =
@@ -150,12 +148,11 @@ impl Service {
         if let Some(fault) = self.checksum_fault(&request, &written) {
             return Err(fault);
         }
-        request.condition = self.pinned(pin, request.condition)?;
         let put = PutFile {
             size: written.size,
             blake3: Bytes::copy_from_slice(&written.blake3),
             md5: md5_bytes(&written),
-            ..self.put_command(proof.subject(), &request, extras)
+            ..self.put_command(proof.subject(), pin, &request, extras)?
         };
         let proof = Arc::new(proof);
         let proposed = self.commit_content(Arc::clone(&proof), put, written, &context).await;
@@ -177,8 +174,7 @@ impl Service {
         mut body: ByteStream,
         context: &RequestContext,
     ) -> Result<(UploadPin, ByteStream), Failure> {
-        let found = self.stat_creating_home(proof, StatRequest::default(), context).await?;
-        let pin = UploadPin::of(proof.subject(), &found);
+        let (pin, found) = self.take_pin(proof, context).await?;
         let growth = if proof.who().identity().link {
             Box::pin(self.check_not_used_up(proof.subject().workspace(), context.deadline()))
                 .await?;
@@ -231,9 +227,15 @@ impl Service {
         })
     }
 
-    /// Builds the command for a write, without its content, size and hashes.
-    fn put_command(&self, place: &Place, request: &PutRequest, extras: PutExtras) -> PutFile {
-        PutFile {
+    /// Builds the command that commits any kind of upload, without its content, size and hashes.
+    fn put_command(
+        &self,
+        place: &Place,
+        pin: UploadPin,
+        request: &PutRequest,
+        extras: PutExtras,
+    ) -> Result<PutFile, Failure> {
+        Ok(PutFile {
             path: Some(place.entry()),
             entry: id_bytes(self.draw_entry().0),
             version: id_bytes(self.draw_version().0),
@@ -242,12 +244,12 @@ impl Service {
             properties: extras.into_properties(self.metadata().level()),
             mtime: request.mtime,
             media_type: request.media_type.clone(),
-            condition: request.condition.clone(),
+            condition: self.pinned(pin, place, request.condition.clone())?,
             recursive: request.recursive,
             parents: self.parent_ids(place, request.recursive),
             keep_both: place.workspace().link.is_some(),
             ..PutFile::default()
-        }
+        })
     }
 
     /// Builds the failure for a version whose content was pruned.

@@ -32,6 +32,7 @@ use crate::limits;
 use crate::ports::{Proposal, Written};
 use crate::request::account;
 use crate::request::context::RequestContext;
+use crate::service::content::upload_pin;
 use crate::service::files::restrictions::confine_notes;
 use crate::service::paths::place::Place;
 
@@ -176,6 +177,8 @@ impl Service {
         let proposal = Proposal::renewable(command, move |mut command| {
             let (service, proof) = owned.clone();
             Box::pin(async move {
+                let group = proof.subject().group();
+                upload_pin::review(&service, group, &mut command, deadline).await.ok()?;
                 service.authorize(&proof, &mut command, deadline).await.ok()?;
                 (Instant::now() < deadline).then_some(command)
             })
@@ -292,6 +295,7 @@ impl Service {
                 // applied after its client has been told that the outcome is unknown.
                 Err(error) if self.prepare_retry(group, &error, context).await => {
                     deadline += pause_after(&error);
+                    Box::pin(upload_pin::review(self, group, command, deadline)).await?;
                 }
                 Err(error) => return Err(failure_for(proof, error)),
             }

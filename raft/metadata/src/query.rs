@@ -114,6 +114,8 @@ fn find(sight: &Sight<'_>, query: &Query) -> Result<Found, StateError> {
         Some(What::Walk(query)) => walk::walk(sight, query),
         Some(What::Keys(query)) => list_keys::list(sight, query),
         Some(What::Multipart(query)) => multipart::answer(state, query).map(Found::Multipart),
+        Some(What::PathChanges(pin)) => Ok(crate::state::path_pin::changes(state, pin)?
+            .map_or_else(|| absent(0), Found::PathChanges)),
         Some(What::Damaged(query)) => queues::damaged(state, query),
         Some(What::Unreadable(query)) => unreadable::versions(state, query),
         Some(What::Surplus(query)) => queues::surplus(state, query),

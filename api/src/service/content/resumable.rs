@@ -25,6 +25,7 @@ use skep_placement::ids::{RecordId, VersionId};
 use skep_raft::errors::ProposeError;
 use uuid::Uuid;
 
+use super::extras::PutExtras;
 use super::quota::Growth;
 use super::upload_pin::UploadPin;
 use crate::auth::rights::{Authorized, WriteContent};
@@ -32,7 +33,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::ports::{ByteStream, ContentWriteRequest, Written};
 use crate::request::context::RequestContext;
 use crate::service::content::{PutRequest, refuse_early};
-use crate::service::files::tree::{StatRequest, entry_of};
+use crate::service::files::tree::entry_of;
 use crate::service::paths::place::Place;
 use crate::service::scan_turns::ScanKind;
 use crate::service::{Service, command_of, id_bytes, required};
@@ -81,9 +82,9 @@ impl Service {
         let (version, bytes) = (self.draw_version().0, request.expected_length);
         let mut progress = UploadProgress::new(version, bytes.unwrap_or(0), part_bytes)?;
         self.ensure_home(&mut proof, context).await?;
-        let found = self.stat_creating_home(&mut proof, StatRequest::default(), context).await?;
+        let (pin, found) = self.take_pin(&mut proof, context).await?;
         let growth = refuse_early(&proof, request, &found)?;
-        progress.pin = UploadPin::of(proof.subject(), &found);
+        progress.pin = pin;
         progress.mtime = request.mtime;
         progress.expected = match &request.condition {
             Some(sent) if sent.must_not_exist => Some(ExpectedFile::Absent),
@@ -260,18 +261,18 @@ impl Service {
         let context = &context.continued();
         let pin = self.pin_of(&progress, place, &request, context).await?;
         let from = Some(new_content::From::Upload(id.upload));
+        let request = PutRequest {
+            mtime: if request.mtime == 0 { progress.mtime } else { request.mtime },
+            condition: progress.condition(place.name(), request.condition),
+            recursive: request.recursive,
+            ..PutRequest::default()
+        };
         let put = tree_command::What::PutFile(PutFile {
-            path: Some(place.entry()),
-            entry: id_bytes(self.draw_entry().0),
             version: id_bytes(id.version),
             size: progress.size,
             blake3: Bytes::copy_from_slice(&blake3),
-            mtime: if request.mtime == 0 { progress.mtime } else { request.mtime },
-            condition: self.pinned(pin, progress.condition(place.name(), request.condition))?,
             content: Some(NewContent { from, key_version: 0 }),
-            recursive: request.recursive,
-            parents: self.parent_ids(place, request.recursive),
-            ..PutFile::default()
+            ..self.put_command(place, pin, &request, PutExtras::default())?
         });
         let what = command::What::Tree(TreeCommand { what: Some(put) });
         let add_room = |command: &mut _| self.add_device_room(command, place);
@@ -293,7 +294,7 @@ impl Service {
         let (mut pin, sent) = (progress.pin, request.condition.clone().unwrap_or_default());
         if place.name() != Some(&progress.name) || sent.must_not_exist || !sent.etags_any.is_empty()
         {
-            pin.file = None;
+            pin.ignores_file = true;
         }
         if !sent.within.is_empty()
             && pin.folder.is_some_and(|folder| !sent.within.contains(&id_bytes(folder)))

@@ -5,6 +5,7 @@ use skep_metadata::wire::meta::v1::{
 };
 
 use super::extras::PutExtras;
+use super::upload_pin::UploadPin;
 use super::{OpenFile, PutRequest, PutResult};
 use crate::auth::rights::{Authorized, WriteContent};
 use crate::error_code::Failure;
@@ -29,8 +30,12 @@ impl Service {
         assert_eq!(datasource, proof.subject().datasource(), "the id would name another content");
         source.audit_read(context);
         let (blake3, md5) = (source.version.blake3, source.version.md5);
-        let put =
-            PutFile { size, blake3, md5, ..self.put_command(proof.subject(), &request, extras) };
+        let put = PutFile {
+            size,
+            blake3,
+            md5,
+            ..self.put_command(proof.subject(), UploadPin::AT_COMMIT, &request, extras)?
+        };
         let from = new_content::From::Content(source.version.content);
         self.commit_stored(proof, put, from, context).await
     }

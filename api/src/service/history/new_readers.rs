@@ -3,19 +3,42 @@
 //! Restores, restores from a recycle bin, and copies from the past into their own folder all use
 //! these checks. A *namesake* is a current entry that has the path of a former one of another
 //! lineage.
+//!
+//! Invariant: the command carries the folders that were checked, and no other can take their place.
 
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
+use skep_metadata::level::Level;
 use skep_metadata::state::lineage;
 use skep_metadata::state::rights::{self, bits};
-use skep_metadata::wire::meta::v1::{DiffPage, DiffQuery, Entry, EntryPath, answer, query};
+use skep_metadata::wire::meta::v1::{
+    DiffPage, DiffQuery, Entry, EntryPath, ParentsPin, Precondition, answer, query,
+};
 
 use crate::auth::rights::{Authorized, ReadContent, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::request::context::RequestContext;
 use crate::service::Service;
 use crate::service::paths::place::Place;
+
+/// The folders above a place, as they were when a return to it was allowed.
+#[derive(Default)]
+#[must_use = "without it, the command misses a rename since the check"]
+pub(in crate::service) struct CheckedParents(Option<Box<ParentsPin>>);
+
+impl CheckedParents {
+    /// Extends a condition, so that it fails if another folder has taken one of their names.
+    pub(in crate::service) fn guard(
+        &self,
+        mut condition: Option<Precondition>,
+    ) -> Option<Precondition> {
+        if let Some(pin) = &self.0 {
+            condition.get_or_insert_default().parents_pin = Some(pin.clone());
+        }
+        condition
+    }
+}
 
 impl Service {
     /// Checks the folders above the target, if a copy from the past goes into its source's folder.
@@ -24,15 +47,17 @@ impl Service {
         from: &mut Authorized<ReadContent, Place>,
         to: &Place,
         context: &RequestContext,
-    ) -> Result<(), Failure> {
+    ) -> Result<CheckedParents, Failure> {
         if !returns_to_folder(from.subject(), to) {
-            return Ok(());
+            return Ok(CheckedParents::default());
         }
         let (path, at) = (Some(from.subject().entry()), from.subject().instant());
         let question = DiffQuery { path, at, limit: 1, shallow: true, ..DiffQuery::default() };
         let found = self.query(from, query::What::Diff(question), &context.continued()).await?;
         // Without a comparison, the path leads through a file, and the copy itself will fail.
-        let Some(answer::What::Diff(page)) = found.what else { return Ok(()) };
+        let Some(answer::What::Diff(page)) = found.what else {
+            return Ok(CheckedParents::default());
+        };
         refuse_bin_namesake(&page)?;
         self.check_parents(to, &page.former_parents, context).await
     }
@@ -44,8 +69,12 @@ impl Service {
         place: &Place,
         former: &[Bytes],
         context: &RequestContext,
-    ) -> Result<(), Failure> {
+    ) -> Result<CheckedParents, Failure> {
         let current = self.folders_above(place, former.len(), context).await?;
+        // A missing folder is recreated with its former lineage.
+        let folders = former.iter().zip(&current);
+        let folders = folders.map(|(was, is)| is.as_ref().map_or(was, |is| &is.entry).clone());
+        let pin = ParentsPin { path: Some(place.entry()), folders: folders.collect() };
         let (replaced, namesakes): (Vec<Bytes>, BTreeSet<Bytes>) = former
             .iter()
             .zip(current)
@@ -53,7 +82,9 @@ impl Service {
             .filter(|(was, is)| !was.is_empty() && !lineage::are_related(was, is))
             .unzip();
         self.refuse_exposure(place, &replaced, context).await?;
-        self.refuse_publication(place, &namesakes, context).await
+        self.refuse_publication(place, &namesakes, context).await?;
+        let is_sent = !former.is_empty() && self.metadata().level() >= Level::THREE;
+        Ok(CheckedParents(is_sent.then(|| Box::new(pin))))
     }
 
     /// Returns the current entries at the first `count` names of the path to `place`.

@@ -150,13 +150,14 @@ impl Service {
         }
         check_move(&bin, &place)?;
         let former = self.former_parents(&mut from, &entry, &place, context).await?;
-        self.check_parents(&place, &former, context).await?;
+        let parents = self.check_parents(&place, &former, context).await?;
         let mut steps =
             Vec::from_iter(recreate_parents(&place.entry(), &former, &mut || self.draw_id()));
         steps.push(batch_step::What::MoveEntry(MoveEntry {
             from: Some(bin.entry()),
             to: Some(place.entry()),
             expected: entry,
+            target_condition: parents.guard(None),
             restore: true,
             ..MoveEntry::default()
         }));

@@ -18,7 +18,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::service::content::may_hold;
 use crate::service::files::transfer::{check_copy, check_move};
 use crate::service::files::tree::absent_or_fault;
-use crate::service::history::new_readers::is_own_past;
+use crate::service::history::new_readers::{CheckedParents, is_own_past};
 use crate::service::history::recycle::{bin_root, note_of_place};
 use crate::service::history::restore::{RestoreSettings, Restored};
 use crate::service::id_bytes;
@@ -39,6 +39,8 @@ pub(super) struct TransferEndpoints {
     pub(super) target_condition: Option<Precondition>,
     /// The folder that the target must be in, if it is known.
     target_folder: Option<EntryId>,
+    /// The folders into which a copy from the past may return.
+    parents: CheckedParents,
     /// Set if the item is a home that moves to its heir.
     pub(super) home_move: Option<HomeMove>,
 }
@@ -62,6 +64,7 @@ impl TransferEndpoints {
                 condition: None,
                 target_condition: None,
                 target_folder: None,
+                parents: CheckedParents::default(),
                 home_move: Some(home),
             });
         }
@@ -88,6 +91,7 @@ impl TransferEndpoints {
             condition: parameters.condition.clone().map(Into::into),
             target_condition: parameters.target_condition.clone().map(Into::into),
             target_folder: parameters.target_folder.parse().ok(),
+            parents: CheckedParents::default(),
             home_move: None,
         })
     }
@@ -95,6 +99,7 @@ impl TransferEndpoints {
     /// Extends a precondition on the target, so that it also requires the target's parent folder to
     /// be the one that the job was queued with.
     pub(super) fn in_same_folder(&self, condition: Option<Precondition>) -> Option<Precondition> {
+        let condition = self.parents.guard(condition);
         let Some(folder) = self.target_folder else { return condition };
         Some(Precondition { within: vec![id_bytes(folder.0)], ..condition.unwrap_or_default() })
     }
@@ -134,7 +139,9 @@ impl TransferEndpoints {
     /// Refuses a copy from the past to its own path if it would get new readers there.
     pub(super) async fn check_return(&mut self, running: &ClaimedJob) -> Result<(), Failure> {
         let (service, context) = (running.service(), running.context());
-        service.check_return_of_copy(&mut self.source, self.target.subject(), &context).await
+        self.parents =
+            service.check_return_of_copy(&mut self.source, self.target.subject(), &context).await?;
+        Ok(())
     }
 
     /// Restores the target if the source is its own past. Returns `None` if it must be copied.

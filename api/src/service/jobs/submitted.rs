@@ -132,6 +132,8 @@ impl From<Precondition> for StoredPrecondition {
             entry: _,
             within: _,
             notes_unchanged_since: _,
+            path_pin: _,
+            parents_pin: _,
         } = condition;
         Self { must_exist, must_not_exist, etags_any, etags_none, unmodified_since, fence }
     }

@@ -14,6 +14,8 @@ use crate::people_fixtures::{Person, text_of};
 
 mod data_bucket;
 mod left_out;
+mod pins;
+mod signed_chunks;
 mod xml;
 
 impl Office {

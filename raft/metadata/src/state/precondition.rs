@@ -4,7 +4,7 @@ use crate::keys::ByIdKey;
 use crate::state::path::Located;
 use crate::state::rejection::{Stop, id, refuse};
 use crate::state::transaction::Transaction;
-use crate::state::{entry, lock};
+use crate::state::{entry, lock, path_pin};
 use crate::wire::meta::v1::{Precondition, RejectionCode};
 
 /// Checks each part of the condition that is set. `existing` is the entry now at the path, and
@@ -26,6 +26,20 @@ pub(crate) fn check(
             return Err(refuse(RejectionCode::ParentNotFound, detail));
         }
     }
+    if let Some(pin) = &condition.parents_pin {
+        path_pin::check_parents(transaction.state(), pin)?;
+    }
+    check_entry(transaction, condition, existing)?;
+    // This comes last, because it may ask for a second attempt.
+    condition.path_pin.as_ref().map_or(Ok(()), |pin| path_pin::check(transaction.state(), pin))
+}
+
+/// Checks the parts of a condition that concern the entry itself.
+fn check_entry(
+    transaction: &Transaction<'_>,
+    condition: &Precondition,
+    existing: Option<&Located>,
+) -> Result<(), Stop> {
     let Some(existing) = existing else {
         let wants_one = condition.must_exist
             || !condition.entry.is_empty()

@@ -17,6 +17,7 @@ use crate::limits;
 use crate::ports::{BodyError, ByteStream, ReadRequest};
 use crate::service::Service;
 use crate::service::content::extras::PutExtras;
+use crate::service::content::upload_pin::UploadPin;
 use crate::service::content::{PutRequest, PutResult};
 use crate::service::paths::user_path::UserPath;
 use crate::service::scan_turns::ScanKind;
@@ -36,8 +37,10 @@ pub(crate) async fn complete(
 ) -> Result<PutResult, Failure> {
     let (service, proof) = (caller.service(), caller.at::<WriteContent>(target)?);
     let size: u64 = parts.iter().map(|part| part.size).sum();
+    let pin = pin_of(upload, target, &extras);
     if proof.subject().datasource() != upload.datasource {
-        let request = PutRequest { expected_length: Some(size), ..request };
+        let condition = service.pinned(pin, proof.subject(), request.condition)?;
+        let request = PutRequest { expected_length: Some(size), condition, ..request };
         let (body, context) = (read_parts(caller, upload, parts), caller.context().continued());
         let stored = service.put_file_with(proof, request, extras, body, &context).await?;
         if let Err(failure) = abort(caller, upload).await {
@@ -59,12 +62,27 @@ pub(crate) async fn complete(
     let put = PutFile {
         version: upload.record.version.clone(),
         size,
-        ..service.put_command(proof.subject(), &request, extras)
+        ..service.put_command(proof.subject(), pin, &request, extras)?
     };
     fail::fail_point!("multipart-before-join");
     let stored = service.commit_stored(proof, put, from, &caller.context().continued()).await?;
     fail::fail_point!("multipart-joined");
     Ok(stored)
+}
+
+/// Returns the pin of an upload. If it was opened for another path, only the history shows what
+/// was at the target then.
+fn pin_of(upload: &Multipart, target: &UserPath, extras: &PutExtras) -> UploadPin {
+    let is_same_path = upload.record.path == target.to_string();
+    let stored = |id: &[u8]| id.try_into().ok().filter(|_| is_same_path);
+    UploadPin {
+        folder: stored(&upload.record.pinned_folder),
+        file: stored(&upload.record.pinned_file),
+        since: Some(upload.record.opened_at),
+        ignores_file: false,
+        // That refusal is a 412, the one answer after which sync clients give up their chunks.
+        keeps_folders: !extras.implicit_parents,
+    }
 }
 
 fn reference_to(part: &PartRecord) -> PartRecord {
