@@ -33,6 +33,7 @@ mod range_read;
 mod repairer;
 mod rescue;
 mod scrubber;
+mod shard_confirmation;
 mod shard_search;
 mod tail_check;
 #[cfg(test)]

@@ -8,6 +8,7 @@
 //! bytes or an error.** Shards are never overwritten, and only [`DeviceStore::delete`] deletes
 //! them.
 
+mod adoption;
 mod aligned;
 mod allocation;
 mod appender;
@@ -51,12 +52,13 @@ use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use skep_placement::ids::{DeviceId, InstanceId, PgId, Revision};
 use tokio::sync::{mpsc, oneshot};
 
+pub(crate) use adoption::adopt;
 pub use errors::{ChangeError, IndexError, OpenError, PutError, ReadError};
 pub use events::DeviceEvent;
 pub use failpoints::{FAILPOINTS, SKIP_SYNC};
 pub use files::{DeviceFiles, SegmentFile, Space, SystemFiles};
 pub use identity::{DeviceIdentity, GROWTH_MARK_FILE, IDENTITY_FILE, identity_of};
-pub(crate) use identity::{RECORDS_FOLDER, adopt, is_vacant, original_identity};
+pub(crate) use identity::{RECORDS_FOLDER, is_vacant, original_identity};
 pub use index::{Change, IndexBackend, IndexProvider, KeyValue, MemoryIndexes, RocksIndexes};
 pub use inspect::{InspectedRecord, SegmentInspection, inspect_segment};
 pub use options::{DeviceOptions, OptionFault};
@@ -157,6 +159,12 @@ impl DeviceStore {
         // Ignore errors. If the marker file stays, the only cost is a needless scrub after the next
         // start.
         let _best_effort = tokio::task::spawn_blocking(|| std::fs::remove_file(mark)).await;
+    }
+
+    /// Returns true if the index should be compared with the chunk records: once after the opening,
+    /// and whenever it has dropped a damaged record.
+    pub(crate) fn take_check_request(&self) -> bool {
+        self.shared.needs_check.swap(false, Ordering::AcqRel)
     }
 
     /// Returns the device's id.

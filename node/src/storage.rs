@@ -27,7 +27,7 @@ use crate::workers::placement::PlacementWorker;
 use crate::workers::repair::{Lane, RepairWorker};
 use crate::workers::scrub::ScrubWorker;
 use crate::workers::sweep::SweepWorker;
-use crate::workers::{exposure, loss, purge, scan};
+use crate::workers::{exposure, index_check, loss, purge, scan};
 
 /// The capacity of the queue of damage reports.
 const DAMAGES_MAX: usize = 1_024;
@@ -173,6 +173,10 @@ impl Storage {
         spawn_until_stopped(tasks, "replica check", scrub.clone().start_comparisons());
         spawn_until_stopped(tasks, "scrub", scrub.check_shards());
         spawn_until_stopped(tasks, "lost records", loss::run(metadata.clone(), self.local.clone()));
+        let transport = Arc::clone(&self.transport);
+        let checking =
+            index_check::run(metadata.clone(), self.maps.clone(), self.local.clone(), transport);
+        spawn_until_stopped(tasks, "index check", checking);
     }
 
     /// Shuts down chunk I/O and closes the devices. The workers must already have been joined.

@@ -1,10 +1,11 @@
 //! A node's background workers. Each runs until it is cancelled and is joined at shutdown.
 
 pub mod backlog;
-mod calls;
+pub(crate) mod calls;
 pub mod collect;
 pub mod damage;
 pub mod exposure;
+pub(crate) mod index_check;
 pub(crate) mod loss;
 pub mod placement;
 pub mod purge;

@@ -353,6 +353,7 @@ fn owner_of(
     let mut all = OwnedInstances::new(shared);
     let chunks = stored.into_iter().map(|DurableChunk { chunk, owner }| {
         all.absorb(owner);
+        all.note_durable(&chunk);
         chunk
     });
     (chunks.collect(), all)

@@ -11,6 +11,12 @@ pub const CHARGED_AT_ONCE_BYTES: usize = 256 << 10;
 /// How long a gateway waits for the cluster before it leaves its unused shards to the orphan sweep.
 pub const CLEAN_UP_WAIT: Duration = Duration::from_secs(4);
 
+/// The age from which a shard is confirmed with its device before it is recorded.
+pub(super) const CONFIRM_AFTER: Duration = Duration::from_secs(1);
+
+/// How long a write waits for these confirmations.
+pub(super) const CONFIRM_TIME_MAX: Duration = Duration::from_secs(1);
+
 /// The most chunks of one file that are encoded and sent concurrently.
 pub const CHUNKS_IN_FLIGHT_MAX: usize = 4;
 

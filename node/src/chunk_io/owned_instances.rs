@@ -28,7 +28,8 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 use super::ChunkIoContext;
-use super::limits::CLEAN_UP_WAIT;
+use super::limits::{CLEAN_UP_WAIT, CONFIRM_AFTER};
+use super::shard_confirmation::{DeviceShards, confirm};
 use crate::device_store::ShardKey;
 
 /// Instances that this process may delete.
@@ -41,6 +42,10 @@ pub(super) struct OwnedInstances {
 #[derive(Debug, Default)]
 struct SentShards {
     shards: BTreeSet<(u8, DeviceId)>,
+    /// The time at which the first shard was sent.
+    since: Option<Instant>,
+    /// The shards that the command will record as durable.
+    durable: Vec<(u8, DeviceId)>,
     /// The task that finishes the shard writes still in flight when the chunk was acknowledged.
     late: Option<JoinHandle<()>>,
 }
@@ -59,7 +64,31 @@ impl OwnedInstances {
 
     /// Records a shard's destination. Call this before sending the shard.
     pub(super) fn note_sent(&mut self, key: ShardKey, device: DeviceId) {
-        self.instances.entry(key.instance).or_default().shards.insert((key.shard, device));
+        let sent = self.instances.entry(key.instance).or_default();
+        sent.shards.insert((key.shard, device));
+        sent.since.get_or_insert_with(Instant::now);
+    }
+
+    /// Notes the shards that the command will record as durable, so that they can be confirmed.
+    pub(super) fn note_durable(&mut self, stored: &meta::StoredChunk) {
+        let instance = InstanceId::from(stored.instance.unwrap_or_default());
+        if let Some(sent) = self.instances.get_mut(&instance) {
+            let shards = (0_u8..).zip(stored.devices.iter().copied().map(DeviceId));
+            sent.durable = shards.filter(|(shard, _)| stored.missing & (1 << shard) == 0).collect();
+        }
+    }
+
+    /// Returns the durable shards whose devices have had the time to be reopened.
+    fn aged_shards(&self) -> DeviceShards {
+        let mut aged = DeviceShards::new();
+        for (&instance, sent) in &self.instances {
+            if sent.since.is_some_and(|since| since.elapsed() >= CONFIRM_AFTER) {
+                for &(shard, device) in &sent.durable {
+                    aged.entry(device).or_default().push(ShardKey { instance, shard });
+                }
+            }
+        }
+        aged
     }
 
     /// Records the task that is still sending shards of an instance.
@@ -104,6 +133,10 @@ impl OwnedInstances {
             });
         }
         let answer = shared.spawn(async move {
+            let aged = self.aged_shards();
+            if !aged.is_empty() {
+                Box::pin(confirm(&self.shared, aged)).await?;
+            }
             // From here on, the command may be applied. Take the instances out of the owner, so
             // that its `Drop` deletes nothing if the runtime drops this task.
             let named = std::mem::take(&mut self.instances);
@@ -174,7 +207,7 @@ async fn delete(shared: Arc<ChunkIoContext>, instances: BTreeMap<InstanceId, Sen
     if !may_delete(&shared).await {
         return;
     }
-    for (instance, SentShards { shards, late }) in instances {
+    for (instance, SentShards { shards, late, .. }) in instances {
         delete_shards(&shared, instance, &shards).await;
         if let Some(late) = late {
             // Delete again, in case a shard arrived after the first deletion. A join error is

@@ -317,9 +317,10 @@ impl<'a> ChunkRepair<'a> {
     /// durable.
     pub(super) async fn replace_by(
         &self,
-        owner: OwnedInstances,
+        mut owner: OwnedInstances,
         new: meta::StoredChunk,
     ) -> Result<Repaired, RepairError> {
+        owner.note_durable(&new);
         let reencoded = meta::Reencoded {
             chunk: new.chunk,
             replaces: self.record.instance,

@@ -2,6 +2,7 @@
 
 mod collecting;
 mod local_group;
+mod losing;
 mod moving;
 mod owning;
 mod reading;

@@ -69,9 +69,9 @@ enum DeviceCommand {
     },
     /// Removes a dead device like `remove`, but fails if it still responds.
     Lost(ChosenDevice<RemovalArguments>),
-    /// Accepts a copy of a device's folder in place of the original, which must not be used again.
+    /// Rewrites a damaged `skep-device.json`, or accepts a copy whose original is never used again.
     Adopt {
-        /// The copy, on this machine. Run the command as the user that the node runs as.
+        /// The folder, on this machine. Run the command as the user that the node runs as.
         path: PathBuf,
     },
 }
@@ -109,7 +109,7 @@ pub(super) fn run(arguments: &DeviceArguments) -> Result<(), CliError> {
         DeviceCommand::Adopt { path } => {
             let identity = adopt(path).map_err(|error| CliError::failed(error.to_string()))?;
             output::line(format!(
-                "{} is now {identity}; a scrub will look for shards that the copy lacks",
+                "{} is now {identity}; a scrub will look for shards that it lacks",
                 path.display()
             ));
             Ok(())

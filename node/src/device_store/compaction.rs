@@ -20,6 +20,10 @@
 //! - *A copy torn by a power failure is completed from its original* (see `recovery`), because the
 //!   copy is the shard's last record.
 //!
+//! The second rule has one exception: a segment that keeps giving read errors stays on the disk,
+//! and other segments are compacted again. A deleted shard can then reappear when the index is
+//! rebuilt. No chunk record refers to it, so the orphan sweep frees it.
+//!
 //! The compaction thread reads and plans. The writer thread appends the copies in small batches,
 //! with pauses for other writes.
 
@@ -29,6 +33,7 @@ mod plan;
 use std::cell::Cell;
 use std::convert::Infallible;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
@@ -37,12 +42,13 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::errors::{ChangeError, IndexError};
 use super::index::IndexEntry;
-use super::limits::{COMPACTION_BYTES_PER_SECOND, MOVED_BYTES_MAX};
+use super::limits::{COMPACTION_BYTES_PER_SECOND, MOVED_BYTES_MAX, READ_FAILURES_MAX};
+use super::reader;
 use super::record::{HEADER_LENGTH, Location, RecordKind};
 use super::requests::WriterRequest;
 use super::segment::{RecordBlocks, RecordFault, Segment};
 use super::segment_check;
-use super::shard::ShardRecord;
+use super::shard::{BlockCheck, ShardRecord};
 use super::shared::DeviceContext;
 use choice::SegmentPicker;
 use plan::CompactionPlan;
@@ -108,7 +114,8 @@ pub(super) struct Compactor {
 impl Compactor {
     /// Periodically compacts segments until the store closes.
     pub(super) fn run(self) {
-        let mut choice = SegmentPicker::new(self.segment_bytes, self.worker.queue_part(0));
+        let mut choice =
+            SegmentPicker::new(self.segment_bytes, self.interval, self.worker.queue_part(0));
         while self.wait(self.interval).is_ok() {
             while self.shared.failure().is_none() {
                 match self.work(&mut choice) {
@@ -135,8 +142,28 @@ impl Compactor {
         let next = choice.next(&self.shared)?.filter(|_| !self.worker.is_paused());
         let Some(number) = next else { return Ok(false) };
         let _busy = self.worker.busy();
-        self.compact(number, choice).inspect_err(|_stop| choice.postpone(number))?;
-        Ok(true)
+        let compacted = self.compact(number, choice).inspect_err(|_stop| choice.postpone(number));
+        if matches!(compacted, Err(CompactionError::Unreadable | CompactionError::Record(_))) {
+            let failures = choice.count_read_failure(number);
+            if failures >= READ_FAILURES_MAX {
+                self.shared.segments.abandon_emptying(number)?;
+            }
+            if failures == READ_FAILURES_MAX {
+                self.report_unreadable(number)?;
+            }
+        }
+        compacted.map(|()| true)
+    }
+
+    /// Reads the live shards of a segment, so that the unreadable ones are reported and repaired.
+    fn report_unreadable(&self, number: u64) -> Result<(), CompactionError> {
+        for IndexEntry { header, .. } in self.shared.index.in_segment(number)? {
+            let started = Instant::now();
+            let _reported =
+                reader::read(&self.shared, header.key(), &(0..u32::MAX), BlockCheck::Verify);
+            self.pause(header.payload_length.into(), started)?;
+        }
+        Ok(())
     }
 
     fn compact(&self, number: u64, choice: &mut SegmentPicker) -> Result<(), CompactionError> {
@@ -150,11 +177,16 @@ impl Compactor {
         }
         let segment = self.shared.segments.get(number)?;
         let plan = self.plan(&segment)?;
-        if self.shared.segments.is_unread(number) {
+        if let Some(replayed) = self.shared.segments.replayed_of_unread(number)
+            && (plan.is_complete() || plan.records > replayed)
+        {
             // The node reopens the device, and the new index has the records that were skipped.
             self.shared
                 .fail_index(&format!("segment {number} is readable again and must be indexed"));
             return Ok(());
+        }
+        if !plan.is_complete() {
+            return Err(CompactionError::Unreadable);
         }
         if choice.is_futile(number, &plan, &self.shared) {
             return Ok(());
@@ -175,11 +207,7 @@ impl Compactor {
             let started = Instant::now();
             let read = plan.scan_more(&self.shared)?;
             if read == 0 {
-                return if plan.is_complete() {
-                    Ok(plan)
-                } else {
-                    Err(CompactionError::Unreadable)
-                };
+                return Ok(plan);
             }
             self.pause(read, started)?;
         }
@@ -261,10 +289,13 @@ impl Compactor {
         }
         for entry in self.shared.index.in_segment(number)? {
             let found = self.read(segment, entry.location.offset)?.map(|(record, _length)| record);
-            if found.is_none() {
+            let is_lost = found.is_none();
+            if is_lost {
                 self.shared.report_corrupt(entry.header.key(), entry.location);
             }
             self.run_step(CompactionStep::Move(vec![found.unwrap_or(MovedRecord::Lost(entry))]))?;
+            // The report may be too late to look up the shard's chunk in the index.
+            self.shared.needs_check.fetch_or(is_lost, Ordering::AcqRel);
         }
         Ok(())
     }

@@ -93,9 +93,8 @@ pub enum OpenError {
     },
     /// The identity file is corrupt.
     #[error(
-        "{IDENTITY_FILE} in {} is damaged: move the folder's contents aside, and the cluster will \
-         refill it from its other devices. Keep them until `skep status` shows full redundancy, \
-         because they may be the only copy",
+        "{IDENTITY_FILE} in {} is damaged: run `skep device adopt` on the folder, which writes it \
+         again",
         .folder.display()
     )]
     IdentityDamaged {

@@ -3,7 +3,7 @@
 //! `skep-device.json` records the cluster, node and device ids, and its own inode number. In a
 //! copied folder the inode differs, so the copy is rejected. Otherwise two copies of one device
 //! could both acknowledge writes, and each would lack the other's data. Only an operator can
-//! [`adopt`] a copy.
+//! [adopt](super::adopt) a copy.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
@@ -16,7 +16,7 @@ use skep_placement::ids::{ClusterId, DeviceId, NodeId};
 
 use super::errors::OpenError;
 use super::files::sync_folder;
-use super::recovery::{LOSS_MARK, REBUILD_MARK, mark_for_rebuild};
+use super::recovery::{LOSS_MARK, REBUILD_MARK};
 use super::segment_set::SEGMENT_FOLDER;
 use crate::folder_format::FORMAT;
 
@@ -156,13 +156,20 @@ pub fn identity_of(folder: &Path) -> Result<Option<DeviceIdentity>, OpenError> {
 /// Returns the identity and the inode number recorded in the identity file.
 fn read(folder: &Path) -> Result<(DeviceIdentity, u64), OpenError> {
     let path = folder.join(IDENTITY_FILE);
-    let text = std::fs::read_to_string(&path).map_err(|source| OpenError::io(&path, source))?;
+    let text = std::fs::read(&path).map_err(|source| OpenError::io(&path, source))?;
     let damaged = || OpenError::IdentityDamaged { folder: folder.to_owned() };
-    let StoredFormat { format } = serde_json::from_str(&text).map_err(|_not_json| damaged())?;
+    let StoredFormat { format } = serde_json::from_slice(&text).map_err(|_not_json| damaged())?;
     if format != FORMAT {
+        // If the checksum fits the current format, only the format's number is damaged.
+        let stored = serde_json::from_slice::<DeviceIdentityFile>(&text);
+        let current = stored.map(|stored| DeviceIdentityFile { format: FORMAT, ..stored });
+        if current.is_ok_and(|current| current.crc32c == current.checksum()) {
+            return Err(damaged());
+        }
         return Err(OpenError::Format { folder: folder.to_owned(), found: format });
     }
-    let stored: DeviceIdentityFile = serde_json::from_str(&text).map_err(|_malformed| damaged())?;
+    let stored: DeviceIdentityFile =
+        serde_json::from_slice(&text).map_err(|_malformed| damaged())?;
     if stored.crc32c != stored.checksum() {
         return Err(damaged());
     }
@@ -197,20 +204,6 @@ pub(super) fn check(folder: &Path, expected: DeviceIdentity) -> Result<(), OpenE
 /// Returns a folder's identity if it is readable and the folder is not a copy.
 pub(crate) fn original_identity(folder: &Path) -> Option<DeviceIdentity> {
     identity_of(folder).ok()?.filter(|identity| check(folder, *identity).is_ok())
-}
-
-/// Accepts a copied folder in place of the original, and returns its identity.
-///
-/// The copy may be incomplete or outdated. Its index is therefore rebuilt when it is opened, which
-/// also requests a scrub.
-pub(crate) fn adopt(folder: &Path) -> Result<DeviceIdentity, OpenError> {
-    let identity = identity_of(folder)?;
-    let identity = identity.ok_or_else(|| OpenError::NotADevice { folder: folder.to_owned() })?;
-    let _lock = lock(folder)?;
-    let marked = mark_for_rebuild(folder).and_then(|()| sync_folder(folder));
-    marked.map_err(|source| OpenError::io(folder, source))?;
-    write(folder, identity)?;
-    Ok(identity)
 }
 
 /// Returns whether the folder has an identity file.

@@ -44,6 +44,9 @@ pub const COMPACTION_INTERVAL: Duration = Duration::from_secs(5);
 /// How long a segment is left alone after its compaction has failed.
 pub const COMPACTION_RETRY_PAUSE: Duration = Duration::from_secs(60);
 
+/// The number of compactions that fail to read a segment before it stops blocking the others.
+pub(super) const READ_FAILURES_MAX: u64 = 3;
+
 /// The maximum read rate of compaction.
 pub const COMPACTION_BYTES_PER_SECOND: u64 = 32 * 1024 * 1024;
 

@@ -55,7 +55,8 @@ fn answer(shared: &DeviceContext, request: ReaderRequest) {
     }
 }
 
-fn read(
+/// Reads blocks of a shard, and reports it if it is damaged.
+pub(super) fn read(
     shared: &DeviceContext,
     key: ShardKey,
     blocks: &Range<u32>,

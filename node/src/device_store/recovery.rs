@@ -5,8 +5,8 @@
 //! tail, which is truncated. All other damage is reported.
 //!
 //! Invariant: a record is never taken for deleted because it could not be read. A segment that gave
-//! read errors is marked, and the index is rebuilt once it is readable. So it is if a segment that
-//! was missing has returned.
+//! read errors is marked, and the index is rebuilt once more of it is readable. So it is if a
+//! segment that was missing has returned.
 
 mod intake;
 mod tail;
@@ -270,7 +270,7 @@ fn read_class(
                 return Err(OpenError::io(folder, source));
             }
             Err(RecordFault::Io(_)) => intake
-                .report_unread(Location { segment: number, offset: 0 })
+                .report_unread(Location { segment: number, offset: 0 }, 0)
                 .map_err(|source| OpenError::io(folder, source))?,
             Err(_damaged) => intake.report(None, Location { segment: number, offset: 0 }),
         }

@@ -2,7 +2,7 @@
 //!
 //! Segment numbers increase and are never reused, so a location always identifies the same record.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -42,8 +42,9 @@ struct SegmentSetState {
     used_before: u64,
     /// The segment being emptied. Its marker file is created before any record is copied.
     emptying: Option<u64>,
-    /// The segments that may hold live records which the index lacks.
-    unread: BTreeSet<u64>,
+    /// The segments that may hold live records which the index lacks, each with the number of its
+    /// records that recovery is known to have replayed. The marker files contain these numbers.
+    unread: BTreeMap<u64, u64>,
     /// The number of segments removed since the device was opened.
     removed: u64,
 }
@@ -80,7 +81,7 @@ impl SegmentSet {
         let folder = device_folder.join(SEGMENT_FOLDER);
         std::fs::create_dir_all(&folder)?;
         let mut known = BTreeMap::new();
-        let (mut marks, mut unread) = (Vec::new(), BTreeSet::new());
+        let (mut marks, mut unread) = (Vec::new(), BTreeMap::new());
         for file in std::fs::read_dir(&folder)? {
             let file = file?;
             let name = file.file_name();
@@ -94,7 +95,9 @@ impl SegmentSet {
                 );
             } else if let Some(marked) = name.strip_suffix(UNREAD_SUFFIX) {
                 let segment = parse_segment_name(&format!("{marked}{SUFFIX}"));
-                unread.extend(segment.map(|(_class, number)| number));
+                let text = std::fs::read_to_string(file.path()).unwrap_or_default();
+                let replayed: u64 = text.parse().unwrap_or(0);
+                unread.extend(segment.map(|(_class, number)| (number, replayed)));
             } else if let Some((class, number)) = parse_segment_name(name) {
                 known.insert(number, class);
             }
@@ -216,6 +219,19 @@ impl SegmentSet {
         sync_folder(&self.folder)
     }
 
+    /// Durably removes the mark of [`Self::begin_emptying`], if this segment has it.
+    pub(super) fn abandon_emptying(&self, number: u64) -> io::Result<()> {
+        if let Some(path) = self.path(number).filter(|_| self.emptying() == Some(number)) {
+            match self.files.remove(&path.with_extension(&MARK_SUFFIX[1..])) {
+                // An earlier attempt has failed only to sync the removal.
+                Err(error) if error.kind() == io::ErrorKind::NotFound => sync_folder(&self.folder)?,
+                removed => removed?,
+            }
+            self.state().emptying = None;
+        }
+        Ok(())
+    }
+
     fn create_marker(&self, segment: &Path, suffix: &str) -> io::Result<()> {
         match self.files.create(&segment.with_extension(&suffix[1..])) {
             Err(error) if error.kind() != io::ErrorKind::AlreadyExists => Err(error),
@@ -224,22 +240,30 @@ impl SegmentSet {
     }
 
     /// Durably marks a segment that gave read errors. Call this before the index moves past it.
-    pub(super) fn mark_unread(&self, number: u64) -> io::Result<()> {
+    pub(super) fn mark_unread(&self, number: u64, replayed: u64) -> io::Result<()> {
         let Some(path) = self.path(number) else { return Ok(()) };
         self.create_marker(&path, UNREAD_SUFFIX)?;
-        self.state().unread.insert(number);
+        // A number that is lost or too low only costs one more rebuild of the index.
+        let marker = path.with_extension(&UNREAD_SUFFIX[1..]);
+        let _best_effort = std::fs::write(marker, replayed.to_string());
+        self.state().unread.insert(number, replayed);
         sync_folder(&self.folder)
     }
 
     /// Returns true if a segment may hold live records that the index lacks.
     pub(super) fn is_unread(&self, number: u64) -> bool {
-        self.state().unread.contains(&number)
+        self.state().unread.contains_key(&number)
+    }
+
+    /// Returns the number of records that were replayed from such a segment, or `None` for others.
+    pub(super) fn replayed_of_unread(&self, number: u64) -> Option<u64> {
+        self.state().unread.get(&number).copied()
     }
 
     /// Removes these marks, because all segments are about to be read again.
     pub(super) fn clear_unread(&self) -> io::Result<()> {
         let unread = std::mem::take(&mut self.state().unread);
-        let mut paths = unread.into_iter().filter_map(|number| self.path(number));
+        let mut paths = unread.into_keys().filter_map(|number| self.path(number));
         paths.try_for_each(|path| self.files.remove(&path.with_extension(&UNREAD_SUFFIX[1..])))
     }
 

@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::io;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use super::allocation::Allocation;
@@ -30,6 +30,8 @@ pub(super) struct DeviceContext {
     pub(super) index: ShardIndex,
     pub(super) events: Events,
     pub(super) counts: DeviceCounters,
+    /// True if the index may lack shards, and no index check has been scheduled for that yet.
+    pub(super) needs_check: AtomicBool,
     /// The reason why the device no longer accepts writes.
     failed: OnceLock<String>,
     allocation: Mutex<Allocation>,
@@ -72,6 +74,7 @@ impl DeviceContext {
             index,
             events,
             counts: DeviceCounters::default(),
+            needs_check: AtomicBool::new(true),
             failed: OnceLock::new(),
             allocation: Mutex::default(),
             lock: Mutex::new(Some(lock)),

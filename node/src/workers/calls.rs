@@ -10,7 +10,7 @@ use crate::chunk_io::{Groups, content_command};
 
 /// An error from a worker's call. The worker tries again in its next round.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum GroupCallError {
+pub(crate) enum GroupCallError {
     #[error(transparent)]
     Query(#[from] QueryError),
     #[error(transparent)]
@@ -21,13 +21,13 @@ pub(super) enum GroupCallError {
 
 /// The access to one group.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct GroupCalls<'a> {
+pub(crate) struct GroupCalls<'a> {
     groups: &'a dyn Groups,
     group: GroupId,
 }
 
 impl<'a> GroupCalls<'a> {
-    pub(super) fn new(groups: &'a dyn Groups, group: impl Into<GroupId>) -> Self {
+    pub(crate) fn new(groups: &'a dyn Groups, group: impl Into<GroupId>) -> Self {
         Self { groups, group: group.into() }
     }
 

@@ -1,10 +1,9 @@
-//! Requests a scrub when a device of this node has lost records. The device cannot name the shards
-//! that it has lost, so only a pass over the chunk records finds them.
+//! Requests a scrub when a device of this node has lost records. The index check finds the absent
+//! shards sooner, but the same fault may have damaged others, which only reading them shows.
 //!
 //! Invariant: a device keeps the marker file that records the loss until the system group has
 //! recorded the request. Each datasource then treats the loss as unchecked until a scrub pass that
-//! began after the loss has read every shard. That pass first makes the datasource refuse the
-//! chunks that were stored before the loss and are not yet recorded.
+//! began after the loss has read every shard.
 
 use std::time::Duration;
 

@@ -11,6 +11,7 @@ mod schedule;
 
 use std::time::Duration;
 
+use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{self as meta, ScrubPass, scrub_command};
 use skep_placement::ids::{ChunkId, DatasourceId, GroupId};
 use skep_raft::errors::ProposeError;
@@ -143,7 +144,8 @@ impl ScrubWorker {
         let is = match schedule.next_step(&was).filter(|_| !self.worker.is_paused()) {
             None => was,
             Some(ScrubStep::Begin) => {
-                if was.completed_request < schedule.loss_at {
+                if was.completed_request < schedule.loss_at && self.metadata.level() < Level::THREE
+                {
                     self.refuse_chunks_before(datasource, schedule.loss_at.min(schedule.now))
                         .await?;
                 }
@@ -161,7 +163,8 @@ impl ScrubWorker {
     }
 
     /// Advances the collection horizon to the report of a loss. An upload may have stored a chunk
-    /// before the loss, and the pass would miss it if it were recorded later.
+    /// before the loss, and the pass would miss it if it were recorded later. Only gateways of
+    /// releases before level 3 need this, because they do not ask the devices again.
     async fn refuse_chunks_before(
         &self,
         datasource: DatasourceId,

@@ -3,18 +3,22 @@
 use std::fs;
 use std::io::{Read, Write};
 use std::net::TcpStream;
+use std::process::Command;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use reqwest::Method;
 use ring::digest::{SHA256, digest};
 use serde_json::{Value, json};
+use skep_chaos_tests::cluster::Cluster;
 use skep_chaos_tests::content::random_bytes;
 use skep_chaos_tests::oracle::Oracle;
+use skep_chaos_tests::processes::skep_binary;
 use skep_chaos_tests::skipped::is_short_run;
 
 use super::{
-    FILES, LIMIT, find, flip, node_folder, run, scrub, scrubbed, start, store, wait_for_status,
+    FILES, LIMIT, find, flip, node_folder, run, scrub, scrubbed, start, store, wait_for_log,
+    wait_for_status,
 };
 use crate::resumable::accepted;
 
@@ -39,6 +43,8 @@ async fn the_scrub_repairs_damaged_and_absent_shards() {
     assert!(matches!(found, [(1..), 0, 0]), "{found:?}");
     cluster.wait_repaired(0, LIMIT).await;
 
+    // The index check would otherwise find the absent shards first.
+    run(&cluster, &["worker", "pause", "damage"]).await;
     run(&cluster, &["worker", "pause", "scrub"]).await;
     cluster.kill(2);
     for segment in find(&node_folder(&cluster, 2), &["/segments/"]) {
@@ -103,6 +109,8 @@ async fn a_device_that_has_lost_a_segment_requests_a_scrub() {
     let (mut cluster, mut oracle) = (start(3, &[]).await, Oracle::default());
     store(&cluster, 0, &mut oracle, COUNT, LENGTH).await;
     cluster.wait_repaired(0, LIMIT).await;
+    // The index check would otherwise find the absent shards first.
+    run(&cluster, &["worker", "pause", "damage"]).await;
     cluster.stop(2).await;
     for segment in find(&node_folder(&cluster, 2), &["/segments/"]) {
         fs::remove_file(segment).unwrap();
@@ -125,18 +133,7 @@ async fn an_upload_whose_unrecorded_shards_may_be_lost_is_refused() {
     }
     let (mut cluster, mut oracle) = (start(3, &[]).await, Oracle::default());
     cluster.wait_repaired(0, LIMIT).await;
-    let client = cluster.client(0);
-    let (address, token) = (&client.base()["http://".len()..], client.token().await.unwrap());
-    // The first chunk is complete, but the last byte of the body is held back.
-    let body = vec![7; 4 * 1024 * 1024 + 2];
-    let head = format!(
-        "PUT /dav/common-files/slow HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\
-         Authorization: Bearer {token}\r\nContent-Length: {}\r\n\r\n",
-        body.len()
-    );
-    let mut upload = TcpStream::connect(address).unwrap();
-    upload.set_read_timeout(Some(LIMIT)).unwrap();
-    upload.write_all(&[head.as_bytes(), &body[1..]].concat()).unwrap();
+    let upload = begin_upload(&cluster).await;
     wait_for_status(&cluster, 0, "the shards of the first chunk", |status| {
         status["devices"].as_array().unwrap().iter().all(|device| device["live_bytes"] != 0)
     })
@@ -150,9 +147,7 @@ async fn an_upload_whose_unrecorded_shards_may_be_lost_is_refused() {
     wait_for_status(&cluster, 0, "the report of the loss", has_loss).await;
     run(&cluster, &["worker", "resume", "scrub"]).await;
     scrubbed(&cluster).await;
-    upload.write_all(&body[..1]).unwrap();
-    let mut answer = String::new();
-    upload.read_to_string(&mut answer).unwrap();
+    let answer = finish_upload(upload);
     assert!(
         answer.starts_with("HTTP/1.1 503") && answer.contains("send the file again"),
         "{answer}"
@@ -205,4 +200,74 @@ async fn a_resumable_upload_whose_parts_are_lost_is_not_committed() {
     accepted(client.request(Method::GET, &url)).await;
     let committed = client.request(Method::POST, &url).send().await.unwrap();
     assert_eq!(committed.status(), 503);
+}
+
+/// Sends an upload whose first chunk is complete, but holds back the last byte of its body.
+async fn begin_upload(cluster: &Cluster) -> TcpStream {
+    let client = cluster.client(0);
+    let address = &client.base()["http://".len()..];
+    let token = client.token().await.unwrap();
+    let body = vec![7; 4 * 1024 * 1024 + 2];
+    let head = format!(
+        "PUT /dav/common-files/slow HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\
+         Authorization: Bearer {token}\r\nContent-Length: {}\r\n\r\n",
+        body.len()
+    );
+    let mut upload = TcpStream::connect(address).unwrap();
+    upload.set_read_timeout(Some(LIMIT)).unwrap();
+    upload.write_all(&[head.as_bytes(), &body[1..]].concat()).unwrap();
+    upload
+}
+
+fn finish_upload(mut upload: TcpStream) -> String {
+    upload.write_all(&[7]).unwrap();
+    let mut answer = String::new();
+    upload.read_to_string(&mut answer).unwrap();
+    answer
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_tail_that_is_lost_in_a_crash_is_repaired_without_a_scrub() {
+    let mut cluster = start(3, &[]).await;
+    let mut oracle = Oracle::default();
+    store(&cluster, 0, &mut oracle, 3, LENGTH).await;
+    cluster.wait_repaired(0, LIMIT).await;
+    run(&cluster, &["worker", "pause", "scrub"]).await;
+    cluster.kill(2);
+    let newest = find(&node_folder(&cluster, 2), &["/segments/large"]).pop().unwrap();
+    flip(&cluster, 2, &["/segments/large"], fs::metadata(newest).unwrap().len() - 10_000);
+    cluster.start_again(2).await;
+    wait_for_log(&cluster, "a device lacks a shard").await;
+    cluster.wait_repaired(2, LIMIT).await;
+    assert!(!has_loss(&cluster.status(2).unwrap()), "the damage passes for a torn write");
+    cluster.kill(0);
+    oracle.check(&cluster.client(1)).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_crash_and_a_rewritten_identity_fail_no_upload() {
+    if is_short_run("a_crash_and_a_rewritten_identity_fail_no_upload") {
+        return;
+    }
+    let mut cluster = start(3, &[]).await;
+    cluster.wait_repaired(0, LIMIT).await;
+    let upload = begin_upload(&cluster).await;
+    wait_for_status(&cluster, 0, "the shards of the first chunk", |status| {
+        status["devices"].as_array().unwrap().iter().all(|device| device["live_bytes"] != 0)
+    })
+    .await;
+    run(&cluster, &["worker", "pause", "scrub"]).await;
+    cluster.kill(2);
+    let label = find(&node_folder(&cluster, 2), &["skep-device.json"]).remove(0);
+    fs::write(&label, [0xff; 40]).unwrap();
+    cluster.start_again(2).await;
+    wait_for_log(&cluster, "run `skep device adopt`").await;
+    let mut adopt = Command::new(skep_binary());
+    adopt.args(["device", "adopt"]).arg(label.parent().unwrap());
+    assert!(adopt.status().unwrap().success());
+    wait_for_status(&cluster, 0, "the report of the reopened device", has_loss).await;
+    run(&cluster, &["worker", "resume", "scrub"]).await;
+    scrubbed(&cluster).await;
+    let answer = finish_upload(upload);
+    assert!(answer.starts_with("HTTP/1.1 201"), "{answer}");
 }

@@ -2,12 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use skep_raft::workers::QueuePart;
 
 use super::plan::CompactionPlan;
-use crate::device_store::limits::{COMPACTION_RETRY_PAUSE, RECLAIMED_BYTES_MIN};
+use crate::device_store::limits::{
+    COMPACTION_INTERVAL, COMPACTION_RETRY_PAUSE, RECLAIMED_BYTES_MIN,
+};
 use crate::device_store::segment::SegmentClass;
 use crate::device_store::shared::DeviceContext;
 
@@ -61,12 +63,18 @@ pub(super) struct SegmentPicker {
     tombstones: BTreeMap<u64, Tombstones>,
     /// The time of each segment's last failed compaction.
     failed: BTreeMap<u64, Instant>,
+    retry_pause: Duration,
+    /// The number of compactions of each segment that have failed to read it.
+    read_failures: BTreeMap<u64, u64>,
     /// The segments that are worth compacting.
     queue: QueuePart,
 }
 
 impl SegmentPicker {
-    pub(super) fn new(segment_bytes: u64, queue: QueuePart) -> Self {
+    /// Creates a picker for a thread that runs once in `interval`. If that is shorter than usual,
+    /// so is the pause after a failure.
+    pub(super) fn new(segment_bytes: u64, interval: Duration, queue: QueuePart) -> Self {
+        let pace = interval.div_duration_f64(COMPACTION_INTERVAL).min(1.0);
         Self {
             threshold: CompactionThreshold {
                 reclaimed_min: RECLAIMED_BYTES_MIN.min(segment_bytes / 8),
@@ -74,6 +82,8 @@ impl SegmentPicker {
             },
             tombstones: BTreeMap::new(),
             failed: BTreeMap::new(),
+            retry_pause: COMPACTION_RETRY_PAUSE.mul_f64(pace),
+            read_failures: BTreeMap::new(),
             queue,
         }
     }
@@ -81,6 +91,13 @@ impl SegmentPicker {
     /// Skips a segment for a while after its compaction failed.
     pub(super) fn postpone(&mut self, number: u64) {
         self.failed.insert(number, Instant::now());
+    }
+
+    /// Counts a failure to read a segment, and returns their number.
+    pub(super) fn count_read_failure(&mut self, number: u64) -> u64 {
+        let count = self.read_failures.entry(number).or_default();
+        *count += 1;
+        *count
     }
 
     /// Returns the segment whose compaction is unfinished, or else one that recovery could not
@@ -94,7 +111,8 @@ impl SegmentPicker {
         let worthy =
             candidates.iter().filter(|candidate| candidate.is_worth_compacting(self.threshold));
         self.queue.set(worthy.clone().count());
-        self.failed.retain(|_number, at| at.elapsed() < COMPACTION_RETRY_PAUSE);
+        self.failed.retain(|_number, at| at.elapsed() < self.retry_pause);
+        self.read_failures.retain(|number, _count| shared.segments.exists(*number));
         let can_begin = |candidate: &&SegmentCandidate| {
             !self.failed.contains_key(&candidate.number)
                 && shared.reserve.admits_copies(space, candidate.kept_bytes)
@@ -104,7 +122,9 @@ impl SegmentPicker {
             return Ok(begun.filter(can_begin).map(|candidate| candidate.number));
         }
         let unread = candidates.iter().filter(|it| shared.segments.is_unread(it.number));
-        Ok(unread.chain(worthy).find(can_begin).map(|candidate| candidate.number))
+        // Unreadable segments come last, or the retries of a few would leave no time for others.
+        let numbers = unread.chain(worthy).filter(can_begin).map(|candidate| candidate.number);
+        Ok(numbers.min_by_key(|number| self.read_failures.get(number)))
     }
 
     fn candidates(&mut self, shared: &DeviceContext) -> Vec<SegmentCandidate> {

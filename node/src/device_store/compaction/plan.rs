@@ -17,12 +17,21 @@ pub(super) struct CompactionPlan<'a> {
     pub(super) survivors: Vec<u64>,
     /// The total size of the tombstones to keep.
     pub(super) tombstone_bytes: u64,
+    /// The number of readable records, dead or alive.
+    pub(super) records: u64,
 }
 
 impl<'a> CompactionPlan<'a> {
     pub(super) fn new(segment: &'a Segment) -> Result<Self, RecordFault> {
         let scan = SegmentScan::new(segment, DATA_START, segment.file.length()?);
-        Ok(Self { segment, scan, read_to: DATA_START, survivors: Vec::new(), tombstone_bytes: 0 })
+        Ok(Self {
+            segment,
+            scan,
+            read_to: DATA_START,
+            survivors: Vec::new(),
+            tombstone_bytes: 0,
+            records: 0,
+        })
     }
 
     /// Scans about [`MOVED_BYTES_MAX`] more bytes. Returns the number scanned, or 0 at the end.
@@ -32,6 +41,7 @@ impl<'a> CompactionPlan<'a> {
             match self.scan.next() {
                 Some(ScanItem::Record { offset, header, end }) => {
                     self.read_to = end;
+                    self.records += 1;
                     if self.survives(
                         Location { segment: self.segment.header.number, offset },
                         &header,

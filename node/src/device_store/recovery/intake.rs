@@ -130,10 +130,15 @@ impl<'a> Intake<'a> {
         self.report(shard.map(|header| header.shard.key()), location);
     }
 
-    /// Reports a read error, which may be transient, and marks its segment.
-    pub(super) fn report_unread(&mut self, location: Location) -> std::io::Result<()> {
+    /// Reports a read error, which may be transient, and marks its segment. At least `replayed` of
+    /// its records were taken.
+    pub(super) fn report_unread(
+        &mut self,
+        location: Location,
+        replayed: u64,
+    ) -> std::io::Result<()> {
         self.report(None, location);
-        self.segments.mark_unread(location.segment)
+        self.segments.mark_unread(location.segment, replayed)
     }
 
     pub(super) fn report(&mut self, shard: Option<ShardKey>, location: Location) {

@@ -48,18 +48,20 @@ pub(super) fn read_sealed(
     let place = |offset| Location { segment: segment.header.number, offset };
     let mut scan = SegmentScan::new(segment, from, segment.file.length()?);
     let mut last_end = from;
+    let mut replayed = 0;
     for item in scan.by_ref() {
         match item {
             ScanItem::Record { offset, header, end } => {
                 intake.take(place(offset), &header)?;
                 last_end = end;
+                replayed += 1;
             }
             ScanItem::Bad { offset } => intake.report(None, place(offset)),
         }
     }
     let tail = scan.tail();
     if tail.unreadable {
-        intake.report_unread(place(last_end))?;
+        intake.report_unread(place(last_end), replayed)?;
     } else if tail.garbage {
         intake.report(None, place(last_end));
     }
@@ -129,7 +131,7 @@ pub(super) fn read_newest(
     }
     let tail = scan.tail();
     if is_unreadable || tail.unreadable {
-        intake.report_unread(place(good_end))?;
+        intake.report_unread(place(good_end), 0)?;
         return Ok(SegmentEnd { end: good_end, is_whole: false });
     }
     let is_torn = tail.garbage || !suspects.is_empty();

@@ -265,3 +265,57 @@ async fn a_full_disk_frees_segments_that_are_less_than_half_dead() {
     .await;
     assert_stored(&store, &shard(1, 20_000)).await;
 }
+
+/// Makes the header of a large shard unreadable.
+fn spoil_header(bench: &TestDevice, store: &DeviceStore, number: u64) -> Location {
+    let place = store.shared.index.get(key(number)).expect("an index").expect("the shard").location;
+    let path = store.shared.segments.path(place.segment).expect("the segment");
+    bench.files.plan().bad_bytes.push((path, place.offset));
+    place
+}
+
+#[tokio::test]
+async fn an_unreadable_segment_is_kept_and_does_not_block_the_others() {
+    let mut bench = device_to_compact().await;
+    let store = bench.open();
+    let spoiled = spoil_header(&bench, &store, 11).segment;
+    store.shared.segments.begin_emptying(spoiled).expect("marked");
+    store.close().await.expect("closed");
+    let store = bench.compacting().expect("opens");
+    wait_until("the report", || bench.taken_events().iter().any(DeviceEvent::is_about(key(11))))
+        .await;
+    assert_ne!(store.shared.segments.emptying(), Some(spoiled));
+    wait_until("another compaction", || store.shared.segments.removed() > 0).await;
+    store.crash().await;
+    bench.files.plan().bad_bytes.clear();
+    bench.lose_index();
+    check_few(&bench.open(), "once the segment is readable").await;
+}
+
+#[tokio::test]
+async fn records_that_become_readable_beside_a_bad_header_are_indexed_once() {
+    let mut bench = TestDevice::new();
+    let store = bench.open();
+    put_all(&store, [(1, 300_000), (2, LARGE), (3, LARGE), (4, 500_000)]).await;
+    spoil_header(&bench, &store, 1);
+    spoil_header(&bench, &store, 2);
+    store.close().await.expect("closed");
+    bench.lose_index();
+    bench.open().crash().await;
+    bench.files.plan().bad_bytes.pop();
+    for is_rebuilt in [true, false] {
+        let store = bench.compacting().expect("opens");
+        // The live shards are read when the attempts have failed.
+        let has_given_up = || store.shared.counts.blocks_read.load(Ordering::Relaxed) > 0;
+        wait_until("the attempts", || {
+            assert_eq!(store.shared.segments.removed(), 0, "the unread shard may be intact");
+            store.shared.failure().is_some() || has_given_up()
+        })
+        .await;
+        store.crash().await;
+        assert_eq!(needs_rebuild(bench.folder.path()), is_rebuilt);
+        let store = bench.open();
+        assert_stored(&store, &shard(2, LARGE)).await;
+        store.crash().await;
+    }
+}

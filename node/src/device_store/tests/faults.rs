@@ -22,6 +22,8 @@ pub(super) struct FileFaults {
     pub(super) read_error: Option<i32>,
     /// Reads that end at or before this offset are exempt from `read_error`.
     pub(super) readable_bytes: u64,
+    /// The files and offsets of bytes that cannot be read.
+    pub(super) bad_bytes: Vec<(PathBuf, u64)>,
     pub(super) free_bytes: Option<u64>,
     pub(super) syncs: u64,
     /// The number of modifying operations until a simulated crash. All later ones fail.
@@ -113,6 +115,9 @@ impl SegmentFile for FaultyFile {
         if offset + bytes.len() as u64 > self.files.plan().readable_bytes {
             fault(self.files.plan().read_error)?;
         }
+        let range = offset..offset + bytes.len() as u64;
+        let is_hit = |(path, at): &(PathBuf, u64)| *path == self.path && range.contains(at);
+        fault(self.files.plan().bad_bytes.iter().any(is_hit).then_some(EIO))?;
         self.inner.read_exact_at(bytes, offset)
     }
 

@@ -1,6 +1,7 @@
 //! Tests which folders are accepted as a device, and the errors for the others.
 
 use super::*;
+use crate::device_store::adoption::AdoptError;
 
 fn refused(options: DeviceOptions) -> OpenError {
     let folder = options.folder.display().to_string();
@@ -88,7 +89,7 @@ async fn copy_is_refused_until_it_is_adopted() {
     assert_eq!(adopt(&options.folder).expect("adopted"), identity());
     let store = DeviceStore::open(options.clone()).expect("accepted");
     assert!(store.has_unreported_loss(), "the copy may be incomplete");
-    assert!(matches!(adopt(&options.folder), Err(OpenError::Locked { .. })));
+    assert!(matches!(adopt(&options.folder), Err(AdoptError::Open(OpenError::Locked { .. }))));
     assert_stored(&store, &shard(1, 100)).await;
     store.close().await.expect("closed");
     DeviceStore::open(options).expect("it is the original now").close().await.expect("closed");
@@ -145,4 +146,52 @@ async fn all_invalid_options_are_reported() {
         panic!("refused for its options")
     };
     assert_eq!(faults.len(), 5);
+}
+
+#[tokio::test]
+async fn a_damaged_or_missing_identity_is_rewritten() {
+    let bench = closed().await;
+    let path = bench.folder.path().join(IDENTITY_FILE);
+    let text = std::fs::read_to_string(&path).expect("an identity");
+    let other_device = text.replace("\"device\": 12", "\"device\": 13").into_bytes();
+    let other_format = text.replace("\"format\": 4", "\"format\": 5").into_bytes();
+    for damage in [Some(other_device), Some(other_format), Some(vec![0xff; 9]), None] {
+        match damage {
+            Some(bytes) => std::fs::write(&path, bytes).expect("written"),
+            None => std::fs::remove_file(&path).expect("removed"),
+        }
+        assert_eq!(adopt(bench.folder.path()).expect("adopted"), identity());
+        let store = bench.open();
+        assert_stored(&store, &shard(1, 100)).await;
+        store.close().await.expect("closed");
+    }
+    std::fs::write(&path, r#"{"format": 5}"#).expect("written");
+    assert!(matches!(adopt(bench.folder.path()), Err(AdoptError::Open(OpenError::Format { .. }))));
+}
+
+#[tokio::test]
+async fn adoption_never_takes_one_disk_for_another() {
+    let ours = closed().await;
+    let other = TestDevice::new();
+    let folder = other.folder.path();
+    assert!(matches!(adopt(folder), Err(AdoptError::Unknown { .. })));
+    assert_eq!(std::fs::read_dir(folder).expect("a folder").count(), 0);
+    let identity = DeviceIdentity { device: DeviceId(13), ..identity() };
+    let store = DeviceStore::open(DeviceOptions { identity, ..other.options() }).expect("opens");
+    store.put(shard(2, 100_000)).await.expect("stored");
+    store.close().await.expect("closed");
+
+    let label = folder.join(IDENTITY_FILE);
+    std::fs::copy(ours.folder.path().join(IDENTITY_FILE), &label).expect("copied");
+    assert!(matches!(adopt(folder), Err(AdoptError::Mislabelled { .. })));
+    std::fs::remove_file(&label).expect("removed");
+    assert_eq!(adopt(folder).expect("adopted"), identity);
+    assert!(matches!(refused(other.options()), OpenError::Foreign { .. }));
+
+    std::fs::remove_file(&label).expect("removed");
+    flip_bit(&other.segment_path("large"), (segment::DATA_START + 4) * 8);
+    assert!(matches!(adopt(folder), Err(AdoptError::Unknown { .. })), "another format");
+    let stray = folder.join(SEGMENT_FOLDER).join("small-0000000000000001.seg");
+    std::fs::copy(ours.segment_path("small"), stray).expect("copied");
+    assert!(matches!(adopt(folder), Err(AdoptError::Mixed { .. })));
 }

@@ -64,6 +64,7 @@ async fn the_newest_segment_is_missed_after_a_crash() {
             store.put(shard(2, 300)).await.expect("stored");
         }
         assert!(!store.has_unreported_loss());
+        assert!(store.take_check_request() && !store.take_check_request(), "one per opening");
         store.crash().await;
         std::fs::remove_file(bench.segment_paths().pop().expect("a segment")).expect("removed");
         assert!(bench.open().has_unreported_loss(), "{is_begun_by_recovery}");

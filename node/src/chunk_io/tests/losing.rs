@@ -1,0 +1,51 @@
+//! Tests that shards which a device has lost are noticed, before and after they are recorded.
+
+use skep_metadata::wire::meta::v1 as meta;
+use skep_placement::ids::DeviceId;
+
+use super::local_group::{LocalGroup, put};
+use super::rig::{DATASOURCE, DeviceFault, Rig, Settings, at_once, large};
+use crate::chunk_io::content_command;
+use crate::chunk_io::limits::CONFIRM_AFTER;
+use crate::workers::calls::GroupCalls;
+use crate::workers::index_check::RecordWalk;
+
+#[tokio::test]
+async fn only_a_write_that_has_lost_a_shard_is_refused() {
+    let rig = Rig::new(&Settings::default());
+    let harmed = rig.write(at_once(&large())).await.unwrap();
+    rig.devices.lose(rig.set[0]);
+    let whole = rig.write(at_once(&large())).await.unwrap();
+    rig.devices.set(rig.set[1], DeviceFault::Down);
+    tokio::time::sleep(CONFIRM_AFTER).await;
+    rig.commit(harmed).await.unwrap_err();
+    assert!(rig.groups.committed().is_empty());
+    rig.commit(whole).await.unwrap();
+    rig.settle().await;
+    assert_eq!(rig.devices.stored().len(), 3, "the refused write leaves no shards");
+}
+
+#[tokio::test]
+async fn the_index_check_reports_neither_moved_shards_nor_silent_devices() {
+    let rig = Rig::new(&Settings::default());
+    let group = LocalGroup::default();
+    let stored = rig.store(&large()).await;
+    group.apply(put("f", &stored)).unwrap();
+    let meta::StoredChunk { chunk, instance, mut devices, topology, .. } = stored[0].clone();
+    let mut walk = RecordWalk::default();
+    walk.request(&devices.iter().copied().map(DeviceId).collect());
+    // Shard 0 moves during the check, shard 1 is lost, and the device of shard 2 is closed.
+    rig.devices.lose(DeviceId(devices[0]));
+    rig.devices.lose(DeviceId(devices[1]));
+    rig.devices.set(DeviceId(devices[2]), DeviceFault::Down);
+    devices[0] = rig.set[3].0;
+    let moved = meta::ShardRepaired { chunk, instance, devices, topology, ..Default::default() };
+    group.race(content_command(meta::content_command::What::ShardRepaired(moved)));
+    let calls = GroupCalls::new(&group, DATASOURCE);
+    walk.step(calls, &*rig.devices).await.unwrap_err();
+    assert!(!walk.is_finished());
+    walk.step(calls, &*rig.devices).await.unwrap();
+    assert!(walk.is_finished());
+    assert_eq!(group.file("f").chunks.remove(0).record.unwrap().missing, 0b010);
+    assert!(rig.devices.reads().is_empty());
+}
