@@ -26,6 +26,8 @@ mod rollback;
 mod sessions;
 #[path = "consensus/space.rs"]
 mod space;
+#[path = "consensus/spares.rs"]
+mod spares;
 #[path = "consensus/status.rs"]
 mod status;
 

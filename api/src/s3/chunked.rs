@@ -97,6 +97,8 @@ impl ChunkDecoder {
             signer.sent = signature;
             signer.verify("TRAILER", &hex(digest(&SHA256, trailer.as_bytes())))?;
         }
+        let is_verified = self.signer.as_ref().is_none_or(|signer| signer.sent.is_empty());
+        assert!(is_verified, "the body would end with an unverified signature");
         self.trailer.get_or_init(|| trailer);
         Ok(())
     }
@@ -133,7 +135,7 @@ pub(super) struct ChunkSigner {
     key: hmac::Key,
     time_and_scope: String,
     previous: String,
-    /// The signature that came with the current chunk.
+    /// The signature that came with the current chunk, until it is verified.
     sent: String,
     chunk: Context,
 }

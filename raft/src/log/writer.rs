@@ -177,6 +177,8 @@ impl LogWriter {
     /// for a second sync, and it is still exact after a crash of the process.
     fn mark_end(&self) {
         let end = self.durable.end(self.next_number - 1);
+        let marked = *self.shared.end.lock().unwrap_or_else(PoisonError::into_inner);
+        assert!(marked.batch <= end.batch, "a lower mark would hide the loss of a batch");
         self.files.mark_end(end);
         *self.shared.end.lock().unwrap_or_else(PoisonError::into_inner) = end;
     }

@@ -217,6 +217,8 @@ pub(crate) struct Settings {
     pub(crate) log_segment_bytes: u64,
     pub(crate) clock_interval: Duration,
     pub(crate) prune_interval: Duration,
+    /// Makes sole voters need spares, which no device takes.
+    pub(crate) lacks_spares: bool,
 }
 
 impl Default for Settings {
@@ -228,6 +230,7 @@ impl Default for Settings {
             log_segment_bytes: 64 << 20,
             clock_interval: Duration::from_millis(50),
             prune_interval: Duration::from_secs(10),
+            lacks_spares: false,
         }
     }
 }
@@ -301,6 +304,9 @@ impl Node {
         options.spread_leaders_after = Duration::MAX;
         options.log_segment_bytes = settings.log_segment_bytes;
         options.log_kept_bytes = settings.log_segment_bytes * 8;
+        if settings.lacks_spares {
+            options.device_folders = Some(Arc::new(Vec::new));
+        }
         let peers = Arc::new(LoopbackPeers::new(id, Arc::clone(ports)));
         let metadata = Metadata::start(options, peers).await.expect("the node starts");
         let mut servers = JoinSet::new();

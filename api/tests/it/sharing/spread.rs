@@ -98,6 +98,18 @@ async fn the_parts_fill_one_quota_exactly() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_part_loses_the_room_that_another_is_given() {
+    let office = Office::spread().await;
+    office.limit_datasource(10_500).await;
+    assert_eq!(office.put_kilobyte(&office.bob, "first".to_owned()).await, 201);
+    for number in 0..9 {
+        assert_eq!(office.put_kilobyte(&office.ana, number.to_string()).await, 201);
+    }
+    assert_eq!(office.put_kilobyte(&office.bob, "second".to_owned()).await, 507);
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_hand_over_takes_shares_and_bins_to_the_part_of_the_heir() {
     let office = Office::spread().await;
     let (worker, eva) = (office.node.start_worker(), office.node.person("eva").await);

@@ -81,6 +81,7 @@ impl PrunePlan {
         meter.begin("freeing space", self.freed_bytes + self.rewritten_bytes);
         lock.confirm().await?;
         for id in &self.removed {
+            assert!(!self.kept.contains(id), "backup {id} is to be kept");
             catalog.target.delete(&manifest::object_name(id)).await?;
         }
         if let TargetLocation::Folder(folder) = &catalog.target.location {
@@ -92,6 +93,7 @@ impl PrunePlan {
         let mut cursor = String::new();
         while let Some(pack) = catalog.next_pack(&mut cursor)? {
             if matches!(fate(catalog, &pack).await?, PackFate::Delete) {
+                assert!(!has_last_copy(catalog, &pack)?, "a kept backup needs {}", pack.name);
                 delete(catalog, lock, vec![pack.name]).await?;
                 meter.advance(pack.size_bytes);
             }
@@ -123,6 +125,16 @@ async fn fate(catalog: &Catalog, pack: &Pack) -> Result<PackFate, OffsiteError> 
     })
 }
 
+/// Returns true if a kept backup needs a blob that no other pack of the catalog has.
+fn has_last_copy(catalog: &Catalog, pack: &Pack) -> Result<bool, OffsiteError> {
+    for blob in &pack.blobs {
+        if catalog.is_marked(BlobMark::Needed, &blob.id)? && catalog.places(&blob.id)?.len() == 1 {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
 async fn rewrite(
     catalog: &Catalog,
     lock: &TargetLock<'_>,
@@ -146,10 +158,12 @@ async fn rewrite(
         emptied.push(pack.name);
         if writer.written_bytes > written_before {
             writer.flush().await?;
+            assert!(writer.is_flushed(), "a pack goes only after its blobs are in another");
             delete(catalog, lock, std::mem::take(&mut emptied)).await?;
         }
     }
     writer.flush().await?;
+    assert!(writer.is_flushed(), "a pack goes only after its blobs are in another");
     delete(catalog, lock, emptied).await
 }
 

@@ -53,7 +53,9 @@ impl LogCompaction {
             if !(pinned && is_hopeless) {
                 allowed = wanted.min(covered);
             }
+            assert!(allowed <= covered || is_hopeless, "the purge would pass the spare");
         }
+        assert!(allowed <= snapshot, "the purge would pass the snapshot");
         self.is_held_back = allowed < wanted;
         if allowed > purged
             && let Err(fatal) = replica.raft.trigger().purge_log(allowed).await

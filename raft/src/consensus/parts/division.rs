@@ -29,6 +29,13 @@ pub(super) fn raised(quota: u64, held: &[u64], targets: &[u64]) -> Vec<u64> {
     raised
 }
 
+/// Returns true if the parts stay within the quota with the `raised` allowances, whichever of them
+/// take effect. Parts that already hold more than the quota must gain nothing.
+pub(super) fn fits(quota: u64, held: &[u64], raised: &[u64]) -> bool {
+    let after: u64 = held.iter().zip(raised).map(|(held, raised)| held.max(raised)).sum();
+    after <= quota.max(held.iter().sum())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -45,9 +52,8 @@ mod tests {
             };
             let held = [own, other + meanwhile];
             let raised = raised(quota, &held, &targets);
-            let (before, after) =
-                (held[0] + held[1], raised[0].max(held[0]) + raised[1].max(held[1]));
-            assert!(after <= quota.max(before), "case {case} exceeds the quota");
+            let before = held[0] + held[1];
+            assert!(fits(quota, &held, &raised), "case {case} exceeds the quota");
             assert!(before + wanted > quota || raised[0] >= own + wanted, "case {case} is short");
         }
     }
