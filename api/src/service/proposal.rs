@@ -131,6 +131,21 @@ impl Service {
         out_of_line::pinned(work).await
     }
 
+    /// Proposes the commit of a content that the group already owns, as [`Self::commit_content`]
+    /// does for a new one.
+    pub(super) async fn propose_stored<A: Action>(
+        &self,
+        proof: &Authorized<A, Place>,
+        what: command::What,
+        context: &RequestContext,
+    ) -> Result<Proposed, Failure> {
+        let place = proof.subject();
+        let mut stored = self.command_for(proof, what, context);
+        self.add_device_room(&mut stored, place);
+        self.prepare_save(proof, &mut stored, context).await?;
+        self.submit(proof, place.group(), stored, context, &|_view, _command| Ok(())).await
+    }
+
     /// Commits written content. A change of rights that does not concern the caller never makes the
     /// upload fail.
     pub(crate) fn commit_content<A: Action>(

@@ -55,8 +55,7 @@ impl Service {
         let place = proof.subject();
         let what =
             command::What::Tree(TreeCommand { what: Some(tree_command::What::PutFile(put)) });
-        let add_room = |command: &mut _| self.add_device_room(command, place);
-        let proposed = self.propose_with(&proof, place.group(), what, context, add_room).await;
+        let proposed = self.propose_stored(&proof, what, context).await;
         let proposed = proposed.map_err(|failure| failure.at(&place.path().to_string()))?;
         Ok(PutResult { created: proposed.done.created, entry: entry_of(proposed, place)? })
     }

@@ -128,7 +128,7 @@ impl Service {
                 ..PathPin::default()
             };
             // Parts that are copied to another datasource keep the pin of their upload.
-            condition.path_pin.get_or_insert(Box::new(added));
+            condition.path_pin.get_or_insert_with(|| Box::new(added));
         }
         let Some(file) = file else { return Ok(condition) };
         // This view is at least as recent as the one that authorized the request.

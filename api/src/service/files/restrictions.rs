@@ -113,10 +113,13 @@ impl Service {
                 restrictions.entries.retain(|named| !kept.contains(lineage::of(named)));
             }
             (_, [source, target]) if !target.as_ref().is_some_and(needs_list) => {
-                let moved = source.as_ref().filter(|_| matches!(what, What::MoveEntry(_)));
+                // No path finds a source that a job has staged, but the command names its id.
+                let moved = moves(what)
+                    .next()
+                    .map(|command| source.as_ref().map_or(&command.expected, |it| &it.entry));
                 restrictions
                     .entries
-                    .retain(|named| moved.is_some_and(|it| lineage::are_related(named, &it.entry)));
+                    .retain(|named| moved.is_some_and(|it| lineage::are_related(named, it)));
             }
             // The target has the same restrictions as the source, so the moved content stays
             // restricted. The source's restrictions can therefore be left off the list.

@@ -17,7 +17,6 @@ use super::tree::{StatRequest, is_folder};
 use crate::app::Caller;
 use crate::auth::rights::{Action, Authorized, ReadTree, WriteTree};
 use crate::error_code::Failure;
-use crate::request::conditions::RequestConditions;
 use crate::request::context::RequestContext;
 use crate::service::paths::place::Place;
 use crate::service::{Service, id_bytes};
@@ -140,8 +139,7 @@ pub(crate) async fn check_arrival_by_job(
     keeps_lineage: bool,
 ) -> Result<(), Failure> {
     let service = caller.service();
-    let mut context = caller.context().continued().with_conditions(RequestConditions::default());
-    context.repeatable = None;
+    let context = caller.context().aside().continued();
     let path = target.subject().entry();
     let found = locate(service, target.subject(), vec![path.clone()], &context).await?;
     if found.iter().all(|it| it.predecessor.is_empty()) {

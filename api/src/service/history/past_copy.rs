@@ -76,15 +76,8 @@ impl Service {
                 parents.guard(request.target_condition.clone()).as_ref(),
             )?;
             let steps = steps.into_iter().map(|what| BatchStep { what: Some(what) }).collect();
-            match self
-                .propose_transfer(
-                    &from,
-                    &to,
-                    tree_command::What::Batch(TreeBatch { steps }),
-                    &context.in_one_step(),
-                )
-                .await
-            {
+            let batch = tree_command::What::Batch(TreeBatch { steps });
+            match self.propose_transfer(&from, &to, batch, &context.in_one_step()).await {
                 // The stored outcome belongs to other steps than those just planned.
                 Ok(proposed) if proposed.done.replayed => {
                     let first = proposed.done.steps.into_iter().find_map(|done| done.entry);

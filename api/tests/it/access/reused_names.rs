@@ -21,9 +21,9 @@ impl Office {
             let [method, path, extra @ .., status] = words.as_slice() else { panic!("{line:?}") };
             let extra = extra.join(" ");
             let mut sent = request(&self.ana.token, method, &format!("{address}/{path}"), &extra);
-            sent.headers_mut().insert("user-agent", agent.parse().unwrap());
+            sent.headers_mut().insert("user-agent", agent.parse().expect("a header"));
             if let Some(destination) = sent.headers_mut().get_mut("destination") {
-                *destination = format!("{address}/{extra}").parse().unwrap();
+                *destination = format!("{address}/{extra}").parse().expect("a header");
             }
             let answer = self.node.send(sent).await;
             assert_eq!(answer.status.as_str(), *status, "{line}: {}", answer.text());
@@ -160,6 +160,10 @@ async fn a_temporary_name_carries_no_restriction_to_the_next_document() {
         office.play(&office.ana, &script).await;
         office.play(&office.bob, &format!("GET ~/{file}.txt {status}")).await;
     }
+    office.classify("open.txt", "public").await;
+    let script = "DELETE ~/tagged.txt 204\nCOPY ~/open.txt ~/tagged.txt 403
+                  MOVE ~/open.txt ~/tagged.txt 403";
+    office.play(&office.ana, script).await;
     office.node.stop().await;
 }
 
@@ -182,6 +186,8 @@ async fn no_save_fills_the_bin_under_a_policy() {
     datasource["VersioningPolicyName"] = json!("default-policy");
     office.node.call_as(&office.admin, "POST", url, datasource).await;
     let others = [
+        "MKCOL D/f.sb-1 201\nPUT D/f.sb-1/f.txt new 201\nMOVE D/f.txt D/f.sb-2 201
+         MOVE D/f.sb-1/f.txt D/f.txt 201\nDELETE D/f.sb-2 204\nDELETE D/f.sb-1 204",
         "PUT D/t new 201\nDELETE D/f.txt 204\nMOVE D/t D/f.txt 201",
         "PUT D/t.tmp 201\nPUT D/t.tmp new 204\nMOVE D/t.tmp D/f.txt 204",
     ];
@@ -202,5 +208,17 @@ async fn a_restore_says_that_it_reopens_no_share_which_a_save_has_ended() {
     let task = run(&office.node, &office.ana.token, "restore-instant", &wanted).await;
     assert!(task.to_string().contains("1 had been deleted and saved again"), "{task}");
     assert_eq!(office.text("d/f.txt").await, "third");
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_denial_follows_a_file_over_one_in_another_datasource() {
+    let office = Office::with(&["common-files/open.txt"]).await;
+    let _jobs = office.node.start_worker();
+    office.denied_document("f.txt").await;
+    let script = "MOVE ~/f.txt personal-files/f.txt 201\nMOVE personal-files/f.txt ~/open.txt 204";
+    office.play(&office.ana, script).await;
+    assert_eq!(office.text("open.txt").await, "third");
+    office.play(&office.bob, "GET ~/open.txt 404").await;
     office.node.stop().await;
 }

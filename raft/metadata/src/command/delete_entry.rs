@@ -56,7 +56,7 @@ fn carry_out(
     if save::complete(transaction, located, bin.root.and(Some(&bin)))? {
         return Ok(as_it_was);
     }
-    if save::is_lock_file(transaction, located)? {
+    if save::is_lock_file(transaction, located)? || save::is_spent_folder(transaction, located)? {
         tree::discard_duplicate(transaction, located, Change::Deleted)?;
         return Ok(as_it_was);
     }

@@ -173,19 +173,26 @@ pub(super) fn copy_into_existing(
     copy_notes(transaction, (source, file), notes)
 }
 
-/// Like [`copy_into_existing`], for only the notes that policies test.
+/// Like [`copy_into_existing`], for only the notes that policies test. Returns false, and copies
+/// nothing, if `file` has another value for one of them.
 pub(super) fn copy_tested(
     transaction: &mut Transaction<'_>,
     source: EntryId,
     file: EntryId,
-) -> Result<(), StateError> {
+) -> Result<bool, StateError> {
     let mut notes = of_entry(transaction, source)?;
     let restrictions = transaction.restrictions();
     notes.retain(|(key, note)| {
         restrictions.namespaces.contains(&key.namespace.0)
             && !opens(restrictions, &key.namespace.0, note)
     });
-    copy_notes(transaction, (source, file), notes)
+    for (key, note) in &notes {
+        let own = EntryMetaKey { entry: file, namespace: key.namespace.clone() };
+        if transaction.get(&own)?.is_some_and(|own| own.json != note.json) {
+            return Ok(false);
+        }
+    }
+    copy_notes(transaction, (source, file), notes).map(|()| true)
 }
 
 /// Like [`copy_into_existing`], unless the notes of both files would exceed the limits for one.

@@ -18,7 +18,7 @@ use skep_placement::ids::{ContentId, EntryId};
 
 pub(super) use fresh::{acts_as_upload, is_set_aside_or_back};
 pub(super) use inheritance::{check_arrival_by_job, leaving};
-pub(super) use leftovers::{is_lock_file, mark_placeholder};
+pub(super) use leftovers::{is_lock_file, is_spent_folder, mark_placeholder};
 
 use super::copy_entry::derive;
 use super::recycle::{self, Bin};

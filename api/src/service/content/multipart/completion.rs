@@ -2,6 +2,8 @@
 //!
 //! Invariant: just before the commit, every part has a write quorum on devices that are in service.
 
+use std::time::Duration;
+
 use futures_util::future::try_join_all;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use skep_metadata::wire::meta::v1::{
@@ -38,10 +40,14 @@ pub(crate) async fn complete(
     let (service, proof) = (caller.service(), caller.at::<WriteContent>(target)?);
     let size: u64 = parts.iter().map(|part| part.size).sum();
     let pin = pin_of(upload, target, &extras);
+    // As a step of a save, the upload began when it was opened.
+    let age = Duration::from_micros(service.now_micros().saturating_sub(upload.record.opened_at));
+    let mut context = caller.context().continued();
+    context.save_step_at = context.save_step_at.map(|at| at.checked_sub(age).unwrap_or(at));
     if proof.subject().datasource() != upload.datasource {
         let condition = service.pinned(pin, proof.subject(), request.condition)?;
         let request = PutRequest { expected_length: Some(size), condition, ..request };
-        let (body, context) = (read_parts(caller, upload, parts), caller.context().continued());
+        let body = read_parts(caller, upload, parts);
         let stored = service.put_file_with(proof, request, extras, body, &context).await?;
         if let Err(failure) = abort(caller, upload).await {
             tracing::debug!(%failure, "the parts of a completed upload stay until they expire");
@@ -65,7 +71,7 @@ pub(crate) async fn complete(
         ..service.put_command(proof.subject(), pin, &request, extras)?
     };
     fail::fail_point!("multipart-before-join");
-    let stored = service.commit_stored(proof, put, from, &caller.context().continued()).await?;
+    let stored = service.commit_stored(proof, put, from, &context.continued()).await?;
     fail::fail_point!("multipart-joined");
     Ok(stored)
 }

@@ -46,12 +46,13 @@ impl Office {
                 let target = format!("/remote.php/dav/files/ana/common-files/{path}");
                 let to = [("destination", target.as_str())];
                 let early = &to[..usize::from(kind == Kind::Chunks)];
-                assert_eq!(self.call_upload("MKCOL", &upload, early, "").await, 201);
+                assert_eq!(self.call_upload("MKCOL", &upload, early, "").await, 201, "{path}");
                 // A long body takes a second pin if it is copied.
                 let long = "x".repeat(5_000);
                 assert_eq!(
                     self.call_upload("PUT", &format!("{upload}/1"), early, &long).await,
-                    201
+                    201,
+                    "{path}"
                 );
                 meanwhile.await;
                 self.call_upload("MOVE", &format!("{upload}/.file"), &to, "").await
@@ -168,5 +169,20 @@ async fn parts_keep_their_restricted_folder_for_longer_than_the_history() {
         office.node.eventually("the history to pass the rename", is_forgotten).await;
     };
     assert!(!office.completes(Kind::Parts, "hr/pay", meanwhile).await);
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_slow_upload_in_chunks_can_be_a_step_of_a_save() {
+    let office = Office::with(&[]).await;
+    for kind in [Kind::Chunks, Kind::ChunksWithoutTarget] {
+        let file = format!("{kind:?}/f.txt");
+        let id = office.document(&file).await;
+        office.steps(kind, "DENY ~/f.txt; MOVE ~/f.txt ~/f.bak 201").await;
+        assert!(office.completes(kind, &file, office.node.skip_seconds(60)).await);
+        office.play(&office.bob, &format!("GET ~/{file} 404")).await;
+        office.steps(kind, "DELETE ~/f.bak 204").await;
+        assert_eq!(office.identity(&file).await, (id, 4, true), "{file}");
+    }
     office.node.stop().await;
 }

@@ -33,7 +33,7 @@ pub(super) fn create(
     };
     let entry = successor_id(transaction, predecessor, drawn);
     let made = write(transaction, entry)?;
-    note::copy_tested(transaction, predecessor, made.entry)?;
+    pass_notes(transaction, predecessor, made.entry)?;
     Ok(made)
 }
 
@@ -46,7 +46,7 @@ pub(super) fn move_in(
 ) -> Result<Option<Located>, Stop> {
     let predecessor = predecessor(transaction, target)?.filter(|_| !source.is_folder());
     let Some(predecessor) = predecessor else { return Ok(None) };
-    note::copy_tested(transaction, predecessor, source.entry)?;
+    pass_notes(transaction, predecessor, source.entry)?;
     if !is_restricted(transaction, predecessor)
         || lineage::are_related(&predecessor.0, &source.entry.0)
     {
@@ -105,6 +105,14 @@ pub(in crate::command) fn leaving<T>(
         }
     }
     Ok(left)
+}
+
+fn pass_notes(transaction: &mut Transaction<'_>, from: EntryId, to: EntryId) -> Result<(), Stop> {
+    if note::copy_tested(transaction, from, to)? {
+        Ok(())
+    } else {
+        Err(refusal("has another value in a tag that a security policy tests"))
+    }
 }
 
 fn applies(transaction: &Transaction<'_>) -> bool {

@@ -1,11 +1,12 @@
 //! Keeps the by-products of editing out of version lists and recycle bins. The history has them.
 
-use super::is_recent;
-use crate::keys::{Descending, VersionKey};
+use super::{is_recent, names};
+use crate::keys::{CurrentKey, Descending, VersionKey};
+use crate::level::Level;
 use crate::state::path::Located;
 use crate::state::transaction::Transaction;
 use crate::state::{limits, read, tree};
-use crate::store::StateError;
+use crate::store::{Direction, StateError};
 use crate::wire::meta::v1::VersionRecord;
 
 /// Marks a file's current version if it only reserved the name for `next`. The version is hidden
@@ -27,6 +28,23 @@ pub(in crate::command) fn mark_placeholder(
         transaction.put(&key, &VersionRecord { is_placeholder: true, ..empty });
     }
     Ok(())
+}
+
+/// Returns true for the temporary folder of one of the caller's saves, once it is empty.
+pub(in crate::command) fn is_spent_folder(
+    transaction: &Transaction<'_>,
+    folder: &Located,
+) -> Result<bool, StateError> {
+    if transaction.level() < Level::THREE || transaction.saver().is_none() || !folder.is_folder() {
+        return Ok(false);
+    }
+    let (_, record) = tree::by_id(transaction, folder.entry)?;
+    Ok(names::is_folder_of_save(&record.name)
+        && record.created_by == transaction.actor().user
+        && read::rows::<CurrentKey>(transaction.state(), &[&folder.entry], Direction::Forward)
+            .next()
+            .transpose()?
+            .is_none())
 }
 
 /// Returns true for a lock or swap file that the caller's editor created, and did not rename.
