@@ -26,6 +26,7 @@ use skep_api::ports::{
     UnnamedContent, WriteError, Written,
 };
 use skep_api::server::routes;
+use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{
     AuditQuery, AuditRecord, ChunkList, ClusterRecord, Code, Command, DeviceRecord, GroupTotals,
     InitCluster, InstanceId, NewContent, NodeRecord, Profile, Query, StoredChunk, TotalsQuery,
@@ -360,6 +361,11 @@ impl Node {
 
     /// Starts a node that keeps all homes in one group, in either pass of the tests.
     pub(crate) async fn start_unspread(options: AppOptions) -> Self {
+        Self::start_at_level(Level::NEWEST, options).await
+    }
+
+    /// Starts such a node with the state machine of a level.
+    pub(crate) async fn start_at_level(level: Level, options: AppOptions) -> Self {
         let folder = TempDir::new().expect("a folder");
         let clock = TestClock::default();
         let disk = Arc::new(crate::full_disk::FakeDisk::default());
@@ -369,7 +375,7 @@ impl Node {
         of_metadata.stores = Arc::new(stores.clone());
         let metadata =
             Metadata::start(of_metadata, Arc::new(NoPeers)).await.expect("the metadata start");
-        metadata.init_cluster(init()).await.expect("a cluster");
+        metadata.init_cluster(init(level)).await.expect("a cluster");
         let chunks = Arc::new(FakeChunks::new(metadata.clone()));
         let parts = AppParts {
             metadata: metadata.clone(),
@@ -545,7 +551,7 @@ fn metadata_options(data_dir: PathBuf, clock: &TestClock) -> MetadataOptions {
     options
 }
 
-fn init() -> InitCluster {
+fn init(level: Level) -> InitCluster {
     let id = |byte: u8| Bytes::from(vec![byte; 16]);
     InitCluster {
         cluster: Some(ClusterRecord {
@@ -559,7 +565,7 @@ fn init() -> InitCluster {
             api_address: "127.0.0.1:1".to_owned(),
             rpc_address: "127.0.0.1:2".to_owned(),
             boot: 1,
-            version: skep_metadata::level::Level::NEWEST.announce("test"),
+            version: level.announce("test"),
             ..NodeRecord::default()
         }),
         devices: vec![DeviceRecord {

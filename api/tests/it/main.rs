@@ -8,6 +8,7 @@
 
 mod access;
 mod accounts;
+mod across_protocols;
 mod activities;
 mod administration;
 mod audit;

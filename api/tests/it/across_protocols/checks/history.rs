@@ -1,0 +1,107 @@
+//! Every acknowledged state comes back within the history.
+
+use serde_json::json;
+use skep_api::service::instant;
+use skep_metadata::state::limits::HISTORY_SECONDS;
+
+use super::{Fault, Property, difference};
+use crate::across_protocols::generator::Dice;
+use crate::across_protocols::oracle::Tree;
+use crate::across_protocols::places::{Area, Place};
+use crate::across_protocols::protocols::{Protocol, Selector};
+use crate::across_protocols::retention::Retention;
+use crate::across_protocols::snapshot::{self, Snapshot};
+use crate::across_protocols::world::World;
+
+/// The files of one area after a step.
+struct State {
+    step: usize,
+    instant: u64,
+    area: Area,
+    tree: Tree,
+}
+
+/// Returns the states within the history, except those that equal the one before.
+fn states(world: &World, snapshots: &[Snapshot]) -> Vec<State> {
+    let horizon = world.node.clock.micros() - HISTORY_SECONDS * 1_000_000;
+    let mut states = Vec::new();
+    for area in Area::all() {
+        let mut before = Tree::new();
+        for (step, snapshot) in snapshots.iter().enumerate() {
+            let mut tree = snapshot.tree();
+            tree.retain(|at, _| at.area == area);
+            if snapshot.instant > horizon && tree != before {
+                before.clone_from(&tree);
+                states.push(State { step, instant: snapshot.instant, area, tree });
+            }
+        }
+    }
+    states
+}
+
+/// Lists and downloads each state at its instant.
+pub(in crate::across_protocols) async fn check_reads(
+    world: &World,
+    snapshots: &[Snapshot],
+    retention: &Retention,
+) -> Result<(), Fault> {
+    let protocols = Protocol::ALL.into_iter().cycle();
+    for (state, via) in states(world, snapshots).into_iter().zip(protocols) {
+        let State { step, instant, area, tree } = state;
+        let mut listed = snapshot::list(world, &[area], Some(instant)).await;
+        listed.retain(|at| !at.is_in_bin());
+        Property::Past.require(listed.iter().eq(tree.keys()), || {
+            format!("step {step} left {tree:?}, but its instant lists {listed:?}")
+        })?;
+        for (at, content) in tree {
+            let got = world.admin(via).read(&at.to_string(), &Selector::Instant(instant)).await;
+            let is_taken = got.is_empty() && retention.may_lack(area, content);
+            Property::Past.require(got == [content] || is_taken, || {
+                format!("step {step} left {content:?} at {at}, but its instant yields {got:?}")
+            })?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns true if the report of a restore names a file, or a whole folder above it.
+fn is_named(report: &str, file: &Place) -> bool {
+    (1..=file.names.len()).any(|depth| {
+        let path = format!("./{}", file.names[..depth].join("/"));
+        report.split(&path).skip(1).any(|rest| !rest.starts_with('/'))
+    })
+}
+
+/// Restores each state, in a shuffled order. The oracle does not follow, so this ends a run.
+pub(in crate::across_protocols) async fn check_restores(
+    world: &World,
+    snapshots: &[Snapshot],
+    retention: &Retention,
+) -> Result<(), Fault> {
+    let mut states = states(world, snapshots);
+    let mut dice = Dice(0);
+    let mut now = Snapshot::default();
+    while !states.is_empty() {
+        let State { step, instant, area, tree } = states.swap_remove(dice.below(states.len()));
+        world.trace(format_args!("restoring {area:?} to step {step}"));
+        let wanted = json!({"node": area.slug(), "at": instant::show(instant), "intoShares": true});
+        let task = world.admin(Protocol::Rest).job("restore-instant", &wanted).await;
+        let report = task.get("StatusMessage").unwrap_or(&task).to_string();
+        now = Snapshot::take(world, &[area], &now).await;
+        let missing = difference(&tree, &now.tree());
+        let extra = difference(&now.tree(), &tree);
+        let are_excused = missing.iter().all(|(at, content)| {
+            let is_gone =
+                retention.may_lack(area, *content) || retention.has_departed(area, *content);
+            (is_gone && is_named(&report, at))
+                || (retention.has_lost_folder(area) && is_named(&report, &at.parent()))
+        });
+        // A skipped file may stay where it is, and so may whatever has its name now.
+        let strays = extra.keys().filter(|at| !is_named(&report, at)).count();
+        let holds = task["Status"] == "Finished" && are_excused && strays <= missing.len();
+        Property::Restore.require(holds, || {
+            format!("the restore to step {step} lacks {missing:?}, leaves {extra:?}, says {report}")
+        })?;
+    }
+    Ok(())
+}

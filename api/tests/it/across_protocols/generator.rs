@@ -1,0 +1,281 @@
+//! Draws steps. Independent steps rarely meet, so they come in *episodes*: one user creates a file,
+//! perhaps shares or restricts it, and then works on it for a few steps. Unrelated steps interrupt.
+
+use super::places::{Name, Spot, View};
+use super::protocols::Protocol;
+use super::recipes::Recipe;
+use super::steps::{Actor, Bucket, Pause, Step, User};
+
+/// A SplitMix64 generator, so that no upgrade of a library changes the meaning of a seed.
+pub(super) struct Dice(pub(super) u64);
+
+impl Dice {
+    pub(super) fn below(&mut self, bound: usize) -> usize {
+        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+        usize::try_from(mixed >> 32).expect("32 bits fit") % bound
+    }
+
+    fn one_in(&mut self, cases: usize) -> bool {
+        self.below(cases) == 0
+    }
+
+    fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
+        choices[self.below(choices.len())]
+    }
+
+    fn pick_except<T: Copy + PartialEq>(&mut self, choices: &[T], except: T) -> T {
+        self.pick(&Vec::from_iter(choices.iter().copied().filter(|it| *it != except)))
+    }
+}
+
+/// Returns at least `count` steps.
+pub(super) fn draw(seed: u64, count: usize) -> Vec<Step> {
+    let mut dice = Dice(seed);
+    let mut steps = Vec::new();
+    while steps.len() < count {
+        let mut episode = Episode::new(&mut dice);
+        match episode.dice.below(12) {
+            0..=2 => episode.saves(),
+            3..=5 => episode.reused_name(),
+            6..=7 => episode.disturbed_upload(),
+            8..=9 => episode.destruction(),
+            10 => episode.absence(),
+            _ => episode.anything(),
+        }
+        for step in episode.steps {
+            steps.push(step);
+            if dice.one_in(12) {
+                steps.push(Episode::new(&mut dice).any_step());
+            }
+        }
+    }
+    // Some runs must outlast the history.
+    if seed.is_multiple_of(10) {
+        for _ in 0..4 {
+            steps.insert(dice.below(steps.len()), Step::Wait { pause: Pause::TwoDays });
+        }
+    }
+    steps
+}
+
+struct Episode<'a> {
+    dice: &'a mut Dice,
+    by: Actor,
+    at: Spot,
+    steps: Vec<Step>,
+}
+
+impl<'a> Episode<'a> {
+    fn new(dice: &'a mut Dice) -> Self {
+        let user = dice.pick(&[User::Ana, User::Ana, User::Ana, User::Bob, User::Bob, User::Eve]);
+        let by = Actor { user, via: dice.pick(&Protocol::ALL) };
+        let at = Spot { view: dice.pick(usual_views(user)), name: dice.pick(&Name::FILES) };
+        Self { dice, by, at, steps: Vec::new() }
+    }
+
+    fn add(&mut self, draw: impl FnOnce(&mut Self) -> Step) {
+        let step = draw(self);
+        self.steps.push(step);
+    }
+
+    /// Programs save a file.
+    fn saves(&mut self) {
+        if self.dice.one_in(3) {
+            self.steps.push(Step::Prune);
+        }
+        self.create(self.at);
+        self.add(|it| it.share_or_deny(it.at));
+        for _ in 0..3 {
+            self.add(Self::save);
+        }
+    }
+
+    /// A file leaves its name and another takes it, which resembles a save.
+    fn reused_name(&mut self) {
+        if !self.dice.one_in(3) {
+            self.by.via = Protocol::Dav;
+        }
+        let Self { by, at, .. } = *self;
+        let aside = self.elsewhere(at);
+        self.create(at);
+        self.add(|it| it.share_or_deny(at));
+        let is_deleted = self.dice.one_in(3);
+        let leave = Step::Move { by, from: at, to: aside };
+        self.steps.push(if is_deleted { Step::Delete { by, at } } else { leave });
+        if self.dice.one_in(3) {
+            self.bring_another();
+        } else {
+            self.steps.push(Step::Write { by, at });
+        }
+        self.steps.push(if is_deleted { leave } else { Step::Delete { by, at: aside } });
+    }
+
+    /// The target of an upload changes before its completion.
+    fn disturbed_upload(&mut self) {
+        let Self { by, at, .. } = *self;
+        let from = self.file_or_folder();
+        self.steps.push(Step::Write { by, at });
+        if !self.dice.one_in(3) {
+            self.add(|it| it.deny(from));
+        }
+        let last = self.steps.len();
+        self.steps.insert(self.dice.pick(&[0, last, last]), Step::OpenParts { by, at });
+        self.by.via = self.dice.pick_except(&Protocol::ALL, Protocol::S3);
+        match self.dice.below(6) {
+            0 => self.add(Self::any_step),
+            1 => self.add(|it| Step::Delete { by: it.by, at: from }),
+            _ => self.add(|it| Step::Move { by: it.by, from, to: it.elsewhere(from) }),
+        }
+        match self.dice.below(5) {
+            0 => self.bring_another(),
+            1 => self.steps.push(Step::Write { by, at }),
+            2 => {
+                self.steps.push(Step::Write { by, at });
+                self.add(|it| it.share(at));
+            }
+            _ => {}
+        }
+        self.steps.push(Step::CompleteParts { user: by.user });
+    }
+
+    /// Somebody removes contents, and then time passes or the administrator frees space.
+    fn destruction(&mut self) {
+        if self.by.user != User::Eve && self.dice.one_in(3) {
+            self.at.view = View::Bucket;
+        }
+        self.steps.extend([Step::Write { by: self.by, at: self.at }; 2]);
+        for _ in 0..2 {
+            self.add(Self::removal);
+            self.add(Self::upkeep);
+        }
+    }
+
+    /// Work goes on while a user is shut out.
+    fn absence(&mut self) {
+        let user = self.dice.pick(&User::ALL);
+        let view = self.dice.pick(&[View::Common, View::Bucket, View::Cell]);
+        let is_account = self.dice.one_in(3);
+        let set = |is_open: bool| {
+            if is_account {
+                Step::SetSuspended { user, is_suspended: !is_open }
+            } else {
+                Step::SetAccess { user, view, is_open }
+            }
+        };
+        self.at.view = view;
+        self.create(self.at);
+        self.add(|it| it.share(it.at));
+        self.steps.push(set(false));
+        self.add(Self::any_step);
+        self.steps.push(set(true));
+    }
+
+    fn anything(&mut self) {
+        self.create(self.at);
+        for _ in 0..5 {
+            self.add(Self::any_step);
+        }
+    }
+
+    fn any_step(&mut self) -> Step {
+        self.by.via = self.dice.pick(&Protocol::ALL);
+        let Self { by, at, .. } = *self;
+        let item = self.file_or_folder();
+        match self.dice.below(12) {
+            0..=1 => Step::Write { by, at },
+            2 => self.save(),
+            3 => Step::OpenParts { by, at },
+            4 => Step::CompleteParts { user: by.user },
+            5 => Step::Move { by, from: item, to: self.elsewhere(item) },
+            6 => Step::Copy { by, from: at, to: self.elsewhere(at) },
+            7..=8 => self.share_or_deny(item),
+            9 => self.removal(),
+            10 => self.upkeep(),
+            _ => Step::Wait { pause: self.dice.pick(&[Pause::Second, Pause::SixteenSeconds]) },
+        }
+    }
+
+    /// Writes one or two versions.
+    fn create(&mut self, at: Spot) {
+        let count = self.dice.pick(&[1, 1, 2]);
+        self.steps.extend(std::iter::repeat_n(Step::Write { by: self.by, at }, count));
+    }
+
+    /// Moves or copies another file to the episode's name.
+    fn bring_another(&mut self) {
+        let Self { by, at: to, .. } = *self;
+        let from = self.elsewhere(to);
+        self.create(from);
+        if self.dice.one_in(2) {
+            self.add(|it| it.share_or_deny(from));
+        }
+        let moved = Step::Move { by, from, to };
+        self.add(|it| it.dice.pick(&[moved, moved, Step::Copy { by, from, to }]));
+    }
+
+    fn save(&mut self) -> Step {
+        let via = [Protocol::Dav, Protocol::Dav, Protocol::Sync, Protocol::Desktop];
+        let by = Actor { via: self.dice.pick(&via), ..self.by };
+        Step::Save { by, at: self.at, recipe: self.dice.pick(&Recipe::ALL) }
+    }
+
+    fn share_or_deny(&mut self, at: Spot) -> Step {
+        let is_shared = match at.view {
+            View::Home => true,
+            View::Cell => false,
+            View::Common | View::Bucket | View::CellFolder => self.dice.one_in(2),
+        };
+        if is_shared { self.share(at) } else { self.deny(at) }
+    }
+
+    fn share(&mut self, at: Spot) -> Step {
+        let member = self.dice.one_in(2).then(|| self.dice.pick_except(&User::ALL, self.by.user));
+        Step::Share { user: self.by.user, at, member }
+    }
+
+    fn deny(&mut self, at: Spot) -> Step {
+        let user = self.by.user;
+        let whom = self.dice.pick_except(&[User::Ana, User::Bob, User::Bob, User::Eve], user);
+        Step::Deny { user, at, whom }
+    }
+
+    fn removal(&mut self) -> Step {
+        let Self { by, at, .. } = *self;
+        match self.dice.below(6) {
+            0..=2 => Step::DeleteVersion { by, at },
+            3 => Step::Delete { by, at: self.file_or_folder() },
+            4 => Step::EmptyBucket { user: by.user, bucket: Bucket::Photos },
+            _ => Step::EmptyBucket { user: by.user, bucket: Bucket::Data },
+        }
+    }
+
+    fn upkeep(&mut self) -> Step {
+        let days = Step::Wait { pause: Pause::TwoDays };
+        self.dice.pick(&[days, days, Step::Purge, Step::Purge, Step::Prune, Step::EmptyBins])
+    }
+
+    fn file_or_folder(&mut self) -> Spot {
+        let name = self.at.name;
+        Spot { name: self.dice.pick(&[name, name.top(), name.top()]), ..self.at }
+    }
+
+    /// Returns another name for a file or folder, mostly in the same workspace.
+    fn elsewhere(&mut self, from: Spot) -> Spot {
+        let names: &[Name] =
+            if from.name.is_file() { &Name::FILES } else { &[Name::Hr, Name::Sent] };
+        let other = self.dice.pick(usual_views(self.by.user));
+        let view = self.dice.pick(&[from.view, from.view, other]);
+        Spot { view, name: self.dice.pick_except(names, from.name) }
+    }
+}
+
+fn usual_views(user: User) -> &'static [View] {
+    use View::{Bucket, Cell, CellFolder, Common, Home};
+    match user {
+        User::Ana => &[Common, Common, Home, Cell, CellFolder, Bucket],
+        User::Bob => &[Common, Common, Home, Cell, Bucket],
+        User::Eve => &[Common, Common, Home],
+    }
+}

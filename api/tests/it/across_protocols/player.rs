@@ -1,0 +1,126 @@
+//! Plays steps, tells the oracle what was acknowledged, and checks the node after each.
+//!
+//! The node may refuse a step, which must then change nothing.
+
+mod administration;
+mod files;
+mod saves;
+
+use std::collections::BTreeSet;
+
+use super::checks::readers::{self, Entrance};
+use super::checks::{Fault, Property, difference, history};
+use super::oracle::Oracle;
+use super::places::{Area, Place};
+use super::retention::Retention;
+use super::snapshot::Snapshot;
+use super::steps::{Content, Step};
+use super::world::World;
+
+/// True if a step was acknowledged, and false if it was refused or had nothing to act on.
+type Played = Result<bool, Fault>;
+
+pub(super) struct Player<'a> {
+    world: &'a World,
+    oracle: Oracle,
+    retention: Retention,
+    /// One from the start, and one after each step.
+    snapshots: Vec<Snapshot>,
+    entrances: Vec<Entrance>,
+    uploads: Vec<files::OpenUpload>,
+    /// The last contents of the files that must be in a recycle bin.
+    recycled: BTreeSet<Content>,
+    /// The places at which a file was deleted through WebDAV.
+    deleted: BTreeSet<Place>,
+    writes: u32,
+}
+
+impl<'a> Player<'a> {
+    pub(super) async fn new(world: &'a World) -> Self {
+        let mut player = Self {
+            world,
+            oracle: Oracle::new(),
+            retention: Retention::default(),
+            snapshots: vec![Snapshot::default()],
+            entrances: Vec::new(),
+            uploads: Vec::new(),
+            recycled: BTreeSet::new(),
+            deleted: BTreeSet::new(),
+            writes: 0,
+        };
+        player.snapshots = vec![player.look().await];
+        player
+    }
+
+    pub(super) async fn play(&mut self, step: Step) -> Played {
+        self.world.trace(format_args!("step {}: {step}", self.snapshots.len()));
+        let is_acknowledged = Box::pin(self.act(step)).await?;
+        self.world.trace(format_args!("acknowledged: {is_acknowledged}"));
+        self.oracle.give();
+        let after = self.look().await;
+        for content in difference(&self.now().tree(), &after.tree()).into_values() {
+            self.retention.supersede(content);
+        }
+        self.snapshots.push(after);
+        self.check_tree()?;
+        readers::check(self.world, &self.oracle, &self.snapshots, &self.entrances).await?;
+        Ok(is_acknowledged)
+    }
+
+    pub(super) async fn finish(self) -> Result<(), Fault> {
+        self.check_past().await?;
+        history::check_restores(self.world, &self.snapshots, &self.retention).await
+    }
+
+    async fn act(&mut self, step: Step) -> Played {
+        match step {
+            Step::Write { by, at } => self.write(by, at).await,
+            Step::Save { by, at, recipe } => self.save(by, at, recipe).await,
+            Step::OpenParts { by, at } => self.open_parts(by, at).await,
+            Step::CompleteParts { user } => self.complete_parts(user).await,
+            Step::Move { by, from, to } => self.relocate(by, from, to).await,
+            Step::Copy { by, from, to } => self.copy(by, from, to).await,
+            Step::Delete { by, at } => self.delete(by, at).await,
+            Step::DeleteVersion { by, at } => self.delete_version(by, at).await,
+            Step::EmptyBucket { user, bucket } => self.empty_bucket(user, bucket).await,
+            Step::Share { user, at, member } => self.share(user, at, member).await,
+            Step::Deny { user, at, whom } => self.deny(&at.place(user), whom).await,
+            Step::SetAccess { user, view, is_open } => self.set_access(user, view, is_open).await,
+            Step::SetSuspended { user, is_suspended } => self.suspend(user, is_suspended).await,
+            Step::EmptyBins => self.empty_bins().await,
+            Step::Prune => self.prune().await,
+            Step::Purge => self.purge().await,
+            Step::Wait { pause } => self.wait(pause).await,
+        }
+    }
+
+    fn check_tree(&self) -> Result<(), Fault> {
+        let expected = self.oracle.tree();
+        let found = self.now().tree();
+        Property::Tree.require(found == expected, || {
+            let missing = difference(&expected, &found);
+            format!("it lacks {missing:?}, and has {:?}", difference(&found, &expected))
+        })?;
+        let in_bins = self.now().currents().filter(|(at, _)| at.is_in_bin());
+        let lost = &self.recycled - &BTreeSet::from_iter(in_bins.map(|(_, content)| content));
+        Property::Bin.require(lost.is_empty(), || format!("no bin has {lost:?}"))
+    }
+
+    async fn check_past(&self) -> Result<(), Fault> {
+        history::check_reads(self.world, &self.snapshots, &self.retention).await
+    }
+
+    /// Returns the latest snapshot. During a step, that is the one before it.
+    fn now(&self) -> &Snapshot {
+        self.snapshots.last().expect("a run begins with a snapshot")
+    }
+
+    async fn look(&self) -> Snapshot {
+        Snapshot::take(self.world, &Vec::from_iter(Area::all()), self.now()).await
+    }
+
+    fn new_content(&mut self) -> Content {
+        self.writes += 1;
+        Content(self.writes)
+    }
+}

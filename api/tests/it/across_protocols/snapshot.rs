@@ -1,0 +1,101 @@
+//! The administrator's view: all files with their versions, in recycle bins too.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+use skep_api::service::instant;
+
+use super::oracle::Tree;
+use super::places::{Area, Place};
+use super::protocols::{Protocol, Selector};
+use super::steps::Content;
+use super::world::World;
+use crate::people_fixtures::text_of;
+
+#[derive(Clone)]
+pub(super) struct Version {
+    pub(super) id: String,
+    /// Absent if the version is empty or cannot be read.
+    pub(super) content: Option<Content>,
+}
+
+#[derive(Clone, Default)]
+pub(super) struct File {
+    pub(super) uuid: String,
+    /// The first one is current.
+    pub(super) versions: Vec<Version>,
+}
+
+#[derive(Clone, Default)]
+pub(super) struct Snapshot {
+    pub(super) instant: u64,
+    pub(super) files: BTreeMap<Place, File>,
+}
+
+impl Snapshot {
+    /// Looks at some areas. It downloads only the versions that `known` lacks at their place.
+    pub(super) async fn take(world: &World, areas: &[Area], known: &Self) -> Self {
+        let began = world.node.clock.micros();
+        let paths = Vec::from_iter(list(world, areas, None).await.iter().map(Place::to_string));
+        let mut files = BTreeMap::<Place, File>::new();
+        for node in nodes(world, json!({"NodePaths": paths, "Versions": true})).await {
+            let path = text_of(&node["Path"]);
+            let place = Place::parse(&path);
+            let id = text_of(&node["Etag"]);
+            let mut content = known.content_of(&place, &id);
+            if content.is_none() {
+                let version = Selector::Version(id.clone());
+                content = world.admin(Protocol::Dav).read(&path, &version).await.pop();
+            }
+            let file = files.entry(place).or_default();
+            file.uuid = text_of(&node["Uuid"]);
+            file.versions.push(Version { id, content });
+        }
+        // Stamps follow the clock only closely, so the instant keeps its distance from all changes.
+        Self { instant: began.midpoint(world.node.clock.micros()), files }
+    }
+
+    fn content_of(&self, place: &Place, version: &str) -> Option<Content> {
+        self.files.get(place)?.versions.iter().find(|it| it.id == version)?.content
+    }
+
+    /// Returns the current contents, in bins too. A file without one gets the unused number 0.
+    pub(super) fn currents(&self) -> impl Iterator<Item = (&Place, Content)> {
+        self.files.iter().map(|(at, file)| (at, file.versions[0].content.unwrap_or(Content(0))))
+    }
+
+    pub(super) fn tree(&self) -> Tree {
+        let live = self.currents().filter(|(at, _)| !at.is_in_bin());
+        live.map(|(at, content)| (at.clone(), content)).collect()
+    }
+}
+
+/// Lists the files in some areas, now or at an instant, with one request for each depth.
+pub(super) async fn list(world: &World, areas: &[Area], at: Option<u64>) -> Vec<Place> {
+    let at = at.map(instant::show).unwrap_or_default();
+    let mut folders = Vec::from_iter(areas.iter().map(|area| format!("{}/*", area.slug())));
+    let mut files = Vec::new();
+    while !folders.is_empty() {
+        let wanted = json!({"NodePaths": std::mem::take(&mut folders), "At": at});
+        for node in nodes(world, wanted).await {
+            let path = text_of(&node["Path"]);
+            if node["Type"] == "LEAF" {
+                files.push(Place::parse(&path));
+            } else {
+                folders.push(format!("{path}/*"));
+            }
+        }
+    }
+    files.sort();
+    files
+}
+
+async fn nodes(world: &World, wanted: Value) -> Vec<Value> {
+    if wanted["NodePaths"][0].is_null() {
+        return Vec::new();
+    }
+    match world.administer("POST", "/a/tree/stats", wanted).await["Nodes"].take() {
+        Value::Array(nodes) => nodes,
+        _ => Vec::new(),
+    }
+}

@@ -1,0 +1,119 @@
+//! People's actions. No step refers to another, so any part of a list of steps can be played.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use super::places::{Spot, View};
+use super::protocols::Protocol;
+use super::recipes::Recipe;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) enum User {
+    /// The owner of the cell.
+    Ana,
+    /// A member of the cell, who may also use the bucket.
+    Bob,
+    /// At first she has only her home and the common files.
+    Eve,
+}
+
+impl User {
+    pub(super) const ALL: [Self; 3] = [Self::Ana, Self::Bob, Self::Eve];
+
+    pub(super) fn login(self) -> String {
+        format!("{self:?}").to_lowercase()
+    }
+}
+
+/// A user, and the protocol of their program.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(super) struct Actor {
+    pub(super) user: User,
+    pub(super) via: Protocol,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Bucket {
+    Photos,
+    /// A user takes `data` for a new bucket, although it is the joint view of all workspaces.
+    Data,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Pause {
+    Second,
+    SixteenSeconds,
+    TwoDays,
+}
+
+impl Pause {
+    pub(super) fn seconds(self) -> u64 {
+        match self {
+            Self::Second => 1,
+            Self::SixteenSeconds => 16,
+            Self::TwoDays => 2 * 86_400,
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[serde(tag = "step")]
+pub(super) enum Step {
+    /// Uploads the next content of the document at a name, or a new document if the name is free.
+    Write { by: Actor, at: Spot },
+    /// Opens a document in a program, and saves it.
+    Save { by: Actor, at: Spot, recipe: Recipe },
+    /// Opens an upload in parts, and sends its bytes.
+    OpenParts { by: Actor, at: Spot },
+    /// Completes the user's newest open upload.
+    CompleteParts { user: User },
+    /// Moves a file, also over another one, or a folder to a free name.
+    Move { by: Actor, from: Spot, to: Spot },
+    /// Copies a file, also over another one.
+    Copy { by: Actor, from: Spot, to: Spot },
+    /// Deletes a file or a folder.
+    Delete { by: Actor, at: Spot },
+    /// Deletes the version before the current one.
+    DeleteVersion { by: Actor, at: Spot },
+    /// Syncs an empty folder to a bucket, like `aws s3 sync --delete`.
+    EmptyBucket { user: User, bucket: Bucket },
+    /// Creates a read-only cell with one member, or else a public link.
+    Share { user: User, at: Spot, member: Option<User> },
+    /// The administrator closes to `whom` what `user` has at a name.
+    Deny { user: User, at: Spot, whom: User },
+    /// The administrator ends or grants a user's access to a workspace or the cell.
+    SetAccess { user: User, view: View, is_open: bool },
+    /// The administrator disables or enables an account.
+    SetSuspended { user: User, is_suspended: bool },
+    /// The administrator empties all recycle bins.
+    EmptyBins,
+    /// The administrator gives the homes and the common files a policy that keeps only one day.
+    Prune,
+    /// The administrator purges all datasources.
+    Purge,
+    /// The clock moves forward.
+    Wait { pause: Pause },
+}
+
+impl fmt::Display for Step {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&serde_json::to_string(self).expect("a step has a JSON form"))
+    }
+}
+
+/// The bytes of one write. All contents differ, and have the same size.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Content(pub(super) u32);
+
+impl Content {
+    pub(super) fn text(self) -> String {
+        format!("content#{:06}", self.0)
+    }
+
+    /// Finds the contents in any answer, such as an uncompressed archive.
+    pub(super) fn all_in(text: &str) -> Vec<Self> {
+        let after_marks = text.split("content#").skip(1);
+        after_marks.filter_map(|rest| rest.get(..6)?.parse().ok()).map(Self).collect()
+    }
+}

@@ -1,0 +1,208 @@
+//! The node of one run, with its users and workspaces.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::fmt;
+use std::time::{Duration, Instant};
+
+use axum::body::{Body, to_bytes};
+use http::request::Builder;
+use serde_json::{Value, json};
+use skep_api::app::AppOptions;
+use skep_metadata::wire::meta::v1::{
+    ClusterCommand, CreateDatasource, Profile, cluster_command, command,
+};
+use skep_placement::ids::GroupId;
+
+use super::places::{Area, CELL_FOLDER, Place, Spot, View};
+use super::protocols::{Client, Protocol};
+use super::settings::Settings;
+use super::steps::{Actor, User};
+use crate::harness::{Node, TestResponse};
+use crate::people_fixtures::{Person, text_of};
+use crate::shares::{TestShare, member};
+use crate::shortcuts::RunningWorker;
+
+/// A user's credentials, which do not expire.
+#[derive(Clone)]
+pub(super) struct Account {
+    pub(super) person: Person,
+    pub(super) access_key: String,
+    pub(super) secret_key: String,
+}
+
+impl Account {
+    async fn issue(node: &Node, admin: &Person, person: &Person) -> Self {
+        let wanted = json!({"UserLogin": person.login, "Label": "random"});
+        let made = node.call_as(admin, "POST", "/a/auth/token/personal", wanted).await;
+        let person = Person { token: text_of(&made["AccessToken"]), ..person.clone() };
+        let pair = node.call_as(&person, "POST", "/a/auth/token/s3", json!({})).await;
+        let access_key = text_of(&pair["AccessKey"]);
+        Self { person, access_key, secret_key: text_of(&pair["SecretKey"]) }
+    }
+}
+
+pub(super) struct World {
+    pub(super) node: Node,
+    admin: Account,
+    users: RefCell<BTreeMap<User, Account>>,
+    cell: TestShare,
+    worker: RunningWorker,
+    /// The start of the trace, if there is one.
+    traced_since: Option<Instant>,
+}
+
+impl World {
+    pub(super) async fn start(settings: &Settings) -> Self {
+        let traced_since = settings.is_traced.then(Instant::now);
+        let node = Node::start_at_level(settings.level, AppOptions::default()).await;
+        create_datasource_of_buckets(&node).await;
+        let session = node.admin().await;
+        let admin = Account::issue(&node, &session, &session).await;
+        let folder = format!("personal-files/{CELL_FOLDER}");
+        let mut users = BTreeMap::new();
+        for user in User::ALL {
+            let person = node.person(&user.login()).await;
+            let nodes = json!({"Nodes": [{"Path": folder, "Type": "COLLECTION"}]});
+            node.call_as(&person, "POST", "/a/tree/create", nodes).await;
+            users.insert(user, Account::issue(&node, &admin.person, &person).await);
+        }
+        let members = [(users[&User::Bob].person.id.as_str(), "rw")];
+        let owner = &users[&User::Ana].person.token;
+        let cell = node.create_cell(owner, "Team", &[&folder], &members).await;
+        let worker = node.start_worker();
+        let world = Self { node, admin, users: RefCell::new(users), cell, worker, traced_since };
+        world.create_workspaces().await;
+        world
+    }
+
+    /// Creates the bucket, and the workspaces through which the administrator sees the homes.
+    async fn create_workspaces(&self) {
+        let made = self.admin(Protocol::S3).s3("PUT", &Area::Bucket.slug(), "").await;
+        assert_eq!(made.status, 200, "{}", made.text());
+        for user in [User::Ana, User::Bob] {
+            self.set_access(user, View::Bucket, true).await;
+        }
+        for user in User::ALL {
+            let slug = Area::Home(user).slug();
+            let root = json!({"Path": format!("personal/{}", self.id(user))});
+            let workspace = json!({"RootNodes": {"home": root}, "AllowOverlap": true});
+            self.administer("PUT", &format!("/a/workspace/{slug}"), workspace).await;
+            self.grant("admin", &slug, "rw").await;
+        }
+    }
+
+    pub(super) async fn stop(self) {
+        self.worker.stop().await;
+        self.node.stop().await;
+    }
+
+    pub(super) fn client(&self, by: Actor) -> Client<'_> {
+        Client::new(self, self.users.borrow()[&by.user].clone(), by.via)
+    }
+
+    pub(super) fn admin(&self, via: Protocol) -> Client<'_> {
+        Client::new(self, self.admin.clone(), via)
+    }
+
+    pub(super) fn id(&self, user: User) -> String {
+        self.users.borrow()[&user].person.id.clone()
+    }
+
+    /// Returns the path that users send for the top of a view.
+    pub(super) fn top(&self, view: View) -> String {
+        match view {
+            View::Common => Area::Common.slug(),
+            View::Bucket => Area::Bucket.slug(),
+            View::Home => "personal-files".to_owned(),
+            View::Cell => self.cell.slug.clone(),
+            View::CellFolder => format!("personal-files/{CELL_FOLDER}"),
+        }
+    }
+
+    pub(super) fn path(&self, spot: Spot) -> String {
+        format!("{}/{}", self.top(spot.view), spot.name.path())
+    }
+
+    /// Sends a REST request of the administrator, which must succeed.
+    pub(super) async fn administer(&self, method: &str, url: &str, body: Value) -> Value {
+        let answer = self.admin(Protocol::Rest).rest(method, url, &body).await;
+        assert_eq!(answer.status, 200, "{method} {url} {body}: {}", answer.text());
+        answer.json()
+    }
+
+    pub(super) async fn uuid(&self, place: &Place) -> Option<String> {
+        let admin = self.admin(Protocol::Rest);
+        let found = admin.send(admin.request("GET", &format!("/a/tree/stat/{place}")), "").await;
+        found.json()["Node"]["Uuid"].as_str().map(str::to_owned)
+    }
+
+    pub(super) async fn set_access(&self, user: User, view: View, is_open: bool) {
+        if view != View::Cell {
+            return self
+                .grant(&user.login(), &self.top(view), if is_open { "rw" } else { "" })
+                .await;
+        }
+        let id = self.id(user);
+        let change =
+            if is_open { json!({"Add": [member(&id, "rw")]}) } else { json!({"Remove": [id]}) };
+        let url = format!("/a/skep/share/cell/{}/members", self.cell.uuid);
+        self.administer("PATCH", &url, change).await;
+    }
+
+    async fn grant(&self, login: &str, slug: &str, permission: &str) {
+        let grant = json!({"Login": login, "Workspace": slug, "Permission": permission});
+        self.administer("PUT", "/a/skep/grant", grant).await;
+    }
+
+    /// Disables an account, or enables it and signs its user in again.
+    pub(super) async fn set_suspended(&self, user: User, is_suspended: bool) {
+        let locks = if is_suspended { r#"["logout"]"# } else { "[]" };
+        let change = json!({"Attributes": {"locks": locks}});
+        self.administer("PUT", &format!("/a/user/{}", user.login()), change).await;
+        if !is_suspended {
+            let person = self.users.borrow()[&user].person.clone();
+            let account = Account::issue(&self.node, &self.admin.person, &person).await;
+            self.users.borrow_mut().insert(user, account);
+        }
+    }
+
+    /// Lets the pruning sweep run. If it is late, a fault can be missed, but none is invented.
+    pub(super) async fn let_sweep_run(&self) {
+        tokio::time::sleep(Duration::from_millis(450)).await;
+    }
+
+    /// Sends a request, which may be refused but must not fail. An aborted download has no bytes.
+    pub(super) async fn send(&self, who: &str, request: Builder, body: &str) -> TestResponse {
+        let request = request.header("host", "here").header("content-length", body.len());
+        let request = request.body(Body::from(body.to_owned())).expect("a request");
+        let target = request.headers().get("destination").and_then(|it| it.to_str().ok());
+        let line =
+            format!("{who} {} {} {}", request.method(), request.uri(), target.unwrap_or(body));
+        let (parts, body) = self.node.open(request).await.into_parts();
+        let body = to_bytes(body, usize::MAX).await.unwrap_or_default();
+        let answer = TestResponse { status: parts.status, headers: parts.headers, body };
+        let text = answer.text().replace(char::is_control, "");
+        self.trace(format_args!("  {line} -> {} {text:.300}", answer.status.as_u16()));
+        assert!(!answer.status.is_server_error(), "{line}: {} {text}", answer.status);
+        answer
+    }
+
+    #[expect(clippy::print_stdout, reason = "the trace is the output of a test")]
+    pub(super) fn trace(&self, line: fmt::Arguments<'_>) {
+        if let Some(since) = self.traced_since {
+            println!("{:6} ms {line}", since.elapsed().as_millis());
+        }
+    }
+}
+
+/// Does the part of the first CreateBucket for which a real node has to look at its hardware.
+async fn create_datasource_of_buckets(node: &Node) {
+    let what = Some(cluster_command::What::CreateDatasource(CreateDatasource {
+        name: "buckets".to_owned(),
+        profile: Some(Profile { automatic: true, ..Profile::default() }),
+        bootstrap_node: 1,
+        ..CreateDatasource::default()
+    }));
+    node.propose_command(GroupId::SYSTEM, command::What::Cluster(ClusterCommand { what })).await;
+}
