@@ -10,6 +10,7 @@ use tonic::{Request, Status};
 use super::wire::offsite_request::What;
 use super::wire::{OffsiteReply, OffsiteRequest};
 use super::{AdminParts, PeerIdentity, status};
+use crate::backup::offsite::status::ended_at;
 use crate::chunk_io::instance_id;
 use crate::chunk_io::limits::BACKGROUND_DEADLINE;
 
@@ -25,7 +26,10 @@ impl AdminParts {
         let datasource = DatasourceId(datasource);
         let body = match what.ok_or_else(unknown)? {
             What::Command(command) => {
-                let what = decode::<meta::BackupCommand>(command)?.what.ok_or_else(unknown)?;
+                let mut what = decode::<meta::BackupCommand>(command)?.what.ok_or_else(unknown)?;
+                if let meta::backup_command::What::End(end) = &mut what {
+                    end.ended_at = ended_at(&self.metadata);
+                }
                 self.actions.propose(what.into()).await.map_err(status)?;
                 None
             }

@@ -9,7 +9,8 @@ use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::Duration;
 
-use skep_metadata::state::limits::BACKUP_TEXT_BYTES_MAX;
+use skep_metadata::level::Level;
+use skep_metadata::state::limits::{BACKUP_LEASE_SECONDS, BACKUP_TEXT_BYTES_MAX};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{BackupSchedule, EndBackup, backup_command};
 use skep_placement::ids::GroupId;
@@ -69,7 +70,12 @@ impl BackupScheduler {
         // A run that has written a manifest has reported its result by itself.
         if self.is_current(&schedule).await {
             error.truncate(error.floor_char_boundary(BACKUP_TEXT_BYTES_MAX));
-            let end = EndBackup { target: schedule.target, made_at: 0, error };
+            let end = EndBackup {
+                target: schedule.target,
+                made_at: 0,
+                error,
+                ended_at: status::ended_at(metadata),
+            };
             if let Err(error) = self.actions.propose(backup_command::What::End(end).into()).await {
                 tracing::info!(%error, "cannot record the failed backup; it stays due");
             }
@@ -80,8 +86,14 @@ impl BackupScheduler {
         let metadata = &self.actions.metadata;
         let record = status::current(metadata, view);
         let schedule = record.schedule?;
-        let is_idle = !record.running.contains_key(&schedule.target);
-        (is_idle && schedule.due_at <= status::now(metadata)).then_some(schedule)
+        let now = status::now(metadata);
+        // After a wrong clock, the lease of a run that has died can last for days.
+        let lease = record.running.get(&schedule.target);
+        let is_idle =
+            lease.is_none_or(|it| status::is_beyond(it.held_until, BACKUP_LEASE_SECONDS, now));
+        // Below level 3, a run would not correct the time, and so would repeat without a pause.
+        let is_misdated = metadata.level() >= Level::THREE && status::is_misdated(&schedule, now);
+        (is_idle && (schedule.due_at <= now || is_misdated)).then_some(schedule)
     }
 
     /// Returns true if a linearizable read shows the same schedule, with the same due time.

@@ -4,8 +4,10 @@ use std::time::Duration;
 
 use metrics::{Unit, describe_gauge, gauge};
 use skep_api::ports::{BackupScheduleStatus, BackupStatus, ClusterStatus, RunningBackupStatus};
+use skep_metadata::level::Level;
+use skep_metadata::state::limits::{BACKUP_FIRST_WAIT_SECONDS_MAX, BACKUP_LEASE_SECONDS};
 use skep_metadata::system_view::SystemView;
-use skep_metadata::wire::meta::v1::BackupRecord;
+use skep_metadata::wire::meta::v1::{BackupRecord, BackupSchedule};
 use skep_raft::handle::Metadata;
 
 use crate::clock::System;
@@ -34,11 +36,32 @@ pub(super) fn now(metadata: &Metadata) -> u64 {
     metadata.cluster_time().unwrap_or_else(|| System.now_micros())
 }
 
-/// Returns the record without the runs whose leases have lapsed.
+/// Returns the time to report with the end of a run, or 0 if the cluster's level lacks that field.
+pub(crate) fn ended_at(metadata: &Metadata) -> u64 {
+    if metadata.level() >= Level::THREE { now(metadata) } else { 0 }
+}
+
+/// Returns true if a time is clearly more than `wait_seconds` away.
+pub(super) fn is_beyond(at: u64, wait_seconds: u64, now: u64) -> bool {
+    at.saturating_sub(now) / SECOND_MICROS > wait_seconds.saturating_add(BACKUP_LEASE_SECONDS)
+}
+
+/// Returns true if only a clock that was ahead can have put the next run so far off.
+pub(super) fn is_misdated(schedule: &BackupSchedule, now: u64) -> bool {
+    let is_first = schedule.due_at == schedule.first_at;
+    let wait = if is_first { BACKUP_FIRST_WAIT_SECONDS_MAX } else { schedule.every_seconds };
+    is_beyond(schedule.due_at, wait, now)
+}
+
+/// Returns the record without the runs whose leases have lapsed, and without a success in the
+/// future, which would silence the alert for missing backups.
 pub(super) fn current(metadata: &Metadata, view: &SystemView) -> BackupRecord {
     let stored = view.cluster().ok().flatten().and_then(|cluster| cluster.backup);
     let (mut record, now) = (*stored.unwrap_or_default(), now(metadata));
     record.running.retain(|_, run| run.held_until > now);
+    if is_beyond(record.last_success_at, 0, now) {
+        record.last_success_at = 0;
+    }
     record
 }
 
@@ -61,6 +84,8 @@ pub(crate) fn add_to(status: &mut ClusterStatus, metadata: &Metadata) {
             schedule.due_at.saturating_add(OVERDUE_SECONDS * SECOND_MICROS) < now(metadata);
         if !error.is_empty() {
             status.warnings.push(format!("the last backup to {target} failed: {error}"));
+        } else if is_misdated(schedule, now(metadata)) {
+            status.warnings.push(format!("a wrong clock has postponed the backup to {target}"));
         } else if is_late && !record.running.contains_key(target) {
             status.warnings.push(format!("the backup to {target} is overdue; is its node up?"));
         }

@@ -80,10 +80,15 @@ fn renew(record: &mut BackupRecord, command: &RenewBackup, now: u64) -> Result<(
     Ok(())
 }
 
-fn end(record: &mut BackupRecord, command: &EndBackup, now: u64) -> Result<(), Stop> {
-    let EndBackup { target, made_at, error } = command;
+fn end(record: &mut BackupRecord, command: &EndBackup, stamp: u64) -> Result<(), Stop> {
+    let EndBackup { target, made_at, error, ended_at } = command;
     text(error, "error", limits::BACKUP_TEXT_BYTES_MAX)?;
     record.running.remove(target);
+    let mut now = stamp;
+    if *ended_at > 0 {
+        now = *ended_at;
+        forget_future(record, now);
+    }
     if error.is_empty() {
         // A clock that is ahead must not silence the alert for missing backups.
         record.last_success_at = record.last_success_at.max(now.min(*made_at));
@@ -97,6 +102,22 @@ fn end(record: &mut BackupRecord, command: &EndBackup, now: u64) -> Result<(), S
         schedule.last_error.clone_from(error);
     }
     Ok(())
+}
+
+/// Takes back the times that only a clock which was ahead can have written.
+fn forget_future(record: &mut BackupRecord, now: u64) {
+    let after = |seconds: u64| now.saturating_add(seconds * SECOND_MICROS);
+    if record.last_success_at > after(limits::BACKUP_LEASE_SECONDS) {
+        record.last_success_at = 0;
+    }
+    if let Some(schedule) = &mut record.schedule
+        && schedule.first_at > after(limits::BACKUP_FIRST_WAIT_SECONDS_MAX)
+    {
+        // Whole intervals keep the time of day.
+        let every = schedule.every_seconds.saturating_mul(SECOND_MICROS);
+        let ahead = (schedule.first_at - now).div_ceil(every).saturating_mul(every);
+        schedule.first_at = schedule.first_at.saturating_sub(ahead);
+    }
 }
 
 /// Returns the first regular time after `now`, so that late runs do not shift the schedule.

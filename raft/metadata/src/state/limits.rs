@@ -139,6 +139,8 @@ pub const MANIFEST_IN_RECORD_CHUNKS: usize = 16;
 pub const BACKUP_LEASE_SECONDS: u64 = 120;
 /// The time after which a failed scheduled backup is tried again.
 pub const BACKUP_RETRY_SECONDS: u64 = 900;
+/// The longest wait for a schedule's first run, which is at a time of day.
+pub const BACKUP_FIRST_WAIT_SECONDS_MAX: u64 = 25 * 3_600;
 /// The number of targets that can be backed up to at once.
 pub const RUNNING_BACKUPS_MAX: usize = 16;
 /// The length of a backup's target or error.

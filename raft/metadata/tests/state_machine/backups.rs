@@ -21,10 +21,42 @@ fn a_failed_run_is_retried_and_a_late_one_keeps_the_schedule() {
         (130, "/to", 7, "", 180, 7),
     ] {
         group.clock = first_at + minute * MINUTE;
-        let end = EndBackup { target: target.to_owned(), made_at, error: error.to_owned() };
+        let end =
+            EndBackup { target: target.to_owned(), made_at, error: error.to_owned(), ended_at: 0 };
         cluster(&mut group, What::End(end).into()).unwrap();
         let record = *group.view().cluster().unwrap().unwrap().backup.unwrap();
         assert_eq!(record.last_success_at, last_success_at);
         assert_eq!((record.schedule.unwrap().due_at - first_at) / MINUTE, due_minute);
+    }
+}
+
+#[test]
+fn a_run_takes_back_the_times_of_a_clock_that_was_ahead() {
+    const AHEAD: u64 = 20 * 24 * 60 * MINUTE;
+    for first_ahead in [0, AHEAD] {
+        let mut group = made();
+        let start = group.clock;
+        let schedule = Some(BackupSchedule {
+            target: "/to".to_owned(),
+            first_at: start + first_ahead,
+            every_seconds: 3_600,
+            ..Default::default()
+        });
+        cluster(&mut group, What::Schedule(ScheduleBackups { schedule }).into()).unwrap();
+        group.clock += AHEAD;
+        for (ended, error, due) in [
+            (AHEAD, "", AHEAD + 60 * MINUTE),
+            (MINUTE, "it is full", 16 * MINUTE),
+            (20 * MINUTE, "", 60 * MINUTE),
+        ] {
+            let ended_at = start + ended;
+            let made_at = if error.is_empty() { ended_at } else { 0 };
+            let end =
+                EndBackup { target: "/to".to_owned(), made_at, error: error.to_owned(), ended_at };
+            cluster(&mut group, What::End(end).into()).unwrap();
+            let record = *group.view().cluster().unwrap().unwrap().backup.unwrap();
+            assert_eq!(record.last_success_at, made_at);
+            assert_eq!(record.schedule.unwrap().due_at, start + due);
+        }
     }
 }
