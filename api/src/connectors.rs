@@ -14,6 +14,7 @@ mod ldap;
 mod oidc;
 pub(crate) mod passwords;
 mod person;
+mod recreated;
 mod refused;
 mod restrictions;
 pub(crate) mod settings;

@@ -16,6 +16,7 @@ use skep_placement::ids::GroupId;
 use super::Connector;
 use super::labels::RoleLabels;
 use super::person::{Membership, OutsidePerson};
+use super::recreated::RolesByGroup;
 use super::statement::Statement;
 use crate::error_code::{ErrorCode, Failure};
 use crate::request::context::RequestContext;
@@ -39,7 +40,7 @@ impl ConnectorAccounts<'_> {
         let why = "your account has no access here; ask an administrator";
         let refusal = Failure::new(ErrorCode::Forbidden, why);
         let name = &self.connector.record.name;
-        let mut statement = Statement::about(self, person)?;
+        let mut statement = Statement::about(self, person, &RolesByGroup::of(self)?)?;
         if statement.admission != Membership::Yes {
             if let Some(user) = statement.user.filter(|user| !user.disabled)
                 && statement.admission == Membership::No

@@ -34,7 +34,7 @@ impl<'a> RoleLabels<'a> {
         Ok(())
     }
 
-    /// Relabels the roles of these people's groups that have been renamed.
+    /// Relabels the roles of these people's groups that have been renamed, and notes their names.
     pub(super) async fn follow(&mut self, people: &[OutsidePerson]) -> Result<(), Failure> {
         let accounts = self.accounts;
         if accounts.service.metadata().level() < Level::THREE {
@@ -49,19 +49,25 @@ impl<'a> RoleLabels<'a> {
                 continue;
             };
             let fits = was.label == wanted.label || was.label == self.apart(&wanted.label);
-            let (label, actor) = if fits && was.connector_label.is_empty() {
-                // The role is older than that field. Nothing visible changes, so no actor is named.
-                (was.label.clone(), Actor::default())
+            let mut is = RoleRecord { connector_group: wanted.full_name, ..was.clone() };
+            // No actor is named unless something visible changes.
+            let mut actor = Actor::default();
+            if fits && was.connector_label.is_empty() {
+                // The role is older than that field.
+                is.connector_label.clone_from(&was.label);
             } else if !fits && was.label == was.connector_label {
-                (self.free_label(&wanted.label, &was.id)?, accounts.actor())
-            } else {
+                is.label = self.free_label(&wanted.label, &was.id)?;
+                is.connector_label.clone_from(&is.label);
+                actor = accounts.actor();
+            }
+            if is == was {
                 continue;
-            };
+            }
             if let Some(taken) = &mut self.taken {
-                taken.insert(label.to_lowercase(), was.id.clone());
+                taken.insert(is.label.to_lowercase(), was.id.clone());
             }
             let changed_at_was = was.changed_at;
-            let role = Some(RoleRecord { connector_label: label.clone(), label, ..was });
+            let role = Some(is);
             let put = identity_command::What::PutRole(PutRole { role, changed_at_was });
             match accounts.propose(actor, put).await {
                 Err(failure) if failure.code != ErrorCode::Conflict => return Err(failure),

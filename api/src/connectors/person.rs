@@ -42,6 +42,8 @@ pub(super) enum Membership {
 /// A role that a person's groups lead to.
 pub(super) struct OutsideRole {
     pub(super) label: String,
+    /// The group's full name in lowercase. It is empty for a role that a mapping names.
+    pub(super) full_name: String,
     pub(super) membership: Membership,
 }
 
@@ -73,7 +75,11 @@ impl OutsidePerson {
                     continue;
                 };
                 let membership = group.membership(&mapping.group);
-                let role = roles.entry(key).or_insert(OutsideRole { label, membership });
+                let role = roles.entry(key).or_insert(OutsideRole {
+                    label,
+                    full_name: String::new(),
+                    membership,
+                });
                 role.membership = role.membership.max(membership);
             }
         }
@@ -89,7 +95,11 @@ impl OutsidePerson {
 impl OutsideGroup {
     /// Returns the key of the role that stands for this group alone, and that role.
     pub(super) fn own_role(&self) -> (String, OutsideRole) {
-        let role = OutsideRole { label: one_line(&self.name), membership: Membership::Yes };
+        let role = OutsideRole {
+            label: one_line(&self.name),
+            full_name: one_line(&self.full_name.to_lowercase()),
+            membership: Membership::Yes,
+        };
         (format!("group:{}", self.id), role)
     }
 

@@ -208,7 +208,7 @@ impl ConnectorDraft {
                     return Err(Failure::new(ErrorCode::BadRequest, why));
                 }
             };
-            roles.push(GroupRole { key, label, id, label_follows: false });
+            roles.push(GroupRole { key, label, id, ..GroupRole::default() });
         }
         Ok(roles)
     }

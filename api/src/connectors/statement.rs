@@ -13,7 +13,8 @@ use skep_placement::ids::RecordId;
 
 use super::accounts::{ConnectorAccounts, is_closed_by_connector};
 use super::person::{Membership, OutsidePerson, one_line};
-use super::restrictions::restricting;
+use super::recreated::RolesByGroup;
+use super::restrictions::{gives_access, restricting};
 use crate::error_code::{ErrorCode, Failure};
 use crate::service::id_bytes;
 use crate::service::paths::name::login_of;
@@ -30,12 +31,15 @@ pub(super) struct Statement {
     pub(super) user: Option<UserRecord>,
     /// `Ambiguous` only for somebody who has no access yet. They neither get it nor are a leaver.
     pub(super) admission: Membership,
+    /// The roles with restrictions whose groups have been replaced by groups of this person.
+    pub(super) former_roles: BTreeSet<RecordId>,
 }
 
 impl Statement {
     pub(super) fn about(
         accounts: &ConnectorAccounts<'_>,
         person: &OutsidePerson,
+        roles: &RolesByGroup,
     ) -> Result<Self, Failure> {
         let settings = &accounts.connector.settings;
         let mut account = NamedAccount {
@@ -68,8 +72,9 @@ impl Statement {
             Membership::Ambiguous if has_access => Membership::Yes,
             admission => admission,
         };
-        let mut statement = Self { confirm, user, admission };
+        let mut statement = Self { confirm, user, admission, former_roles: BTreeSet::new() };
         statement.add_roles(accounts, person)?;
+        statement.add_former_roles(accounts, &roles.former(person))?;
         Ok(statement)
     }
 
@@ -87,7 +92,12 @@ impl Statement {
             admin: Some(false),
             ..ConfirmPerson::default()
         };
-        let mut statement = Self { confirm, user: Some(user.clone()), admission: Membership::No };
+        let mut statement = Self {
+            confirm,
+            user: Some(user.clone()),
+            admission: Membership::No,
+            former_roles: BTreeSet::new(),
+        };
         statement.keep(accounts, &statement.given(), keys)?;
         Ok(statement)
     }
@@ -148,7 +158,7 @@ impl Statement {
         let mut ambiguous = BTreeMap::new();
         for (key, role) in person.roles(&accounts.connector.settings) {
             if role.membership == Membership::Yes {
-                self.push_role(accounts, key, role.label);
+                self.push_role(accounts, key, role.label, role.full_name);
             } else if let Some(known) =
                 accounts.view.group_role(&accounts.connector.record.name, &key)?
             {
@@ -162,6 +172,26 @@ impl Statement {
         self.keep(accounts, &restricting, &ambiguous)
     }
 
+    /// Adds those roles of recreated groups that restrict the person and give them nothing new.
+    fn add_former_roles(
+        &mut self,
+        accounts: &ConnectorAccounts<'_>,
+        former: &RoleKeys,
+    ) -> Result<(), Failure> {
+        if former.is_empty() {
+            return Ok(());
+        }
+        let doubtful: BTreeSet<_> = former.keys().map(|id| record_id(id)).collect();
+        self.former_roles = self.restricting(accounts, &(&doubtful - &self.stated(accounts)?))?;
+        let mut kept = &self.former_roles & &self.given();
+        for role in &self.former_roles {
+            if !gives_access(accounts.view, *role)? {
+                kept.insert(*role);
+            }
+        }
+        self.keep(accounts, &kept, former)
+    }
+
     fn keep(
         &mut self,
         accounts: &ConnectorAccounts<'_>,
@@ -170,16 +200,23 @@ impl Statement {
     ) -> Result<(), Failure> {
         for id in roles {
             if let Some((key, role)) = keys.get(id.0.as_slice()).zip(accounts.view.role(*id)?) {
-                self.push_role(accounts, key.clone(), role.label);
+                self.push_role(accounts, key.clone(), role.label, role.connector_group);
             }
         }
         Ok(())
     }
 
-    fn push_role(&mut self, accounts: &ConnectorAccounts<'_>, key: String, label: String) {
+    fn push_role(
+        &mut self,
+        accounts: &ConnectorAccounts<'_>,
+        key: String,
+        label: String,
+        full_name: String,
+    ) {
         let id = id_bytes(accounts.service.draw_id());
         let label_follows = accounts.service.metadata().level() >= Level::THREE;
-        self.confirm.roles.push(GroupRole { key, label, id, label_follows });
+        let full_name = if label_follows { full_name } else { String::new() };
+        self.confirm.roles.push(GroupRole { key, label, id, label_follows, full_name });
     }
 
     /// Returns the roles that the connector has given so far.

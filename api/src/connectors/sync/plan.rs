@@ -16,6 +16,7 @@ use crate::connectors::error::ConnectorError;
 use crate::connectors::labels::RoleLabels;
 use crate::connectors::ldap::LdapDirectory;
 use crate::connectors::person::{Membership, OutsidePerson, one_line};
+use crate::connectors::recreated::RolesByGroup;
 use crate::connectors::statement::Statement;
 use crate::error_code::Failure;
 use crate::limits;
@@ -67,8 +68,9 @@ impl SyncPlan {
         let mut plan = Self { problems, ..Self::default() };
         let mut missing = unrevoked_users(accounts)?;
         let known = missing.len();
+        let roles = RolesByGroup::of(accounts)?;
         for person in people.iter().filter(|person| !person.subject.is_empty()) {
-            plan.add(accounts, person, &mut missing)?;
+            plan.add(accounts, person, &roles, &mut missing)?;
             tokio::task::coop::consume_budget().await;
         }
         plan.add_without_id(accounts, &people, &mut missing);
@@ -110,13 +112,15 @@ impl SyncPlan {
         &mut self,
         accounts: &ConnectorAccounts<'_>,
         person: &OutsidePerson,
+        roles: &RolesByGroup,
         missing: &mut UsersById,
     ) -> Result<(), Failure> {
         let settings = &accounts.connector.settings;
         if !person.is_locked && person.admission(settings) == Membership::No {
             return Ok(());
         }
-        let statement = Statement::about(accounts, person)?;
+        let statement = Statement::about(accounts, person, roles)?;
+        self.report_former_roles(accounts, &statement)?;
         let unrevoked = statement.user.as_ref().and_then(|user| missing.remove(&user.id));
         // No wrong filter can feign a closed account, so it is never held back.
         if person.is_locked {
@@ -137,6 +141,25 @@ impl SyncPlan {
             self.skipped.push(problem);
         } else {
             self.changes.push(Change::Store(Box::new(statement)));
+        }
+        Ok(())
+    }
+
+    fn report_former_roles(
+        &mut self,
+        accounts: &ConnectorAccounts<'_>,
+        statement: &Statement,
+    ) -> Result<(), Failure> {
+        for id in &statement.former_roles {
+            let Some(role) = accounts.view.role(*id)? else { continue };
+            let problem = format!(
+                "the group {} was recreated, and the restrictions of its old role {} may miss \
+                 members; move them to its new role",
+                role.connector_group, role.label
+            );
+            if !self.problems.contains(&problem) {
+                self.problems.push(problem);
+            }
         }
         Ok(())
     }

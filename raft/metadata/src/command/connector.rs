@@ -91,7 +91,13 @@ fn roles_for(
             let label = group.label.clone();
             let connector_label = if group.label_follows { label.clone() } else { String::new() };
             let id = group.id.clone();
-            let new = RoleRecord { id, label, connector_label, ..RoleRecord::default() };
+            let new = RoleRecord {
+                id,
+                label,
+                connector_label,
+                connector_group: group.full_name.clone(),
+                ..RoleRecord::default()
+            };
             role::put(transaction, &PutRole { role: Some(new), changed_at_was: 0 })?;
         }
         transaction.put(&key, &group.id);

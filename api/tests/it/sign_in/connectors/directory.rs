@@ -126,7 +126,8 @@ async fn every_refused_update_suspends_only_its_own_account() {
     let Some(office) = Office::with(json!({"IdAttribute": "employeeNumber"})).await else { return };
     let Office { node, directory } = &office;
     // Only the state machine counts the role that an administrator gave.
-    let bob = Person { login: "bob".to_owned(), ..node.admin().await };
+    let id = text_of(&call(node, "GET", "/a/user/bob", Value::Null).await["Uuid"]);
+    let bob = Person { id, login: "bob".to_owned(), ..node.admin().await };
     let own = node.role(json!({"Label": "own"})).await;
     node.set_roles(&bob, &[&own, &office.role_id("staff").await]).await;
     for number in 0..63 {
@@ -348,4 +349,41 @@ async fn a_new_active_directory_counts_only_security_groups() {
     let saved = call(&node, "PUT", CONNECTOR, json!({"Settings": settings})).await;
     assert_eq!(saved["Settings"]["GroupFilter"], "(objectClass=group)");
     node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_recreated_group_keeps_its_restrictions_and_gives_nothing_new() {
+    let Some(office) = Office::start().await else { return };
+    let Office { node, directory } = &office;
+    for group in ["denied", "mixed", "old"] {
+        directory.add_group(group, &["bob"]).await;
+    }
+    office.sync().await;
+    assert_eq!(node.dav("MKCOL", "/dav/common-files/hr", &[], "").await.status, 201);
+    let folder = call(node, "GET", "/a/tree/stat/common-files/hr", Value::Null).await;
+    for group in ["denied", "mixed", "old"] {
+        office.set_right(group, "deny", &text_of(&folder["Node"]["Uuid"])).await;
+    }
+    office.set_right("mixed", "read", "").await;
+    directory.delete("denied").await;
+    directory.rename("old", "renamed").await;
+    office.sync().await;
+    directory.delete("mixed").await;
+    for group in ["denied", "mixed", "old"] {
+        directory.add_group(group, &["bob", "cy"]).await;
+    }
+
+    assert_eq!(office.dav("bob", PASSWORD).await, 207);
+    let kept = ["denied", "denied (sso)", "mixed", "mixed (sso)", "old", "renamed", "staff"];
+    assert_eq!(office.account("bob").await, Account::with(&kept));
+    assert_eq!(column(&office.sync().await["Problems"], "").len(), 2);
+    assert_eq!(office.account("bob").await, Account::with(&kept));
+    let new = ["denied", "denied (sso)", "mixed (sso)", "old", "staff"];
+    assert_eq!(office.account("cy").await, Account::with(&new));
+
+    directory.set_members("denied", &[]).await;
+    directory.set_members("mixed", &[]).await;
+    assert_eq!(office.sync().await["Problems"], json!([]));
+    assert_eq!(office.account("bob").await, Account::with(&["old", "renamed", "staff"]));
+    office.node.stop().await;
 }

@@ -148,6 +148,14 @@ impl Rules {
         all.any(|rule| !rule.allows && rule.names_exactly(&subject))
     }
 
+    /// Returns true if a rule that allows something names this role.
+    #[must_use]
+    pub fn favour_role(&self, role: RecordId) -> bool {
+        let subject = format!("role:{role}");
+        let rules = self.calls.iter().chain(&self.sign_ins).chain(&self.files);
+        rules.filter(|it| it.allows).any(|it| it.names_exactly(&subject))
+    }
+
     /// Describes a user for [`Rules::admit`]. Roles are read only if a rule names one.
     ///
     /// # Errors
