@@ -260,8 +260,8 @@ impl Service {
         Failure::new(
             ErrorCode::Gone,
             format!(
-                "{}: this content is not kept any more; it was deleted, purged by an \
-                 administrator, or pruned by the versioning policy{policy}",
+                "{}: this content was deleted, purged, or pruned by the versioning \
+                 policy{policy}; an administrator may still be able to restore a deleted version",
                 place.path()
             ),
         )

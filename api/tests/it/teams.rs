@@ -316,7 +316,7 @@ async fn an_external_user_gets_no_role_or_grant_by_its_login_alone() {
     let guest = node.external(&ana, "auditor").await;
     let role = node.role(json!({"Label": "Auditors"})).await;
     let members = format!("/a/skep/team/{}/members", node.team(&admin, "Audit", &[]).await);
-    for (name, status) in [(&guest.login, 409), (&guest.id, 200)] {
+    for (name, status) in [(&guest.login, 400), (&guest.id, 200)] {
         let grant = json!({"Login": name, "Workspace": "common-files", "Permission": "r"});
         for (method, path, body) in [
             ("PUT", format!("/a/user/roles/{name}"), json!({"Roles": [{"Uuid": role}]})),

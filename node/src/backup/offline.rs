@@ -73,7 +73,10 @@ pub(crate) fn back_up(
             Some(state) => state,
             None if has_peers => return Err(BackupError::NoState(name)),
             None => {
-                warnings.push(format!("nothing readable is left of {name}, so it is EMPTY"));
+                warnings.push(format!(
+                    "nothing readable is left of {name}, so it is EMPTY; that is harmless only if \
+                     it never held files"
+                ));
                 StoredState::blank(&options)
                     .map_err(FileError::at("write to", &options.data_dir))?
             }

@@ -101,7 +101,7 @@ enum WorkspaceCommand {
         target: TargetNode,
         /// Slug of the workspace.
         slug: String,
-        /// The user's login.
+        /// The user's login or id. An external user needs the id.
         #[arg(long, value_name = "LOGIN")]
         user: String,
         /// The user's new permission. It overrides --everybody and the user's groups.

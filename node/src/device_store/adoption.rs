@@ -23,6 +23,12 @@ pub(crate) enum AdoptError {
     #[error(transparent)]
     Open(#[from] OpenError),
     #[error(
+        "{} is not a device's folder: it has neither {IDENTITY_FILE} nor {SEGMENT_FOLDER}/. Give \
+         the path of a [[device]] in the configuration, and check that its disk is mounted",
+        .folder.display()
+    )]
+    NoDevice { folder: PathBuf },
+    #[error(
         "{} has neither an intact {IDENTITY_FILE} nor a readable record that names its device. If \
          the right disk is mounted, move the folder's contents aside, and the cluster will refill \
          it. Keep them until `skep status` shows full redundancy",
@@ -71,6 +77,11 @@ fn identify(folder: &Path) -> Result<DeviceIdentity, AdoptError> {
         (Some(named), _) => Ok(named),
         (None, &[one, other, ..]) => Err(AdoptError::Mixed { folder, one, other }),
         (None, &[owner]) if found.has_record => Ok(owner),
+        (None, [])
+            if ![IDENTITY_FILE, SEGMENT_FOLDER].iter().any(|it| folder.join(it).exists()) =>
+        {
+            Err(AdoptError::NoDevice { folder })
+        }
         (None, _) => Err(AdoptError::Unknown { folder }),
     }
 }

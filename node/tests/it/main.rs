@@ -86,3 +86,15 @@ fn an_uninitialised_folder_suggests_init_or_join() {
     let text = said(&output.stderr);
     assert!(text.contains("skep init") && text.contains("skep join"), "{text}");
 }
+
+#[test]
+fn adopting_a_wrong_path_does_not_advise_emptying_it() {
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::create_dir(folder.path().join("metadata")).unwrap();
+    for path in [folder.path().to_owned(), folder.path().join("typo")] {
+        let output = skep(&["device", "adopt", path.to_str().unwrap()]);
+        assert!(!output.status.success());
+        let text = said(&output.stderr);
+        assert!(text.contains("is not a device's folder") && !text.contains("aside"), "{text}");
+    }
+}

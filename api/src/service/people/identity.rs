@@ -315,7 +315,7 @@ pub(super) fn check_meant(user: &UserRecord, name: &str, giver: RecordId) -> Res
     let is_foreign = !user.owner.is_empty() && record_id(&user.owner) != giver;
     if is_foreign && name.parse::<RecordId>().ok() != Some(id) {
         let why = format!("{name} is somebody's external user; if you mean it, name it as {id}");
-        return Err(Failure::new(ErrorCode::Conflict, why));
+        return Err(Failure::new(ErrorCode::BadRequest, why));
     }
     Ok(())
 }

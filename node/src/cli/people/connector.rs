@@ -189,7 +189,7 @@ impl NamedConnector {
             let count = format!("{} {mood}{}", items(logins).len(), list.to_lowercase());
             lines.push(format!("{count}: {}", text(logins)).trim_end_matches(": ").to_owned());
         }
-        lines.extend(items(&report["Problems"]).iter().map(|it| format!("skipped: {}", text(it))));
+        lines.extend(items(&report["Problems"]).iter().map(|it| format!("problem: {}", text(it))));
         if is_dry && report["NeedsForce"] == true {
             lines.push("so many leavers need --force".to_owned());
         }

@@ -174,7 +174,7 @@ async fn adoption_never_takes_one_disk_for_another() {
     let ours = closed().await;
     let other = TestDevice::new();
     let folder = other.folder.path();
-    assert!(matches!(adopt(folder), Err(AdoptError::Unknown { .. })));
+    assert!(matches!(adopt(folder), Err(AdoptError::NoDevice { .. })));
     assert_eq!(std::fs::read_dir(folder).expect("a folder").count(), 0);
     let identity = DeviceIdentity { device: DeviceId(13), ..identity() };
     let store = DeviceStore::open(DeviceOptions { identity, ..other.options() }).expect("opens");
