@@ -98,7 +98,7 @@ async fn create_workspace(caller: &Caller, name: &str, region: &str) -> Result<(
     // A deleted workspace of this name may have left its files behind.
     let folder = format!("{name}.{}", service.draw_entry());
     let whole = datasource_named(caller.view(), DATASOURCE)?.whole();
-    change_space(caller, part_command::What::Place, whole, &folder).await?;
+    place_folder(caller, whole, &folder).await?;
     let caller = &refreshed(caller).await?;
     let request = WorkspaceRequest {
         slug: name.to_owned(),
@@ -113,17 +113,13 @@ async fn create_workspace(caller: &Caller, name: &str, region: &str) -> Result<(
     Ok(())
 }
 
-/// Places or forgets the folder of a bucket, if its datasource is spread.
-async fn change_space(
-    caller: &Caller,
-    change: fn(SpaceName) -> part_command::What,
-    part: DatasourceId,
-    folder: &str,
-) -> Result<(), Failure> {
+/// Places the folder of a bucket, if its datasource is spread.
+async fn place_folder(caller: &Caller, part: DatasourceId, folder: &str) -> Result<(), Failure> {
     let Some(record) = caller.view().datasource(part)?.filter(|it| it.is_spread) else {
         return Ok(());
     };
-    let what = change(SpaceName { datasource: record.whole().0, name: folder.to_owned() }).into();
+    let space = SpaceName { datasource: record.whole().0, name: folder.to_owned() };
+    let what = part_command::What::Place(space).into();
     let context = caller.context().aside().continued();
     caller.service().propose_cluster(&caller.administer()?, what, &context).await.map(drop)
 }
@@ -193,11 +189,7 @@ pub(crate) async fn delete(caller: &Caller, name: &str) -> Result<(), Failure> {
     for upload in multipart::all_at(&caller.continued(), root.subject()).await? {
         multipart::abort(caller, &upload).await?;
     }
-    let (part, folder) = (root.subject().datasource(), &root.subject().root_record().name);
-    // An administrator may have given the bucket another root.
-    if folder.starts_with(&format!("{name}.")) {
-        change_space(caller, part_command::What::Forget, part, folder).await?;
-    }
+    // The folder stays placed in its part, or no path would lead to its history.
     service.delete_workspace(proof, record_id(&workspace.id), &caller.context().continued()).await
 }
 

@@ -46,6 +46,8 @@ async fn only_an_administrator_finds_a_deleted_version_and_only_in_the_past() {
         let listed = node.call_as(who, "POST", &format!("/n/node/{id}/versions"), json!({})).await;
         assert!(!listed.to_string().contains(&version), "{listed}");
     }
+    let said = office.dav(ana, "GET", &format!("common-files@{then}/d/a.txt"), "").await.text();
+    assert!(said.contains("an administrator may still"), "{said}");
     let scopes = json!({"Scopes": [format!("node:{COMMON}:rw")]});
     let (scoped, _) = office.with_token(admin, scopes).await;
     for who in [ana, &scoped] {
@@ -105,7 +107,8 @@ async fn a_restore_after_a_purge_names_what_is_missing() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_new_bucket_keeps_its_history() {
-    let Office { node, admin, .. } = Office::with(&[]).await;
+    let office = Office::with(&[]).await;
+    let Office { node, admin, .. } = &office;
     // The test node cannot create a datasource by itself.
     let profile = node.metadata.system_stale().pool(PoolId(1)).unwrap().unwrap().profile;
     let create = CreateDatasource {
@@ -116,11 +119,36 @@ async fn a_new_bucket_keeps_its_history() {
     };
     let what = Some(cluster_command::What::CreateDatasource(create));
     node.propose_command(GroupId::SYSTEM, command::What::Cluster(ClusterCommand { what })).await;
-    let mut create = request(&admin.token, "PUT", "/backups", "");
-    create.headers_mut().insert("amz-sdk-invocation-id", "1".parse().unwrap());
-    let created = node.send(create).await;
-    assert_eq!(created.status, 200, "{}", created.text());
-    let shown = node.call_as(&admin, "GET", "/a/config/datasource/buckets", json!(null)).await;
+    let s3 = async |method: &str, path: &str, body: &'static str| {
+        let mut call = request(&admin.token, method, path, body);
+        call.headers_mut().insert("amz-sdk-invocation-id", "1".parse().unwrap());
+        let answer = node.send(call).await;
+        assert!(answer.status.is_success(), "{method} {path}: {}", answer.text());
+    };
+    s3("PUT", "/backups", "").await;
+    let shown = node.call_as(admin, "GET", "/a/config/datasource/buckets", json!(null)).await;
     assert_eq!(shown["VersioningPolicyName"], "keep-for-history", "{shown}");
-    node.stop().await;
+
+    // The history outlasts the bucket, also in a further part.
+    assert!(node.metadata.wait_for_parts().await);
+    s3("PUT", "/second", "").await;
+    s3("PUT", "/second/key", "kept").await;
+    let root_of = |slug: &str| {
+        node.metadata.system_stale().workspace_by_slug(slug).unwrap().unwrap().roots.remove(0)
+    };
+    let root = root_of("second");
+    assert_ne!(root.datasource, root_of("backups").datasource);
+    let then = now();
+    s3("DELETE", "/second/key", "").await;
+    s3("DELETE", "/second", "").await;
+    let rescue = json!({
+        "RootNodes": {"1": {"Path": "buckets/"}},
+        "AllowOverlap": true,
+        "Attributes": json!({"DEFAULT_RIGHTS": "rw"}).to_string(),
+    });
+    node.call_as(admin, "PUT", "/a/workspace/rescue", rescue).await;
+    let _jobs = node.start_worker();
+    office.restored_by(admin, &format!("rescue/{}", root.name), &then).await;
+    assert_eq!(node.read(&format!("rescue/{}/key", root.name)).await.unwrap(), "kept");
+    office.node.stop().await;
 }
