@@ -16,8 +16,8 @@ use http::header::{CONTENT_TYPE, USER_AGENT, WWW_AUTHENTICATE};
 use http::request::Parts;
 use http::{HeaderValue, Method, StatusCode};
 use percent_encoding::percent_decode_str;
-use skep_metadata::state::name::folded_login;
 use skep_metadata::level::Level;
+use skep_metadata::state::name::folded_login;
 use skep_metadata::wire::meta::v1::Precondition;
 
 use self::refusal::NamedPaths;

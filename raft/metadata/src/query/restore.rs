@@ -125,6 +125,8 @@ struct NewerEntry {
     name: String,
     /// The number of returns that were found before it.
     after: u64,
+    /// True if another entry had the name at the instant.
+    is_in_the_way: bool,
 }
 
 impl RestorePlanner<'_> {

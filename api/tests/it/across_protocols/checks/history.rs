@@ -72,6 +72,14 @@ fn is_named(report: &str, file: &Place) -> bool {
     })
 }
 
+/// Returns true if the report says that a file, or a folder above it, has got a number.
+fn is_set_aside(report: &str, file: &Place) -> bool {
+    file.names.join("/").rsplit_once(" (").is_some_and(|(former, _)| {
+        let named = format!("./{former}");
+        report.split(';').any(|note| note.contains(&named) && note.contains("a numbered name"))
+    })
+}
+
 /// Restores each state, in a shuffled order. The oracle does not follow, so this ends a run.
 pub(in crate::across_protocols) async fn check_restores(
     world: &World,
@@ -97,7 +105,8 @@ pub(in crate::across_protocols) async fn check_restores(
                 || (retention.has_lost_folder(area) && is_named(&report, &at.parent()))
         });
         // A skipped file may stay where it is, and so may whatever has its name now.
-        let strays = extra.keys().filter(|at| !is_named(&report, at)).count();
+        let strays =
+            extra.keys().filter(|at| !is_named(&report, at) && !is_set_aside(&report, at)).count();
         let holds = task["Status"] == "Finished" && are_excused && strays <= missing.len();
         Property::Restore.require(holds, || {
             format!("the restore to step {step} lacks {missing:?}, leaves {extra:?}, says {report}")

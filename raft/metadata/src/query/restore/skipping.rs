@@ -69,7 +69,9 @@ impl RestorePlanner<'_> {
             return Ok(None);
         }
         let Some(last) = LastPlace::of(state, entry)? else { return Ok(None) };
-        let why = if self.spared.contains(&entry) {
+        let why = if self.spared.contains(&entry) && newer.is_in_the_way {
+            "it is or holds something that cannot return, and stays under a numbered name"
+        } else if self.spared.contains(&entry) {
             "it is or holds something that cannot return"
         } else if self.is_changed(&last) || self.holds_later_entry(entry)? {
             CHANGED

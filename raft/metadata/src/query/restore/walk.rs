@@ -54,7 +54,13 @@ impl RestorePlanner<'_> {
             && !is.is_bin(name)
         {
             let (entry, folder, name) = (id_of(is)?, folder.names.clone(), name.to_owned());
-            self.newer.push(NewerEntry { entry, folder, name, after: self.plan.total });
+            self.newer.push(NewerEntry {
+                entry,
+                folder,
+                name,
+                after: self.plan.total,
+                is_in_the_way: was.is_some(),
+            });
         }
         Ok(())
     }
