@@ -147,8 +147,6 @@ async fn a_new_bucket_keeps_its_history() {
         "Attributes": json!({"DEFAULT_RIGHTS": "rw"}).to_string(),
     });
     node.call_as(admin, "PUT", "/a/workspace/rescue", rescue).await;
-    let _jobs = node.start_worker();
-    office.restored_by(admin, &format!("rescue/{}", root.name), &then).await;
-    assert_eq!(node.read(&format!("rescue/{}/key", root.name)).await.unwrap(), "kept");
+    assert_eq!(node.read(&format!("rescue@{then}/{}/key", root.name)).await.unwrap(), "kept");
     office.node.stop().await;
 }
