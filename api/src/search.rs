@@ -11,8 +11,9 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use skep_admission::Limit;
+use futures_util::future::BoxFuture;
 use skep_admission::fair_queue::FairQueue;
+use skep_admission::{Limit, out_of_line};
 use skep_metadata::system_view::SystemView;
 use skep_placement::ids::{DatasourceId, RecordId};
 use tokio::sync::{Semaphore, watch};
@@ -94,12 +95,24 @@ enum IndexingError {
 impl Search {
     /// Keeps this node's indexes in `folder` up to date until `stop` is cancelled.
     pub async fn run(self, service: Service, folder: PathBuf, stop: CancellationToken) {
-        let keeper = IndexKeeper { search: &self, service: &service, folder: &folder };
-        let mut tasks = JoinSet::new();
-        stop.run_until_cancelled(keeper.run(&mut tasks)).await;
-        tasks.shutdown().await;
-        self.groups.send_replace(BTreeMap::new()).values().for_each(|group| group.discard());
-        self.texts.clear();
+        self.run_boxed(service, folder, stop).await;
+    }
+
+    /// Compiles the work in this crate. See [`out_of_line`].
+    fn run_boxed(
+        self,
+        service: Service,
+        folder: PathBuf,
+        stop: CancellationToken,
+    ) -> BoxFuture<'static, ()> {
+        out_of_line::boxed(move || async move {
+            let keeper = IndexKeeper { search: &self, service: &service, folder: &folder };
+            let mut tasks = JoinSet::new();
+            stop.run_until_cancelled(keeper.run(&mut tasks)).await;
+            tasks.shutdown().await;
+            self.groups.send_replace(BTreeMap::new()).values().for_each(|group| group.discard());
+            self.texts.clear();
+        })
     }
 
     /// Makes this node keep an index of a group.

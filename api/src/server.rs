@@ -12,6 +12,7 @@ use std::time::Duration;
 use axum::Router;
 use axum::extract::Request;
 use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
 use skep_admission::budget::Budget;
 use skep_admission::slots::{Slot, Slots};
 use skep_admission::{Limit, out_of_line};
@@ -109,7 +110,18 @@ pub async fn serve(
     app: App,
     shutdown: CancellationToken,
 ) -> Drained {
-    out_of_line::boxed(|| serve_until_drained(options, listener, tls, app, shutdown)).await
+    serve_boxed(options, listener, tls, app, shutdown).await
+}
+
+/// Compiles the server in this crate. See [`out_of_line`].
+fn serve_boxed(
+    options: ServerOptions,
+    listener: TcpListener,
+    tls: Option<Arc<rustls::ServerConfig>>,
+    app: App,
+    shutdown: CancellationToken,
+) -> BoxFuture<'static, Drained> {
+    out_of_line::boxed(|| serve_until_drained(options, listener, tls, app, shutdown))
 }
 
 async fn serve_until_drained(

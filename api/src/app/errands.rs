@@ -5,6 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use skep_admission::out_of_line;
 use skep_metadata::state::rights::Facts;
 use skep_metadata::wire::meta::v1::UserRecord;
 use skep_placement::ids::RecordId;
@@ -21,16 +23,27 @@ use crate::service::jobs::worker::cluster_context;
 impl App {
     /// Does all errands until `stop` is cancelled.
     pub async fn run_errands(self, interval: Duration, stop: CancellationToken) {
-        let mails = Box::pin(self.repeat(WorkerName::Mail, interval, || self.mail_notices()));
-        let days =
-            Box::pin(self.repeat(WorkerName::AuditArchive, interval, || self.archive_audit()));
-        let people =
-            Box::pin(self.repeat(WorkerName::Connectors, interval, || self.sync_connectors()));
-        tokio::join!(
-            stop.run_until_cancelled(mails),
-            stop.run_until_cancelled(people),
-            stop.run_until_cancelled(days)
-        );
+        self.run_errands_boxed(interval, stop).await;
+    }
+
+    /// Compiles the work in this crate. See [`out_of_line`].
+    fn run_errands_boxed(
+        self,
+        interval: Duration,
+        stop: CancellationToken,
+    ) -> BoxFuture<'static, ()> {
+        out_of_line::boxed(move || async move {
+            let mails = Box::pin(self.repeat(WorkerName::Mail, interval, || self.mail_notices()));
+            let days =
+                Box::pin(self.repeat(WorkerName::AuditArchive, interval, || self.archive_audit()));
+            let people =
+                Box::pin(self.repeat(WorkerName::Connectors, interval, || self.sync_connectors()));
+            tokio::join!(
+                stop.run_until_cancelled(mails),
+                stop.run_until_cancelled(people),
+                stop.run_until_cancelled(days)
+            );
+        })
     }
 
     /// Queues the mails about notices that are due.

@@ -1,6 +1,8 @@
 //! Answers the requests of other nodes.
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use skep_admission::out_of_line;
 use skep_placement::ids::{GroupId, RecordId};
 
 use crate::app::App;
@@ -14,17 +16,29 @@ impl App {
     /// # Errors
     /// Fails if this node is busy or cannot read the image.
     pub async fn answer_peer(&self, request: PeerRequest) -> Result<Bytes, Failure> {
-        match request {
-            PeerRequest::Asset(path) => Ok(crate::pages::page::own_asset(&path)),
-            PeerRequest::ChatPresence(cell) => {
-                Ok(self.chat_presence().on_this_node(RecordId(cell)))
+        self.answer_peer_boxed(request).await
+    }
+
+    /// Compiles the work in this crate. See [`out_of_line`].
+    fn answer_peer_boxed(&self, request: PeerRequest) -> BoxFuture<'_, Result<Bytes, Failure>> {
+        out_of_line::boxed(move || async move {
+            match request {
+                PeerRequest::Asset(path) => Ok(crate::pages::page::own_asset(&path)),
+                PeerRequest::ChatPresence(cell) => {
+                    Ok(self.chat_presence().on_this_node(RecordId(cell)))
+                }
+                PeerRequest::Thumbnail(job) => self.thumbnails().make(&job).await,
+                PeerRequest::Search(call) => self.search().answer_peer(&call).await,
+                PeerRequest::Applied { group, after } => {
+                    let waiting = applied::wait_here(self.service(), GroupId(group), after);
+                    Ok(self
+                        .draining()
+                        .run_until_cancelled(waiting)
+                        .await
+                        .flatten()
+                        .unwrap_or_default())
+                }
             }
-            PeerRequest::Thumbnail(job) => self.thumbnails().make(&job).await,
-            PeerRequest::Search(call) => self.search().answer_peer(&call).await,
-            PeerRequest::Applied { group, after } => {
-                let waiting = applied::wait_here(self.service(), GroupId(group), after);
-                Ok(self.draining().run_until_cancelled(waiting).await.flatten().unwrap_or_default())
-            }
-        }
+        })
     }
 }

@@ -22,7 +22,7 @@ pub(crate) struct Peaks {
 
 impl Peaks {
     pub(crate) const OPTIMISED: Self =
-        Self { largest_mib: &[7400, 6900, 2500, 1900], other_mib: 1000 };
+        Self { largest_mib: &[5300, 3900, 3000, 2700], other_mib: 1000 };
     pub(crate) const UNOPTIMISED: Self =
         Self { largest_mib: &[3200, 3000, 2400, 2000], other_mib: 1300 };
     pub(crate) const ROCKSDB: Self = Self { largest_mib: &[], other_mib: 2100 };

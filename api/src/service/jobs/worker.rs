@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use skep_admission::fair_share::Meter;
+use skep_admission::out_of_line;
 use skep_metadata::system_view::JobFilter;
 use skep_metadata::wire::meta::v1::{
     Actor, ClaimJob, ExpireTokens, IdentityCommand, JobCommand, JobRecord, JobState, PruneJobs,
@@ -49,14 +51,21 @@ impl Worker {
     ///
     /// Public: each step of a job is authorized as the user who started the job.
     pub async fn run(self, stop: CancellationToken) {
-        let activities = Box::pin(crate::service::activity::worker::run(&self.service));
-        let shares = Box::pin(crate::service::sharing::sweep::run(&self.service));
-        tokio::join!(
-            self.run_jobs(stop.clone()),
-            stop.run_until_cancelled(Box::pin(self.keep_sweeping())),
-            stop.run_until_cancelled(activities),
-            stop.run_until_cancelled(shares)
-        );
+        self.run_boxed(stop).await;
+    }
+
+    /// Compiles the work in this crate. See [`out_of_line`].
+    fn run_boxed(self, stop: CancellationToken) -> BoxFuture<'static, ()> {
+        out_of_line::boxed(move || async move {
+            let activities = Box::pin(crate::service::activity::worker::run(&self.service));
+            let shares = Box::pin(crate::service::sharing::sweep::run(&self.service));
+            tokio::join!(
+                self.run_jobs(stop.clone()),
+                stop.run_until_cancelled(Box::pin(self.keep_sweeping())),
+                stop.run_until_cancelled(activities),
+                stop.run_until_cancelled(shares)
+            );
+        })
     }
 
     async fn run_jobs(&self, stop: CancellationToken) {

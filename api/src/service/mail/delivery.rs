@@ -6,6 +6,7 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 
+use futures_util::future::BoxFuture;
 use lettre::address::{AddressError, Envelope};
 use lettre::message::Mailbox;
 use lettre::transport::smtp;
@@ -13,6 +14,7 @@ use lettre::transport::smtp::authentication::{Credentials, Mechanism};
 use lettre::transport::smtp::client::{Certificate, Tls, TlsParameters};
 use lettre::transport::smtp::extension::ClientId;
 use lettre::{AsyncSmtpTransport, AsyncTransport, Tokio1Executor};
+use skep_admission::out_of_line;
 use skep_metadata::wire::meta::v1::sign_in_command::What;
 use skep_metadata::wire::meta::v1::{MailRecord, MailSecurity, MailSettings, QueuedMail};
 use skep_raft::workers::WorkerName;
@@ -57,17 +59,26 @@ impl Service {
     ///
     /// Public: each mail was authorized when it was queued.
     pub async fn deliver_mail(self, stop: CancellationToken) {
-        stop.run_until_cancelled(async {
-            loop {
-                match self.deliver_next_mail().await {
-                    Ok(true) => continue,
-                    Ok(false) => {}
-                    Err(failure) => tracing::debug!(%failure, "the mail queue was not advanced"),
+        self.deliver_mail_boxed(stop).await;
+    }
+
+    /// Compiles the work in this crate. See [`out_of_line`].
+    fn deliver_mail_boxed(self, stop: CancellationToken) -> BoxFuture<'static, ()> {
+        out_of_line::boxed(move || async move {
+            stop.run_until_cancelled(async {
+                loop {
+                    match self.deliver_next_mail().await {
+                        Ok(true) => continue,
+                        Ok(false) => {}
+                        Err(failure) => {
+                            tracing::debug!(%failure, "the mail queue was not advanced");
+                        }
+                    }
+                    sleep(limits::MAIL_SEARCH).await;
                 }
-                sleep(limits::MAIL_SEARCH).await;
-            }
+            })
+            .await;
         })
-        .await;
     }
 
     /// Makes one attempt to send the mail that is due first. Returns false if none is due.
