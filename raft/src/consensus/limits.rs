@@ -207,7 +207,7 @@ pub const LEADER_LOOKUPS_MAX: usize = 2;
 /// The time for which a node that has left a query unanswered is asked last.
 pub const SLOW_HOLDER_AVOIDED: Duration = Duration::from_secs(20);
 
-/// The number of heartbeats that a follower may miss before its election timer is checked again.
+/// Has no effect. It is part of the released interface.
 pub const QUIET_PULSES_MAX: u64 = 2;
 
 /// The number of upkeep intervals after which an idle replica frees files and memory.
@@ -233,8 +233,7 @@ pub const ANSWER_MARGIN: Duration = Duration::from_millis(50);
 /// The number of leader redirects that are followed between pauses.
 pub const HOPS_MAX: u32 = 4;
 
-/// The timeout of an append with entries, which the receiver must first make durable. Heartbeats
-/// continue in parallel.
+/// The timeout of an append, a vote or a hand-over, which wait for the receiver's disk.
 pub const APPEND_DEADLINE: Duration = Duration::from_secs(5);
 
 /// The timeout for transferring one part of a snapshot, and for the final installation.

@@ -78,8 +78,6 @@ pub(crate) struct Replica {
     pub(crate) hash: Mutex<Option<StateHash>>,
     /// The free space above the floor that each voter of some quorum has.
     pub(crate) quorum_room_bytes: AtomicU64,
-    /// The number of pulses since a leader was last heard.
-    pub(crate) quiet_pulses: AtomicU64,
     /// Set while a snapshot is being received.
     pub(crate) receiving: AtomicBool,
     /// Set while this replica is changing the membership.
@@ -149,8 +147,8 @@ impl Replica {
     ) -> Result<(), Fatal<crate::types::TypeConfig>> {
         match self.raft.initialize(BTreeMap::from([(self.id.0, node)])).await {
             Ok(()) | Err(RaftError::APIError(InitializeError::NotAllowed(_))) => Ok(()),
-            Err(RaftError::APIError(error @ InitializeError::NotInMembers(_))) => {
-                unreachable!("the replica is the member: {error}")
+            Err(RaftError::APIError(error)) => {
+                unreachable!("the replica is the only member: {error}")
             }
             Err(RaftError::Fatal(fatal)) => Err(fatal),
         }

@@ -256,7 +256,8 @@ fn take_membership(fields: &mut Fields<'_>) -> Result<Membership, FormatError> {
         let member = fields.u64()?;
         nodes.insert(member, MemberNode { node_id: fields.u64()? });
     }
-    Membership::new(configurations, nodes).map_err(|_invalid| FormatError {
+    let has_voters = configurations.iter().all(|voters| !voters.is_empty());
+    Membership::new(configurations, nodes).ok().filter(|_| has_voters).ok_or(FormatError {
         problem: "a membership with an empty set of voters or a voter without a node",
     })
 }

@@ -6,7 +6,7 @@
 
 use std::sync::{Mutex, PoisonError};
 
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
+use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult};
 use skep_placement::ids::NodeId;
 
 use super::warnings::{WarningTopic, Warnings};
@@ -36,22 +36,20 @@ impl AcknowledgedIndex {
         &self,
         append: &AppendEntriesRequest<TypeConfig>,
         was_covered: bool,
-        reply: &AppendEntriesResponse<TypeConfig>,
+        reply: &AppendResult<TypeConfig>,
     ) -> bool {
         let mut highest = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         match reply {
-            AppendEntriesResponse::Success => {
+            Ok(last) => {
                 let known = highest.filter(|(vote, _)| *vote == append.vote).map(|it| it.1);
-                let previous = append.prev_log_id.map(|id| id.index);
-                let last = append.entries.last().map(|entry| entry.log_id.index);
-                *highest = known.max(previous).max(last).map(|index| (append.vote, index));
+                *highest = known.max(last.map(|id| id.index)).map(|index| (append.vote, index));
                 false
             }
-            AppendEntriesResponse::Conflict if was_covered => {
+            Err(AppendError::Conflict { .. }) if was_covered => {
                 *highest = None;
                 true
             }
-            _ => false,
+            Err(_) => false,
         }
     }
 }

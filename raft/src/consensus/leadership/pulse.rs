@@ -1,17 +1,14 @@
 //! One timer for all groups of a node.
 //!
-//! openraft wakes each replica five times per heartbeat, each at a moment of its own. The pulse
-//! instead sends the heartbeats of all local leaders together, so that they share packets. A
-//! replica's own timer runs only while it hears from no leader, and then starts elections as usual.
+//! openraft would send each group's heartbeats at a moment of its own. The pulse instead sends
+//! those of all local leaders together, so that they share packets.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use futures_util::future::join_all;
 use tokio::time::timeout;
 
 use crate::consensus::context::Context;
-use crate::consensus::limits;
 use crate::consensus::replica::Replica;
 
 /// Runs until the node shuts down.
@@ -25,10 +22,7 @@ pub(crate) async fn run(context: Arc<Context>) {
 }
 
 async fn beat(replica: Arc<Replica>) {
-    let quiet_pulses = replica.quiet_pulses.fetch_add(1, Ordering::Relaxed);
-    let leads = replica.leads();
-    replica.raft.runtime_config().tick(!leads && quiet_pulses >= limits::QUIET_PULSES_MAX);
-    if leads {
+    if replica.leads() {
         let _stopped = replica.raft.trigger().heartbeat().await;
     }
 }

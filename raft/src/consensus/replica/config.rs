@@ -20,8 +20,8 @@ pub(crate) fn config(
     let (election_timeout_min, election_timeout_max) = election_timeouts(options);
     let config = Config {
         cluster_name: format!("group {group}"),
-        // The pulse sends the heartbeats, so this is only their timeout. A group that is seldom
-        // written to depends on them for its lease, even while other groups keep the nodes busy.
+        // The pulse sends the heartbeats, so their interval only says when one is logged as late.
+        enable_tick: false,
         heartbeat_interval: milliseconds(options.heartbeat * 2).min(election_timeout_min - 1),
         election_timeout_min,
         election_timeout_max,
@@ -29,7 +29,7 @@ pub(crate) fn config(
         // A follower whose disks were all put back gets its entries again, and `reversion.rs`
         // reports it. Refusing to send them would protect nothing: any later leader does so.
         allow_log_reversion: Some(true),
-        // A restarted leader must win a new election: its followers may have moved on without it.
+        // A restarted leader does not campaign at once, which would disturb its successor.
         enable_leader_restore: Some(false),
         snapshot_policy: SnapshotPolicy::Never,
         // Only `housekeeping/compaction.rs` purges, because it knows what a spare covers.
@@ -37,10 +37,10 @@ pub(crate) fn config(
         max_payload_entries: limits::APPEND_ENTRIES_MAX,
         install_snapshot_timeout: milliseconds(limits::SNAPSHOT_DEADLINE),
         removed_leader_step_down: StepDownPolicy::After(milliseconds(options.heartbeat)),
-        // A leader that has lost its quorum pauses its heartbeats, so that followers that still
+        // A leader that has lost its quorum pauses all its calls, so that followers that still
         // receive them can elect a new leader.
         quorum_loss_probe_interval: Some(milliseconds(options.election_timeout_max) * 2),
-        backoff: "100ms 200ms 400ms ..1s".to_owned(),
+        backoff: Some("100ms 200ms 400ms ..1s".to_owned()),
         ..Config::default()
     };
     Ok(Arc::new(config.validate()?))
@@ -52,9 +52,8 @@ pub(crate) fn config(
 /// election timeout. Passing the options unchanged would delay an election to twice the configured
 /// maximum, which is longer than a request waits.
 ///
-/// openraft also uses the minimum as the timeout of a vote, which the voter must sync to its disk.
-/// The minimum is therefore set to most of the lease. If it were short, nodes with busy disks would
-/// never elect a leader.
+/// The minimum is also the time after which a candidate may start over, and the time that a
+/// successor has to sync its log. It is therefore set to most of the lease.
 fn election_timeouts(options: &MetadataOptions) -> (u64, u64) {
     let heartbeat = milliseconds(options.heartbeat);
     let lease = (milliseconds(options.election_timeout_max) / 2).max(heartbeat + 2);

@@ -91,7 +91,6 @@ pub(crate) async fn start_replica(
         spare: SpareProgress::default(),
         hash: Mutex::new(None),
         quorum_room_bytes: u64::MAX.into(),
-        quiet_pulses: limits::QUIET_PULSES_MAX.into(),
         receiving: AtomicBool::new(false),
         changing: AtomicBool::new(false),
         ready: AtomicBool::new(false),

@@ -89,7 +89,7 @@ pub(crate) fn of(context: &Context, replica: &Replica) -> ReplicaStatus {
         snapshot_index: index(metrics.snapshot),
         state: state_name(metrics.state).to_owned(),
         voters: membership.voter_ids().collect(),
-        learners: membership.learner_ids().collect(),
+        learners: membership.non_write_voter_ids().collect(),
         joint: membership.get_joint_config().len() > 1,
         nodes: membership
             .nodes()

@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, TransferLeaderError, TransferLeaderRequest,
+    AppendEntriesRequest, AppendError, AppendResult, TransferLeaderError, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use skep_placement::ids::NodeId;
@@ -11,7 +11,7 @@ use skep_placement::ids::NodeId;
 use crate::format::raft_types::{
     FormatError, decode_entry, decode_log_id, decode_vote, encode_entry, encode_log_id, encode_vote,
 };
-use crate::types::TypeConfig;
+use crate::types::{TypeConfig, Vote};
 use crate::wire::raft::v1 as wire;
 
 /// Encodes an append request.
@@ -40,38 +40,32 @@ pub(crate) fn read_append_request(
     })
 }
 
-/// Encodes an append reply.
-pub(crate) fn append_reply(response: &AppendEntriesResponse<TypeConfig>) -> wire::AppendReply {
-    let result = |result: wire::AppendResult| wire::AppendReply {
-        result: result.into(),
-        log_id: Bytes::new(),
-        vote: Bytes::new(),
+/// Encodes an append reply. A replica accepts all of an append or none of it.
+pub(crate) fn append_reply(response: &AppendResult<TypeConfig>) -> wire::AppendReply {
+    let (result, vote) = match response {
+        Ok(_last) => (wire::AppendResult::Success, Bytes::new()),
+        Err(AppendError::Conflict { .. }) => (wire::AppendResult::Conflict, Bytes::new()),
+        Err(AppendError::HigherVote(vote)) => (wire::AppendResult::HigherVote, encode_vote(vote)),
     };
-    match response {
-        AppendEntriesResponse::Success => result(wire::AppendResult::Success),
-        AppendEntriesResponse::PartialSuccess(log_id) => wire::AppendReply {
-            log_id: encode_log_id(log_id.as_ref()),
-            ..result(wire::AppendResult::Partial)
-        },
-        AppendEntriesResponse::Conflict => result(wire::AppendResult::Conflict),
-        AppendEntriesResponse::HigherVote(vote) => {
-            wire::AppendReply { vote: encode_vote(vote), ..result(wire::AppendResult::HigherVote) }
-        }
-    }
+    wire::AppendReply { result: result.into(), log_id: Bytes::new(), vote }
 }
 
-/// Decodes an append reply.
+/// Decodes the reply to `append`. A conflict has no hint, so the leader bisects the log.
 pub(crate) fn read_append_reply(
     message: &wire::AppendReply,
-) -> Result<AppendEntriesResponse<TypeConfig>, FormatError> {
+    append: &AppendEntriesRequest<TypeConfig>,
+) -> Result<AppendResult<TypeConfig>, FormatError> {
     match message.result() {
-        wire::AppendResult::Success => Ok(AppendEntriesResponse::Success),
-        wire::AppendResult::Partial => {
-            Ok(AppendEntriesResponse::PartialSuccess(decode_log_id(&message.log_id)?))
+        wire::AppendResult::Success => {
+            Ok(Ok(append.entries.last().map(|entry| entry.log_id).or(append.prev_log_id)))
         }
-        wire::AppendResult::Conflict => Ok(AppendEntriesResponse::Conflict),
+        wire::AppendResult::Partial => Ok(Ok(decode_log_id(&message.log_id)?)),
+        wire::AppendResult::Conflict => match append.prev_log_id {
+            Some(log_id) => Ok(Err(AppendError::Conflict { log_id, hint: None })),
+            None => Err(FormatError { problem: "a conflict at the start of the log" }),
+        },
         wire::AppendResult::HigherVote => {
-            Ok(AppendEntriesResponse::HigherVote(decode_vote(&message.vote)?))
+            Ok(Err(AppendError::HigherVote(decode_vote(&message.vote)?)))
         }
         wire::AppendResult::Unspecified => {
             Err(FormatError { problem: "unknown result in an append reply" })
@@ -88,17 +82,23 @@ pub(crate) fn vote_request(
         envelope: Some(envelope),
         vote: encode_vote(&rpc.vote),
         last_log_id: encode_log_id(rpc.last_log_id.as_ref()),
-        leadership_transfer: rpc.leadership_transfer,
+        leadership_transfer: rpc.leadership_transfer_from.is_some(),
     }
 }
 
-/// Decodes a vote or pre-vote request.
+/// Decodes a vote or pre-vote request for a replica whose vote is `own`.
+///
+/// The message does not say which leader asked for a transfer. Its successor campaigns in the next
+/// term, so the request overrides the lease of no other term. No read relies on a lease.
 pub(crate) fn read_vote_request(
     message: &wire::VoteRequest,
+    own: Option<Vote>,
 ) -> Result<VoteRequest<TypeConfig>, FormatError> {
     let mut request =
         VoteRequest::new(decode_vote(&message.vote)?, decode_log_id(&message.last_log_id)?);
-    request.leadership_transfer = message.leadership_transfer;
+    let previous_term = request.vote.leader_id.term.saturating_sub(1);
+    request.leadership_transfer_from =
+        own.filter(|own| message.leadership_transfer && own.leader_id.term == previous_term);
     Ok(request)
 }
 
@@ -198,7 +198,7 @@ mod tests {
     use openraft::EntryPayload;
 
     use super::*;
-    use crate::types::{Entry, LeaderId, LogId, Proposal, Vote};
+    use crate::types::{Entry, LeaderId, LogId, Proposal};
 
     fn log_id(index: u64) -> LogId {
         LogId { leader_id: LeaderId { term: 3, node_id: 2 }, index }
@@ -227,13 +227,12 @@ mod tests {
         let vote = VoteRequest {
             vote: Vote::new(4, 2),
             last_log_id: Some(log_id(1)),
-            leadership_transfer: true,
+            leadership_transfer_from: Some(append.vote),
         };
-        assert_eq!(
-            read_vote_request(&vote_request(&vote, wire::Envelope::default())),
-            Ok(vote),
-            "a vote"
-        );
+        let message = vote_request(&vote, wire::Envelope::default());
+        assert_eq!(read_vote_request(&message, Some(append.vote)), Ok(vote), "a vote");
+        let late = read_vote_request(&message, Some(Vote::new_committed(4, 1))).unwrap();
+        assert_eq!(late.leadership_transfer_from, None, "a newer leader keeps its lease");
         let transfer = TransferLeaderRequest::new(Vote::new_committed(4, 2), 9, None);
         assert_eq!(
             read_transfer_request(&transfer_request(&transfer, wire::Envelope::default())),
@@ -244,13 +243,22 @@ mod tests {
 
     #[test]
     fn answers_keep_their_content() {
+        let append = AppendEntriesRequest {
+            vote: Vote::new_committed(3, 2),
+            prev_log_id: Some(log_id(4)),
+            leader_commit: None,
+            entries: vec![Entry { log_id: log_id(5), payload: EntryPayload::Blank }],
+        };
         for response in [
-            AppendEntriesResponse::Success,
-            AppendEntriesResponse::PartialSuccess(Some(log_id(5))),
-            AppendEntriesResponse::Conflict,
-            AppendEntriesResponse::HigherVote(Vote::new(9, 1)),
+            Ok(Some(log_id(5))),
+            Err(AppendError::Conflict { log_id: log_id(4), hint: None }),
+            Err(AppendError::HigherVote(Vote::new(9, 1))),
         ] {
-            assert_eq!(read_append_reply(&append_reply(&response)), Ok(response), "an append");
+            assert_eq!(
+                read_append_reply(&append_reply(&response), &append),
+                Ok(response),
+                "an append"
+            );
         }
         let vote = VoteResponse::new(Vote::new(1, 2), None, true);
         assert_eq!(read_vote_reply(&vote_reply(&vote)), Ok(vote), "a vote");
@@ -269,7 +277,7 @@ mod tests {
             );
         }
         assert!(
-            read_append_reply(&wire::AppendReply::default()).is_err(),
+            read_append_reply(&wire::AppendReply::default(), &append).is_err(),
             "an empty reply is invalid"
         );
     }

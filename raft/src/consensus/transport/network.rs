@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 use std::future::Future;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
@@ -17,8 +16,8 @@ use openraft::errors::{
 };
 use openraft::network::{RPCOption, stream_append_sequential};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult,
-    TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest,
+    TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{OptionalSend, RPCTypes, RaftNetworkFactory, RaftNetworkV2};
 use skep_placement::ids::{GroupId, NodeId, RaftId};
@@ -37,7 +36,7 @@ use crate::wire::raft::v1::Envelope;
 use crate::wire::raft::v1::raft_client::RaftClient;
 
 type RpcError = RPCError<TypeConfig>;
-type AppendReplies<'a> = BoxStream<'a, Result<StreamAppendResult<TypeConfig>, RpcError>>;
+type AppendReplies<'a> = BoxStream<'a, Result<AppendResult<TypeConfig>, RpcError>>;
 
 /// The factory of connections for one local replica.
 pub(crate) struct Network {
@@ -100,9 +99,11 @@ impl MemberClient {
     async fn call<T>(
         &self,
         action: RPCTypes,
-        timeout: Duration,
+        option: &RPCOption,
         answer: impl Future<Output = Result<Response<T>, Status>>,
     ) -> Result<T, RpcError> {
+        // openraft's timeouts are too short for a receiver that must sync a slow disk first.
+        let timeout = limits::APPEND_DEADLINE.max(option.hard_ttl());
         match tokio::time::timeout(timeout, answer).await {
             Ok(Ok(response)) => Ok(response.into_inner()),
             Ok(Err(status)) => Err(from_status(&status)),
@@ -134,10 +135,7 @@ impl RaftNetworkV2<TypeConfig> for MemberClient {
         &mut self,
         rpc: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, RpcError> {
-        // A heartbeat's timeout is too short for a large entry on a slow disk, and each failure
-        // restarts the replication. openraft itself gives up on a heartbeat sooner.
-        let timeout = limits::APPEND_DEADLINE.max(option.hard_ttl());
+    ) -> Result<AppendResult<TypeConfig>, RpcError> {
         let was_covered = self.acknowledged.covers(&rpc);
         self.announced.fetch_max(rpc.leader_commit.map_or(0, |id| id.index), Ordering::AcqRel);
         let request = codec::append_request(&rpc, self.envelope());
@@ -150,8 +148,8 @@ impl RaftNetworkV2<TypeConfig> for MemberClient {
                 self.client().map_err(|error| Status::unavailable(error.to_string()))?;
             Box::pin(client.append(request)).await
         };
-        let reply = self.call(RPCTypes::AppendEntries, timeout, sent).await?;
-        let response = codec::read_append_reply(&reply).map_err(malformed)?;
+        let reply = self.call(RPCTypes::AppendEntries, &option, sent).await?;
+        let response = codec::read_append_reply(&reply, &rpc).map_err(malformed)?;
         if self.acknowledged.is_reverted_by(&rpc, was_covered, &response) {
             reversion::report(&self.context.warnings, self.node);
         }
@@ -182,7 +180,7 @@ impl RaftNetworkV2<TypeConfig> for MemberClient {
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
         let mut client = self.client()?;
         let request = codec::vote_request(&rpc, self.envelope());
-        let reply = self.call(RPCTypes::Vote, option.hard_ttl(), client.vote(request)).await?;
+        let reply = self.call(RPCTypes::Vote, &option, client.vote(request)).await?;
         codec::read_vote_reply(&reply).map_err(malformed)
     }
 
@@ -193,7 +191,7 @@ impl RaftNetworkV2<TypeConfig> for MemberClient {
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
         let mut client = self.client()?;
         let request = codec::vote_request(&rpc, self.envelope());
-        let reply = self.call(RPCTypes::Vote, option.hard_ttl(), client.pre_vote(request)).await?;
+        let reply = self.call(RPCTypes::PreVote, &option, client.pre_vote(request)).await?;
         codec::read_vote_reply(&reply).map_err(malformed)
     }
 
@@ -222,9 +220,8 @@ impl RaftNetworkV2<TypeConfig> for MemberClient {
         if let Some(replica) = self.context.replica(self.group) {
             request.set_reason(replica.timeline.hand_over_reason());
         }
-        let reply = self
-            .call(RPCTypes::TransferLeader, option.hard_ttl(), client.transfer_leader(request))
-            .await?;
+        let reply =
+            self.call(RPCTypes::TransferLeader, &option, client.transfer_leader(request)).await?;
         codec::read_transfer_reply(&reply).map_err(malformed)
     }
 }

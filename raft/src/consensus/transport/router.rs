@@ -6,12 +6,10 @@
 
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use futures_util::stream::BoxStream;
 use futures_util::{Stream, StreamExt};
 use openraft::errors::Fatal;
-use openraft::raft::AppendEntriesResponse;
 use skep_placement::ids::{GroupId, NodeId, RaftId};
 use tonic::{Request, Response, Status, Streaming};
 
@@ -98,9 +96,6 @@ async fn append(
     let rpc = codec::read_append_request(request).map_err(malformed)?;
     contradiction::check_append(&replica, &rpc).await?;
     let response = replica.raft.append_entries(rpc).await.map_err(stopped)?;
-    if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
-        replica.quiet_pulses.store(0, Ordering::Relaxed);
-    }
     Ok(codec::append_reply(&response))
 }
 
@@ -135,7 +130,8 @@ impl RaftCalls for RaftService {
         let replica =
             member_call(&self.context, identity_of(&request), request.get_ref().envelope.as_ref())
                 .await?;
-        let rpc = codec::read_vote_request(request.get_ref()).map_err(malformed)?;
+        let own = replica.log.vote().map_err(stopped)?.map(Into::into);
+        let rpc = codec::read_vote_request(request.get_ref(), own).map_err(malformed)?;
         let response = replica.raft.vote(rpc).await.map_err(stopped)?;
         Ok(Response::new(codec::vote_reply(&response)))
     }
@@ -144,7 +140,7 @@ impl RaftCalls for RaftService {
         let replica =
             member_call(&self.context, identity_of(&request), request.get_ref().envelope.as_ref())
                 .await?;
-        let rpc = codec::read_vote_request(request.get_ref()).map_err(malformed)?;
+        let rpc = codec::read_vote_request(request.get_ref(), None).map_err(malformed)?;
         let response = replica.raft.pre_vote(rpc).await.map_err(stopped)?;
         Ok(Response::new(codec::vote_reply(&response)))
     }
