@@ -13,13 +13,13 @@ use openraft::type_config::TypeConfigExt;
 use openraft::{EntryPayload, OptionalSend, StorageError};
 use skep_raft::log::{DiskFiles, GroupLog, Log};
 use skep_raft::types::{
-    Applied, Entry, LeaderId, LogId, MemberNode, Proposal, SnapshotMeta, StoredMembership,
+    Applied, Entry, LeaderId, LogId, Membership, Proposal, SnapshotMeta, StoredMembership,
     TypeConfig, Vote,
 };
 
 use crate::rig::{GROUP, RAFT, options};
 
-type MachineSnapshot = Snapshot<LeaderId, u64, MemberNode, ()>;
+type MachineSnapshot = Snapshot<LeaderId, Membership, ()>;
 
 /// A state machine that only tracks the applied log id and membership.
 #[derive(Clone, Default)]

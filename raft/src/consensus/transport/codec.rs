@@ -94,7 +94,7 @@ pub(crate) fn read_vote_request(
     message: &wire::VoteRequest,
     own: Option<Vote>,
 ) -> Result<VoteRequest<TypeConfig>, FormatError> {
-    let mut request =
+    let mut request: VoteRequest<TypeConfig> =
         VoteRequest::new(decode_vote(&message.vote)?, decode_log_id(&message.last_log_id)?);
     let previous_term = request.vote.leader_id.term.saturating_sub(1);
     request.leadership_transfer_from =
@@ -210,7 +210,7 @@ mod tests {
             log_id: log_id(8),
             payload: EntryPayload::Normal(Proposal { payload: Bytes::from_static(b"batch") }),
         };
-        let append = AppendEntriesRequest {
+        let append = AppendEntriesRequest::<TypeConfig> {
             vote: Vote::new_committed(3, 2),
             prev_log_id: Some(log_id(7)),
             leader_commit: None,
@@ -243,7 +243,7 @@ mod tests {
 
     #[test]
     fn answers_keep_their_content() {
-        let append = AppendEntriesRequest {
+        let append = AppendEntriesRequest::<TypeConfig> {
             vote: Vote::new_committed(3, 2),
             prev_log_id: Some(log_id(4)),
             leader_commit: None,
