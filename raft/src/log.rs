@@ -32,6 +32,7 @@ mod set_aside;
 mod shared;
 mod slot;
 mod storage;
+mod synced_vote;
 pub mod testing;
 mod writer;
 
@@ -254,7 +255,7 @@ impl Log {
             memory.groups.insert(key, GroupMemory::default());
         }
         drop(memory);
-        Ok(GroupLog { shared: Arc::clone(&self.shared), key })
+        Ok(GroupLog::new(&self.shared, key))
     }
 
     /// Returns the bytes that a replica's entries take on disk, or 0 if it has no log.
@@ -267,11 +268,7 @@ impl Log {
     #[must_use]
     pub fn existing(&self, group: GroupId, raft: RaftId) -> Option<GroupLog> {
         let key = GroupKey { group, raft };
-        self.shared
-            .memory()
-            .groups
-            .contains_key(&key)
-            .then(|| GroupLog { shared: Arc::clone(&self.shared), key })
+        self.shared.memory().groups.contains_key(&key).then(|| GroupLog::new(&self.shared, key))
     }
 
     /// Lists all groups in ascending order.

@@ -2,6 +2,8 @@
 
 #[path = "consensus/agreement.rs"]
 mod agreement;
+#[path = "consensus/catch_up.rs"]
+mod catch_up;
 #[path = "consensus/clocks.rs"]
 mod clocks;
 #[path = "consensus/discarded.rs"]
@@ -24,6 +26,8 @@ mod replayed;
 mod rollback;
 #[path = "consensus/sessions.rs"]
 mod sessions;
+#[path = "consensus/slow_disks.rs"]
+mod slow_disks;
 #[path = "consensus/space.rs"]
 mod space;
 #[path = "consensus/spares.rs"]

@@ -207,7 +207,7 @@ pub const LEADER_LOOKUPS_MAX: usize = 2;
 /// The time for which a node that has left a query unanswered is asked last.
 pub const SLOW_HOLDER_AVOIDED: Duration = Duration::from_secs(20);
 
-/// Has no effect. It is part of the released interface.
+/// A value without effect, which is part of the released interface.
 pub const QUIET_PULSES_MAX: u64 = 2;
 
 /// The number of upkeep intervals after which an idle replica frees files and memory.
@@ -235,6 +235,15 @@ pub const HOPS_MAX: u32 = 4;
 
 /// The timeout of an append, a vote or a hand-over, which wait for the receiver's disk.
 pub const APPEND_DEADLINE: Duration = Duration::from_secs(5);
+
+/// The size of entries for which an append gets another second.
+pub(crate) const APPEND_BYTES_PER_SECOND_MIN: usize = 128 * 1024;
+
+/// The time without progress after which no log is kept for a follower that has got a snapshot.
+pub(crate) const CATCH_UP_STALL_MAX: Duration = Duration::from_secs(60);
+
+/// The pause between warnings that a snapshot cannot be sent to a member.
+pub(crate) const SNAPSHOT_WARNING_PAUSE: Duration = Duration::from_secs(300);
 
 /// The timeout for transferring one part of a snapshot, and for the final installation.
 pub const SNAPSHOT_DEADLINE: Duration = Duration::from_secs(60);

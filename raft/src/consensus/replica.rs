@@ -7,6 +7,7 @@ mod append_times;
 pub(crate) mod apply;
 pub(crate) mod batcher;
 mod brief_apply;
+pub(crate) mod catch_up;
 mod checkpoint_slot;
 mod config;
 pub mod memory;
@@ -44,6 +45,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use self::batcher::Batcher;
+use self::catch_up::CatchUps;
 use self::replica_state::ReplicaState;
 use self::spare_progress::SpareProgress;
 use self::state_machine::{LatestSnapshot, StateMachine};
@@ -66,6 +68,7 @@ pub(crate) struct Replica {
     pub(crate) state: Arc<ReplicaState>,
     pub(crate) log: GroupLog,
     pub(crate) latest: Arc<LatestSnapshot>,
+    pub(crate) catch_ups: Arc<CatchUps>,
     pub(crate) batcher: Batcher,
     pub(crate) read_ids: ReadIds,
     pub(crate) commit_notices: CommitNotices,

@@ -17,6 +17,7 @@ use super::record::{GroupKey, LogEntry, LogPosition, Record, StoredVote, take_re
 use super::segment;
 use super::shared::LogShared;
 use super::slot::{EntrySlot, RecordLocation};
+use super::synced_vote::SyncedVote;
 use crate::format::fields::Fields;
 
 /// A handle to one group's log. Clones refer to the same log.
@@ -24,6 +25,8 @@ use crate::format::fields::Fields;
 pub struct GroupLog {
     pub(super) shared: Arc<LogShared>,
     pub(super) key: GroupKey,
+    /// The last vote that was saved through this handle or its clones.
+    pub(crate) synced_vote: Arc<SyncedVote>,
 }
 
 impl fmt::Debug for GroupLog {
@@ -33,6 +36,10 @@ impl fmt::Debug for GroupLog {
 }
 
 impl GroupLog {
+    pub(super) fn new(shared: &Arc<LogShared>, key: GroupKey) -> Self {
+        Self { shared: Arc::clone(shared), key, synced_vote: Arc::default() }
+    }
+
     /// Returns the replica that this log belongs to.
     #[must_use]
     pub fn key(&self) -> GroupKey {

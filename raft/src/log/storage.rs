@@ -1,13 +1,15 @@
 //! The implementation of openraft's log storage traits.
 //!
 //! All requests of a group share one queue, so entries and votes reach the disk in submission
-//! order. `save_vote` returns when the vote is durable, and `append` calls back when its entries
-//! are. `truncate_after` and `purge` take effect immediately and are written in queue order.
+//! order. `save_vote` returns when the vote's term and candidate are durable, and `append` calls
+//! back when its entries are. `truncate_after` and `purge` take effect immediately and are written
+//! in queue order.
 
 use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, Range, RangeBounds};
 use std::sync::Arc;
+use std::time::Instant;
 
 use futures_util::Stream;
 use futures_util::stream::{self, BoxStream};
@@ -232,6 +234,11 @@ impl RaftLogStorage<TypeConfig> for GroupLog {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
+        // A new leader's lease is running, and a second sync on each side could use it up.
+        if self.synced_vote.covers(vote) {
+            return Ok(self.submit_vote((*vote).into(), Box::new(|_result| {}))?);
+        }
+        let started = Instant::now();
         let (durable, wait) = oneshot::channel();
         let done = Box::new(move |result| {
             // The caller may have been cancelled. The vote is saved regardless.
@@ -240,7 +247,9 @@ impl RaftLogStorage<TypeConfig> for GroupLog {
         self.submit_vote((*vote).into(), done)?;
         let result =
             wait.await.map_err(|_dropped| LogError::Stopped { reason: "it was closed".into() })?;
-        Ok(result?)
+        result?;
+        self.synced_vote.record(*vote, started.elapsed());
+        Ok(())
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), io::Error> {

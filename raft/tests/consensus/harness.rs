@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -187,6 +187,13 @@ impl ReplicaStore for FailingReplica {
     }
 }
 
+/// The transfers of snapshots, which wait while the gate is locked.
+#[derive(Default)]
+pub(crate) struct Transfers {
+    pub(crate) begun: AtomicU64,
+    pub(crate) gate: tokio::sync::Mutex<()>,
+}
+
 /// The simulated environment that all nodes share.
 #[derive(Clone, Default)]
 pub(crate) struct World {
@@ -196,6 +203,7 @@ pub(crate) struct World {
     pub(crate) ports: Arc<Ports>,
     pub(crate) clocks: Arc<Clocks>,
     pub(crate) partitions: Arc<Partitions>,
+    pub(crate) transfers: Arc<Transfers>,
 }
 
 pub(crate) struct Node {
@@ -319,6 +327,7 @@ impl Node {
                 id,
                 metadata.clone(),
                 world.partitions.cut.subscribe(),
+                Arc::clone(&world.transfers),
             ));
             let endpoint =
                 Endpoint::from_shared(format!("http://{address}")).expect("an address is a URI");
@@ -378,12 +387,18 @@ async fn serve(
     own: NodeId,
     metadata: Metadata,
     mut partitions: watch::Receiver<BTreeSet<(NodeId, NodeId)>>,
+    transfers: Arc<Transfers>,
 ) {
     let (raft, gateway) = (metadata.raft_service(), metadata.metadata_service());
     let service = service_fn(move |mut request: hyper::Request<Incoming>| {
         request.extensions_mut().insert(PeerIdentity { node: caller });
         let (mut raft, mut gateway) = (raft.clone(), gateway.clone());
+        let transfers = Arc::clone(&transfers);
         async move {
+            if request.uri().path().ends_with("/InstallSnapshot") {
+                transfers.begun.fetch_add(1, Ordering::Relaxed);
+                drop(transfers.gate.lock().await);
+            }
             if request.uri().path().starts_with("/skep.raft.v1.Raft/") {
                 raft.call(request).await
             } else {

@@ -3,10 +3,13 @@
 //! Invariant: **a sole voter purges only the entries that its spare covers.** The one exception is
 //! a log that needs room while no device takes a spare, because a full log would also refuse the
 //! deletions that free a device.
+//!
+//! A leader also keeps what a follower needs after its snapshot, unless the log needs room.
 
 use std::sync::atomic::Ordering;
 
 use openraft::async_runtime::watch::WatchReceiver;
+use tokio::time::Instant;
 
 use crate::consensus::context::Context;
 use crate::consensus::limits;
@@ -57,12 +60,25 @@ impl LogCompaction {
         }
         assert!(allowed <= snapshot, "the purge would pass the snapshot");
         self.is_held_back = allowed < wanted;
+        if !pinned && let Some(limit) = limit_for_followers(replica, options.kept_entries) {
+            allowed = allowed.min(limit);
+        }
         if allowed > purged
             && let Err(fatal) = replica.raft.trigger().purge_log(allowed).await
         {
             tracing::debug!(group = %replica.group, %fatal, "the log cannot be purged");
         }
     }
+}
+
+/// Returns the highest index that no follower needs which is catching up from a snapshot.
+fn limit_for_followers(replica: &Replica, kept_entries: u64) -> Option<u64> {
+    let metrics = replica.raft.metrics();
+    let metrics = metrics.borrow_watched();
+    let followers = metrics.replication.as_ref()?;
+    let matched = |member: u64| followers.get(&member).copied().map(index);
+    let goal = index(metrics.last_applied).saturating_sub(kept_entries);
+    replica.catch_ups.purge_limit(matched, goal, Instant::now())
 }
 
 /// Returns the last indexes that are applied, in a snapshot, and purged.

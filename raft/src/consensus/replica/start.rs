@@ -67,6 +67,7 @@ pub(crate) async fn start_replica(
     let config = config(&context.options, group).map_err(|error| wrong(error.to_string()))?;
     let network = Network::new(Arc::clone(context), group, id);
     let announced_commit = Arc::clone(&network.announced);
+    let catch_ups = Arc::clone(&network.catch_ups);
     let raft = Raft::build(id.0, config, network, log.clone(), machine)
         .await
         .map_err(|error| wrong(error.to_string()))?;
@@ -82,6 +83,7 @@ pub(crate) async fn start_replica(
         state,
         log,
         latest,
+        catch_ups,
         batcher,
         read_ids,
         announced_commit,

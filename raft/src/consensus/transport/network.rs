@@ -5,8 +5,10 @@
 
 use std::collections::BTreeMap;
 use std::future::Future;
+use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
@@ -27,8 +29,9 @@ use super::codec;
 use crate::consensus::context::Context;
 use crate::consensus::integrity::reversion::{self, AcknowledgedIndex};
 use crate::consensus::limits;
+use crate::consensus::replica::catch_up::CatchUps;
 use crate::consensus::replica::snapshot::SnapshotFolder;
-use crate::consensus::replica::snapshot_sender;
+use crate::consensus::replica::snapshot_sender::{self, SendError};
 use crate::consensus::replica::state_machine::Snapshot;
 use crate::format::raft_types::FormatError;
 use crate::types::{MemberNode, TypeConfig, Vote};
@@ -46,11 +49,19 @@ pub(crate) struct Network {
     pub(crate) acknowledged: BTreeMap<u64, Arc<AcknowledgedIndex>>,
     /// The highest commit index that the replica has sent.
     pub(crate) announced: Arc<AtomicU64>,
+    pub(crate) catch_ups: Arc<CatchUps>,
 }
 
 impl Network {
     pub(crate) fn new(context: Arc<Context>, group: GroupId, raft: RaftId) -> Self {
-        Self { context, group, raft, acknowledged: BTreeMap::new(), announced: Arc::default() }
+        Self {
+            context,
+            group,
+            raft,
+            acknowledged: BTreeMap::new(),
+            announced: Arc::default(),
+            catch_ups: Arc::default(),
+        }
     }
 }
 
@@ -67,6 +78,8 @@ impl RaftNetworkFactory<TypeConfig> for Network {
             node: node.node(),
             acknowledged: Arc::clone(self.acknowledged.entry(target).or_default()),
             announced: Arc::clone(&self.announced),
+            catch_ups: Arc::clone(&self.catch_ups),
+            warned_at: None,
         }
     }
 }
@@ -80,6 +93,9 @@ pub(crate) struct MemberClient {
     pub(super) node: NodeId,
     acknowledged: Arc<AcknowledgedIndex>,
     announced: Arc<AtomicU64>,
+    catch_ups: Arc<CatchUps>,
+    /// The time of the last warning about a snapshot. All its attempts use one client.
+    warned_at: Option<Instant>,
 }
 
 impl MemberClient {
@@ -95,15 +111,25 @@ impl MemberClient {
         self.context.envelope(self.group, self.from, self.to)
     }
 
+    /// Logs a failed transfer of a snapshot, unless one was logged recently.
+    fn warn_of(&mut self, error: &SendError) {
+        let waits_its_turn =
+            matches!(error, SendError::Refused(status) if status.code() == Code::ResourceExhausted);
+        let is_due = self.warned_at.is_none_or(|at| at.elapsed() >= limits::SNAPSHOT_WARNING_PAUSE);
+        if is_due && !waits_its_turn {
+            self.warned_at = Some(Instant::now());
+            let node = self.node;
+            tracing::warn!(group = %self.group, %node, %error, "cannot send a snapshot");
+        }
+    }
+
     /// Waits for a reply, with a timeout.
     async fn call<T>(
         &self,
         action: RPCTypes,
-        option: &RPCOption,
+        timeout: Duration,
         answer: impl Future<Output = Result<Response<T>, Status>>,
     ) -> Result<T, RpcError> {
-        // openraft's timeouts are too short for a receiver that must sync a slow disk first.
-        let timeout = limits::APPEND_DEADLINE.max(option.hard_ttl());
         match tokio::time::timeout(timeout, answer).await {
             Ok(Ok(response)) => Ok(response.into_inner()),
             Ok(Err(status)) => Err(from_status(&status)),
@@ -112,6 +138,13 @@ impl MemberClient {
             }
         }
     }
+}
+
+/// Returns the timeout of a call with `bytes` of entries. openraft's own are too short for a slow
+/// disk or link, and a call that has timed out is repeated at the same size.
+fn timeout_of(option: &RPCOption, bytes: usize) -> Duration {
+    let seconds = u64::try_from(bytes / limits::APPEND_BYTES_PER_SECOND_MIN).unwrap_or(0);
+    limits::APPEND_DEADLINE.max(option.hard_ttl()) + Duration::from_secs(seconds)
 }
 
 /// Maps a gRPC status to openraft's error. openraft retries an unreachable member with backoff.
@@ -139,16 +172,16 @@ impl RaftNetworkV2<TypeConfig> for MemberClient {
         let was_covered = self.acknowledged.covers(&rpc);
         self.announced.fetch_max(rpc.leader_commit.map_or(0, |id| id.index), Ordering::AcqRel);
         let request = codec::append_request(&rpc, self.envelope());
+        let bytes: usize = request.entries.iter().map(Bytes::len).sum();
         let sent = async {
-            if request.entries.iter().map(Bytes::len).sum::<usize>() <= limits::LINE_CALL_BYTES_MAX
-            {
+            if bytes <= limits::LINE_CALL_BYTES_MAX {
                 return self.context.lines.append(self.node, request).await.map(Response::new);
             }
             let mut client =
                 self.client().map_err(|error| Status::unavailable(error.to_string()))?;
             Box::pin(client.append(request)).await
         };
-        let reply = self.call(RPCTypes::AppendEntries, &option, sent).await?;
+        let reply = self.call(RPCTypes::AppendEntries, timeout_of(&option, bytes), sent).await?;
         let response = codec::read_append_reply(&reply, &rpc).map_err(malformed)?;
         if self.acknowledged.is_reverted_by(&rpc, was_covered, &response) {
             reversion::report(&self.context.warnings, self.node);
@@ -180,7 +213,7 @@ impl RaftNetworkV2<TypeConfig> for MemberClient {
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
         let mut client = self.client()?;
         let request = codec::vote_request(&rpc, self.envelope());
-        let reply = self.call(RPCTypes::Vote, &option, client.vote(request)).await?;
+        let reply = self.call(RPCTypes::Vote, timeout_of(&option, 0), client.vote(request)).await?;
         codec::read_vote_reply(&reply).map_err(malformed)
     }
 
@@ -189,9 +222,17 @@ impl RaftNetworkV2<TypeConfig> for MemberClient {
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
+        // On slow disks, each election would otherwise be overtaken by the next.
+        let replica = self.context.replica(self.group);
+        if replica.is_some_and(|it| it.log.synced_vote.awaits_result(Instant::now())) {
+            return Err(
+                Unreachable::new(&io::Error::other("the last election may still succeed")).into()
+            );
+        }
         let mut client = self.client()?;
         let request = codec::vote_request(&rpc, self.envelope());
-        let reply = self.call(RPCTypes::PreVote, &option, client.pre_vote(request)).await?;
+        let reply =
+            self.call(RPCTypes::PreVote, timeout_of(&option, 0), client.pre_vote(request)).await?;
         codec::read_vote_reply(&reply).map_err(malformed)
     }
 
@@ -203,11 +244,14 @@ impl RaftNetworkV2<TypeConfig> for MemberClient {
         _option: RPCOption,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
         let client = self.client()?;
-        let sending = snapshot_sender::send(client, self.envelope(), vote, snapshot);
-        tokio::select! {
-            closed = cancel => Err(closed.into()),
-            sent = sending => sent.map_err(|error| Unreachable::new(&error).into()),
-        }
+        let index = snapshot.meta.last_log_id.map_or(0, |id| id.index);
+        let sending = Box::pin(snapshot_sender::send(client, self.envelope(), vote, snapshot));
+        let sent = tokio::select! {
+            closed = cancel => return Err(closed.into()),
+            sent = self.catch_ups.track(self.to.0, index, sending) => sent,
+        };
+        sent.inspect_err(|error| self.warn_of(error))
+            .map_err(|error| Unreachable::new(&error).into())
     }
 
     async fn transfer_leader(
@@ -220,8 +264,9 @@ impl RaftNetworkV2<TypeConfig> for MemberClient {
         if let Some(replica) = self.context.replica(self.group) {
             request.set_reason(replica.timeline.hand_over_reason());
         }
-        let reply =
-            self.call(RPCTypes::TransferLeader, &option, client.transfer_leader(request)).await?;
+        let reply = self
+            .call(RPCTypes::TransferLeader, timeout_of(&option, 0), client.transfer_leader(request))
+            .await?;
         codec::read_transfer_reply(&reply).map_err(malformed)
     }
 }
