@@ -24,13 +24,19 @@ pub(crate) mod sync;
 mod tls;
 mod turns;
 
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{ConnectorRecord, UserRecord};
 
+use self::error::ConnectorError;
 pub(crate) use self::error::OUTAGE;
 use self::settings::ConnectorSettings;
 use crate::error_code::{ErrorCode, Failure};
+use crate::limits;
 use crate::ports::Random;
+use crate::ports::outside::{OutsideServer, contain, error_line};
 use crate::secret::Secret;
 use crate::service::Service;
 
@@ -106,10 +112,38 @@ impl Connector {
         self.record.sync_problem.starts_with(sync::TOO_MANY_LEAVERS)
     }
 
+    /// Runs the requests of a sign-in, and reports a failure of the server to the operator.
+    async fn ask<T>(
+        &self,
+        service: &Service,
+        requests: ConnectorRequests<'_, T>,
+    ) -> Result<T, ConnectorError> {
+        let answer = contained(limits::CONNECTOR_SIGN_IN_WAIT, requests).await;
+        let is_directory = self.settings.is_directory();
+        let server = if is_directory { OutsideServer::Directory } else { OutsideServer::Provider };
+        let outage = answer.as_ref().err().filter(|error| !error.is_about_person());
+        if outage.is_some() {
+            server.count_failure();
+        }
+        let error = outage.map(|error| error_line(error));
+        service.node().outages().set_connector(server, &self.record, error);
+        answer
+    }
+
     fn secret(&self, service: &Service) -> Result<Secret, Failure> {
         let bytes = service.unseal_stored(SECRET_PURPOSE, &self.record.secret_sealed)?;
         Ok(Secret::new(String::from_utf8_lossy(&bytes).into_owned()))
     }
+}
+
+type ConnectorRequests<'a, T> = BoxFuture<'a, Result<T, ConnectorError>>;
+
+/// Runs requests to a provider or a directory. See [`contain`].
+async fn contained<T>(
+    wait: Duration,
+    requests: ConnectorRequests<'_, T>,
+) -> Result<T, ConnectorError> {
+    contain(wait, requests).await?
 }
 
 /// Refuses the tokens of a user whose connector is gone, or has not confirmed them for too long.

@@ -377,6 +377,9 @@ pub const NUMBERED_FOLDERS: u32 = 100;
 pub const PEOPLE_PREVIEWED: usize = 10_000;
 /// The maximum number of people that a cell's card counts.
 pub(crate) const PEOPLE_COUNTED: usize = 200;
+/// The number of links whose cookies a browser keeps over HTTPS. By default, nginx has 8 KiB for
+/// all cookies together.
+pub(crate) const LINKS_PER_BROWSER: usize = 24;
 /// The lifetime of a link visitor's session.
 pub const LINK_SESSION_LIFETIME: Duration = Duration::from_secs(24 * 3_600);
 /// The maximum number of requests for unknown links from one address in [`ATTEMPT_WINDOW`].
@@ -404,9 +407,19 @@ pub const MAIL_RECIPIENTS: usize = 20;
 pub const MAIL_NOTE_BYTES: usize = 2_000;
 /// The length at which the text of a mail is cut.
 pub const MAIL_TEXT_BYTES: usize = 8_000;
-/// The timeout for handing one mail to the SMTP server. It is shorter than the time for which a
-/// node reserves the mail, so that no other node sends it meanwhile.
+/// The maximum time for connecting and signing in to the SMTP server.
 pub const SMTP_WAIT: Duration = Duration::from_secs(25);
+/// The maximum time in which the server then accepts a mail. It may scan the mail first, and will
+/// deliver it even if its client has given up.
+pub(crate) const SMTP_ACCEPT_WAIT: Duration = Duration::from_secs(300);
+/// The maximum time for the answer to `QUIT`, which changes nothing.
+pub(crate) const SMTP_QUIT_WAIT: Duration = Duration::from_secs(1);
+/// The time before the end of its claim at which a node claims a mail again.
+pub(crate) const MAIL_CLAIM_MARGIN: Duration = Duration::from_secs(30);
+/// The maximum number of times that it tries so. Two renewals outlast the longest delivery.
+pub(crate) const MAIL_CLAIM_RENEWALS: u32 = 4;
+/// The length at which the error of an outside server is cut.
+pub(crate) const OUTSIDE_ERROR_BYTES: usize = 1_000;
 /// The number of attempts after which a mail is given up. They take about two days.
 pub const MAIL_ATTEMPTS: u32 = 50;
 /// The length at which the answer with an access token for SMTP is cut.

@@ -23,6 +23,7 @@ const JOBS_ENDED: &str = "skep_api_jobs_ended_total";
 const THUMBNAILS: &str = "skep_api_thumbnails_made_total";
 const REFUSALS: &str = "skep_api_refusals_total";
 const AUDITED_READS: &str = "skep_api_audited_reads_total";
+const OUTSIDE_FAILURES: &str = "skep_outside_failures_total";
 
 const STATUS_CLASSES: [&str; 5] = ["1xx", "2xx", "3xx", "4xx", "5xx"];
 
@@ -39,6 +40,7 @@ pub fn describe() {
     describe_gauge!(CONNECTIONS, "Open client connections.");
     describe_counter!(SIGN_INS, "Authentication attempts, by kind and result.");
     describe_counter!(THUMBNAILS, "Images that this node has tried to scale down.");
+    describe_counter!(OUTSIDE_FAILURES, "Failed attempts to use an outside server, by its kind.");
     describe_gauge!(JOBS_RUNNING, "Jobs running on this node.");
     describe_counter!(JOBS_ENDED, "Jobs finished on this node, by result.");
     describe_counter!(
@@ -112,6 +114,11 @@ pub(crate) fn request(interface: Interface, status: u16, took: Duration) {
 /// Counts an image that was scaled down or found unsuitable.
 pub(crate) fn thumbnail_made() {
     counter!(THUMBNAILS).increment(1);
+}
+
+/// Counts a failed attempt to use an outside server.
+pub(crate) fn outside_failure(server: &'static str) {
+    counter!(OUTSIDE_FAILURES, "server" => server).increment(1);
 }
 
 /// Counts uploaded content bytes.

@@ -13,6 +13,7 @@ mod cluster;
 pub mod drain_estimate;
 pub mod growth;
 mod node_details;
+pub mod outside;
 pub mod peer_requests;
 mod proposal;
 pub mod protocols;
@@ -314,6 +315,11 @@ pub trait NodePort: Send + Sync {
 
     /// Returns the meters in which the API counts its requests for the status.
     fn protocols(&self) -> &ProtocolMeters;
+
+    /// Returns the record in which the API notes failing outside servers for the status.
+    fn outages(&self) -> outside::OutsideOutages {
+        outside::OutsideOutages::default()
+    }
 
     /// Returns the names of the node's running background tasks.
     fn tasks(&self) -> Vec<String>;

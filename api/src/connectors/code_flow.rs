@@ -154,7 +154,7 @@ impl CodeFlow {
             verifier: &self.derived("verifier"),
             nonce: &self.derived("nonce"),
         };
-        let person = provider.identify(&grant).await;
+        let person = connector.ask(service, Box::pin(provider.identify(&grant))).await;
         drop(turn);
         metrics::sign_in("provider", person.is_ok());
         let accounts = ConnectorAccounts { service, connector: &connector, view: &view, context };
@@ -207,6 +207,7 @@ async fn provider_of(app: &App, connector: &Connector) -> Result<Arc<OpenIdProvi
         return Ok(provider);
     }
     let found = OpenIdProvider::discover(&connector.settings, connector.secret(app.service())?);
+    let found = connector.ask(app.service(), Box::pin(found));
     let provider = Arc::new(found.await.map_err(ConnectorError::at_sign_in)?);
     providers.recent().insert(key, (Instant::now(), Arc::clone(&provider)));
     Ok(provider)

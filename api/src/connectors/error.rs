@@ -6,6 +6,7 @@ use std::sync::LazyLock;
 use skep_admission::log_allowance::LogAllowance;
 
 use crate::error_code::{ErrorCode, Failure};
+use crate::ports::outside::{ExchangeFault, error_line};
 
 /// The message for somebody who signs in during an outage. Its cause would name internal servers.
 pub(crate) const OUTAGE: &str = "your organisation's sign-in service is not available; try again \
@@ -15,6 +16,10 @@ pub(crate) const OUTAGE: &str = "your organisation's sign-in service is not avai
 pub(super) enum ConnectorError {
     #[error("cannot reach {url}: {}", explained(.cause.as_ref()))]
     Unreachable { url: String, cause: Box<dyn Error + Send + Sync> },
+    #[error(transparent)]
+    Exchange(#[from] ExchangeFault),
+    #[error("the connection to the directory has ended: {0}")]
+    Disconnected(String),
     #[error("Authority: expected certificates in PEM form")]
     Authority,
     #[error("the directory refuses the service account or its password: {0}")]
@@ -28,7 +33,7 @@ pub(super) enum ConnectorError {
     #[error("no user is in an allowed group; check the groups' names and their base DN")]
     NobodyAllowed,
     #[error("the directory failed: {0}")]
-    Directory(Box<ldap3::LdapError>),
+    Directory(#[source] Box<ldap3::LdapError>),
     #[error("the entry {dn} has no readable {attribute}")]
     MissingAttribute { dn: String, attribute: String },
     #[error("{url} answered with the status {status}, and not as an OpenID provider does")]
@@ -65,6 +70,11 @@ impl From<ldap3::LdapError> for ConnectorError {
 }
 
 impl ConnectorError {
+    /// Returns true if the server works, and only this person's sign-in has failed.
+    pub(super) fn is_about_person(&self) -> bool {
+        matches!(self, Self::Grant(_) | Self::Incomplete { .. })
+    }
+
     /// Returns the failure for somebody who is signing in, and logs the cause of an outage.
     pub(super) fn at_sign_in(self) -> Failure {
         if matches!(self, Self::Grant(_) | Self::Token(_) | Self::Incomplete { .. }) {
@@ -72,14 +82,14 @@ impl ConnectorError {
         }
         static ALLOWANCE: LazyLock<LogAllowance> = LazyLock::new(LogAllowance::default);
         if ALLOWANCE.take(tokio::time::Instant::now()).is_some() {
-            tracing::warn!(error = %self, "a connector failed during a sign-in");
+            tracing::warn!(error = %error_line(&self), "a connector failed during a sign-in");
         }
         Failure::new(ErrorCode::Unavailable, OUTAGE)
     }
 
     /// Returns the failure for an administrator, who can correct the settings.
     pub(super) fn in_full(self) -> Failure {
-        Failure::new(ErrorCode::BadRequest, self.to_string())
+        Failure::new(ErrorCode::BadRequest, error_line(&self))
     }
 }
 

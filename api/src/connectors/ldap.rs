@@ -3,25 +3,27 @@
 //! Invariant: a search returns all of its entries, or fails.
 //! Source: RFC 4511; RFC 4513; RFC 2696 for pages.
 
+mod connection;
 mod entry;
 mod groups;
+mod message;
 pub(super) mod schema;
 
-use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use ldap3::controls::{ControlType, PagedResults};
-use ldap3::{
-    Ldap, LdapConnAsync, LdapConnSettings, LdapError, LdapResult, Scope, SearchEntry, SearchResult,
-};
-use tokio::task::JoinSet;
+use ldap3::{LdapError, LdapResult, Scope, SearchEntry, SearchResult};
 
+use self::connection::LdapConnection;
 pub(super) use self::entry::LdapEntry;
 use self::schema::DirectorySchema;
 use super::error::ConnectorError;
 use super::person::OutsidePerson;
 use super::settings::ConnectorSettings;
-use super::tls;
-use crate::limits::{CONNECTOR_WAIT, DIRECTORY_ENTRIES, DIRECTORY_PAGE, DIRECTORY_SEARCH_WAIT};
+use crate::limits::{
+    CONNECTOR_WAIT, DIRECTORY_ARRIVING_BYTES, DIRECTORY_ENTRIES, DIRECTORY_KEPT_BYTES,
+    DIRECTORY_PAGE, DIRECTORY_SEARCH_WAIT, DIRECTORY_SIGN_IN_BYTES,
+};
 use crate::secret::Secret;
 
 const SUCCESS: u32 = 0;
@@ -42,11 +44,19 @@ pub(super) enum BindVerdict {
     Refused,
 }
 
+/// The purpose of a connection, which decides how much memory its answers may take.
+#[derive(Clone, Copy)]
+pub(super) enum DirectoryUse {
+    SignIn,
+    ReadAll,
+}
+
 /// A connection that is bound as the service account. Dropping it closes the socket.
 pub(super) struct LdapDirectory {
-    ldap: Ldap,
+    connection: LdapConnection,
     schema: DirectorySchema,
-    _driver: JoinSet<Result<(), LdapError>>,
+    kept_bytes: AtomicUsize,
+    kept_bytes_max: usize,
 }
 
 impl LdapDirectory {
@@ -54,44 +64,48 @@ impl LdapDirectory {
     pub(super) async fn open(
         settings: &ConnectorSettings,
         secret: &Secret,
+        purpose: DirectoryUse,
     ) -> Result<Self, ConnectorError> {
         let mut urls: Vec<&str> = settings.url.split_whitespace().collect();
         let last = urls.pop().unwrap_or_default();
         for url in urls {
-            match Self::open_at(url, settings, secret).await {
+            match Self::open_at(url, settings, secret, purpose).await {
                 Ok(directory) => return Ok(directory),
                 Err(error) => tracing::debug!(%error, "the directory's next server is tried"),
             }
         }
-        Self::open_at(last, settings, secret).await
+        Self::open_at(last, settings, secret, purpose).await
     }
 
     pub(super) async fn open_at(
         url: &str,
         settings: &ConnectorSettings,
         secret: &Secret,
+        purpose: DirectoryUse,
     ) -> Result<Self, ConnectorError> {
-        let unreachable = |cause: LdapError| ConnectorError::Unreachable {
-            url: url.to_owned(),
-            cause: Box::new(cause),
+        let (answer_bytes, kept_bytes_max) = match purpose {
+            DirectoryUse::SignIn => (DIRECTORY_SIGN_IN_BYTES, DIRECTORY_SIGN_IN_BYTES),
+            DirectoryUse::ReadAll => (DIRECTORY_ARRIVING_BYTES, DIRECTORY_KEPT_BYTES),
         };
-        let options = LdapConnSettings::new()
-            .set_conn_timeout(CONNECTOR_WAIT)
-            .set_starttls(!settings.without_tls)
-            .set_config(Arc::new(tls::client_config(&settings.authority)?));
-        let (connection, mut ldap) =
-            LdapConnAsync::with_settings(options, url).await.map_err(unreachable)?;
-        let mut driver = JoinSet::new();
-        driver.spawn(connection.drive());
+        let connection = LdapConnection::open(url, settings, answer_bytes).await?;
         if !settings.bind_dn.is_empty() {
-            let bind = ldap.with_timeout(CONNECTOR_WAIT);
-            let result = bind.simple_bind(&settings.bind_dn, secret.expose()).await;
-            let result = result.map_err(unreachable)?;
+            let mut ldap = connection.handle(CONNECTOR_WAIT);
+            let bind = ldap.simple_bind(&settings.bind_dn, secret.expose());
+            let result = connection.run(Box::pin(bind)).await.map_err(|cause| {
+                ConnectorError::Unreachable { url: url.to_owned(), cause: Box::new(cause) }
+            })?;
             if result.rc != SUCCESS {
                 return Err(ConnectorError::ServiceAccount(Box::new(result)));
             }
         }
-        Ok(Self { ldap, schema: DirectorySchema::of(settings), _driver: driver })
+        let schema = DirectorySchema::of(settings);
+        Ok(Self { connection, schema, kept_bytes: AtomicUsize::new(0), kept_bytes_max })
+    }
+
+    /// Counts memory that outlasts a request, so that answers cannot add up without end.
+    fn keep(&self, bytes: usize) -> Result<(), ConnectorError> {
+        let kept = self.kept_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes;
+        if kept > self.kept_bytes_max { Err(ConnectorError::TooManyEntries) } else { Ok(()) }
     }
 
     /// Finds the only user with this folded login, or else with this address.
@@ -112,15 +126,19 @@ impl LdapDirectory {
     /// Reads all users in pages.
     pub(super) async fn users(&self) -> Result<Vec<LdapEntry>, ConnectorError> {
         let (base, filter) = (&self.schema.base, self.schema.users());
-        let (mut ldap, mut entries, mut cookie) = (self.ldap.clone(), Vec::new(), Vec::new());
+        let mut entries = Vec::new();
+        let mut cookie = Vec::new();
         // A server may send empty pages, so the pages are counted as well as the entries.
         for _page in 0..DIRECTORY_ENTRIES {
+            let mut ldap = self.connection.handle(DIRECTORY_SEARCH_WAIT);
             ldap.with_controls(PagedResults { size: DIRECTORY_PAGE.into(), cookie });
-            ldap.with_timeout(DIRECTORY_SEARCH_WAIT);
             let wanted = self.schema.user_attributes();
-            let found = ldap.search(base, Scope::Subtree, &filter, wanted).await?;
-            cookie = next_page(&found.1);
-            entries.extend(complete(found, base)?);
+            let search = ldap.search(base, Scope::Subtree, &filter, wanted);
+            let found = self.connection.run(Box::pin(search)).await?;
+            cookie = next_page(&found.1)?;
+            let page = complete(found, base)?;
+            self.keep(page.iter().map(LdapEntry::size_bytes).sum())?;
+            entries.extend(page);
             if entries.len() > DIRECTORY_ENTRIES {
                 break;
             }
@@ -142,11 +160,14 @@ impl LdapDirectory {
             return Err(error);
         }
         let memberships = groups::Memberships::read(self, users).await?;
-        let people = users.iter().map(|user| OutsidePerson {
-            groups: memberships.of(&user.dn),
-            ..self.schema.person(user, now_micros)
-        });
-        Ok(people.collect())
+        let mut people = Vec::new();
+        for user in users {
+            let groups = memberships.of(&user.dn);
+            self.keep(groups.iter().map(groups::size_bytes).sum())?;
+            people.push(OutsidePerson { groups, ..self.schema.person(user, now_micros) });
+            tokio::task::coop::consume_budget().await;
+        }
+        Ok(people)
     }
 
     /// Returns an error for each name in the settings that fits several groups.
@@ -158,7 +179,7 @@ impl LdapDirectory {
 
     /// Checks a password. That ends the connection, because it has then lost the service account.
     pub(super) async fn try_password(
-        mut self,
+        self,
         user: &LdapEntry,
         password: &Secret,
     ) -> Result<BindVerdict, ConnectorError> {
@@ -166,8 +187,9 @@ impl LdapDirectory {
         if password.expose().is_empty() || password.expose().contains('\0') {
             return Ok(BindVerdict::Refused);
         }
-        let bind = self.ldap.with_timeout(DIRECTORY_SEARCH_WAIT);
-        let result = bind.simple_bind(&user.dn, password.expose()).await?;
+        let mut ldap = self.connection.handle(DIRECTORY_SEARCH_WAIT);
+        let bind = ldap.simple_bind(&user.dn, password.expose());
+        let result = self.connection.run(Box::pin(bind)).await?;
         // Active Directory gives the cause in its message, and `52e` is a wrong password.
         let has_other_cause = result.text.contains(", data ") && !result.text.contains("data 52e");
         if result.rc == INVALID_CREDENTIALS && !has_other_cause && user.shows_password_changes() {
@@ -187,17 +209,20 @@ impl LdapDirectory {
         filter: String,
         attributes: Vec<String>,
     ) -> Result<Vec<LdapEntry>, ConnectorError> {
-        let mut ldap = self.ldap.clone();
-        ldap.with_timeout(DIRECTORY_SEARCH_WAIT);
-        let found = ldap.search(base, Scope::Subtree, &filter, attributes).await?;
+        let mut ldap = self.connection.handle(DIRECTORY_SEARCH_WAIT);
+        let search = ldap.search(base, Scope::Subtree, &filter, attributes);
+        let found = self.connection.run(Box::pin(search)).await?;
         complete(found, base)
     }
 }
 
 /// Returns the cookie of the next page, which is empty after the last one.
-fn next_page(result: &LdapResult) -> Vec<u8> {
+fn next_page(result: &LdapResult) -> Result<Vec<u8>, LdapError> {
     let control = result.ctrls.iter().find(|it| matches!(it.0, Some(ControlType::PagedResults)));
-    control.map(|control| control.1.parse::<PagedResults>().cookie).unwrap_or_default()
+    let Some(control) = control else { return Ok(Vec::new()) };
+    // The check of the message has taken this value for plain bytes.
+    message::check(control.1.val.as_deref().unwrap_or_default())?;
+    Ok(control.1.parse::<PagedResults>().cookie)
 }
 
 fn complete(found: SearchResult, base: &str) -> Result<Vec<LdapEntry>, ConnectorError> {

@@ -18,7 +18,7 @@ use tokio::time::{Instant, sleep};
 use super::Connector;
 use super::accounts::ConnectorAccounts;
 use super::error::ConnectorError;
-use super::ldap::LdapDirectory;
+use super::ldap::{DirectoryUse, LdapDirectory};
 use super::person::OutsidePerson;
 use super::refused::RefusedPasswords;
 use super::turns::ConnectorTurns;
@@ -164,7 +164,8 @@ impl<'a> DirectorySignIn<'a> {
         let mut outage = None;
         for connector in &self.directories {
             let secret = connector.secret(self.app.service())?;
-            let person = match self.ask(connector, &secret).await {
+            let verdict = connector.ask(self.app.service(), Box::pin(self.ask(connector, &secret)));
+            let person = match verdict.await {
                 Ok(DirectoryVerdict::Right(person)) => Some((connector, person)),
                 Ok(DirectoryVerdict::Wrong) => None,
                 Ok(DirectoryVerdict::Unknown) => continue,
@@ -187,7 +188,8 @@ impl<'a> DirectorySignIn<'a> {
         connector: &Connector,
         secret: &Secret,
     ) -> Result<DirectoryVerdict, ConnectorError> {
-        let directory = LdapDirectory::open(&connector.settings, secret).await?;
+        let directory =
+            LdapDirectory::open(&connector.settings, secret, DirectoryUse::SignIn).await?;
         let Some(entry) = directory.find(&self.name).await? else {
             return Ok(DirectoryVerdict::Unknown);
         };

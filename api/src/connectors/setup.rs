@@ -11,11 +11,11 @@ use utoipa::ToSchema;
 use super::accounts::{named_account, operation};
 use super::code_flow::{check_site, redirect_uri};
 use super::error::ConnectorError;
-use super::ldap::{LdapDirectory, LdapEntry};
+use super::ldap::{DirectoryUse, LdapDirectory, LdapEntry};
 use super::oidc::OpenIdProvider;
 use super::person::{Membership, OutsidePerson, named_role};
 use super::settings::ConnectorSettings;
-use super::{Connector, SECRET_PURPOSE};
+use super::{Connector, SECRET_PURPOSE, contained};
 use crate::app::Caller;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
@@ -89,13 +89,17 @@ impl ConnectorDraft {
         let secret = self.checked_secret(caller, name)?;
         if !self.settings.is_directory() {
             check_site(caller.app(), site)?;
-            let provider = OpenIdProvider::discover(&self.settings, secret).await;
-            let provider = provider.map_err(ConnectorError::in_full)?;
-            provider.probe(&redirect_uri(site, name)).await.map_err(ConnectorError::in_full)?;
+            let test = async {
+                let provider = OpenIdProvider::discover(&self.settings, secret).await?;
+                provider.probe(&redirect_uri(site, name)).await
+            };
+            let tested = contained(limits::CONNECTOR_SIGN_IN_WAIT, Box::pin(test)).await;
+            tested.map_err(ConnectorError::in_full)?;
             return Ok(ConnectorTestReport::default());
         }
         self.choose_group_filter(caller, name)?;
-        let report = self.test_directory(&secret, caller.service().now_micros()).await;
+        let test = self.test_directory(&secret, caller.service().now_micros());
+        let report = contained(limits::DIRECTORY_READ_WAIT, Box::pin(test)).await;
         let report = report.map_err(ConnectorError::in_full)?;
         let why = match (report.users, report.sample.len()) {
             (0, _) => "the directory answers, but shows no user; check the base and the filter",
@@ -113,9 +117,9 @@ impl ConnectorDraft {
         let settings = &self.settings;
         let urls: Vec<&str> = settings.url.split_whitespace().collect();
         for url in urls {
-            LdapDirectory::open_at(url, settings, secret).await?;
+            LdapDirectory::open_at(url, settings, secret, DirectoryUse::SignIn).await?;
         }
-        let directory = LdapDirectory::open(settings, secret).await?;
+        let directory = LdapDirectory::open(settings, secret, DirectoryUse::ReadAll).await?;
         let mut entries = directory.users().await?;
         let users = entries.len();
         let login = folded_login(self.login.as_deref().unwrap_or_default());

@@ -18,6 +18,24 @@ pub const DIRECTORY_PAGE: u16 = 500;
 pub const DIRECTORY_REQUESTS: usize = 16;
 /// The maximum time for which a directory may be silent during a search or a password check.
 pub const DIRECTORY_SEARCH_WAIT: Duration = Duration::from_secs(15);
+/// The maximum time for the whole answer to one request to a directory.
+pub(crate) const DIRECTORY_ANSWER_WAIT: Duration = Duration::from_secs(60);
+/// The maximum time for reading a whole directory.
+pub(crate) const DIRECTORY_READ_WAIT: Duration = Duration::from_secs(3_600);
+/// The maximum size of one message of a directory, such as an entry.
+pub(crate) const DIRECTORY_MESSAGE_BYTES: usize = 1 << 20;
+/// The maximum nesting of such a message. An entry has five levels.
+pub(crate) const DIRECTORY_MESSAGE_DEPTH: usize = 16;
+/// The memory for a directory's answers during a sign-in, and also for what is kept of them.
+pub(crate) const DIRECTORY_SIGN_IN_BYTES: usize = 8 << 20;
+/// The memory for the answers that are arriving while a whole directory is read.
+pub(crate) const DIRECTORY_ARRIVING_BYTES: usize = 64 << 20;
+/// The memory for all users of a directory and their memberships.
+pub(crate) const DIRECTORY_KEPT_BYTES: usize = 1 << 30;
+/// The maximum time for all requests of one sign-in to a directory or a provider.
+pub(crate) const CONNECTOR_SIGN_IN_WAIT: Duration = Duration::from_secs(60);
+/// The time for which the status shows that such a server has failed during a sign-in.
+pub(crate) const SIGN_IN_OUTAGE_SHOWN: Duration = Duration::from_secs(900);
 /// The number of people that the test of a directory shows.
 pub const DIRECTORY_SAMPLE: usize = 5;
 /// The time for which HTTP Basic accepts a password after a directory has checked it.

@@ -6,6 +6,7 @@
 mod access_token;
 mod delivery;
 mod refusal;
+mod session;
 pub(crate) mod share_mail;
 
 use lettre::message::Mailbox;
@@ -23,6 +24,7 @@ use super::{Service, id_bytes};
 use crate::auth::rights::{Administer, Authorized, Cluster};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
+use crate::ports::outside::error_line;
 use crate::request::context::RequestContext;
 use crate::secret::Secret;
 
@@ -125,7 +127,7 @@ impl Service {
         let mail = mail.ok_or_else(|| bad_request("To: this is not an email address"))?;
         self.deliver(&settings, &mail)
             .await
-            .map_err(|error| bad_request(format!("the mail was not sent: {error}")))
+            .map_err(|error| bad_request(format!("the mail was not sent: {}", error_line(&error))))
     }
 
     /// Encodes and seals a mail. Returns `None` if its address is invalid.
@@ -134,6 +136,8 @@ impl Service {
         let id = RecordId(self.draw_id());
         let subject = mail.subject.chars().filter(|letter| !letter.is_control());
         let mut text = mail.text.clone();
+        // Some servers take a dot between bare carriage returns for the end of the mail.
+        text.retain(|letter| !letter.is_control() || matches!(letter, '\n' | '\t'));
         text.truncate(text.floor_char_boundary(limits::MAIL_TEXT_BYTES));
         if !mail.path.is_empty() {
             text = format!("{text}\n\n{}{}\n", settings.site_url, mail.path);
@@ -183,7 +187,7 @@ fn check(settings: &MailSettings) -> Result<(), Failure> {
     let is_certificate = || {
         pem.contains("-----BEGIN CERTIFICATE-----")
             && !pem.contains("PRIVATE KEY")
-            && delivery::tls_of(settings).is_ok()
+            && session::tls_of(settings).is_ok()
     };
     let is_https = |url: &str| url.parse::<http::Uri>().is_ok() && url.starts_with("https://");
     let oauth = settings.oauth.as_ref();

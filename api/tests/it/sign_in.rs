@@ -3,6 +3,7 @@
 mod connectors;
 mod creators;
 mod factors;
+mod faulty_servers;
 mod mail;
 mod mail_relays;
 mod oidc;

@@ -3,6 +3,7 @@
 mod bucket;
 mod drill;
 mod faults;
+mod faulty_bucket;
 mod format;
 mod memory;
 mod mistakes;

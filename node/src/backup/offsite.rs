@@ -9,6 +9,7 @@
 //! - Only `prune` deletes data, and never during a run ([`lock`]).
 //! - The target and the master key are enough to read everything.
 
+mod bounded_http;
 pub(crate) mod catalog;
 pub(crate) mod credentials;
 pub(crate) mod errors;

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use skep_api::ports::outside::OutsideOutages;
 use skep_api::ports::{ClusterStatus, NodeSetup, ProtocolStatus, TransferStatus};
 use skep_api::protocols::ProtocolMeters;
 use skep_placement::ids::NodeId;
@@ -24,6 +25,7 @@ pub struct DetailsSource {
     tls: Arc<NodeTls>,
     served: Option<Arc<ServedCertificate>>,
     pub(crate) protocols: ProtocolMeters,
+    pub(crate) outages: OutsideOutages,
     folders: watch::Receiver<FolderReport>,
 }
 
@@ -36,6 +38,9 @@ pub(crate) struct NodeDetails {
     transfers: TransferStatus,
     #[serde(default)]
     folders: FolderReport,
+    /// The warnings about outside servers.
+    #[serde(default)]
+    outages: Vec<String>,
 }
 
 impl DetailsSource {
@@ -61,7 +66,14 @@ impl DetailsSource {
             memory_budget_bytes: config.memory.budget_bytes,
             data_folder_room_bytes: None,
         };
-        Self { setup, tls, served, folders, protocols: ProtocolMeters::default() }
+        Self {
+            setup,
+            tls,
+            served,
+            folders,
+            protocols: ProtocolMeters::default(),
+            outages: OutsideOutages::default(),
+        }
     }
 
     /// Returns the current facts.
@@ -87,6 +99,7 @@ impl DetailsSource {
             protocols: self.protocols.report(self.setup.node),
             transfers,
             folders: self.folders.borrow().clone(),
+            outages: self.outages.warnings(&metadata.system_stale()),
         }
     }
 }
@@ -100,6 +113,7 @@ impl NodeDetails {
             protocols: ProtocolMeters::silent(node.0),
             transfers: TransferStatus::default(),
             folders: FolderReport::default(),
+            outages: Vec::new(),
         }
     }
 
@@ -109,6 +123,9 @@ impl NodeDetails {
             row.certificate_expires_at = self.certificate_expires_at;
         }
         self.folders.add_to(status, node);
+        status
+            .warnings
+            .extend(self.outages.iter().map(|text| format!("node {} reports: {text}", node.0)));
         status.setups.extend(self.setup);
         status.protocols.extend(self.protocols);
         status.transfers.sources.extend(self.transfers.sources);

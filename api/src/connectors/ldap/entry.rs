@@ -3,6 +3,7 @@
 use ldap3::SearchEntry;
 use skep_metadata::state::name::folded_login;
 
+use super::message::ELEMENT_BYTES;
 use crate::connectors::DAY_MICROS;
 
 /// The attributes that show whether an account is closed or locked, and its primary group.
@@ -42,6 +43,13 @@ impl From<SearchEntry> for LdapEntry {
 }
 
 impl LdapEntry {
+    /// Returns an estimate of the entry's size in memory.
+    pub(super) fn size_bytes(&self) -> usize {
+        let names = self.attributes.iter().map(|(name, _)| name.len());
+        let values = self.attributes.iter().flat_map(|(_, values)| values).map(Vec::len);
+        names.chain(values).chain([self.dn.len()]).map(|length| length + ELEMENT_BYTES).sum()
+    }
+
     pub(super) fn values(&self, attribute: &str) -> &[Vec<u8>] {
         let found = self.attributes.iter().find(|(name, _)| name.eq_ignore_ascii_case(attribute));
         found.map(|(_, values)| values.as_slice()).unwrap_or_default()

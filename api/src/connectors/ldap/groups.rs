@@ -63,8 +63,10 @@ impl Memberships {
             let answers = try_join_all(searches).await?;
             for (member, groups) in batch.iter().zip(answers) {
                 for group in groups {
+                    directory.keep(size_of::<String>() + group.dn.len())?;
                     self.parents.entry(member.dn.clone()).or_default().push(group.dn.clone());
                     if self.groups.insert(group.dn.clone(), schema.group(&group)).is_none() {
+                        directory.keep(group.size_bytes())?;
                         new.push(group);
                     }
                 }
@@ -75,6 +77,11 @@ impl Memberships {
         }
         Ok(new)
     }
+}
+
+/// Returns the size of a group in memory.
+pub(super) fn size_bytes(group: &OutsideGroup) -> usize {
+    size_of::<OutsideGroup>() + group.id.len() + group.name.len() + group.full_name.len()
 }
 
 /// Returns the short names in the settings that several groups have, with those groups' full names.
@@ -92,6 +99,7 @@ pub(super) async fn namesakes(
         for (name, mut groups) in batch.iter().zip(try_join_all(searches).await?) {
             groups.retain(|group| schema.group(group).matches(name));
             if groups.len() > 1 {
+                directory.keep(groups.iter().map(LdapEntry::size_bytes).sum())?;
                 namesakes.insert(name.clone(), groups.into_iter().map(|group| group.dn).collect());
             }
         }

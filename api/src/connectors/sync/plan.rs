@@ -10,16 +10,17 @@ use skep_metadata::state::name::folded_login;
 use skep_metadata::wire::meta::v1::UserRecord;
 
 use super::ConnectorSyncOptions;
-use crate::connectors::DAY_MICROS;
 use crate::connectors::accounts::{ConnectorAccounts, suspension_problem};
 use crate::connectors::error::ConnectorError;
 use crate::connectors::labels::RoleLabels;
-use crate::connectors::ldap::LdapDirectory;
+use crate::connectors::ldap::{DirectoryUse, LdapDirectory};
 use crate::connectors::person::{Membership, OutsidePerson, one_line};
 use crate::connectors::recreated::RolesByGroup;
 use crate::connectors::statement::Statement;
+use crate::connectors::{DAY_MICROS, contained};
 use crate::error_code::Failure;
 use crate::limits;
+use crate::ports::outside::OutsideServer;
 
 const NO_ID: &str = "the entry has no readable id";
 
@@ -59,11 +60,14 @@ impl SyncPlan {
         }
         let secret = accounts.connector.secret(accounts.service)?;
         let read = async {
-            let directory = LdapDirectory::open(settings, &secret).await?;
+            let directory = LdapDirectory::open(settings, &secret, DirectoryUse::ReadAll).await?;
             let users = directory.users().await?;
             Ok((directory.people(&users, now_micros).await?, directory.ambiguities().await?))
         };
-        let (people, ambiguities) = read.await.map_err(ConnectorError::in_full)?;
+        let (people, ambiguities) = contained(limits::DIRECTORY_READ_WAIT, Box::pin(read))
+            .await
+            .inspect_err(|_| OutsideServer::Directory.count_failure())
+            .map_err(ConnectorError::in_full)?;
         let problems = ambiguities.iter().map(ToString::to_string).collect();
         let mut plan = Self { problems, ..Self::default() };
         let mut missing = unrevoked_users(accounts)?;

@@ -4,32 +4,26 @@
 //! Invariant: a mail leaves the queue only after the server has accepted it, or when we give up on
 //! it. A node that dies in between causes a duplicate, never a loss.
 
-use std::net::{IpAddr, Ipv4Addr};
+use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use lettre::address::{AddressError, Envelope};
 use lettre::message::Mailbox;
 use lettre::transport::smtp;
-use lettre::transport::smtp::authentication::{Credentials, Mechanism};
-use lettre::transport::smtp::client::{Certificate, Tls, TlsParameters};
-use lettre::transport::smtp::extension::ClientId;
-use lettre::{AsyncSmtpTransport, AsyncTransport, Tokio1Executor};
 use skep_admission::out_of_line;
 use skep_metadata::wire::meta::v1::sign_in_command::What;
-use skep_metadata::wire::meta::v1::{MailRecord, MailSecurity, MailSettings, QueuedMail};
+use skep_metadata::wire::meta::v1::{MailRecord, MailSettings, QueuedMail};
 use skep_raft::workers::WorkerName;
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
 use super::access_token::{MailTokenError, MailTokenRequest};
-use super::{MESSAGE_PURPOSE, PASSWORD_PURPOSE, REFRESH_TOKEN_PURPOSE, refusal};
+use super::{MESSAGE_PURPOSE, PASSWORD_PURPOSE, REFRESH_TOKEN_PURPOSE, refusal, session};
 use crate::error_code::Failure;
 use crate::limits;
-use crate::outside_tls::system_roots;
-use crate::request::context::RequestContext;
+use crate::ports::outside::{ExchangeFault, OutsideServer, contain, error_line};
 use crate::service::Service;
-
-type Smtp = AsyncSmtpTransport<Tokio1Executor>;
+use crate::service::jobs::worker::cluster_context;
 
 /// The reason why the SMTP server did not take a mail.
 #[derive(Debug, thiserror::Error)]
@@ -42,11 +36,17 @@ pub(super) enum DeliveryError {
     Sealed(#[from] Failure),
     #[error(transparent)]
     Token(#[from] MailTokenError),
-    #[error("the SMTP server or TokenUrl did not answer in time")]
-    TimedOut(#[from] tokio::time::error::Elapsed),
+    #[error(transparent)]
+    Exchange(#[from] ExchangeFault),
 }
 
 impl DeliveryError {
+    /// Returns true if the server works, but cannot use the recipient's mailbox at present.
+    fn is_mailbox_busy(&self) -> bool {
+        let Self::Smtp(error) = self else { return false };
+        error.status().is_some_and(|code| matches!(code.to_string().as_str(), "450" | "452"))
+    }
+
     /// Returns true if the server refuses this mail for good.
     fn is_final(&self) -> bool {
         let Self::Smtp(error) = self else { return false };
@@ -89,9 +89,17 @@ impl Service {
     /// Another node claimed the mail first, or the system group is unavailable.
     pub async fn deliver_next_mail(&self) -> Result<bool, Failure> {
         let view = self.metadata().system_stale();
-        let Some(settings) = view.mail_settings()? else { return Ok(false) };
+        let outages = self.node().outages();
+        let Some(settings) = view.mail_settings()? else {
+            outages.set_mail(None);
+            return Ok(false);
+        };
         let worker = self.metadata().worker(WorkerName::Mail);
-        worker.set_queue(view.mails_queued()?);
+        let queued = view.mails_queued()?;
+        worker.set_queue(queued);
+        if queued == 0 {
+            outages.set_mail(None);
+        }
         let now = self.now_micros().max(view.stamp()?);
         let Some((key, mail)) = view.next_mail()?.filter(|(key, _)| key.due_at.0 <= now) else {
             return Ok(false);
@@ -102,21 +110,60 @@ impl Service {
         }
         worker.admit(1).await;
         let _busy = worker.busy();
-        let context = RequestContext::new("mail".into(), Ipv4Addr::LOCALHOST.into());
-        let claim = QueuedMail { due_at: key.due_at.0, id: mail.id.clone() };
-        let due_at = self.propose_for_cluster(What::ClaimMail(claim), &context).await?.number;
-        if let Err(error) = self.deliver(&settings, &mail).await {
+        let claim =
+            self.claim_mail(QueuedMail { due_at: key.due_at.0, id: mail.id.clone() }).await?;
+        let ended = CancellationToken::new();
+        let delivery = async {
+            let sent = self.deliver(&settings, &mail).await;
+            ended.cancel();
+            sent
+        };
+        let (sent, claim) = tokio::join!(delivery, self.keep_mail_claimed(claim, &ended));
+        let outage = sent.as_ref().err().filter(|it| !it.is_final() && !it.is_mailbox_busy());
+        outages.set_mail(outage.map(|error| error_line(error)));
+        if let Err(error) = sent {
             let will_retry = !error.is_final() && mail.attempts < limits::MAIL_ATTEMPTS;
+            let error = error_line(&error);
             tracing::warn!(mail = %key.mail, %error, will_retry, "a mail was not sent");
-            worker.failed(&error);
+            OutsideServer::Mail.count_failure();
+            worker.failed(error);
             if will_retry {
                 return Ok(true);
             }
         }
-        let finish = QueuedMail { due_at, id: mail.id };
-        self.propose_for_cluster(What::FinishMail(finish), &context).await?;
+        self.propose_for_cluster(What::FinishMail(claim), &cluster_context("mail")).await?;
         worker.done(1);
         Ok(true)
+    }
+
+    /// Postpones a mail, and returns its new place in the queue.
+    async fn claim_mail(&self, mail: QueuedMail) -> Result<QueuedMail, Failure> {
+        let context = cluster_context("mail");
+        let done = self.propose_for_cluster(What::ClaimMail(mail.clone()), &context).await?;
+        Ok(QueuedMail { due_at: done.number, ..mail })
+    }
+
+    /// Renews a claim until the delivery has ended, and returns the last one. A renewal counts as
+    /// an attempt, and so lasts twice as long. It is never cancelled, because only its answer says
+    /// where the mail is.
+    async fn keep_mail_claimed(
+        &self,
+        mut claim: QueuedMail,
+        ended: &CancellationToken,
+    ) -> QueuedMail {
+        let mut renewals = 0;
+        while ended.run_until_cancelled(sleep(limits::MAIL_SEARCH)).await.is_some() {
+            let left = Duration::from_micros(claim.due_at.saturating_sub(self.now_micros()));
+            if left < limits::MAIL_CLAIM_MARGIN && renewals < limits::MAIL_CLAIM_RENEWALS {
+                renewals += 1;
+                self.node().outages().set_mail(Some("the server is slow to answer".to_owned()));
+                match self.claim_mail(claim.clone()).await {
+                    Ok(renewed) => claim = renewed,
+                    Err(failure) => tracing::info!(%failure, "a mail may be sent twice"),
+                }
+            }
+        }
+        claim
     }
 
     pub(super) async fn deliver(
@@ -124,32 +171,17 @@ impl Service {
         settings: &MailSettings,
         mail: &MailRecord,
     ) -> Result<(), DeliveryError> {
-        let (tls, usual_port) = match settings.security() {
-            MailSecurity::Unspecified => (Tls::Required(tls_of(settings)?), smtp::SUBMISSION_PORT),
-            MailSecurity::Tls => (Tls::Wrapper(tls_of(settings)?), smtp::SUBMISSIONS_PORT),
-            MailSecurity::None => (Tls::None, smtp::SMTP_PORT),
-        };
-        let mut server = Smtp::builder_dangerous(&settings.host)
-            .tls(tls)
-            .port(usual_port)
-            .hello_name(hello_name(&settings.site_url).unwrap_or_default());
-        let deadline = Instant::now() + limits::SMTP_WAIT;
-        if let Ok(port @ 1..) = u16::try_from(settings.port) {
-            server = server.port(port);
-        }
-        if !settings.user.is_empty() {
-            let secret = timeout_at(deadline, self.smtp_secret(settings)).await??;
-            server = server.credentials(Credentials::new(settings.user.clone(), secret));
-        }
-        if settings.oauth.is_some() {
-            server = server.authentication(vec![Mechanism::Xoauth2]);
-        }
         let from = settings.from.parse::<Mailbox>()?.email;
         let envelope =
             Envelope::new(Some(from), vec![mail.to.parse()?]).expect("there is a recipient");
         let message = self.unseal_stored(MESSAGE_PURPOSE, &mail.message_sealed)?;
-        let server: Smtp = server.build();
-        timeout_at(deadline, server.send_raw(&envelope, &message)).await??;
+        let open = async {
+            let secret = self.smtp_secret(settings).await?;
+            session::open(settings, secret).await.map_err(DeliveryError::Smtp)
+        };
+        let mut session = contain(limits::SMTP_WAIT, Box::pin(open)).await??;
+        contain(limits::SMTP_ACCEPT_WAIT, Box::pin(session.send(&envelope, &message))).await??;
+        let _accepted_anyway = contain(limits::SMTP_QUIT_WAIT, Box::pin(session.abort())).await;
         Ok(())
     }
 
@@ -172,25 +204,4 @@ impl Service {
         };
         Ok(request.send().await?)
     }
-}
-
-/// Returns the name for `EHLO`. Some relays hang up on a client that calls itself `[127.0.0.1]`.
-fn hello_name(site_url: &str) -> Option<ClientId> {
-    let url: http::Uri = site_url.parse().ok()?;
-    let host = url.host()?.trim_matches(['[', ']']);
-    Some(match host.parse::<IpAddr>() {
-        Ok(IpAddr::V4(address)) => ClientId::Ipv4(address),
-        Ok(IpAddr::V6(address)) => ClientId::Ipv6(address),
-        Err(_name) => ClientId::Domain(host.to_owned()),
-    })
-}
-
-/// Returns the parameters that verify the SMTP server's name and certificate.
-pub(super) fn tls_of(settings: &MailSettings) -> Result<TlsParameters, smtp::Error> {
-    let authority = Certificate::from_pem(settings.authority_pem.as_bytes())?;
-    let mut builder = TlsParameters::builder(settings.host.clone());
-    for root in system_roots() {
-        builder = builder.add_root_certificate(Certificate::from_der(root.to_vec())?);
-    }
-    builder.add_root_certificate(authority).build()
 }

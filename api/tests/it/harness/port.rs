@@ -11,6 +11,7 @@ use skep_api::app::{App, AppOptions, AppParts};
 use skep_api::convert::Conversion;
 use skep_api::error_code::{ErrorCode, Failure};
 use skep_api::peer_requests::{LiveNodes, PeerRequest};
+use skep_api::ports::outside::OutsideOutages;
 use skep_api::ports::{
     ByteStream, ClusterAction, ClusterStatus, NodePort, NodeStatus, PreparedAction, Readiness,
 };
@@ -27,6 +28,7 @@ pub(crate) struct FakePort {
     /// The assets of each peer, by path. Peers fail to make thumbnails.
     pub(crate) peers: Mutex<BTreeMap<NodeId, BTreeMap<String, Bytes>>>,
     pub(crate) protocols: ProtocolMeters,
+    pub(crate) outages: OutsideOutages,
     /// The sizes of the files that have been converted, in order.
     pub(crate) converted: Mutex<Vec<usize>>,
     /// The calls to peers wait while this is true. Each open call is one of its receivers.
@@ -51,6 +53,10 @@ impl Node {
 impl NodePort for FakePort {
     fn ready(&self) -> Readiness {
         Readiness { ready: true, reasons: Vec::new() }
+    }
+
+    fn outages(&self) -> OutsideOutages {
+        self.outages.clone()
     }
 
     fn protocols(&self) -> &ProtocolMeters {

@@ -260,7 +260,8 @@ async fn owners_can_mail_their_links_but_cannot_use_the_server_as_a_relay() {
     let send = async |who: &Person, address: &str, count: usize| {
         let mail = json!({
             "TemplateId": "PublicFile", "To": vec![json!({"Address": address}); count],
-            "TemplateData": {"ShareUuid": link["Uuid"], "Message": "Grüße"}, "Subject": "Pills",
+            "TemplateData": {"ShareUuid": link["Uuid"], "Message": "Grüße\r.\r\u{0}\t!"},
+            "Subject": "Pills",
         });
         node.status_as(who, "POST", "/a/mailer/send", mail).await
     };
@@ -271,7 +272,7 @@ async fn owners_can_mail_their_links_but_cannot_use_the_server_as_a_relay() {
     let mails = smtp.receive(&node).await;
     assert_eq!(column(&json!(mails), "/Subject"), ["ana shared \"plan\" with you"]);
     assert_eq!(link_in(&mails[0]), text_of(&link["LinkUrl"]));
-    assert!(text_of(&mails[0]["text"]).contains("> Grüße"), "{mails:?}");
+    assert!(text_of(&mails[0]["text"]).contains("> Grüße.\t!"), "{mails:?}");
     for status in [200, 200, 200, 200, 422] {
         assert_eq!(send(&ana, "x@example.org", 20).await, status);
     }
@@ -317,7 +318,7 @@ async fn mail_goes_over_tls_and_only_to_a_verified_server() {
             let refused = node.rest(&admin.token, "POST", "/a/skep/mail/test", &to).await;
             assert_eq!(refused.status, 400, "{security}: {field}");
             assert!(
-                security == "none" || refused.text().contains("certificate"),
+                security == "none" || refused.text().contains("invalid peer certificate"),
                 "{}",
                 refused.text()
             );

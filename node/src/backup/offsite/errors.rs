@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use skep_api::ports::outside::ExchangeFault;
 use skep_metadata::store::StateError;
 use skep_placement::ids::ClusterId;
 
@@ -23,6 +24,10 @@ pub(crate) enum OffsiteError {
     Setting { name: String, why: &'static str },
     #[error("cannot {action} {place}: {}", root_cause(source))]
     Store { action: &'static str, place: String, source: Box<object_store::Error> },
+    #[error("cannot use the target: {0}")]
+    Exchange(#[from] ExchangeFault),
+    #[error("the listing of {0} does not end")]
+    EndlessListing(String),
     #[error("{0} does not answer")]
     Silent(String),
     #[error("{0} is not a backup target; is its name right, and its disk mounted?")]

@@ -22,6 +22,16 @@ pub(super) const PACK_USE_PERCENT_MIN: u64 = 80;
 pub(super) const ANSWER_DEADLINE: Duration = Duration::from_secs(60);
 /// The time in which a bucket must take or deliver a pack.
 pub(super) const TRANSFER_DEADLINE: Duration = Duration::from_secs(900);
+/// The time in which an operation on any target must end, with all its retries.
+pub(super) const OPERATION_DEADLINE: Duration = Duration::from_secs(1200);
+/// The time for which a scheduled run may be without its lease before it counts as hung.
+pub(super) const SILENT_RUN_WAIT: Duration = Duration::from_secs(300);
+/// The size of the largest object. A manifest of this size lists 400 GiB of rows.
+pub(super) const OBJECT_BYTES_MAX: usize = 256 << 20;
+/// The size of the largest other answer of a bucket, such as an error or a page of a listing.
+pub(super) const REPLY_BYTES_MAX: usize = 8 << 20;
+/// The memory for the listing of any folder but that of the packs, which is never collected.
+pub(super) const LISTING_BYTES_MAX: usize = 128 << 20;
 /// The interval at which a lock in a target is renewed.
 pub(super) const LOCK_RENEWAL: Duration = Duration::from_secs(30);
 /// The age at which others ignore a lock. Its holder gives up at half of this.

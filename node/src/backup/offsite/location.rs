@@ -10,6 +10,7 @@ use object_store::local::LocalFileSystem;
 use object_store::path::Path;
 use object_store::prefix::PrefixStore;
 
+use super::bounded_http::BoundedConnector;
 use super::credentials::BucketCredentials;
 use super::errors::OffsiteError;
 
@@ -75,7 +76,8 @@ impl TargetLocation {
             }
             Self::Bucket { name, prefix } => {
                 let _already_there = rustls::crypto::ring::default_provider().install_default();
-                let store = credentials.builder()?.with_bucket_name(name.clone()).build();
+                let builder = credentials.builder()?.with_http_connector(BoundedConnector);
+                let store = builder.with_bucket_name(name.clone()).build();
                 Ok(Arc::new(PrefixStore::new(store.map_err(failed)?, prefix.clone())))
             }
         }

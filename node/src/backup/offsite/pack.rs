@@ -71,7 +71,9 @@ impl Pack {
         let path = object_name(name);
         let parsed = parse_name(name).filter(|_| object.location.to_string() == path);
         let Some((id, index_bytes)) = parsed else { return Ok(None) };
-        let sealed = match (1..=object.size).contains(&u64::from(index_bytes)) {
+        // The target has chosen both numbers.
+        let most = object.size.min(2 * PACK_BYTES as u64);
+        let sealed = match (1..=most).contains(&u64::from(index_bytes)) {
             true => target.get_range(&path, 0..u64::from(index_bytes)).await?,
             false => None,
         };

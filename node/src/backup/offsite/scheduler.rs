@@ -9,6 +9,7 @@ use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::Duration;
 
+use skep_api::ports::outside::OutsideServer;
 use skep_metadata::level::Level;
 use skep_metadata::state::limits::{BACKUP_LEASE_SECONDS, BACKUP_TEXT_BYTES_MAX};
 use skep_metadata::system_view::SystemView;
@@ -20,6 +21,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::credentials::{BucketCredentials, PREFIX};
 use super::key::BackupKey;
+use super::limits::SILENT_RUN_WAIT;
 use super::status;
 use crate::chunk_io::limits::BACKGROUND_DEADLINE;
 use crate::cluster_actions::ClusterActions;
@@ -65,11 +67,12 @@ impl BackupScheduler {
         let Err(error) = self.back_up(&schedule).await else {
             return tracing::info!(to = %schedule.target, "the scheduled backup is complete");
         };
+        OutsideServer::BackupTarget.count_failure();
         let mut error = error.to_string();
+        error.truncate(error.floor_char_boundary(BACKUP_TEXT_BYTES_MAX));
         tracing::warn!(to = %schedule.target, %error, "the scheduled backup has failed");
         // A run that has written a manifest has reported its result by itself.
         if self.is_current(&schedule).await {
-            error.truncate(error.floor_char_boundary(BACKUP_TEXT_BYTES_MAX));
             let end = EndBackup {
                 target: schedule.target,
                 made_at: 0,
@@ -105,7 +108,12 @@ impl BackupScheduler {
 
     async fn back_up(&self, schedule: &BackupSchedule) -> io::Result<()> {
         let mut command = self.command(schedule)?;
-        let ended = command.output().await?;
+        let ended = tokio::select! {
+            ended = command.output() => ended?,
+            () = self.wait_until_silent(&schedule.target) => {
+                return Err(io::Error::other("the run has stopped reporting; does its disk hang?"));
+            }
+        };
         if ended.status.success() {
             return Ok(());
         }
@@ -114,6 +122,18 @@ impl BackupScheduler {
             Some((_, error)) => error.trim().replace(char::is_control, " "),
             None => format!("the run ended with {}", ended.status),
         }))
+    }
+
+    /// Returns when a run has long been without its lease. On a hung mount, it cannot even exit.
+    async fn wait_until_silent(&self, target: &str) {
+        let metadata = &self.actions.metadata;
+        let mut seen_at = Instant::now();
+        while seen_at.elapsed() < SILENT_RUN_WAIT {
+            sleep(INTERVAL).await;
+            if status::current(metadata, &metadata.system_stale()).running.contains_key(target) {
+                seen_at = Instant::now();
+            }
+        }
     }
 
     fn command(&self, schedule: &BackupSchedule) -> io::Result<Command> {

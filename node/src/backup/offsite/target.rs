@@ -4,16 +4,17 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use futures_util::stream::BoxStream;
+use futures_util::stream::{BoxStream, try_unfold};
 use futures_util::{StreamExt, TryStreamExt};
 use object_store::path::Path;
 use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt, PutPayload};
 use serde::{Deserialize, Serialize};
+use skep_api::ports::outside::contain;
 
 use super::credentials::BucketCredentials;
 use super::errors::OffsiteError;
 use super::key::BackupKey;
-use super::limits::ANSWER_DEADLINE;
+use super::limits::{ANSWER_DEADLINE, LISTING_BYTES_MAX, OPERATION_DEADLINE};
 use super::location::TargetLocation;
 use super::manifest::BackupManifest;
 use crate::durable_file;
@@ -108,7 +109,7 @@ impl BackupTarget {
     }
 
     async fn require_empty(&self) -> Result<(), OffsiteError> {
-        let top = self.store.list_with_delimiter(None).await;
+        let top = contained(self.store.list_with_delimiter(None)).await?;
         let top = top.map_err(|error| self.location.failure("list", "", error))?;
         let paths = top.objects.iter().map(|object| &object.location).chain(&top.common_prefixes);
         // File systems and storage appliances keep folders of their own.
@@ -120,15 +121,13 @@ impl BackupTarget {
     }
 
     pub(super) async fn put(&self, name: &str, bytes: PutPayload) -> Result<(), OffsiteError> {
-        let stored = self.store.put(&Path::from(name), bytes).await;
+        let stored = contained(self.store.put(&Path::from(name), bytes)).await?;
         stored.map(drop).map_err(|error| self.location.failure("write", name, error))
     }
 
     pub(super) async fn get(&self, name: &str) -> Result<Option<Bytes>, OffsiteError> {
-        let bytes = match self.store.get(&Path::from(name)).await {
-            Ok(found) => found.bytes().await,
-            Err(error) => Err(error),
-        };
+        let path = Path::from(name);
+        let bytes = contained(async { self.store.get(&path).await?.bytes().await }).await?;
         self.if_present("read", name, bytes)
     }
 
@@ -137,11 +136,13 @@ impl BackupTarget {
         name: &str,
         range: Range<u64>,
     ) -> Result<Option<Bytes>, OffsiteError> {
-        self.if_present("read", name, self.store.get_range(&Path::from(name), range).await)
+        let bytes = contained(self.store.get_range(&Path::from(name), range)).await?;
+        self.if_present("read", name, bytes)
     }
 
     pub(super) async fn delete(&self, name: &str) -> Result<(), OffsiteError> {
-        self.if_present("delete", name, self.store.delete(&Path::from(name)).await).map(drop)
+        let deleted = contained(self.store.delete(&Path::from(name))).await?;
+        self.if_present("delete", name, deleted).map(drop)
     }
 
     /// Lists the objects in and below a folder, in any order.
@@ -149,9 +150,15 @@ impl BackupTarget {
         &self,
         folder: &'static str,
     ) -> BoxStream<'static, Result<ObjectMeta, OffsiteError>> {
-        let location = self.location.clone();
-        let objects = self.store.list(Some(&Path::from(folder)));
-        objects.map_err(move |error| location.failure("list", folder, error)).boxed()
+        let listing = TargetListing {
+            objects: self.store.list(Some(&Path::from(folder))),
+            location: self.location.clone(),
+            folder,
+            count: 0,
+            landmark: None,
+            bytes: 0,
+        };
+        try_unfold(listing, TargetListing::advance).boxed()
     }
 
     /// Returns the sorted names in a small folder.
@@ -173,5 +180,41 @@ impl BackupTarget {
             Err(object_store::Error::NotFound { .. }) => Ok(None),
             Err(error) => Err(self.location.failure(action, name, error)),
         }
+    }
+}
+
+async fn contained<T>(operation: impl Future<Output = T> + Send) -> Result<T, OffsiteError> {
+    Ok(contain(OPERATION_DEADLINE, Box::pin(operation)).await?)
+}
+
+/// A listing that fails if it stalls, runs in a circle or would fill the memory.
+struct TargetListing {
+    objects: BoxStream<'static, object_store::Result<ObjectMeta>>,
+    location: TargetLocation,
+    folder: &'static str,
+    count: u64,
+    /// An earlier name, which moves on at each power of two, so that any circle returns to it.
+    landmark: Option<Path>,
+    bytes: usize,
+}
+
+impl TargetListing {
+    async fn advance(mut self) -> Result<Option<(ObjectMeta, Self)>, OffsiteError> {
+        let Some(next) = contained(self.objects.next()).await? else { return Ok(None) };
+        let object = next.map_err(|error| self.location.failure("list", self.folder, error))?;
+        let name: &str = object.location.as_ref();
+        self.count += 1;
+        self.bytes += size_of::<ObjectMeta>() + name.len();
+        self.bytes += object.e_tag.as_ref().map_or(0, String::len);
+        // A file system may list a file twice if it is replaced meanwhile.
+        let is_circle = matches!(self.location, TargetLocation::Bucket { .. })
+            && self.landmark.as_ref() == Some(&object.location);
+        if is_circle || (self.folder != PACKS && self.bytes > LISTING_BYTES_MAX) {
+            return Err(OffsiteError::EndlessListing(format!("{}/{}", self.location, self.folder)));
+        }
+        if self.count.is_power_of_two() {
+            self.landmark = Some(object.location.clone());
+        }
+        Ok(Some((object, self)))
     }
 }
