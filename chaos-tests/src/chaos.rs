@@ -1,56 +1,69 @@
 //! The runner behind `cargo xtask chaos`, which `docs/developing/chaos.md` describes.
 //!
 //! A *series* starts a new cluster and takes it through several *runs*. In each run, clients work
-//! while one to four faults overlap. The faults then end, and the oracle gives its verdict.
+//! while one to four faults overlap. The faults then end, and the oracle gives its verdict. In a
+//! *liveness run*, the cluster is also judged while the fault of a single node lasts.
 
 mod faults;
 pub mod history;
+mod liveness;
+mod name_servers;
 mod network;
 pub mod options;
 pub mod plan;
 pub mod results;
 pub mod sandbox;
 mod series;
+mod slow_syncs;
 mod testbed;
 mod verdict;
 mod workload;
 
 use std::time::{Duration, Instant};
 
-use options::ChaosOptions;
+use options::{ChaosOptions, RunnerOptions};
 use results::RunVerdict;
 use sandbox::Sandbox;
 
-/// The time limit of every wait. It is generous, so that no verdict depends on the machine's speed.
+/// The time limit of every wait outside the rules of liveness. It is generous, so that no other
+/// verdict depends on the machine's speed.
 const WAIT_LIMIT: Duration = Duration::from_secs(120);
+
+/// Calls [`run_with`] with the defaults of all further options.
+///
+/// # Errors
+/// See [`run_with`].
+pub async fn run(options: ChaosOptions, sandbox: &Sandbox) -> Result<bool, String> {
+    run_with(options.into(), sandbox).await
+}
 
 /// Runs series until the options' goal is reached. Returns true if every run has passed.
 ///
 /// # Errors
 /// Fails if no fault is possible on this machine, or if the results cannot be written.
-pub async fn run(mut options: ChaosOptions, sandbox: &Sandbox) -> Result<bool, String> {
+pub async fn run_with(mut options: RunnerOptions, sandbox: &Sandbox) -> Result<bool, String> {
     let mut faults = options.wanted_faults();
     faults.retain(|fault| {
         let obstacle = sandbox.obstacle(*fault).or_else(|| options.obstacle(*fault));
         obstacle.inspect(|what| say(&format!("SKIPPED: {fault}: it needs {what}"))).is_none()
     });
-    options.fault = faults;
-    if options.fault.is_empty() {
+    options.faults = faults;
+    if options.faults.is_empty() {
         return Err("this machine can inject none of these faults".to_owned());
     }
     let mut goal = options.goal(Instant::now());
-    let mut seed = options.seed.unwrap_or_else(|| rand::random::<u32>().into());
+    let mut seed = options.basic.seed.unwrap_or_else(|| rand::random::<u32>().into());
     let (mut runs, mut passed) = (0, 0);
     while !goal.is_reached() {
         let record = series::run(&options, sandbox, seed, &mut goal).await;
         runs += record.runs.len();
         passed += record.runs.iter().filter(|run| run.verdict == RunVerdict::Passed).count();
-        if let Some(folder) = &options.results {
-            results::add(folder, &record).map_err(|error| format!("results: {error}"))?;
+        if let Some(folder) = &options.basic.results {
+            results::append(folder, &record).map_err(|error| format!("results: {error}"))?;
         }
         if !record.has_passed() {
             say(&format!("to repeat it: {}", record.command));
-            if !options.keep_going {
+            if !options.basic.keep_going {
                 break;
             }
         }

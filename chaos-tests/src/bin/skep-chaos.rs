@@ -2,16 +2,15 @@
 
 use std::process::ExitCode;
 
-use clap::Parser;
-use skep_chaos_tests::chaos::options::ChaosOptions;
+use skep_chaos_tests::chaos::options::RunnerOptions;
 use skep_chaos_tests::chaos::sandbox::Sandbox;
-use skep_chaos_tests::chaos::{run, say};
+use skep_chaos_tests::chaos::{run_with, say};
 
 #[tokio::main]
 async fn main() -> ExitCode {
-    let options = ChaosOptions::parse();
+    let options = RunnerOptions::parse_from(std::env::args_os());
     let has_passed = match Sandbox::entered() {
-        Some(sandbox) => run(options, &sandbox).await,
+        Some(sandbox) => run_with(options, &sandbox).await,
         None => Sandbox::start_runner().await,
     };
     match has_passed.inspect_err(|why| say(&format!("error: {why}"))) {

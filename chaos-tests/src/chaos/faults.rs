@@ -4,6 +4,7 @@
 //! effect of the fault; the code says that the fault *bites*.
 
 mod bit_flips;
+mod gray;
 mod lost_writes;
 
 use std::fs;
@@ -15,7 +16,7 @@ use rand::seq::IndexedRandom;
 use rustix::process::Signal;
 use serde_json::Value;
 
-use super::plan::FaultKind;
+use super::plan::{Fault, FaultKind, GrayFault};
 use super::testbed::{DATASOURCE, Host, Testbed, device_of, named, rows};
 use super::workload::{WITNESS, Workload};
 use super::{eventually, require, text};
@@ -33,7 +34,7 @@ const PROFILES: [&str; 3] = ["1+1", "1+2", "2+1"];
 /// A fault of a run, and the state against which its effect is measured.
 #[derive(Debug)]
 pub(super) struct InjectedFault {
-    pub(super) kind: FaultKind,
+    pub(super) kind: Fault,
     pub(super) victim: usize,
     /// The other victim of a fault that hits two nodes.
     second_victim: usize,
@@ -42,6 +43,8 @@ pub(super) struct InjectedFault {
     disk: usize,
     /// The profile to which the datasource changes.
     profile: &'static str,
+    /// True if a one-way partition blocks the calls to the victim, and not those from it.
+    blocks_incoming: bool,
     log_bytes_before: usize,
     device_before: Value,
 }
@@ -49,13 +52,13 @@ pub(super) struct InjectedFault {
 impl InjectedFault {
     /// Injects a fault. `before` is the status from before all faults of the run.
     pub(super) async fn begin(
-        kind: FaultKind,
+        kind: Fault,
         victim: usize,
         testbed: &mut Testbed,
         before: &Value,
         random: &mut StdRng,
     ) -> Result<Self, String> {
-        let host = &mut testbed.hosts[victim];
+        let host = &testbed.hosts[victim];
         let mut fault = Self {
             kind,
             victim,
@@ -63,12 +66,28 @@ impl InjectedFault {
             bit_flips: 0,
             disk: random.random_range(0..2),
             profile: other_profile(before, random),
+            blocks_incoming: false,
             log_bytes_before: host.log().len(),
             device_before: device_of(before, host).clone(),
         };
         match kind {
+            Fault::Basic(kind) => fault.inject(kind, testbed, random).await?,
+            Fault::Gray(kind) => gray::begin(kind, victim, testbed, random).await?,
+        }
+        Ok(fault)
+    }
+
+    async fn inject(
+        &mut self,
+        kind: FaultKind,
+        testbed: &mut Testbed,
+        random: &mut StdRng,
+    ) -> Result<(), String> {
+        let victim = self.victim;
+        let host = &mut testbed.hosts[victim];
+        match kind {
             FaultKind::Kill => host.kill(),
-            FaultKind::KillTwo => fault.second_victim = kill_two(testbed, victim, random),
+            FaultKind::KillTwo => self.second_victim = kill_two(testbed, victim, random),
             FaultKind::ShortenLog => lost_writes::shorten_log(host, random)?,
             FaultKind::RollBackDisk => lost_writes::roll_back(host).await?,
             FaultKind::Pause => host.signal(Signal::STOP),
@@ -76,17 +95,20 @@ impl InjectedFault {
             FaultKind::PowerCutAll => cut_power(&mut testbed.hosts)?,
             FaultKind::Partition => host.network()?.filter(["", ""])?,
             FaultKind::PartialPartition => separate_pair(testbed, victim, random)?,
-            FaultKind::OneWayPartition => block_one_way(host, random)?,
+            FaultKind::OneWayPartition => {
+                self.blocks_incoming = random.random();
+                block_one_way(host, self.blocks_incoming)?;
+            }
             FaultKind::SlowLink => host.network()?.throttle(random.random_range(500..4_000))?,
             FaultKind::LossyLink => {
                 let share = format!("numgen random mod 100 < {}", random.random_range(5..30));
                 host.network()?.filter([&share, &share])?;
             }
-            FaultKind::FullDisk => host.disks[fault.disk].fill()?,
-            FaultKind::FsyncError => host.disks[fault.disk].fail_syncs()?,
-            FaultKind::FlipSegment => fault.bit_flips = bit_flips::in_segments(host, random)?,
-            FaultKind::FlipLog => fault.bit_flips = bit_flips::in_log(host, random)?,
-            FaultKind::FlipRocksdb => fault.bit_flips = bit_flips::in_rocksdb(host, random)?,
+            FaultKind::FullDisk => host.disks[self.disk].fill()?,
+            FaultKind::FsyncError => host.disks[self.disk].fail_syncs()?,
+            FaultKind::FlipSegment => self.bit_flips = bit_flips::in_segments(host, random)?,
+            FaultKind::FlipLog => self.bit_flips = bit_flips::in_log(host, random)?,
+            FaultKind::FlipRocksdb => self.bit_flips = bit_flips::in_rocksdb(host, random)?,
             FaultKind::WipeDisk => {
                 host.kill();
                 fs::remove_dir_all(host.device_folder()).map_err(text)?;
@@ -100,23 +122,41 @@ impl InjectedFault {
                 testbed.operate(&line).await?;
             }
             FaultKind::Join => {
-                fault.victim = testbed.hosts.len();
+                self.victim = testbed.hosts.len();
                 testbed.add_node().await?;
             }
             FaultKind::ProfileChange => {
-                let line = format!("datasource set-profile {DATASOURCE} {}", fault.profile);
+                let line = format!("datasource set-profile {DATASOURCE} {}", self.profile);
                 testbed.operate(&line).await?;
             }
         }
-        Ok(fault)
+        Ok(())
+    }
+
+    /// Returns true if the victim certainly cannot vote, or not in time.
+    pub(super) fn prevents_voting(&self, testbed: &mut Testbed) -> bool {
+        match self.kind {
+            _ if !testbed.hosts[self.victim].is_running() => true,
+            Fault::Basic(FaultKind::OneWayPartition) => self.blocks_incoming,
+            Fault::Basic(kind) => matches!(kind, FaultKind::Pause | FaultKind::Partition),
+            Fault::Gray(kind) => kind != GrayFault::SilentNameServer,
+        }
+    }
+
+    /// Renews a fault that would wear off: collection and the purge of the log keep freeing space.
+    pub(super) fn sustain(&self, testbed: &Testbed) -> Result<(), String> {
+        if self.kind == Fault::Basic(FaultKind::FullDisk) {
+            testbed.hosts[self.victim].disks[self.disk].fill()?;
+        }
+        Ok(())
     }
 
     /// Returns true if the evidence appears only after the run's other faults have ended.
     pub(super) fn bites_late(&self) -> bool {
         use FaultKind::{Drain, FlipLog, FlipRocksdb, FlipSegment, Join, ProfileChange, WipeDisk};
-        [FlipSegment, FlipLog, FlipRocksdb, WipeDisk, Drain, Join, ProfileChange]
-            .contains(&self.kind)
-            || matches!(self.kind, FaultKind::ShortenLog | FaultKind::RollBackDisk)
+        let Fault::Basic(kind) = self.kind else { return false };
+        [FlipSegment, FlipLog, FlipRocksdb, WipeDisk, Drain, Join, ProfileChange].contains(&kind)
+            || matches!(kind, FaultKind::ShortenLog | FaultKind::RollBackDisk)
     }
 
     /// Waits for evidence that the fault has taken effect.
@@ -132,6 +172,10 @@ impl InjectedFault {
 
     async fn has_bitten(&self, testbed: &Testbed, workload: &Workload) -> Result<bool, String> {
         let host = &testbed.hosts[self.victim];
+        let kind = match self.kind {
+            Fault::Basic(kind) => kind,
+            Fault::Gray(kind) => return gray::has_bitten(kind, host).await,
+        };
         let has_logged = |words: &[&str]| {
             let log = host.log();
             let new = log.get(self.log_bytes_before..).unwrap_or(&log);
@@ -139,7 +183,7 @@ impl InjectedFault {
         };
         let device = async || host.status().await.map(|status| device_of(&status, host).clone());
         let shards = |device: &Value| device["shards"].as_u64().unwrap_or(0);
-        Ok(match self.kind {
+        Ok(match kind {
             FaultKind::Kill | FaultKind::PowerCut | FaultKind::PowerCutAll => {
                 workload.was_cut_off_from(self.victim)
             }
@@ -156,9 +200,7 @@ impl InjectedFault {
             | FaultKind::LossyLink => host.network()?.dropped_packets()? > 0,
             FaultKind::SlowLink => host.network()?.delayed_packets()? > 0,
             FaultKind::FullDisk => {
-                // Fill the disk again, because garbage collection and log purging keep freeing
-                // space.
-                host.disks[self.disk].fill()?;
+                self.sustain(testbed)?;
                 has_logged(&["No space left", "is full", "nearly full"])
                     || device().await?["state"] == "full"
             }
@@ -190,7 +232,11 @@ impl InjectedFault {
     /// node. It never repairs data. A change of the topology continues.
     pub(super) async fn end(&self, testbed: &mut Testbed) -> Result<(), String> {
         let host = &mut testbed.hosts[self.victim];
-        match self.kind {
+        let kind = match self.kind {
+            Fault::Basic(kind) => kind,
+            Fault::Gray(kind) => return gray::end(kind, host),
+        };
+        match kind {
             FaultKind::Kill
             | FaultKind::ShortenLog
             | FaultKind::RollBackDisk
@@ -261,9 +307,9 @@ fn separate_pair(testbed: &Testbed, victim: usize, random: &mut StdRng) -> Resul
 
 /// Blocks the connections that are opened in one direction. Blocking all packets in one direction
 /// would instead stall TCP both ways, like a symmetric partition.
-fn block_one_way(host: &Host, random: &mut StdRng) -> Result<(), String> {
+fn block_one_way(host: &Host, incoming: bool) -> Result<(), String> {
     let [calls, answers] = ["dport", "sport"].map(|end| format!("tcp {end} {}", host.rpc_port));
-    host.network()?.filter(if random.random() { [&calls, &answers] } else { [&answers, &calls] })
+    host.network()?.filter(if incoming { [&calls, &answers] } else { [&answers, &calls] })
 }
 
 fn other_profile(status: &Value, random: &mut StdRng) -> &'static str {

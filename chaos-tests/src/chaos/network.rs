@@ -3,6 +3,7 @@
 //! Packet filters never block the runner's address, so clients still reach a node that is cut off
 //! from its peers. That matters because such a node is the most likely to give a stale answer.
 
+use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -11,6 +12,8 @@ use crate::processes::run_tool;
 
 /// The address of the runner. Source: RFC 2544 reserves this range for tests.
 pub(super) const RUNNER_ADDRESS: &str = "198.18.0.254";
+/// A further address of the runner, at which the nodes look up names first.
+pub(super) const FIRST_NAME_SERVER: &str = "198.18.0.253";
 
 /// The bridge between the runner and all nodes. Dropping it deletes it.
 #[derive(Debug)]
@@ -30,12 +33,13 @@ impl Bridge {
         run_tool(&mut ip("link add bridge0 address 02:00:00:00:00:01 up type bridge"))?;
         let bridge = Self;
         run_tool(&mut ip(&format!("address add {RUNNER_ADDRESS}/24 dev bridge0")))?;
+        run_tool(&mut ip(&format!("address add {FIRST_NAME_SERVER}/24 dev bridge0")))?;
         Ok(bridge)
     }
 
     pub(super) fn connect(&self, folder: &Path, number: usize) -> Result<NodeNetwork, String> {
         let network = NodeNetwork {
-            address: format!("198.18.0.{number}"),
+            address: node_address(number).ok_or("too many nodes")?.to_string(),
             namespace: folder.join("network"),
             link: format!("node{number}"),
         };
@@ -61,13 +65,22 @@ impl NodeNetwork {
 
     /// Drops the packets from and to other nodes that match the `nft` expressions.
     pub(super) fn filter(&self, [incoming, outgoing]: [&str; 2]) -> Result<(), String> {
-        let spared = format!("{{ {RUNNER_ADDRESS}, {} }}", self.address);
+        let spared = format!("{{ {RUNNER_ADDRESS}, {FIRST_NAME_SERVER}, {} }}", self.address);
         self.run(&format!(
             "nft table ip chaos {{ \
              chain incoming {{ type filter hook input priority 0; \
              ip saddr != {spared} {incoming} counter drop; }}; \
              chain outgoing {{ type filter hook output priority 0; \
              ip daddr != {spared} {outgoing} counter drop; }}; }}"
+        ))
+        .map(drop)
+    }
+
+    /// Drops the answers of the first name server. A dropped query would fail at once instead.
+    pub(super) fn silence_first_name_server(&self) -> Result<(), String> {
+        self.run(&format!(
+            "nft table ip chaos {{ chain incoming {{ type filter hook input priority 0; \
+             ip saddr {FIRST_NAME_SERVER} udp sport 53 counter drop; }}; }}"
         ))
         .map(drop)
     }
@@ -114,6 +127,10 @@ impl Drop for NodeNetwork {
         let _ends_with_the_sandbox = run_tool(ip("link delete").arg(&self.link));
         let _ends_with_the_sandbox = run_tool(Command::new("umount").arg(&self.namespace));
     }
+}
+
+pub(super) fn node_address(number: usize) -> Option<Ipv4Addr> {
+    Some(Ipv4Addr::new(198, 18, 0, number.try_into().ok()?))
 }
 
 fn ip(line: &str) -> Command {

@@ -1,16 +1,18 @@
 //! The runner's command line, and the goal at which it stops.
 
+use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use clap::{Parser, ValueEnum};
+use clap::{Arg, CommandFactory, FromArgMatches, Parser, ValueEnum};
 
-use super::plan::{FaultKind, FaultLayer};
-use super::results::RunRecord;
+use super::plan::Fault::{self, Basic};
+use super::plan::{FaultKind, FaultLayer, LivenessRuns};
+use super::results::RunReport;
 use super::testbed::{GROWTH, NODES, NODES_MAX};
 
-/// The number of runs on one cluster, unless the options name another.
-const SERIES_RUNS: u64 = 20;
+/// The number of runs on one cluster, unless the options name another. Every fault gets a turn.
+const SERIES_RUNS: u64 = 30;
 const CAMPAIGN_POWER_CUTS: u64 = 100;
 const CAMPAIGN_BIT_FLIPS: u64 = 1_000;
 
@@ -31,7 +33,7 @@ pub struct ChaosOptions {
     #[arg(long, value_name = "LIST", value_delimiter = ',')]
     pub fault: Vec<FaultKind>,
     /// The nodes of a new cluster; the default is 4, or 6 with the fault kill-two
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(4..=6))]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(3..=6))]
     pub nodes: Option<u8>,
     /// Spread the homes, begin with three nodes, and add one in each run up to seven
     #[arg(long, conflicts_with_all = ["nodes", "campaign"])]
@@ -57,6 +59,15 @@ pub struct ChaosOptions {
     pub commit: String,
 }
 
+/// The whole command line. It extends [`ChaosOptions`], which is released and cannot grow.
+#[derive(Clone, Debug)]
+pub struct RunnerOptions {
+    /// The released options. Their list of faults is empty.
+    pub(super) basic: ChaosOptions,
+    pub(super) faults: Vec<Fault>,
+    pub(super) liveness: LivenessRuns,
+}
+
 /// A fixed choice of faults with a goal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Campaign {
@@ -75,39 +86,83 @@ pub(super) struct Goal {
 }
 
 impl ChaosOptions {
-    pub(super) fn wanted_faults(&self) -> Vec<FaultKind> {
-        match self.campaign {
-            Some(Campaign::PowerCuts) => vec![FaultKind::PowerCutAll],
+    /// Returns the command that repeats the first `runs` runs of a series.
+    pub fn repeating_command(&self, seed: u64, runs: usize) -> String {
+        RunnerOptions::from(self.clone()).repeating_command(seed, runs)
+    }
+}
+
+impl From<ChaosOptions> for RunnerOptions {
+    fn from(mut basic: ChaosOptions) -> Self {
+        let faults = basic.fault.drain(..).map(Basic).collect();
+        Self { basic, faults, liveness: LivenessRuns::Some }
+    }
+}
+
+impl RunnerOptions {
+    /// Parses a command line. If it is wrong, the process prints the reason and exits.
+    pub fn parse_from(words: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> Self {
+        let liveness = Arg::new("liveness")
+            .long("liveness")
+            .value_name("RUNS")
+            .value_parser(clap::value_parser!(LivenessRuns))
+            .default_value("some")
+            .help("The runs in which service and status are judged while the fault lasts");
+        let mut matches = ChaosOptions::command()
+            .mut_arg("fault", |fault| fault.value_parser(clap::value_parser!(Fault)))
+            .arg(liveness)
+            .get_matches_from(words);
+        let faults = matches.remove_many::<Fault>("fault").into_iter().flatten().collect();
+        let liveness = matches.remove_one("liveness").expect("it has a default");
+        let basic = ChaosOptions::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
+        Self { basic, faults, liveness }
+    }
+
+    pub(super) fn wanted_faults(&self) -> Vec<Fault> {
+        match self.basic.campaign {
+            Some(Campaign::PowerCuts) => vec![Basic(FaultKind::PowerCutAll)],
             Some(Campaign::BitFlips) => {
-                vec![FaultKind::FlipSegment, FaultKind::FlipLog, FaultKind::FlipRocksdb]
+                vec![
+                    Basic(FaultKind::FlipSegment),
+                    Basic(FaultKind::FlipLog),
+                    Basic(FaultKind::FlipRocksdb),
+                ]
             }
-            None if self.fault.is_empty() => {
-                let all = FaultKind::value_variants().iter().copied();
+            None if self.faults.is_empty() => {
+                let all = Fault::value_variants().iter().copied();
                 all.filter(|fault| self.obstacle(*fault).is_none()).collect()
             }
-            None => self.fault.clone(),
+            None => self.faults.clone(),
         }
     }
 
     pub(super) fn node_count(&self) -> usize {
-        if self.grow {
+        if self.basic.grow {
             return *GROWTH.start();
         }
-        let default = if self.fault.contains(&FaultKind::KillTwo) { NODES_MAX } else { NODES };
-        self.nodes.map_or(default, usize::from)
+        let default =
+            if self.faults.contains(&Basic(FaultKind::KillTwo)) { NODES_MAX } else { NODES };
+        self.basic.nodes.map_or(default, usize::from)
     }
 
     /// Returns what a fault needs and these options do not give it.
-    pub(super) fn obstacle(&self, fault: FaultKind) -> Option<&'static str> {
+    pub(super) fn obstacle(&self, fault: Fault) -> Option<&'static str> {
         match (fault, self.node_count() == NODES_MAX) {
-            _ if self.grow && fault.layer() == FaultLayer::Topology => {
+            _ if self.basic.grow && fault.layer() == FaultLayer::Topology => {
                 Some("a series without --grow")
             }
-            (FaultKind::KillTwo, false) => Some("six nodes"),
-            (FaultKind::Join, true) => Some("fewer than six nodes"),
+            _ if self.liveness == LivenessRuns::All && !fault.hits_one_node() => {
+                Some("a series without --liveness all")
+            }
+            // Three nodes have none to spare, and a join would end the test of that size.
+            (Basic(FaultKind::Drain | FaultKind::Join), _) if self.node_count() < NODES => {
+                Some("more than three nodes")
+            }
+            (Basic(FaultKind::KillTwo), false) => Some("six nodes"),
+            (Basic(FaultKind::Join), true) => Some("fewer than six nodes"),
             // The other profiles survive the loss of fewer nodes.
-            (FaultKind::ProfileChange, true)
-                if self.fault.is_empty() || self.fault.contains(&FaultKind::KillTwo) =>
+            (Basic(FaultKind::ProfileChange), true)
+                if self.faults.is_empty() || self.faults.contains(&Basic(FaultKind::KillTwo)) =>
             {
                 Some("a series without kill-two")
             }
@@ -116,21 +171,25 @@ impl ChaosOptions {
     }
 
     pub(super) fn series_runs(&self) -> u64 {
-        if self.campaign == Some(Campaign::PowerCuts) { CAMPAIGN_POWER_CUTS } else { self.series }
+        if self.basic.campaign == Some(Campaign::PowerCuts) {
+            CAMPAIGN_POWER_CUTS
+        } else {
+            self.basic.series
+        }
     }
 
     pub(super) fn goal(&self, now: Instant) -> Goal {
-        let until = self.minutes.map(|minutes| now + Duration::from_secs(60) * minutes);
+        let until = self.basic.minutes.map(|minutes| now + Duration::from_secs(60) * minutes);
         let open = Goal { until, runs: u64::MAX, bit_flips: u64::MAX };
-        match (self.campaign, self.runs) {
+        match (self.basic.campaign, self.basic.runs) {
             (Some(Campaign::PowerCuts), _) => Goal { runs: CAMPAIGN_POWER_CUTS, ..open },
             (Some(Campaign::BitFlips), _) => Goal { bit_flips: CAMPAIGN_BIT_FLIPS, ..open },
             (None, Some(runs)) => Goal { runs, ..open },
             (None, None) if until.is_some() => open,
-            (None, None) if self.grow => {
-                Goal { runs: self.fault.len().max(GROWTH.count()) as u64, ..open }
+            (None, None) if self.basic.grow => {
+                Goal { runs: self.faults.len().max(GROWTH.count()) as u64, ..open }
             }
-            (None, None) => Goal { runs: self.fault.len() as u64, ..open },
+            (None, None) => Goal { runs: self.faults.len() as u64, ..open },
         }
     }
 
@@ -138,18 +197,23 @@ impl ChaosOptions {
     pub fn repeating_command(&self, seed: u64, runs: usize) -> String {
         let mut command = format!(
             "cargo xtask chaos --seed {seed} --runs {runs} --series {runs} --operations {}",
-            self.operations
+            self.basic.operations
         );
-        if self.grow {
+        if self.basic.grow {
             command += " --grow";
         }
-        if let Some(nodes) = self.nodes {
+        if let Some(nodes) = self.basic.nodes {
             command += &format!(" --nodes {nodes}");
         }
-        if self.fault
-            != (Self { fault: Vec::new(), campaign: None, ..self.clone() }).wanted_faults()
-        {
-            let names: Vec<String> = self.fault.iter().map(ToString::to_string).collect();
+        match self.liveness {
+            LivenessRuns::All => command += " --liveness all",
+            LivenessRuns::Some => {}
+            LivenessRuns::None => command += " --liveness none",
+        }
+        let basic = ChaosOptions { campaign: None, ..self.basic.clone() };
+        let unrestricted = Self { basic, faults: Vec::new(), liveness: self.liveness };
+        if self.faults != unrestricted.wanted_faults() {
+            let names: Vec<String> = self.faults.iter().map(ToString::to_string).collect();
             command += &format!(" --fault {}", names.join(","));
         }
         command
@@ -157,7 +221,7 @@ impl ChaosOptions {
 }
 
 impl Goal {
-    pub(super) fn count(&mut self, run: &RunRecord) {
+    pub(super) fn count(&mut self, run: &RunReport) {
         self.runs = self.runs.saturating_sub(1);
         self.bit_flips = self.bit_flips.saturating_sub(run.bit_flips);
     }

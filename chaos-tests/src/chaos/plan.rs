@@ -4,14 +4,51 @@
 //! one node, which is what Skep promises to survive.
 
 use std::fmt;
+use std::sync::LazyLock;
 
 use clap::ValueEnum;
+use clap::builder::PossibleValue;
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{Rng, SeedableRng};
 use serde::{Deserialize, Serialize};
 
-/// A kind of fault.
+/// Any fault that the runner can inject.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(untagged)]
+pub(super) enum Fault {
+    Basic(FaultKind),
+    Gray(GrayFault),
+}
+
+/// A gray failure: the node is running, but only half works.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum GrayFault {
+    /// A firewall drops the calls to a leader, whose own calls still work
+    ClosedPort,
+    /// Every write to the disk of a node's data folder hangs
+    HungDisk,
+    /// Each of a node's syncs takes about a second
+    SlowSync,
+    /// A node restarts while the first of its two name servers is silent
+    SilentNameServer,
+    /// A returning node needs half a minute for each snapshot, while clients write
+    SlowSnapshot,
+}
+
+/// The runs that are judged while their fault lasts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(super) enum LivenessRuns {
+    /// Every run, with only the faults of a single node
+    All,
+    /// The runs of gray failures, and half of the others in which a single node is faulty
+    Some,
+    /// No run
+    None,
+}
+
+/// A basic kind of fault. This enum is released, so it cannot grow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum FaultKind {
@@ -83,31 +120,108 @@ pub struct RunPlan {
     pub seed: u64,
 }
 
-/// Returns the endless runs of a series. Each fault in turn is the main fault of a run, and others
-/// overlap it.
+/// The faults of one run, of any kind, and how it is judged.
+#[derive(Debug)]
+pub(super) struct ScheduledRun {
+    /// The faults in the order in which they begin. A liveness run has exactly one.
+    pub(super) faults: Vec<Fault>,
+    pub(super) seed: u64,
+    pub(super) judges_liveness: bool,
+}
+
+/// Returns the endless runs of a series that has only basic faults.
 pub fn runs(seed: u64, faults: &[FaultKind]) -> impl Iterator<Item = RunPlan> {
+    let faults = faults.iter().copied().map(Fault::Basic).collect();
+    schedule(seed, faults, LivenessRuns::None).map(|run| RunPlan {
+        faults: run.faults.into_iter().filter_map(Fault::basic).collect(),
+        seed: run.seed,
+    })
+}
+
+/// Returns the endless runs of a series. Each fault in turn is the main fault of a run, and others
+/// may overlap it.
+pub(super) fn schedule(
+    seed: u64,
+    faults: Vec<Fault>,
+    liveness: LivenessRuns,
+) -> impl Iterator<Item = ScheduledRun> {
     let mut random = StdRng::seed_from_u64(seed);
-    let mut leading = faults.to_vec();
+    let mut leading = faults.clone();
     leading.shuffle(&mut random);
     leading.into_iter().cycle().map(move |first| {
         let mut chosen = vec![first];
+        if liveness == LivenessRuns::All || matches!(first, Fault::Gray(_)) {
+            let judges_liveness = liveness != LivenessRuns::None;
+            return ScheduledRun { faults: chosen, seed: random.random(), judges_liveness };
+        }
         for (layer, probability) in [
             (FaultLayer::Topology, 0.05),
             (FaultLayer::Clock, 0.1),
             (FaultLayer::Network, 0.3),
             (FaultLayer::Machine, 0.4),
         ] {
-            // A join is only ever a run's main fault, never an extra one. Joins must be rare,
-            // because each enlarges the cluster permanently.
-            let fits = |fault: &&FaultKind| fault.layer() == layer && **fault != FaultKind::Join;
-            let candidates: Vec<FaultKind> = faults.iter().filter(fits).copied().collect();
+            let fits = |fault: &&Fault| fault.layer() == layer && fault.can_be_extra();
+            let candidates: Vec<Fault> = faults.iter().filter(fits).copied().collect();
             if layer != first.layer() && random.random_bool(probability) {
                 chosen.extend(candidates.choose(&mut random));
             }
         }
         chosen.sort_by_key(|fault| fault.layer());
-        RunPlan { faults: chosen, seed: random.random() }
+        let seed: u64 = random.random();
+        let is_single = chosen.len() == 1 && first.hits_one_node();
+        let judges_liveness = liveness == LivenessRuns::Some && is_single && seed.is_multiple_of(2);
+        ScheduledRun { faults: chosen, seed, judges_liveness }
     })
+}
+
+impl Fault {
+    pub(super) fn basic(self) -> Option<FaultKind> {
+        match self {
+            Self::Basic(kind) => Some(kind),
+            Self::Gray(_) => None,
+        }
+    }
+
+    pub(super) fn layer(self) -> FaultLayer {
+        match self {
+            Self::Basic(kind) => kind.layer(),
+            Self::Gray(GrayFault::ClosedPort | GrayFault::SilentNameServer) => FaultLayer::Network,
+            Self::Gray(GrayFault::HungDisk | GrayFault::SlowSync | GrayFault::SlowSnapshot) => {
+                FaultLayer::Machine
+            }
+        }
+    }
+
+    /// Returns true if this makes exactly one node faulty.
+    pub(super) fn hits_one_node(self) -> bool {
+        use FaultKind::{KillTwo, PartialPartition, PowerCutAll};
+        self.layer() != FaultLayer::Topology
+            && !matches!(self, Self::Basic(KillTwo | PartialPartition | PowerCutAll))
+    }
+
+    /// Returns true if this may overlap a run's main fault. Joins must be rare, because each
+    /// enlarges the cluster permanently. The other two take effect only if the other nodes work.
+    fn can_be_extra(self) -> bool {
+        use GrayFault::{SilentNameServer, SlowSnapshot};
+        !matches!(self, Self::Basic(FaultKind::Join) | Self::Gray(SilentNameServer | SlowSnapshot))
+    }
+}
+
+impl ValueEnum for Fault {
+    fn value_variants<'a>() -> &'a [Self] {
+        static ALL: LazyLock<Vec<Fault>> = LazyLock::new(|| {
+            let basic = FaultKind::value_variants().iter().copied().map(Fault::Basic);
+            basic.chain(GrayFault::value_variants().iter().copied().map(Fault::Gray)).collect()
+        });
+        &ALL
+    }
+
+    fn to_possible_value(&self) -> Option<PossibleValue> {
+        match self {
+            Self::Basic(kind) => kind.to_possible_value(),
+            Self::Gray(kind) => kind.to_possible_value(),
+        }
+    }
 }
 
 impl FaultKind {
@@ -139,6 +253,12 @@ impl FaultKind {
 }
 
 impl fmt::Display for FaultKind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(&Fault::Basic(*self), f)
+    }
+}
+
+impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.to_possible_value().expect("no fault is hidden").get_name())
     }

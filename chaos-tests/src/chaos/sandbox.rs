@@ -3,6 +3,8 @@
 //! The kernel removes their processes, links, mounts and loop devices when the runner ends, however
 //! it ends. The machine's own network and mounts are never changed.
 
+pub(super) mod freezer;
+
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -10,8 +12,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tokio::signal::unix::{SignalKind, signal};
 
-use super::plan::{FaultKind, FaultLayer};
-use super::{say, text};
+use super::plan::{Fault, FaultKind, FaultLayer, GrayFault};
+use super::{say, slow_syncs, text};
 use crate::power;
 use crate::processes::run_tool;
 
@@ -28,6 +30,10 @@ pub struct Sandbox {
     pub(super) has_network: bool,
     pub(super) has_disks: bool,
     pub(super) faketime_library: Option<PathBuf>,
+    pub(super) slow_sync_library: Option<PathBuf>,
+    /// True if the nodes call each other by name.
+    #[serde(default)]
+    pub(super) has_names: bool,
     has_namespaces: bool,
     has_filters: bool,
     has_throttles: bool,
@@ -51,16 +57,22 @@ impl Sandbox {
         command.args(std::env::args_os().skip(1)).stdin(Stdio::piped()).process_group(0);
         command.env(VARIABLE, serde_json::to_string(&sandbox).map_err(text)?);
         let mut terminate = signal(SignalKind::terminate()).map_err(text)?;
+        freezer::prepare(folder.path())?;
         let mut child = command.kill_on_drop(true).spawn().map_err(text)?;
+        let guarded = child.id().filter(|_id| sandbox.has_disks);
+        let guard = guarded.map(|id| freezer::start_guard(folder.path(), id)).transpose()?;
         let lifeline = child.stdin.take();
-        tokio::select! {
-            status = child.wait() => return Ok(status.map_err(text)?.success()),
-            _signal = tokio::signal::ctrl_c() => {}
-            _signal = terminate.recv() => {}
-        }
+        let status = tokio::select! {
+            status = child.wait() => Some(status),
+            _signal = tokio::signal::ctrl_c() => None,
+            _signal = terminate.recv() => None,
+        };
         drop(lifeline);
-        let _killed_otherwise = tokio::time::timeout(EXIT_LIMIT, child.wait()).await;
-        Err("interrupted; the unfinished series is not recorded".to_owned())
+        for mut process in std::iter::once(child).chain(guard) {
+            let _killed_otherwise = tokio::time::timeout(EXIT_LIMIT, process.wait()).await;
+        }
+        let status = status.ok_or("interrupted; the unfinished series is not recorded")?;
+        Ok(status.map_err(text)?.success())
     }
 
     /// Returns the sandbox that this process runs in, if any. From then on, the process exits when
@@ -71,6 +83,9 @@ impl Sandbox {
             let _closed = std::io::copy(&mut std::io::stdin(), &mut std::io::sink());
             std::process::exit(1);
         });
+        if sandbox.has_disks {
+            freezer::attach_guard(&sandbox.folder);
+        }
         if sandbox.has_namespaces {
             // libfaketime names its shared memory after the process id. Process ids repeat across
             // sandboxes, so each sandbox needs its own shared memory.
@@ -80,15 +95,40 @@ impl Sandbox {
         Some(sandbox)
     }
 
+    /// Returns this sandbox without the libraries and names that none of these faults needs.
+    pub(super) fn for_faults(&self, faults: &[Fault]) -> Self {
+        let has = |kind| faults.contains(&Fault::Gray(kind));
+        let mut sandbox = self.clone();
+        if !faults.contains(&Fault::Basic(FaultKind::ClockJump)) {
+            sandbox.faketime_library = None;
+        }
+        if !has(GrayFault::SlowSync) && !has(GrayFault::SlowSnapshot) {
+            sandbox.slow_sync_library = None;
+        }
+        sandbox.has_names &= has(GrayFault::SilentNameServer);
+        sandbox
+    }
+
     /// Names the tool or privilege that a fault needs and this machine lacks.
-    pub(super) fn obstacle(&self, fault: FaultKind) -> Option<&'static str> {
+    pub(super) fn obstacle(&self, fault: Fault) -> Option<&'static str> {
         let (is_possible, means) = match fault {
-            FaultKind::SlowLink => (self.has_throttles, "root, network namespaces and `tc`"),
-            FaultKind::ClockJump => (self.faketime_library.is_some(), "libfaketime"),
-            FaultKind::PowerCut
-            | FaultKind::PowerCutAll
-            | FaultKind::FullDisk
-            | FaultKind::FsyncError => (self.has_disks, "root, loop devices, ext4 and python3"),
+            Fault::Basic(FaultKind::SlowLink) => {
+                (self.has_throttles, "root, network namespaces and `tc`")
+            }
+            Fault::Basic(FaultKind::ClockJump) => (self.faketime_library.is_some(), "libfaketime"),
+            Fault::Gray(GrayFault::SlowSync | GrayFault::SlowSnapshot) => {
+                (self.slow_sync_library.is_some(), "a C compiler")
+            }
+            Fault::Gray(GrayFault::SilentNameServer) if !self.has_names => {
+                (false, "root, network namespaces and /etc/resolv.conf")
+            }
+            Fault::Gray(GrayFault::HungDisk)
+            | Fault::Basic(
+                FaultKind::PowerCut
+                | FaultKind::PowerCutAll
+                | FaultKind::FullDisk
+                | FaultKind::FsyncError,
+            ) => (self.has_disks, "root, loop devices, ext4 and python3"),
             _ if fault.layer() == FaultLayer::Network => {
                 (self.has_filters, "root, network namespaces and `nft`")
             }
@@ -114,6 +154,8 @@ impl Sandbox {
             has_network,
             has_disks: has_namespaces && power::unsupported_reason().is_none(),
             faketime_library: libraries.into_iter().find(|library| library.exists()),
+            slow_sync_library: slow_syncs::compile(folder).ok(),
+            has_names: has_network && works("test -f /etc/resolv.conf -a -f /etc/nsswitch.conf"),
             has_namespaces,
             has_filters: has_network && works(filter),
             has_throttles: has_network && works(throttle),

@@ -11,24 +11,23 @@ use rand::{Rng, SeedableRng};
 use serde_json::Value;
 
 use super::faults::{InjectedFault, LOG_REFUSED};
-use super::options::{ChaosOptions, Goal};
-use super::plan::{self, FaultKind, RunPlan};
+use super::liveness::{LivenessRun, wait_until_serving};
+use super::options::{Goal, RunnerOptions};
+use super::plan::Fault::{Basic, Gray};
+use super::plan::{self, FaultKind, GrayFault, ScheduledRun};
 use super::results::RunVerdict::{self, Failed, Invalid, Passed};
-use super::results::{RunRecord, SeriesRecord};
+use super::results::{Outages, RunReport, SeriesReport};
 use super::sandbox::Sandbox;
 use super::testbed::{DATASOURCE, GROWTH, NODES_MAX, Testbed};
 use super::workload::{self, SiteOwner, Workload};
 use super::{eventually, require, say, verdict};
-use crate::client::Outcome;
 
 /// The time for which all faults of a run are in force. It is usually longer than an election
 /// takes.
 const HOLD_MILLISECONDS: std::ops::Range<u64> = 1_000..3_500;
-/// A size at which a file is erasure-coded.
-const SURVIVOR_FILE_BYTES: usize = 300_000;
 
 struct Series<'a> {
-    options: &'a ChaosOptions,
+    options: &'a RunnerOptions,
     testbed: Testbed,
     owners: Vec<SiteOwner>,
     workloads: Vec<Arc<Workload>>,
@@ -36,16 +35,14 @@ struct Series<'a> {
 
 /// Runs one series, and counts its runs towards the goal.
 pub(super) async fn run(
-    options: &ChaosOptions,
+    options: &RunnerOptions,
     sandbox: &Sandbox,
     seed: u64,
     goal: &mut Goal,
-) -> SeriesRecord {
+) -> SeriesReport {
     say(&format!("starting a cluster with seed {seed}"));
-    let mut sandbox = sandbox.clone();
-    sandbox.faketime_library.take_if(|_library| !options.fault.contains(&FaultKind::ClockJump));
     let mut runs = Vec::new();
-    let result = match Testbed::new(sandbox) {
+    let result = match Testbed::new(sandbox.for_faults(&options.faults)) {
         Err(why) => Err(Invalid(why)),
         Ok(testbed) => {
             let mut series = Series { options, testbed, owners: Vec::new(), workloads: Vec::new() };
@@ -58,15 +55,15 @@ pub(super) async fn run(
     };
     if let Err(verdict) = result {
         let last = runs.pop().unwrap_or_else(|| {
-            goal.count(&RunRecord::new(&[]));
-            RunRecord::new(&[])
+            goal.count(&RunReport::new(&[]));
+            RunReport::new(&[])
         });
-        let last = RunRecord { verdict, ..last };
+        let last = RunReport { verdict, ..last };
         say(&format!("run {}: {last}", runs.len() + 1));
         runs.push(last);
     }
     let command = options.repeating_command(seed, runs.len());
-    SeriesRecord { commit: options.commit.clone(), command, runs }
+    SeriesReport { commit: options.basic.commit.clone(), command, runs }
 }
 
 impl Series<'_> {
@@ -74,26 +71,27 @@ impl Series<'_> {
         &mut self,
         seed: u64,
         goal: &mut Goal,
-        runs: &mut Vec<RunRecord>,
+        runs: &mut Vec<RunReport>,
     ) -> Result<(), RunVerdict> {
         let options = self.options;
-        self.testbed.is_spread = options.grow;
+        self.testbed.is_spread = options.basic.grow;
         self.testbed.form(options.node_count()).await.map_err(Invalid)?;
         let client = &self.testbed.hosts[0].client;
         self.owners.push(workload::prepare_series(client).await.map_err(Invalid)?);
-        if options.grow {
+        if options.basic.grow {
             self.owners.extend(SiteOwner::with_homes(client).await.map_err(Invalid)?);
         }
-        for (number, plan) in (1..=options.series_runs()).zip(plan::runs(seed, &options.fault)) {
+        let plans = plan::schedule(seed, options.faults.clone(), options.liveness);
+        for (number, plan) in (1..=options.series_runs()).zip(plans) {
             let is_full = self.testbed.hosts.len() == NODES_MAX;
-            if goal.is_reached() || (is_full && plan.faults.contains(&FaultKind::Join)) {
+            if goal.is_reached() || (is_full && plan.faults.contains(&Basic(FaultKind::Join))) {
                 break;
             }
             let mut faults = plan.faults.clone();
             if self.grows() {
-                faults.insert(0, FaultKind::Join);
+                faults.insert(0, Basic(FaultKind::Join));
             }
-            let (began, mut record) = (Instant::now(), RunRecord::new(&faults));
+            let (began, mut record) = (Instant::now(), RunReport::new(&faults));
             let result = self.run_one(&plan, &mut record).await;
             goal.count(&record);
             if result.is_ok() {
@@ -112,7 +110,11 @@ impl Series<'_> {
         Ok(())
     }
 
-    async fn run_one(&mut self, plan: &RunPlan, record: &mut RunRecord) -> Result<(), RunVerdict> {
+    async fn run_one(
+        &mut self,
+        plan: &ScheduledRun,
+        record: &mut RunReport,
+    ) -> Result<(), RunVerdict> {
         let mut random = StdRng::seed_from_u64(plan.seed);
         let clients = self.testbed.clients();
         let workload = Workload::prepare(&clients[0], &self.owners, self.workloads.len() + 1);
@@ -120,7 +122,7 @@ impl Series<'_> {
         self.workloads.push(Arc::clone(&workload));
         let refused_logs = self.refused_logs();
         let tasks = workload.start(&clients, &mut random);
-        let disturbed = self.disturb(plan, &workload, &mut random).await;
+        let disturbed = self.disturb(plan, &workload, &mut random, record).await;
         workload.stop(tasks).await;
         (record.operations, record.unknown) = (workload.answered(), workload.unknown());
         // If the run was cut short, check the history anyway, because it may already show a bug in
@@ -136,12 +138,17 @@ impl Series<'_> {
             self.testbed.operate("scrub --wait").await.map_err(Failed)?;
         }
         verdict::cluster_is_whole(&self.testbed).await.map_err(Failed)?;
-        for fault in
-            faults.iter().filter(|fault| fault.bites_late() && fault.kind != FaultKind::Drain)
+        for fault in faults
+            .iter()
+            .filter(|fault| fault.bites_late() && fault.kind != Basic(FaultKind::Drain))
         {
             fault.wait_for_bite(&self.testbed, &workload).await.map_err(Invalid)?;
         }
-        let harmful = [FaultKind::FlipLog, FaultKind::ShortenLog, FaultKind::RollBackDisk];
+        let harmful = [
+            Basic(FaultKind::FlipLog),
+            Basic(FaultKind::ShortenLog),
+            Basic(FaultKind::RollBackDisk),
+        ];
         let is_harmed = plan.faults.iter().any(|fault| harmful.contains(fault));
         require(
             is_harmed || self.refused_logs() == refused_logs,
@@ -152,72 +159,43 @@ impl Series<'_> {
 
     /// Returns true if a node joins in the next run, in addition to its faults.
     fn grows(&self) -> bool {
-        self.options.grow && self.testbed.hosts.len() < *GROWTH.end()
+        self.options.basic.grow && self.testbed.hosts.len() < *GROWTH.end()
     }
 
     fn refused_logs(&self) -> usize {
         self.testbed.hosts.iter().map(|host| host.log().matches(LOG_REFUSED).count()).sum()
     }
 
-    /// Writes and reads a file through every node that is running.
-    async fn every_survivor_serves(&mut self, workload: &Workload) -> Result<(), String> {
-        for host in &mut self.testbed.hosts {
-            if !host.is_running() {
-                continue;
-            }
-            let path =
-                format!("/{}/survivor-{}-{}", workload::ROOT, host.name, workload.answered());
-            let content = bytes::Bytes::from(vec![7; SURVIVOR_FILE_BYTES]);
-            eventually(&format!("{} to serve", host.name), async || {
-                let outcome = host.client.put(&path, content.clone()).await;
-                require(outcome == Outcome::Acknowledged, format!("{outcome:?}"))?;
-                require(host.client.get(&path).await?.as_ref() == Some(&content), "other bytes")
-            })
-            .await?;
-        }
-        Ok(())
-    }
-
     /// Begins, holds and ends the faults, with work before and after them.
     async fn disturb(
         &mut self,
-        plan: &RunPlan,
+        plan: &ScheduledRun,
         workload: &Workload,
         random: &mut StdRng,
+        record: &mut RunReport,
     ) -> Result<Vec<InjectedFault>, RunVerdict> {
         let work = async |count| {
             eventually("enough work", async || workload.has_done(count)).await.map_err(Invalid)
         };
-        let operations = self.options.operations;
+        let operations = self.options.basic.operations;
         work(operations / 3).await?;
         let before = self.testbed.status().await.map_err(Failed)?;
-        let hold = Duration::from_millis(random.random_range(HOLD_MILLISECONDS));
-        let mut faults = Vec::new();
         let victims = self.victims(plan, &before, random);
+        let judges_liveness = plan.judges_liveness && !self.grows();
         // The faults then hit while replicas and shards are moving to the new node.
         if self.grows() {
             self.testbed.add_node().await.map_err(Failed)?;
         }
-        for (kind, victim) in plan.faults.iter().zip(victims) {
-            let fault = InjectedFault::begin(*kind, victim, &mut self.testbed, &before, random);
-            let fault = fault.await.map_err(Invalid)?;
-            if !fault.bites_late() {
-                fault.wait_for_bite(&self.testbed, workload).await.map_err(Invalid)?;
-            }
-            faults.push(fault);
-        }
-        if plan.faults == [FaultKind::KillTwo] {
-            self.every_survivor_serves(workload).await.map_err(Failed)?;
-        }
-        // Nothing happens while all nodes are without power.
-        if !plan.faults.contains(&FaultKind::PowerCutAll) {
-            tokio::time::sleep(hold).await;
-        }
-        for fault in faults.iter().rev() {
-            fault.end(&mut self.testbed).await.map_err(Invalid)?;
-        }
+        let faults = if judges_liveness {
+            let outages = record.outages.insert(Outages::default());
+            let testbed = &mut self.testbed;
+            let run = LivenessRun { testbed, workload, random, outages, victim: victims[0] };
+            vec![run.judge(plan.faults[0], &before).await?]
+        } else {
+            self.overlap(plan, victims, workload, &before, random).await?
+        };
         self.testbed.wait_until_ready().await.map_err(Failed)?;
-        if let Some(drain) = faults.iter().find(|fault| fault.kind == FaultKind::Drain) {
+        if let Some(drain) = faults.iter().find(|fault| fault.kind == Basic(FaultKind::Drain)) {
             drain.wait_for_bite(&self.testbed, workload).await.map_err(Invalid)?;
             let line = format!("node undrain {}", self.testbed.hosts[drain.victim].name);
             self.testbed.operate(&line).await.map_err(Failed)?;
@@ -226,15 +204,62 @@ impl Series<'_> {
         Ok(faults)
     }
 
+    /// Begins all faults of a run, holds them briefly, and ends them.
+    async fn overlap(
+        &mut self,
+        plan: &ScheduledRun,
+        victims: Vec<usize>,
+        workload: &Workload,
+        before: &Value,
+        random: &mut StdRng,
+    ) -> Result<Vec<InjectedFault>, RunVerdict> {
+        let hold = Duration::from_millis(random.random_range(HOLD_MILLISECONDS));
+        let mut faults = Vec::new();
+        for (kind, victim) in plan.faults.iter().zip(victims) {
+            let fault = InjectedFault::begin(*kind, victim, &mut self.testbed, before, random);
+            let fault = fault.await.map_err(Invalid)?;
+            if !fault.bites_late() {
+                fault.wait_for_bite(&self.testbed, workload).await.map_err(Invalid)?;
+            }
+            faults.push(fault);
+        }
+        if plan.faults == [Basic(FaultKind::KillTwo)] {
+            for host in &mut self.testbed.hosts {
+                if host.is_running() {
+                    wait_until_serving(host).await.map_err(Failed)?;
+                }
+            }
+        }
+        // Nothing happens while all nodes are without power.
+        if !plan.faults.contains(&Basic(FaultKind::PowerCutAll)) {
+            tokio::time::sleep(hold).await;
+        }
+        for fault in faults.iter().rev() {
+            fault.end(&mut self.testbed).await.map_err(Invalid)?;
+        }
+        Ok(faults)
+    }
+
     /// Chooses a different node for each fault, so that no fault masks another. Leaders are
     /// preferred.
-    fn victims(&self, plan: &RunPlan, status: &Value, random: &mut StdRng) -> Vec<usize> {
+    fn victims(&self, plan: &ScheduledRun, status: &Value, random: &mut StdRng) -> Vec<usize> {
         let mut victims: Vec<usize> = (0..self.testbed.hosts.len()).collect();
         victims.shuffle(random);
-        let group = [Some(DATASOURCE), Some("system"), None].choose(random).copied().flatten();
+        let groups: &[Option<&str>] = match plan.faults[..] {
+            // Only a member of the busy group falls far enough behind.
+            [Gray(GrayFault::SlowSnapshot)] => &[Some(DATASOURCE)],
+            [Gray(GrayFault::ClosedPort)] => &[Some(DATASOURCE), Some("system")],
+            _ => &[Some(DATASOURCE), Some("system"), None],
+        };
+        let group = groups.choose(random).copied().flatten();
         let leader = group.and_then(|group| self.testbed.leader(status, group));
         victims.sort_by_key(|victim| Some(*victim) != leader);
-        victims[..plan.faults.len()].shuffle(random);
+        victims.truncate(plan.faults.len());
+        victims.shuffle(random);
+        if victims.len() < plan.faults.len() {
+            // Of four faults on three nodes, the first changes the profile and needs no victim.
+            victims.insert(0, 0);
+        }
         victims
     }
 

@@ -7,12 +7,13 @@ use std::ops::RangeInclusive;
 use serde_json::Value;
 use tempfile::TempDir;
 
+use super::name_servers::NameServers;
 use super::network::Bridge;
 use super::sandbox::Sandbox;
 use super::{eventually, require, text};
 use crate::client::Client;
 use crate::cluster::PASSWORD;
-pub(super) use host::Host;
+pub(super) use host::{Host, LOG_ENTRIES_MAX};
 
 /// With four nodes, data has somewhere to move, and one gateway has no replica of the datasource's
 /// Raft group.
@@ -30,6 +31,7 @@ pub(super) struct Testbed {
     pub(super) hosts: Vec<Host>,
     /// True if the homes are spread over Raft groups, and the workloads use them too.
     pub(super) is_spread: bool,
+    _name_servers: Option<NameServers>,
     bridge: Option<Bridge>,
     sandbox: Sandbox,
     _folder: TempDir,
@@ -38,10 +40,18 @@ pub(super) struct Testbed {
 impl Testbed {
     /// Creates a testbed without nodes.
     pub(super) fn new(mut sandbox: Sandbox) -> Result<Self, String> {
-        let folder = TempDir::new_in(&sandbox.folder).map_err(text)?;
+        let folder = TempDir::with_prefix_in("series-", &sandbox.folder).map_err(text)?;
         folder.path().clone_into(&mut sandbox.folder);
         let bridge = sandbox.has_network.then(Bridge::create).transpose()?;
-        Ok(Self { hosts: Vec::new(), is_spread: false, bridge, sandbox, _folder: folder })
+        let names = sandbox.has_names.then(|| NameServers::start(folder.path())).transpose()?;
+        Ok(Self {
+            hosts: Vec::new(),
+            is_spread: false,
+            _name_servers: names,
+            bridge,
+            sandbox,
+            _folder: folder,
+        })
     }
 
     /// Starts the nodes, and makes the cluster forget deleted files at once.
@@ -84,6 +94,11 @@ impl Testbed {
         eventually("the status", async || self.hosts[0].status().await).await
     }
 
+    /// Returns a host other than this one.
+    pub(super) fn neighbour(&self, index: usize) -> &Host {
+        &self.hosts[(index + 1) % self.hosts.len()]
+    }
+
     pub(super) fn clients(&self) -> Vec<Client> {
         self.hosts.iter().map(|host| host.client.clone()).collect()
     }
@@ -91,18 +106,7 @@ impl Testbed {
     /// Waits until every node is ready. Fails at once if one has exited.
     pub(super) async fn wait_until_ready(&mut self) -> Result<(), String> {
         for host in &mut self.hosts {
-            eventually(&format!("{} to be ready", host.name), async || {
-                if !host.is_running() {
-                    return Ok(());
-                }
-                let (status, reasons) = host.client.open("/readyz").await?;
-                require(status.is_success(), reasons)
-            })
-            .await?;
-            if !host.is_running() {
-                let log = host.log();
-                return Err(format!("{} exited: {}", host.name, log.lines().last().unwrap_or("")));
-            }
+            host.wait_until_ready().await?;
         }
         Ok(())
     }

@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 
 use clap::{Parser, ValueEnum};
+use serde_json::json;
 use skep_chaos_tests::chaos::history::KeyAction::{
     self, Append, Clear, Insert, Lacks, Read, Remove, Replace, Write,
 };
 use skep_chaos_tests::chaos::history::{KeyOperation, is_linearizable};
-use skep_chaos_tests::chaos::options::ChaosOptions;
+use skep_chaos_tests::chaos::options::{ChaosOptions, RunnerOptions};
 use skep_chaos_tests::chaos::plan::{self, FaultKind};
 use skep_chaos_tests::chaos::results::{self, RunRecord, RunVerdict, SeriesRecord};
 use skep_chaos_tests::cluster::ONE_AT_A_TIME;
@@ -32,8 +33,20 @@ async fn run_chaos(line: &str, environment: &[(&str, &str)]) -> (bool, String) {
 async fn a_fixed_set_of_runs_passes() {
     // The first run of this seed kills a node during a partition.
     let short = "--seed 1 --runs 1 --fault kill,partition,one-way-partition";
-    let (has_passed, report) = run_chaos(if is_long_run() { "--seed 1" } else { short }, &[]).await;
+    let long = "--seed 1 --liveness none";
+    let (has_passed, report) = run_chaos(if is_long_run() { long } else { short }, &[]).await;
     assert!(has_passed, "{report}");
+}
+
+#[tokio::test]
+async fn two_nodes_serve_and_tell_the_truth_while_the_third_half_works() {
+    let name = "two_nodes_serve_and_tell_the_truth_while_the_third_half_works";
+    if is_short_run(name) || is_skipped(name) {
+        return;
+    }
+    let line = "--seed 1 --nodes 3 --fault closed-port,hung-disk";
+    let (has_passed, report) = run_chaos(line, &[]).await;
+    assert!(has_passed && report.contains(", outage "), "{report}");
 }
 
 #[tokio::test]
@@ -129,6 +142,31 @@ fn the_printed_command_repeats_the_plan() {
     assert_eq!((again.runs, again.series), (Some(30), 30));
     let repeated = plan::runs(again.seed.unwrap(), &again.fault);
     assert!(plan::runs(7, &first.fault).take(30).eq(repeated.take(30)));
+}
+
+#[test]
+fn the_printed_command_keeps_gray_failures_and_the_choice_of_liveness_runs() {
+    let line = "cargo xtask chaos --seed 7 --runs 2 --series 2 --operations 9 --nodes 3 \
+                --liveness all --fault hung-disk,kill";
+    assert_eq!(RunnerOptions::parse_from(line.split(' ').skip(2)).repeating_command(7, 2), line);
+}
+
+#[test]
+fn results_give_the_longest_outage_of_each_fault() {
+    let folder = tempfile::tempdir().unwrap();
+    let run = |alone_ms: u32, after_kill_ms: Option<u32>| {
+        json!({
+            "faults": ["hung-disk"], "operations": 1, "unknown": 0, "bit_flips": 0,
+            "verdict": "passed", "outages": {"alone_ms": alone_ms, "after_kill_ms": after_kill_ms},
+        })
+    };
+    let runs = [run(4_200, None), run(900, Some(2_500))];
+    let earlier = json!({"commit": "aaa", "command": "again", "runs": runs});
+    std::fs::write(folder.path().join("runs.jsonl"), format!("{earlier}\n")).unwrap();
+    let series = SeriesRecord { commit: "bbb".into(), command: "again".into(), runs: Vec::new() };
+    results::add(folder.path(), &series).unwrap();
+    let page = std::fs::read_to_string(folder.path().join("RESULTS.md")).unwrap();
+    assert!(page.contains("| hung-disk | 2 | 4.2 s | 1 | 2.5 s |"), "{page}");
 }
 
 #[test]

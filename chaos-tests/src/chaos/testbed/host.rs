@@ -8,15 +8,19 @@ use std::process::{Child, Command, Stdio};
 
 use rustix::process::Signal;
 
+use crate::chaos::name_servers::DOMAIN;
 use crate::chaos::network::{Bridge, NodeNetwork};
 use crate::chaos::sandbox::Sandbox;
-use crate::chaos::{WAIT_LIMIT, require, text};
+use crate::chaos::sandbox::freezer::FrozenDisk;
+use crate::chaos::{WAIT_LIMIT, eventually, require, text};
 use crate::client::Client;
 use crate::cluster::PASSWORD;
 use crate::power::Disk;
 use crate::processes::{free_ports, signal, skep_binary};
 
 const DISK_MIB: u64 = 2_048;
+/// More entries than a log keeps: `snapshot_commands`, and half as many behind the snapshot.
+pub(crate) const LOG_ENTRIES_MAX: u64 = 1_700;
 /// Short times and small logs, so that snapshots and collection happen in every run.
 const SETTINGS: &str = "\
 [raft]
@@ -45,9 +49,12 @@ pub(crate) struct Host {
     pub(crate) rpc_port: u16,
     /// The disks of the metadata and of the device, or none if the node uses plain folders.
     pub(crate) disks: Vec<Disk>,
-    folder: PathBuf,
+    pub(crate) frozen_disk: Option<FrozenDisk>,
+    /// The working directory of the node and of its commands.
+    pub(crate) folder: PathBuf,
     network: Option<NodeNetwork>,
     faketime_library: Option<PathBuf>,
+    slow_sync_library: Option<PathBuf>,
     process: Option<Child>,
 }
 
@@ -69,11 +76,13 @@ impl Host {
             None => ("127.0.0.1", free_ports(2)),
         };
         let rpc_port = port + 1;
+        let advertise =
+            if sandbox.has_names { format!("{name}.{DOMAIN}:{rpc_port}") } else { String::new() };
         let config = format!(
             "[node]\nname = \"{name}\"\ndata_dir = \"system/node\"\n\
              master_key_file = \"master.key\"\n[[device]]\npath = \"storage/device\"\n\
              [api]\nlisten = \"{address}:{port}\"\ninsecure_http = true\n\
-             [rpc]\nlisten = \"{address}:{rpc_port}\"\n{SETTINGS}"
+             [rpc]\nlisten = \"{address}:{rpc_port}\"\nadvertise = \"{advertise}\"\n{SETTINGS}"
         );
         fs::write(folder.join("skep.toml"), config).map_err(text)?;
         let client = Client::new(&format!("http://{address}:{port}"), "admin", PASSWORD);
@@ -83,9 +92,11 @@ impl Host {
             client,
             rpc_port,
             disks,
+            frozen_disk: None,
             folder,
             network,
             faketime_library,
+            slow_sync_library: sandbox.slow_sync_library.clone(),
             process: None,
         };
         host.set_clock_offset(0)?;
@@ -100,8 +111,9 @@ impl Host {
         let log = fs::File::options().append(true).create(true).open(self.folder.join("log.txt"));
         let log = log.map_err(text)?;
         let mut command = self.command(&format!("node --end-with {}", std::process::id()));
-        if let Some(library) = &self.faketime_library {
-            command.env("LD_PRELOAD", library);
+        let libraries = self.faketime_library.iter().chain(&self.slow_sync_library);
+        command.env("LD_PRELOAD", std::env::join_paths(libraries).map_err(text)?);
+        if self.faketime_library.is_some() {
             command.env("FAKETIME_TIMESTAMP_FILE", self.folder.join("clock"));
             command.env("FAKETIME_CACHE_DURATION", "1").env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
             command.env("FAKETIME_FORCE_MONOTONIC_FIX", "0");
@@ -109,6 +121,27 @@ impl Host {
         command.stdout(log.try_clone().map_err(text)?).stderr(log);
         self.process = Some(command.spawn().map_err(text)?);
         Ok(())
+    }
+
+    /// Waits until the node is ready. Fails at once if it has exited.
+    pub(crate) async fn wait_until_ready(&mut self) -> Result<(), String> {
+        eventually(&format!("{} to be ready", self.name), async || {
+            if !self.is_running() {
+                return Ok(());
+            }
+            let (status, reasons) = self.client.open("/readyz").await?;
+            require(status.is_success(), reasons)
+        })
+        .await?;
+        if !self.is_running() {
+            let log = self.log();
+            return Err(format!("{} exited: {}", self.name, log.lines().last().unwrap_or("")));
+        }
+        Ok(())
+    }
+
+    pub(crate) fn process_id(&self) -> Option<u32> {
+        self.process.as_ref().map(Child::id)
     }
 
     pub(crate) fn is_running(&mut self) -> bool {
@@ -124,6 +157,8 @@ impl Host {
     }
 
     pub(crate) fn kill(&mut self) {
+        // A process cannot end while it waits for a frozen disk.
+        self.frozen_disk = None;
         if let Some(mut child) = self.process.take() {
             let _already_dead = child.kill();
             let _status = child.wait();

@@ -1,0 +1,109 @@
+//! Begins, proves and ends the gray failures. None of them needs a failpoint.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::ops::Range;
+
+use rand::Rng;
+use rand::rngs::StdRng;
+
+use super::{PAUSE_NOTICED, block_one_way};
+use crate::chaos::plan::GrayFault;
+use crate::chaos::sandbox::freezer::FrozenDisk;
+use crate::chaos::testbed::{DATASOURCE, Host, LOG_ENTRIES_MAX, Testbed, named};
+use crate::chaos::{eventually, require, slow_syncs, text};
+
+/// The delays of a slow sync. A vote must be synced within 666 ms.
+const SYNC_MILLISECONDS: Range<u32> = 800..1_500;
+/// Longer than the status may take to name the receiver, and shorter than the sender waits.
+const SNAPSHOT_MILLISECONDS: u32 = 30_000;
+/// A file that each received snapshot has exactly once.
+const SNAPSHOT_FILE: &str = "*/groups/*incoming*/CURRENT";
+
+pub(super) async fn begin(
+    kind: GrayFault,
+    victim: usize,
+    testbed: &mut Testbed,
+    random: &mut StdRng,
+) -> Result<(), String> {
+    let host = &mut testbed.hosts[victim];
+    match kind {
+        GrayFault::ClosedPort => block_one_way(host, true),
+        GrayFault::HungDisk => {
+            host.frozen_disk = Some(FrozenDisk::freeze(&host.disks[0])?);
+            Ok(())
+        }
+        GrayFault::SlowSync => {
+            let files = if random.random() { "*/system/node/*" } else { "*" };
+            slow_syncs::begin(host, files, random.random_range(SYNC_MILLISECONDS))
+        }
+        GrayFault::SilentNameServer => {
+            host.kill();
+            host.network()?.silence_first_name_server()?;
+            host.start()
+        }
+        GrayFault::SlowSnapshot => {
+            host.kill();
+            slow_syncs::begin(host, SNAPSHOT_FILE, SNAPSHOT_MILLISECONDS)?;
+            wait_for_purge(testbed.neighbour(victim)).await?;
+            testbed.hosts[victim].start()
+        }
+    }
+}
+
+pub(super) async fn has_bitten(kind: GrayFault, host: &Host) -> Result<bool, String> {
+    Ok(match kind {
+        GrayFault::ClosedPort | GrayFault::SilentNameServer => {
+            host.network()?.dropped_packets()? > 0
+        }
+        GrayFault::HungDisk => {
+            let before = disk_waits(host)?;
+            tokio::time::sleep(PAUSE_NOTICED).await;
+            !before.is_disjoint(&disk_waits(host)?)
+        }
+        GrayFault::SlowSync | GrayFault::SlowSnapshot => slow_syncs::has_delayed_one(host),
+    })
+}
+
+pub(super) fn end(kind: GrayFault, host: &mut Host) -> Result<(), String> {
+    match kind {
+        GrayFault::ClosedPort | GrayFault::SilentNameServer => host.network()?.remove_filter(),
+        GrayFault::HungDisk => {
+            host.frozen_disk = None;
+            Ok(())
+        }
+        GrayFault::SlowSync | GrayFault::SlowSnapshot => slow_syncs::end(host),
+    }
+}
+
+/// Waits until the clients have pushed all current entries out of the datasource's log. Each
+/// quarter has its own time limit, because a slow machine needs minutes.
+async fn wait_for_purge(observer: &Host) -> Result<(), String> {
+    let committed_after = async |index: u64| {
+        eventually("further writes", async || {
+            tokio::time::sleep(PAUSE_NOTICED).await;
+            let status = observer.status().await?;
+            let group = named(&status, "groups", DATASOURCE);
+            let committed = group["committed"].as_u64().unwrap_or(0);
+            require(committed > index, group).map(|()| committed)
+        })
+        .await
+    };
+    let first = committed_after(0).await?;
+    for step in 1..=4 {
+        committed_after(first + LOG_ENTRIES_MAX * step / 4).await?;
+    }
+    Ok(())
+}
+
+/// Identifies each wait of the node for a disk, by its thread and that thread's number of waits.
+fn disk_waits(host: &Host) -> Result<BTreeSet<String>, String> {
+    let process = host.process_id().ok_or("the node is not running")?;
+    let threads = fs::read_dir(format!("/proc/{process}/task")).map_err(text)?.flatten();
+    let identifies = |line: &&str| line.starts_with("Pid:") || line.starts_with("voluntary_ctxt");
+    Ok(threads
+        .filter_map(|thread| fs::read_to_string(thread.path().join("status")).ok())
+        .filter(|status| status.contains("State:\tD"))
+        .map(|status| status.lines().filter(identifies).collect::<String>())
+        .collect())
+}

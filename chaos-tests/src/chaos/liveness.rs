@@ -1,0 +1,173 @@
+//! Judges a cluster while the fault of one node lasts.
+//!
+//! Ending a fault also ends whatever outage it has caused, so the checks after a run cannot see
+//! one. Here the fault stays until the rules of [`probes`] and [`status`] have been checked.
+
+mod probes;
+mod status;
+
+use std::time::{Duration, Instant};
+
+use futures_util::future::try_join_all;
+use rand::Rng;
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom;
+use serde_json::Value;
+
+use super::faults::InjectedFault;
+use super::plan::{Fault, GrayFault};
+use super::results::Outages;
+use super::results::RunVerdict::{self, Failed, Invalid};
+use super::testbed::{DATASOURCE, Host, Testbed, rows};
+use super::workload::Workload;
+use super::{eventually, require};
+use crate::wait::{INTERVAL, try_wait_for};
+use probes::Probes;
+
+/// The time from a fault's first effect until the status must show it.
+const STATUS_LIMIT: Duration = Duration::from_secs(20);
+/// Only a status from this last part of that time counts, so a passing warning is not enough.
+const STATUS_WINDOW: Duration = Duration::from_secs(5);
+const FURTHER_KILL_PROBABILITY: f64 = 0.7;
+/// The least time for which a further node stays dead. It is longer than an election takes.
+const FURTHER_KILL_HOLD: Duration = Duration::from_secs(5);
+/// The entries by which a node that has caught up may trail under steady writes.
+const CAUGHT_UP_LAG: u64 = 100;
+
+/// A run with a single faulty node.
+pub(super) struct LivenessRun<'a> {
+    pub(super) testbed: &'a mut Testbed,
+    pub(super) workload: &'a Workload,
+    pub(super) random: &'a mut StdRng,
+    pub(super) outages: &'a mut Outages,
+    pub(super) victim: usize,
+}
+
+/// Waits until a node writes and reads a file.
+pub(super) async fn wait_until_serving(host: &Host) -> Result<(), String> {
+    let what = format!("{} to serve", host.name);
+    eventually(&what, async || probes::write_and_read(&host.client, &host.name).await).await
+}
+
+impl LivenessRun<'_> {
+    /// Begins a fault, checks the rules, and ends it. The first rule also covers the node's return.
+    pub(super) async fn judge(
+        mut self,
+        kind: Fault,
+        before: &Value,
+    ) -> Result<InjectedFault, RunVerdict> {
+        let probes = Probes::start(self.testbed, &[self.victim]);
+        let fault = match self.begin(kind, before).await {
+            Ok(fault) => fault,
+            Err(why) => {
+                // An outage can be the reason why the fault had no effect.
+                probes.finish(&mut self.outages.alone_ms).await.map_err(Failed)?;
+                return Err(Invalid(why));
+            }
+        };
+        let judged = self.check_rules(&fault, probes).await;
+        let probes = Probes::start(self.testbed, &[self.victim]);
+        let judged = match judged {
+            Ok(()) => self.wait_for_return_despite(kind).await,
+            broken => broken,
+        };
+        // End the fault in any case, or the victim's clients would hang.
+        let ended = fault.end(self.testbed).await;
+        let name = &self.testbed.hosts[self.victim].name;
+        judged.map_err(|why| Failed(format!("while {name} was faulty, {why}")))?;
+        ended.map_err(Invalid)?;
+        self.testbed.wait_until_ready().await.map_err(Failed)?;
+        probes.finish(&mut self.outages.alone_ms).await.map_err(Failed)?;
+        Ok(fault)
+    }
+
+    async fn begin(&mut self, kind: Fault, before: &Value) -> Result<InjectedFault, String> {
+        let fault =
+            InjectedFault::begin(kind, self.victim, self.testbed, before, self.random).await?;
+        if !fault.bites_late() {
+            fault.wait_for_bite(self.testbed, self.workload).await?;
+        }
+        Ok(fault)
+    }
+
+    async fn check_rules(&mut self, fault: &InjectedFault, probes: Probes) -> Result<(), String> {
+        let began = Instant::now();
+        self.hold(fault, began + STATUS_LIMIT - STATUS_WINDOW).await?;
+        let admitted =
+            if fault.prevents_voting(self.testbed) { self.check_statuses().await } else { Ok(()) };
+        self.hold(fault, began + STATUS_LIMIT).await?;
+        let served = probes.finish(&mut self.outages.alone_ms).await;
+        let broken: Vec<String> = [served, admitted].into_iter().filter_map(Result::err).collect();
+        require(broken.is_empty(), broken.join("; and "))?;
+        if self.random.random_bool(FURTHER_KILL_PROBABILITY) {
+            self.kill_if_one_can_fail(fault).await?;
+        }
+        Ok(())
+    }
+
+    async fn hold(&self, fault: &InjectedFault, until: Instant) -> Result<(), String> {
+        while Instant::now() < until {
+            fault.sustain(self.testbed)?;
+            tokio::time::sleep(INTERVAL).await;
+        }
+        Ok(())
+    }
+
+    /// Checks the status of every healthy node.
+    async fn check_statuses(&self) -> Result<(), String> {
+        let victim = &self.testbed.hosts[self.victim].name;
+        let healthy = self.testbed.hosts.iter().filter(|host| host.name != *victim);
+        let checks = healthy.map(|host| async move {
+            let what =
+                format!("a true status on {}, up to {STATUS_LIMIT:?} after the fault", host.name);
+            try_wait_for(&what, STATUS_WINDOW, async || {
+                let seen = host.status().await?;
+                status::admits_loss_of(&seen, victim)
+                    .map_err(|why| format!("{why}: {}", status::summary(&seen)))
+            })
+            .await
+        });
+        try_join_all(checks).await.map(drop)
+    }
+
+    /// Takes the status at its word, preferably by killing a leader, and starts that node again.
+    async fn kill_if_one_can_fail(&mut self, fault: &InjectedFault) -> Result<(), String> {
+        let seen = self.testbed.neighbour(self.victim).status().await?;
+        if status::can_fail(&seen).unwrap_or(0) == 0 {
+            return Ok(());
+        }
+        let count = self.testbed.hosts.len();
+        let any = (self.victim + self.random.random_range(1..count)) % count;
+        let group = [Some(DATASOURCE), Some("system"), None].choose(self.random).copied().flatten();
+        let leader = group.and_then(|group| self.testbed.leader(&seen, group));
+        let further = leader.filter(|leader| *leader != self.victim).unwrap_or(any);
+        self.testbed.hosts[further].kill();
+        let probes = Probes::start(self.testbed, &[self.victim, further]);
+        self.hold(fault, Instant::now() + FURTHER_KILL_HOLD).await?;
+        let served = probes.finish(self.outages.after_kill_ms.insert(0)).await;
+        let host = &mut self.testbed.hosts[further];
+        host.start()?;
+        served.map_err(|why| {
+            format!("the status said {}, but without {}, {why}", status::summary(&seen), host.name)
+        })?;
+        host.wait_until_ready().await
+    }
+
+    /// Waits until the victim works again, if its fault may only delay that.
+    async fn wait_for_return_despite(&mut self, kind: Fault) -> Result<(), String> {
+        if !matches!(kind, Fault::Gray(GrayFault::SilentNameServer | GrayFault::SlowSnapshot)) {
+            return Ok(());
+        }
+        eventually("it to catch up", async || {
+            let seen = self.testbed.neighbour(self.victim).status().await?;
+            rows(&seen, "groups").iter().try_for_each(|group| {
+                let is_close = group["lag"].as_u64().is_some_and(|lag| lag <= CAUGHT_UP_LAG);
+                require(is_close && !group["leader"].is_null(), group)
+            })
+        })
+        .await?;
+        let host = &mut self.testbed.hosts[self.victim];
+        host.wait_until_ready().await?;
+        wait_until_serving(host).await
+    }
+}
