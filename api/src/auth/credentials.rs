@@ -7,13 +7,11 @@ use http::header::AUTHORIZATION;
 
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::request::cookies;
+use crate::request::cookies::CookieNaming;
 use crate::secret::Secret;
 
 /// The cookie that holds a browser's session token.
 pub const SESSION_COOKIE: &str = "skep_session";
-/// The prefix of that cookie's name over HTTPS. Browsers let no other host set such a cookie.
-pub(crate) const HOST_COOKIE_PREFIX: &str = "__Host-";
 
 /// The unverified credentials of a request.
 #[derive(Clone, Debug)]
@@ -67,11 +65,17 @@ impl Credentials {
         token(text).map(Self::Bearer)
     }
 
-    /// Reads the web page's session cookie, ignoring all other headers.
+    /// Reads the web page's session cookie, ignoring all other headers. This is for plain HTTP: it
+    /// also accepts a cookie that a sibling host could have set.
     #[must_use]
     pub fn from_cookie(headers: &HeaderMap) -> Self {
-        cookies::value_of(headers, &format!("{HOST_COOKIE_PREFIX}{SESSION_COOKIE}"))
-            .or_else(|| cookies::value_of(headers, SESSION_COOKIE))
+        Self::from_site_cookie(headers, CookieNaming::Plain)
+    }
+
+    /// Reads the session cookie under the name that it has on this site.
+    pub(crate) fn from_site_cookie(headers: &HeaderMap, naming: CookieNaming) -> Self {
+        naming
+            .read(headers, SESSION_COOKIE)
             .and_then(|value| token(&value))
             .map_or(Self::None, Self::Bearer)
     }

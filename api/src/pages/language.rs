@@ -15,7 +15,7 @@ use axum::response::Response;
 use http::HeaderMap;
 use http::header::ACCEPT_LANGUAGE;
 
-use crate::request::cookies;
+use crate::exchange::site::Site;
 
 const ENGLISH: &str = "en";
 /// The cookie in which the web page stores a person's own choice.
@@ -34,8 +34,8 @@ tokio::task_local! {
 }
 
 /// Serves a request in the language that its sender prefers.
-pub(crate) async fn negotiate(request: Request, next: Next) -> Response {
-    LANGUAGE.scope(preferred(request.headers()), next.run(request)).await
+pub(crate) async fn negotiate(site: Site, request: Request, next: Next) -> Response {
+    LANGUAGE.scope(preferred(&site, request.headers()), next.run(request)).await
 }
 
 /// Returns the tag of the current request's language.
@@ -63,8 +63,8 @@ pub(crate) fn message(english: &str) -> String {
 }
 
 /// Chooses by the cookie, or else by `Accept-Language`. Source: RFC 9110, section 12.5.4.
-fn preferred(headers: &HeaderMap) -> &'static str {
-    let chosen = cookies::value_of(headers, COOKIE_NAME).and_then(|tag| known(&tag));
+fn preferred(site: &Site, headers: &HeaderMap) -> &'static str {
+    let chosen = site.cookies.read(headers, COOKIE_NAME).and_then(|tag| known(&tag));
     let lines = headers.get_all(ACCEPT_LANGUAGE).into_iter().filter_map(|line| line.to_str().ok());
     let accepted = lines.flat_map(|line| line.split(',')).filter_map(|item| {
         let (tag, weight) = item.split_once(';').unwrap_or((item, "q=1"));

@@ -1,13 +1,14 @@
 //! `/public/<hash>`: the page, the downloads and the WebDAV folder of a public link.
 //!
 //! The page needs no script. A user's own session is never used here, and a visitor's cookie is
-//! valid only below the link's path. It is `SameSite=Lax`, so other sites cannot post with it.
+//! valid only for its link. It is `SameSite=Lax`, so other sites cannot post with it.
 //!
 //! Invariant: on a link with a download limit, merely following the page's hyperlinks, as a mail
 //! scanner does, never uses up a download.
 
 mod content;
 mod layout;
+mod link_cookies;
 mod order;
 mod pages;
 mod scripted;
@@ -17,14 +18,14 @@ use axum::body::Body;
 use axum::extract::{Extension, Form, FromRequest, Path, Query, Request, State};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::any;
-use cookie::{Cookie, SameSite};
-use http::header::{REFERRER_POLICY, SET_COOKIE};
+use http::header::REFERRER_POLICY;
 use http::request::Parts;
 use http::{HeaderName, HeaderValue, Method, StatusCode};
 use serde::Deserialize;
 use skep_metadata::state::rights::bits;
 
 use self::layout::FolderLayout;
+use self::link_cookies::{LinkCookie, LinkCookies};
 use crate::app::App;
 use crate::app::visit::{Arrival, OpenLink, Visit};
 use crate::auth::credentials::Credentials;
@@ -34,14 +35,11 @@ use crate::exchange::charged_response::{charged, reserve_page};
 use crate::exchange::form_upload;
 use crate::exchange::media_type::accepts;
 use crate::request::body::read_whole;
-use crate::request::context::{RequestContext, Transport};
-use crate::request::cookies;
+use crate::request::context::RequestContext;
 use crate::secret::Secret;
 use crate::service::files::tree::{StatRequest, is_folder};
 use crate::service::paths::user_path::UserPath;
 use crate::{dav, limits};
-
-const COOKIE_NAME: &str = "skep_link";
 
 pub(crate) fn routes() -> Router<App> {
     Router::new().route("/public/{*address}", any(handle))
@@ -94,7 +92,8 @@ async fn serve(
         }
         _ => None,
     };
-    let token = cookies::value_of(&parts.headers, COOKIE_NAME).unwrap_or_default();
+    let cookies = LinkCookies::of(app, parts, address.hash);
+    let token = cookies.read(LinkCookie::Session);
     let arrival = Arrival {
         hash: address.hash,
         token: &token,
@@ -108,17 +107,8 @@ async fn serve(
     let acted = act(&visit, address, parts, body).await;
     let mut response = acted.map_err(|failure| for_strangers(failure, &visit.link))?;
     if !visit.has_returned {
-        let is_secure = parts.extensions.get::<Transport>().is_some_and(|used| used.secure);
         let session = visit.session.token(app.service());
-        let cookie = Cookie::build((COOKIE_NAME, session.expose()))
-            .path(format!("/public/{}", visit.link.address))
-            .max_age(limits::LINK_SESSION_LIFETIME.try_into().unwrap_or_default())
-            .http_only(true)
-            .same_site(SameSite::Lax)
-            .secure(app.is_https(is_secure))
-            .to_string();
-        let cookie = HeaderValue::from_str(&cookie).expect("tokens and hashes are plain ASCII");
-        response.headers_mut().append(SET_COOKIE, cookie);
+        cookies.store(LinkCookie::Session, session.expose(), response.headers_mut());
     }
     Ok(response)
 }
@@ -213,12 +203,13 @@ async fn browse(visit: &Visit, below: &UserPath, parts: &Parts) -> Result<Respon
         return Ok(charged(pages::file(visit, below, &file)?, size));
     }
     let (members, total) = order::page(visit, below, query.from).await?;
-    let layout = query.layout.unwrap_or_else(|| FolderLayout::of(&visit.link, &parts.headers));
+    let cookies = LinkCookies::of(visit.caller.app(), parts, &visit.link.address);
+    let layout = query.layout.unwrap_or_else(|| FolderLayout::of(&visit.link, &cookies));
     let listing = pages::Listing { size: entry.size, members, total, query, layout };
     let size = reserve_page(caller, below, &listing.members)?;
     let mut response = pages::folder(visit, below, &listing)?;
     if query.layout.is_some() {
-        response.headers_mut().append(SET_COOKIE, layout.cookie(&visit.link));
+        cookies.store(LinkCookie::Layout, layout.name(), response.headers_mut());
     }
     Ok(charged(response, size))
 }

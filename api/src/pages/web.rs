@@ -65,10 +65,11 @@ struct Visitor {
 impl Visitor {
     async fn of(
         app: &App,
+        site: &Site,
         headers: &HeaderMap,
         context: &RequestContext,
     ) -> Result<Self, WebFailure> {
-        let credentials = Credentials::from_cookie(headers);
+        let credentials = site.session(headers);
         let Credentials::Bearer(session) = &credentials else {
             return Err(Failure::new(ErrorCode::Unauthorized, "sign in first").into());
         };
@@ -176,18 +177,18 @@ async fn style() -> Response {
 
 /// Sends browsers to the full page if this build has it. In a browser without scripts, that page
 /// leads back to `/web`.
-async fn start(app: State<App>, request: Request) -> WebResult {
+async fn start(app: State<App>, site: Site, request: Request) -> WebResult {
     if crate::pages::page::is_offered_to(request.headers()) {
         return Ok(Redirect::to("/f").into_response());
     }
-    home(app, request).await
+    home(app, site, request).await
 }
 
-async fn home(State(app): State<App>, request: Request) -> WebResult {
-    if matches!(Credentials::from_cookie(request.headers()), Credentials::None) {
+async fn home(State(app): State<App>, site: Site, request: Request) -> WebResult {
+    if matches!(site.session(request.headers()), Credentials::None) {
         return Ok(first_page(None));
     }
-    let visitor = Visitor::of(&app, request.headers(), &context_of(&request)?).await?;
+    let visitor = Visitor::of(&app, &site, request.headers(), &context_of(&request)?).await?;
     let seen =
         visitor.caller.service().workspaces_of(visitor.caller.own()?, visitor.caller.view())?;
     Ok(page(StatusCode::OK, pages::workspaces(&visitor.frame(), &seen)))
@@ -200,7 +201,7 @@ struct ProofForm {
 
 async fn logout(State(app): State<App>, site: Site, request: Request) -> WebResult {
     let context = context_of(&request)?;
-    let visitor = Visitor::of(&app, request.headers(), &context).await?;
+    let visitor = Visitor::of(&app, &site, request.headers(), &context).await?;
     let sent: ProofForm = form(request).await?;
     visitor.check(&sent.proof)?;
     let caller = &visitor.caller;
@@ -216,12 +217,13 @@ struct PageQuery {
 
 async fn browse(
     State(app): State<App>,
+    site: Site,
     Path(path): Path<String>,
     Query(query): Query<PageQuery>,
     request: Request,
 ) -> WebResult {
     let context = context_of(&request)?;
-    let visitor = Visitor::of(&app, request.headers(), &context).await?;
+    let visitor = Visitor::of(&app, &site, request.headers(), &context).await?;
     let path: UserPath = path.parse()?;
     let proof = visitor.caller.at::<ReadTree>(&path)?;
     let writable = is_writable(&visitor.caller, proof.subject());
@@ -246,9 +248,14 @@ async fn browse(
     Ok(charged(page(StatusCode::OK, pages::folder(&visitor.frame(), &shown)), size))
 }
 
-async fn download(State(app): State<App>, Path(path): Path<String>, request: Request) -> WebResult {
+async fn download(
+    State(app): State<App>,
+    site: Site,
+    Path(path): Path<String>,
+    request: Request,
+) -> WebResult {
     let context = context_of(&request)?;
-    let visitor = Visitor::of(&app, request.headers(), &context).await?;
+    let visitor = Visitor::of(&app, &site, request.headers(), &context).await?;
     let proof = visitor.caller.at::<ReadContent>(&path.parse()?)?;
     let (offset, length) = crate::exchange::range::prefetch_range(
         crate::exchange::range::parse_range(request.headers()),
@@ -277,11 +284,12 @@ struct FolderForm {
 
 async fn create_folder(
     State(app): State<App>,
+    site: Site,
     Path(path): Path<String>,
     request: Request,
 ) -> WebResult {
     let context = context_of(&request)?;
-    let visitor = Visitor::of(&app, request.headers(), &context).await?;
+    let visitor = Visitor::of(&app, &site, request.headers(), &context).await?;
     let sent: FolderForm = form(request).await?;
     visitor.check(&sent.proof)?;
     let folder: UserPath = path.parse()?;
@@ -295,9 +303,14 @@ async fn create_folder(
 }
 
 /// Stores the files of a form in a folder. The `proof` field must precede the first file.
-async fn upload(State(app): State<App>, Path(path): Path<String>, request: Request) -> WebResult {
+async fn upload(
+    State(app): State<App>,
+    site: Site,
+    Path(path): Path<String>,
+    request: Request,
+) -> WebResult {
     let context = context_of(&request)?;
-    let visitor = Visitor::of(&app, request.headers(), &context).await?;
+    let visitor = Visitor::of(&app, &site, request.headers(), &context).await?;
     same_site::check(request.headers())?;
     let folder: UserPath = path.parse()?;
     let session = Some(&visitor.session);
@@ -313,9 +326,14 @@ struct DeleteForm {
     entry: String,
 }
 
-async fn delete(State(app): State<App>, Path(path): Path<String>, request: Request) -> WebResult {
+async fn delete(
+    State(app): State<App>,
+    site: Site,
+    Path(path): Path<String>,
+    request: Request,
+) -> WebResult {
     let context = context_of(&request)?;
-    let visitor = Visitor::of(&app, request.headers(), &context).await?;
+    let visitor = Visitor::of(&app, &site, request.headers(), &context).await?;
     let sent: DeleteForm = form(request).await?;
     visitor.check(&sent.proof)?;
     let path: UserPath = path.parse()?;
@@ -330,8 +348,8 @@ fn to_folder(path: &UserPath) -> Response {
     Redirect::to(&pages::browse_href(path)).into_response()
 }
 
-async fn nodes(State(app): State<App>, request: Request) -> WebResult {
-    let visitor = Visitor::of(&app, request.headers(), &context_of(&request)?).await?;
+async fn nodes(State(app): State<App>, site: Site, request: Request) -> WebResult {
+    let visitor = Visitor::of(&app, &site, request.headers(), &context_of(&request)?).await?;
     let _proof = visitor.caller.administer()?;
     let status = app.service().node().status().await;
     Ok(page(StatusCode::OK, pages::nodes(&visitor.frame(), &status)))

@@ -9,7 +9,6 @@ use skep_metadata::wire::meta::v1::TokenKind;
 
 use super::messages::{AuthToken, SessionRequest, SessionResponse};
 use crate::app::App;
-use crate::auth::credentials::Credentials;
 use crate::auth::oauth::Authorization;
 use crate::auth::same_site;
 use crate::auth::steps::SignInStep;
@@ -50,7 +49,7 @@ pub(crate) async fn session(
     };
     let (password, context) = (Secret::new(info("password")), &request.context);
     let (progress, login) = match info("type").as_str() {
-        "refresh" => return Ok(answer(refresh(&request, &info("seconds")).await?)),
+        "refresh" => return Ok(answer(refresh(&request, &site, &info("seconds")).await?)),
         "authorization_code" => {
             let (secret, lifetime) = (Secret::new(info("code")), limits::SESSION_LIFETIME);
             let (caller, code) = app.caller_by_ticket(secret, &[TokenKind::Code], context).await?;
@@ -107,9 +106,13 @@ fn check_sender(headers: &http::HeaderMap) -> Result<(), Failure> {
 }
 
 /// Issues an access token for the session in the browser's cookie. `seconds` can shorten its life.
-async fn refresh(request: &RestRequest, seconds: &str) -> Result<SessionResponse, Failure> {
+async fn refresh(
+    request: &RestRequest,
+    site: &Site,
+    seconds: &str,
+) -> Result<SessionResponse, Failure> {
     same_site::check(&request.headers)?;
-    let cookie = Credentials::from_cookie(&request.headers);
+    let cookie = site.session(&request.headers);
     let caller = request.app.caller_by(&cookie, &request.context).await?;
     let lifetime = match seconds.parse::<u64>() {
         Ok(wanted @ 1..) => Duration::from_secs(wanted).min(limits::ACCESS_LIFETIME),

@@ -45,7 +45,7 @@ impl Routes {
         let plain_pages = Router::from(web::routes().merge(pages::sign_in::routes()))
             .merge(pages::public::routes())
             .route_layer(from_fn_with_state(app.clone(), pages::organisation::provide))
-            .route_layer(from_fn(pages::language::negotiate));
+            .route_layer(from_fn_with_state(app.clone(), pages::language::negotiate));
         let others: Router = Router::new()
             .nest(REST_PREFIX, with_rest_errors(Router::new()))
             .nest("/n", with_rest_errors(rest::versions::routes().into()))

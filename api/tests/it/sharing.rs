@@ -2,6 +2,7 @@
 
 mod archives;
 mod cells;
+mod cookies;
 mod delegation;
 mod folder_uploads;
 mod hand_over;

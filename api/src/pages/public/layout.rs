@@ -1,15 +1,12 @@
 //! The layouts of a link's page. The owner chooses one under the template names of Cells, and a
 //! visitor can switch between list and grid. A layout never changes what a visitor may do.
 
-use cookie::{Cookie, SameSite};
-use http::{HeaderMap, HeaderValue};
 use serde::Deserialize;
 use skep_metadata::state::rights::bits;
 
+use super::link_cookies::{LinkCookie, LinkCookies};
 use crate::app::visit::OpenLink;
-use crate::request::cookies;
 
-const COOKIE_NAME: &str = "skep_layout";
 const GRID_TEMPLATE: &str = "pydio_film_strip";
 const DOWNLOAD_TEMPLATE: &str = "pydio_unique_dl";
 
@@ -23,20 +20,11 @@ pub(super) enum FolderLayout {
 
 impl FolderLayout {
     /// Returns the visitor's earlier choice, or else the owner's.
-    pub(super) fn of(link: &OpenLink, headers: &HeaderMap) -> Self {
-        let cookie = cookies::value_of(headers, COOKIE_NAME).unwrap_or_default();
+    pub(super) fn of(link: &OpenLink, cookies: &LinkCookies<'_>) -> Self {
+        let cookie = cookies.read(LinkCookie::Layout);
         let chosen = [Self::List, Self::Grid].into_iter().find(|one| one.name() == cookie);
         let is_grid = link.settings.template == GRID_TEMPLATE;
         chosen.unwrap_or(if is_grid { Self::Grid } else { Self::List })
-    }
-
-    /// Returns the `Set-Cookie` value that keeps this choice for the other folders of the link.
-    pub(super) fn cookie(self, link: &OpenLink) -> HeaderValue {
-        let cookie = Cookie::build((COOKIE_NAME, self.name()))
-            .path(format!("/public/{}", link.address))
-            .same_site(SameSite::Lax)
-            .to_string();
-        HeaderValue::from_str(&cookie).expect("addresses are plain ASCII")
     }
 
     pub(super) fn name(self) -> &'static str {

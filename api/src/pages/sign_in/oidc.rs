@@ -232,7 +232,7 @@ async fn sign_out(
     context: Context,
     headers: HeaderMap,
 ) -> Response {
-    let ended = match (same_site::check(&headers), Credentials::from_cookie(&headers)) {
+    let ended = match (same_site::check(&headers), site.session(&headers)) {
         (Ok(()), Credentials::Bearer(session)) => {
             app.service().revoke_session(&session, &context).await
         }

@@ -17,7 +17,6 @@ use crate::exchange::site::Site;
 use crate::exchange::wire::Context;
 use crate::limits;
 use crate::pages::web::form;
-use crate::request::cookies;
 use crate::service::sign_in::SignInFor;
 
 pub(super) async fn begin(
@@ -75,7 +74,7 @@ pub(super) async fn callback(
     Query(answer): Query<ProviderAnswer>,
 ) -> Response {
     let mut door = Door::at(&site);
-    let cookie = cookies::value_of(&headers, &site.flow_cookie_name());
+    let cookie = site.flow(&headers);
     let resumed = CodeFlow::of_cookie(&app, cookie, &name, &answer).and_then(|flow| {
         let (next, login_challenge) = (flow.next.clone(), flow.challenge.clone());
         let sent = SignInForm { next, login_challenge, ..SignInForm::default() };

@@ -17,7 +17,7 @@ pub(super) fn cookie(answer: &TestResponse) -> (&str, &str) {
 }
 
 impl Office {
-    async fn unlock(&self, link: &TestShare, password: &str) -> TestResponse {
+    pub(super) async fn unlock(&self, link: &TestShare, password: &str) -> TestResponse {
         let form = [("content-type", "application/x-www-form-urlencoded")];
         let (path, body) = (format!("{}/unlock", link.url), format!("password={password}"));
         self.node.visit("POST", &path, &form, &body).await

@@ -50,7 +50,17 @@ async fn over_https_a_cookie_from_a_sibling_host_does_not_replace_the_session() 
     let node = Node::start_with(AppOptions { public_url, ..AppOptions::default() }).await;
     let cookie = cookie_of(&submit(&node, "/login", ADMIN).await);
     assert!(cookie.starts_with("__Host-"), "{cookie}");
-    assert_eq!(renew(&node, &format!("skep_session=planted; {cookie}")).await.status, 200);
+    let plain = cookie.trim_start_matches("__Host-");
+    for prefix in ["", "__Secure-", "__host-", "\u{a0}__Host-", "\u{2000}__Host-", "a=b,__Host-"] {
+        let planted = format!("{prefix}{plain}");
+        assert_eq!(renew(&node, &planted).await.status, 401, "{prefix}");
+        for (sent, is_signed_in) in [(planted.as_str(), false), (cookie.as_str(), true)] {
+            let page = node.visit("GET", "/web", &[("cookie", sent)], "").await.text();
+            assert_eq!(page.contains("/web/logout"), is_signed_in, "{sent}");
+        }
+        let both = format!("{prefix}skep_session=planted; {cookie}");
+        assert_eq!(renew(&node, &both).await.status, 200, "{prefix}");
+    }
     node.stop().await;
 }
 

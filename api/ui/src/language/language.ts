@@ -29,7 +29,8 @@ Object.assign(document.documentElement, { lang: language, dir: isRightToLeft ? '
 export function setLanguage(tag: string) {
   remember('language', tag);
   // The pages that the server renders follow this cookie.
-  document.cookie = `skep_language=${tag}; Path=/; Max-Age=31536000; SameSite=Lax`;
+  const cookie = `skep_language=${tag}; Path=/; Max-Age=31536000; SameSite=Lax`;
+  document.cookie = location.protocol === 'https:' ? `__Host-${cookie}; Secure` : cookie;
   location.reload();
 }
 
