@@ -46,8 +46,8 @@ impl ManualCluster {
     pub async fn new(nodes_max: u16) -> Self {
         let turn = ONE_AT_A_TIME.lock().await;
         let folder = TempDir::new().expect("a temporary folder");
-        let made = rcgen::generate_simple_self_signed(vec!["127.0.0.1".to_owned()])
-            .expect("a certificate");
+        let names = ["127.0.0.1", "files.example.org"].map(str::to_owned);
+        let made = rcgen::generate_simple_self_signed(names).expect("a certificate");
         let certificate = made.cert.pem();
         fs::write(folder.path().join("api.pem"), &certificate).expect("a file");
         fs::write(folder.path().join("api.key"), made.signing_key.serialize_pem()).expect("a file");

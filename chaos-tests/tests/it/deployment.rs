@@ -4,7 +4,7 @@
 mod alerts;
 mod handbook;
 mod machines;
-mod nginx;
+mod proxies;
 
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command};

@@ -18,7 +18,7 @@ use tokio::process::Command;
 use crate::programs::{attempt, has, program, run};
 
 const SCRIPTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/clients/s3");
-const CREATE_KEY: [&str; 4] = ["s3-key", "create", "admin", "--json"];
+pub(crate) const CREATE_KEY: [&str; 4] = ["s3-key", "create", "admin", "--json"];
 const LIMIT: Duration = Duration::from_secs(90);
 
 /// A cluster, an administrator's key, and an empty home folder for the clients.
@@ -50,7 +50,12 @@ impl S3Site {
     }
 }
 
-fn client_at(name: &str, key: &Value, home: &Path, [endpoint, other]: [&str; 2]) -> Command {
+pub(crate) fn client_at(
+    name: &str,
+    key: &Value,
+    home: &Path,
+    [endpoint, other]: [&str; 2],
+) -> Command {
     let mut command = program(name);
     for (variable, _) in std::env::vars().filter(|(name, _)| name.starts_with("AWS_")) {
         command.env_remove(variable);

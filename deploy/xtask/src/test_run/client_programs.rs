@@ -28,6 +28,9 @@ const QUICK: &[DebianPackage] = &[
 const LONG: &[DebianPackage] = &[
     DebianPackage::client("owncloud-client-cmd", || on_path("owncloudcmd").is_some()),
     DebianPackage::client("davfs2", || on_path("mount.davfs").is_some()),
+    DebianPackage::client("bindfs", || on_path("bindfs").is_some()),
+    DebianPackage::client("btrfs-progs", || on_path("mkfs.btrfs").is_some()),
+    DebianPackage::client("xfsprogs", || on_path("mkfs.xfs").is_some()),
     DebianPackage::client("s3cmd", || on_path("s3cmd").is_some()),
     DebianPackage::client("vim", || on_path("vim").is_some()),
     DebianPackage::client("libreoffice-writer-nogui", || on_path("soffice").is_some()),
@@ -37,7 +40,7 @@ const LONG: &[DebianPackage] = &[
 
 /// Installs the programs that are missing.
 pub(super) fn install_missing(options: &TestOptions) -> Result<(), Fault> {
-    let [python, rclone, joplin, minio, nextcloud] = folders()?;
+    let [python, rclone, joplin, minio, nextcloud, nginx, haproxy] = folders()?;
     packages::ensure_if_possible(QUICK);
     install(&python, "pip", Command::new("python3").args(["-m", "venv"]));
     let mut pip = Command::new(python.join("bin/pip"));
@@ -54,6 +57,8 @@ pub(super) fn install_missing(options: &TestOptions) -> Result<(), Fault> {
         install(&rclone, "rclone", Command::new("micromamba").args(create.split(' ')));
         let create = create.replace("rclone", "minio-server");
         install(&minio, "minio", Command::new("micromamba").args(create.split(' ')));
+        let create = create.replace("minio-server", "nginx");
+        install(&nginx, "nginx", Command::new("micromamba").args(create.split(' ')));
         // Of Joplin's native modules, the command line needs only SQLite.
         let script = format!(
             "npm install --global --ignore-scripts {JOPLIN} --prefix \"$0\" && \
@@ -61,10 +66,17 @@ pub(super) fn install_missing(options: &TestOptions) -> Result<(), Fault> {
         );
         install(&joplin, "joplin", Command::new("sh").args(["-c", &script]));
         // Newer sync clients delete local files in cases in which that of Debian 12 keeps them.
-        let unpack = target::workspace_root().join("chaos-tests/clients/unpack-nextcloudcmd.sh");
+        let unpack = target::workspace_root().join("chaos-tests/clients/unpack-debian.sh");
         for suite in ["trixie", "sid"] {
-            install(&nextcloud, &format!("nextcloudcmd-{suite}"), Command::new(&unpack).arg(suite));
+            let wanted = ["nextcloud-desktop-cmd", "nextcloudcmd", suite];
+            install(
+                &nextcloud,
+                &format!("nextcloudcmd-{suite}"),
+                Command::new(&unpack).args(wanted),
+            );
         }
+        // conda-forge has no HAProxy.
+        install(&haproxy, "haproxy-sid", Command::new(&unpack).args(["haproxy", "haproxy", "sid"]));
     }
     Ok(())
 }
@@ -80,9 +92,10 @@ pub(super) fn lint_scripts() -> Result<Option<bool>, Fault> {
 }
 
 /// Returns the folders whose `bin` has the programs.
-pub(super) fn folders() -> Result<[PathBuf; 5], Fault> {
+pub(super) fn folders() -> Result<[PathBuf; 7], Fault> {
     let tools = target::target_dir()?.join("tools");
-    Ok(["python", "rclone", "joplin", "minio", "nextcloud"].map(|name| tools.join(name)))
+    Ok(["python", "rclone", "joplin", "minio", "nextcloud", "nginx", "haproxy"]
+        .map(|name| tools.join(name)))
 }
 
 /// Runs an installer with the folder as its last argument, unless the folder has the program.

@@ -1,12 +1,14 @@
 #!/bin/sh
-# Usage: unpack-nextcloudcmd.sh SUITE FOLDER
+# Usage: unpack-debian.sh PACKAGE PROGRAM SUITE FOLDER
 #
-# Makes FOLDER/bin/nextcloudcmd-SUITE, which runs the client of another Debian suite with that
+# Makes FOLDER/bin/PROGRAM-SUITE, which runs a program of another Debian suite with that
 # suite's libraries. Nothing outside FOLDER changes, and root is not needed.
 set -eu
-suite=$1
-mkdir -p "$2/bin" "$2/$suite"
-cd "$2/$suite"
+package=$1
+program=$2
+suite=$3
+mkdir -p "$4/bin" "$4/$suite"
+cd "$4/$suite"
 rm -rf apt root
 mkdir -p apt/lists/partial apt/archives/partial apt/none root
 : >apt/status
@@ -21,20 +23,21 @@ apt() {
         -o Acquire::Languages=none -o Debug::NoLocking=true "$@"
 }
 apt update
-apt install --yes --download-only --no-install-recommends nextcloud-desktop-cmd
-for package in apt/archives/*.deb; do
-    dpkg-deb --extract "$package" root
+apt install --yes --download-only --no-install-recommends "$package"
+for archive in apt/archives/*.deb; do
+    dpkg-deb --extract "$archive" root
 done
 rm -r apt
 
+binary=$(ls root/usr/*bin/"$program")
 libraries=$(dirname root/usr/lib/*/libc.so.6)
 loader=$(basename "$libraries"/ld-linux*)
-cat >"../bin/nextcloudcmd-$suite" <<END
+cat >"../bin/$program-$suite" <<END
 #!/bin/sh
 home=\$(dirname "\$(readlink -f "\$0")")/../$suite
 libraries=\$home/$libraries
 export LC_ALL=C.UTF-8 QT_PLUGIN_PATH="\$libraries/qt6/plugins"
 exec "\$libraries/$loader" --library-path "\$libraries:\$libraries/libproxy" \\
-    "\$home/root/usr/bin/nextcloudcmd" "\$@"
+    "\$home/$binary" "\$@"
 END
-chmod +x "../bin/nextcloudcmd-$suite"
+chmod +x "../bin/$program-$suite"
