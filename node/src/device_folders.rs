@@ -147,6 +147,11 @@ impl DeviceFolders {
         self.folders.iter().filter(is_used).cloned().collect()
     }
 
+    /// Returns the device or the offer that has this nonce.
+    pub(crate) fn with_nonce(&self, nonce: [u8; 16]) -> Option<&DeviceFolder> {
+        self.folders.iter().chain(&self.offers).find(|entry| entry.nonce == nonce)
+    }
+
     /// Durably offers a folder as a new device. Returns its nonce, which stays the same until the
     /// offer is accepted, so that two commands for one folder get one id.
     pub(crate) fn offer(

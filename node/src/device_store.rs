@@ -288,6 +288,11 @@ impl DeviceStore {
         usage::measure(&self.shared)
     }
 
+    /// Returns true if the file system had no room for the last shard, although it reported enough.
+    pub(crate) fn was_refused(&self) -> bool {
+        self.shared.was_refused.load(Ordering::Relaxed)
+    }
+
     /// Finishes queued requests, flushes the index, stops the threads and unlocks the folder. Later
     /// requests fail with `Closed`. Closing is idempotent.
     ///

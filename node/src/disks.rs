@@ -13,10 +13,11 @@
 
 pub(crate) mod file_system;
 pub(crate) mod folder;
+mod mount_table;
+mod origin;
 pub(crate) mod report;
 pub(crate) mod watch;
 
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -37,6 +38,7 @@ use crate::device_store::{
 use crate::identity::StoredIdentity;
 use crate::node::NodeStartError;
 use folder::FolderRefusal;
+use origin::Origin;
 use report::FolderReport;
 
 /// The size of the block cache that the devices' indexes share.
@@ -112,21 +114,42 @@ impl Disks {
         options.reserve_bytes = self.config.limits.device_reserve_bytes;
         let share = crate::node::open_files::segments_per_device(self.folders().len());
         options.open_files_max = options.open_files_max.min(share);
-        if shares_file_system(&entry.path, &self.config.node.data_dir) {
+        // Below its floor of free space, the metadata accepts only commands that free space. A
+        // device beside it leaves twice that, so that file data cannot block new folders and users.
+        if file_system::is_shared(&entry.path, &self.config.node.data_dir) {
             options.reserve_bytes = options.reserve_bytes.max(2 * FREE_SPACE_FLOOR_BYTES_MAX);
             options.reserve_thousandths = 2 * 10 * FREE_SPACE_FLOOR_PERCENT;
         }
         if !entry.made {
-            folder::check_mounted(entry)?;
+            folder::check_mounted(entry, &self.config.node.data_dir)?;
             crate::durable_file::create_folder(&entry.path)?;
         }
         let store = DeviceStore::open(options)?;
-        let mount_point = folder::mount_point(&entry.path);
-        if !entry.made || entry.mount_point != mount_point {
-            self.list().set_initialised(&entry.path, mount_point)?;
-        }
+        self.record_mount(entry)?;
         tracing::info!(%device, folder = %entry.path.display(), "the device is open");
         Ok(store)
+    }
+
+    /// Records that a folder which was just opened is initialised, and how it is mounted.
+    fn record_mount(&self, entry: &DeviceFolder) -> Result<(), DeviceFoldersError> {
+        let data_folder = &self.config.node.data_dir;
+        let mount_point = folder::mount_point(&entry.path);
+        let found = Origin::of(&entry.path, data_folder);
+        // Opening can take long. If the disk has gone since, these describe the folder below it.
+        if entry.made && original_identity(&entry.path).is_none() {
+            return Ok(());
+        }
+        let mut list = self.list();
+        if !entry.made || entry.mount_point != mount_point {
+            list.set_initialised(&entry.path, mount_point)?;
+        }
+        // A full data folder must not keep the device from serving.
+        if let Some(found) = found
+            && let Err(error) = origin::record(data_folder, &list, entry.nonce, found)
+        {
+            tracing::warn!(%error, "cannot record how a device is mounted");
+        }
+        Ok(())
     }
 
     /// Checks that a folder can become a device, and stores the offer unless this is a dry run.
@@ -142,7 +165,7 @@ impl Disks {
             .partition(|entry| entry.device() == Some(DeviceId(request.replaces)));
         let path = match old.first() {
             Some(old) if request.path.is_empty() => {
-                folder::check_mounted(old)?;
+                folder::check_mounted(old, &self.config.node.data_dir)?;
                 old.path.clone()
             }
             _ => PathBuf::from(&request.path),
@@ -158,7 +181,12 @@ impl Disks {
             (1, [0; 16])
         } else {
             let (weight, mount_point) = (weigh(&self.settings(&path))?, folder::mount_point(&path));
-            (weight, list.offer(&path, mount_point)?)
+            let found = Origin::of(&path, &self.config.node.data_dir);
+            let nonce = list.offer(&path, mount_point)?;
+            if let Some(found) = found {
+                origin::record(&self.config.node.data_dir, &list, nonce, found)?;
+            }
+            (weight, nonce)
         };
         let path = path.display().to_string();
         Ok(OfferFolderReply { path, weight, nonce: nonce.to_vec().into() })
@@ -173,16 +201,4 @@ impl Disks {
     fn identity_of(&self, device: DeviceId) -> DeviceIdentity {
         DeviceIdentity { cluster: self.identity.cluster, node: self.identity.node, device }
     }
-}
-
-/// Returns true if a device shares its file system with the metadata.
-///
-/// When free space falls below a threshold, the metadata accepts only commands that free space. A
-/// device on the same file system must therefore leave twice that threshold free. Otherwise file
-/// data alone could block the creation of small files, folders and users.
-fn shares_file_system(device: &Path, data_folder: &Path) -> bool {
-    let number = |path: &Path| {
-        path.ancestors().find_map(|path| path.metadata().ok()).map(|metadata| metadata.dev())
-    };
-    number(device) == number(data_folder)
 }

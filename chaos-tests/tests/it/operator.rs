@@ -3,6 +3,7 @@
 mod console;
 mod copies;
 mod disks;
+mod file_systems;
 mod queues;
 
 use std::time::Duration;

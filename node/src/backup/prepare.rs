@@ -27,6 +27,7 @@ use crate::clock::System;
 use crate::config::{Config, DeviceConfig};
 use crate::device_folders::{DeviceFolders, weigh};
 use crate::device_store::{DeviceIdentity, DeviceOptions, DeviceStore, RocksIndexes, identity_of};
+use crate::disks::folder::mount_point;
 use crate::durable_file::{self, FileError, MODE_PLAIN};
 use crate::form::device_record;
 use crate::identity::{DataFolder, MembershipStage, StoredIdentity};
@@ -211,7 +212,7 @@ fn write_data_folder(
     for (device, found) in devices {
         list.of(std::slice::from_ref(*device))?;
         list.set_device(&device.path, found.device)?;
-        list.set_initialised(&device.path, None)?;
+        list.set_initialised(&device.path, mount_point(&device.path))?;
         device_records::forget_log(&device.path, identity)?;
     }
     let metadata = folder.path().join(METADATA_FOLDER);

@@ -245,6 +245,11 @@ pub fn usage(id: DeviceId, store: &DeviceStore) -> DeviceUsage {
         }
     };
     let (condition, reason) = match usage.state {
+        DeviceStoreState::Running if store.was_refused() => {
+            let reason = "its file system reports free space, but refused the last write; check \
+                          its quotas, inodes and metadata space, and the limit of open files";
+            (DeviceCondition::Working, reason.to_owned())
+        }
         DeviceStoreState::Running => (DeviceCondition::Working, String::new()),
         DeviceStoreState::Full => (DeviceCondition::Full, String::new()),
         DeviceStoreState::Failed(reason) => (DeviceCondition::Failed, reason),

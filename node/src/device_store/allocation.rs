@@ -16,7 +16,7 @@ const STAT_BLOCK_BYTES: u64 = 512;
 /// A recent measurement of a device's disk usage.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Allocation {
-    /// The size of the device folder as `du` reports it.
+    /// The size of the device folder as `du` reports it, plus the holes that keep their space.
     pub(super) total_bytes: u64,
     /// The bytes allocated to each segment, excluding preallocation past its end.
     pub(super) segments: BTreeMap<u64, u64>,
@@ -28,7 +28,7 @@ impl Allocation {
     /// Measures every file in the device folder.
     pub(super) fn measure(shared: &DeviceContext) -> io::Result<Self> {
         let mut found = Self::default();
-        found.add_folder(&shared.folder)?;
+        found.add_folder(&shared.folder, shared.segments.frees_holes)?;
         for (number, bytes) in &found.segments {
             let class = shared.segments.class(*number).unwrap_or(SegmentClass::Small);
             found.reclaimable_bytes +=
@@ -37,7 +37,7 @@ impl Allocation {
         Ok(found)
     }
 
-    fn add_folder(&mut self, folder: &Path) -> io::Result<()> {
+    fn add_folder(&mut self, folder: &Path, frees_holes: bool) -> io::Result<()> {
         for file in std::fs::read_dir(folder)? {
             let file = file?;
             let metadata = match file.metadata() {
@@ -48,7 +48,7 @@ impl Allocation {
             };
             self.total_bytes += allocated_bytes(&metadata);
             if metadata.is_dir() {
-                match self.add_folder(&file.path()) {
+                match self.add_folder(&file.path(), frees_holes) {
                     // `lost+found` is usually readable only by root.
                     Err(error)
                         if matches!(
@@ -60,7 +60,11 @@ impl Allocation {
             } else if let Some((_class, number)) =
                 file.file_name().to_str().and_then(parse_segment_name)
             {
-                self.segments.insert(number, allocated_bytes(&metadata).min(metadata.len()));
+                let holes = metadata.len().saturating_sub(allocated_bytes(&metadata));
+                // Earlier releases punched holes on every file system.
+                let kept_holes = if frees_holes { 0 } else { holes };
+                self.total_bytes += kept_holes;
+                self.segments.insert(number, metadata.len() - holes + kept_holes);
             }
         }
         Ok(())

@@ -30,6 +30,8 @@ pub(super) struct SegmentSet {
     identity: DeviceIdentity,
     files: Arc<dyn DeviceFiles>,
     open_max: usize,
+    /// False if punching would free nothing, so that only compaction does.
+    pub(super) frees_holes: bool,
     state: Mutex<SegmentSetState>,
 }
 
@@ -112,7 +114,8 @@ impl SegmentSet {
         }
         let state =
             Mutex::new(SegmentSetState { known, emptying, unread, ..SegmentSetState::default() });
-        Ok(Self { folder, identity, files, open_max, state })
+        let frees_holes = crate::disks::file_system::frees_holes(&folder);
+        Ok(Self { folder, identity, files, open_max, frees_holes, state })
     }
 
     fn state(&self) -> MutexGuard<'_, SegmentSetState> {
@@ -305,6 +308,9 @@ impl SegmentSet {
     /// Punches out the payload of a deleted large record. Returns `false` if the file system
     /// refuses, which does not affect correctness.
     pub(super) fn punch(&self, location: Location) -> bool {
+        if !self.frees_holes {
+            return true;
+        }
         let Ok(segment) = self.get(location.segment) else { return true };
         if segment.header.class != SegmentClass::Large {
             return true;

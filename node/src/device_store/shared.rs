@@ -32,6 +32,8 @@ pub(super) struct DeviceContext {
     pub(super) counts: DeviceCounters,
     /// True if the index may lack shards, and no index check has been scheduled for that yet.
     pub(super) needs_check: AtomicBool,
+    /// True if the file system had no room for the last shard, although it reported enough.
+    pub(super) was_refused: AtomicBool,
     /// The reason why the device no longer accepts writes.
     failed: OnceLock<String>,
     allocation: Mutex<Allocation>,
@@ -75,6 +77,7 @@ impl DeviceContext {
             events,
             counts: DeviceCounters::default(),
             needs_check: AtomicBool::new(true),
+            was_refused: AtomicBool::new(false),
             failed: OnceLock::new(),
             allocation: Mutex::default(),
             lock: Mutex::new(Some(lock)),

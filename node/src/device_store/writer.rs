@@ -8,6 +8,7 @@ mod relocation;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use skep_placement::checksum::verify_blocks;
 use skep_placement::ids::Revision;
@@ -237,7 +238,10 @@ impl DeviceWriter {
         if self.available < length {
             return Err(StagePutError::Refused(PutError::Full));
         }
-        let entry = self.appender.append_shard(record)?;
+        let appended = self.appender.append_shard(record);
+        let was_refused = matches!(appended, Err(AppendError::Full));
+        self.shared.was_refused.store(was_refused, Ordering::Relaxed);
+        let entry = appended?;
         self.available -= length;
         if is_intact {
             // The old copy is intact, so sync the new copy before writing the old one's tombstone.

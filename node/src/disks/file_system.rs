@@ -1,13 +1,28 @@
-//! Warns about file systems on which a node cannot keep its promises.
+//! Recognises file systems, and warns about those on which a node cannot keep its promises.
 
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
+use super::mount_table::Mount;
 use crate::config::Config;
 
 /// The types that `statfs` reports.
 const TMPFS: u32 = 0x0102_1994;
 const RAMFS: u32 = 0x8584_58f6;
 const ZFS: u32 = 0x2fc1_2fc1;
+const BTRFS: u32 = 0x9123_683e;
+const FUSE: u32 = 0x6573_5546;
+const NFS: u32 = 0x6969;
+const SMB: u32 = 0x517b;
+const SMB2: u32 = 0xfe53_4d42;
+const CIFS: u32 = 0xff53_4d42;
+
+/// The purpose of a folder.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum FolderUse {
+    Data,
+    Device,
+}
 
 /// Returns the warnings about the folders of a configuration.
 pub(crate) fn configured_warnings(config: &Config) -> Vec<String> {
@@ -19,24 +34,68 @@ pub(super) fn warnings<'a>(
     data_folder: &'a Path,
     devices: impl Iterator<Item = &'a Path>,
 ) -> Vec<String> {
-    let mut warnings = Vec::new();
-    if type_of(data_folder) == Some(ZFS) {
-        warnings.push(format!(
-            "{} is on ZFS, where Skep cannot reserve space for a full disk: give it a dataset of \
-             its own with a `refreservation`",
-            data_folder.display()
-        ));
-    }
-    for folder in std::iter::once(data_folder).chain(devices) {
-        if matches!(type_of(folder), Some(TMPFS | RAMFS)) {
-            let folder = folder.display();
-            warnings.push(format!("{folder} is in memory (tmpfs or ramfs): a reboot erases it"));
+    std::iter::once((data_folder, FolderUse::Data))
+        .chain(devices.map(|device| (device, FolderUse::Device)))
+        .filter_map(|(folder, purpose)| warning(folder, purpose, type_of(folder)?))
+        .collect()
+}
+
+fn warning(folder: &Path, purpose: FolderUse, file_system: u32) -> Option<String> {
+    let folder = folder.display();
+    let unsupported =
+        |name: &str| format!("on {name}, which is not supported: a crash can lose synced writes");
+    let fault = match file_system {
+        ZFS if purpose == FolderUse::Data => {
+            return Some(format!(
+                "{folder} is on ZFS, where Skep cannot reserve space for a full disk: give it a \
+                 dataset of its own with a `refreservation`"
+            ));
         }
-    }
-    warnings
+        TMPFS | RAMFS => "in memory (tmpfs or ramfs): a reboot erases it".to_owned(),
+        FUSE => unsupported("FUSE"),
+        NFS => unsupported("NFS"),
+        SMB | SMB2 | CIFS => unsupported("SMB"),
+        _ => return None,
+    };
+    let step = match purpose {
+        FolderUse::Data => "stop the node, move the folder there, and set `node.data_dir`",
+        FolderUse::Device => "`skep device replace ID --path FOLDER` moves a device there",
+    };
+    Some(format!("{folder} is {fault}. Use a local disk with ext4, XFS or btrfs; {step}"))
+}
+
+/// Returns true if two folders, which need not exist yet, are on one file system.
+pub(crate) fn is_shared(one: &Path, other: &Path) -> bool {
+    let number = |path: &Path| Some(path.ancestors().find_map(|it| it.metadata().ok())?.dev());
+    let mounted = |path: &Path| Mount::of(path).map(|mount| mount.file_system);
+    number(one) == number(other) || mounted(one).is_some_and(|it| mounted(other) == Some(it))
+}
+
+/// Returns false if a hole in a file may keep its space, although `st_blocks` falls. btrfs frees an
+/// extent only as a whole.
+pub(crate) fn frees_holes(folder: &Path) -> bool {
+    type_of(folder) != Some(BTRFS)
 }
 
 fn type_of(folder: &Path) -> Option<u32> {
     let found = folder.ancestors().find_map(|path| rustix::fs::statfs(path).ok())?;
     u32::try_from(found.f_type).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_warning_names_the_file_system_and_the_next_step() {
+        let folder = Path::new("/d");
+        for (purpose, step) in [(FolderUse::Data, "data_dir"), (FolderUse::Device, "replace")] {
+            for (number, name) in [(FUSE, "FUSE"), (NFS, "NFS"), (CIFS, "SMB"), (TMPFS, "tmpfs")] {
+                let text = warning(folder, purpose, number).unwrap();
+                assert!(text.contains(name) && text.contains(step), "{text}");
+            }
+            assert_eq!(warning(folder, purpose, BTRFS), None);
+        }
+        assert_eq!(warning(folder, FolderUse::Device, ZFS), None);
+    }
 }

@@ -6,8 +6,8 @@ use std::path::{Component, Path, PathBuf};
 
 use indicatif::HumanBytes;
 
-use rustix::fs::{AtFlags, CWD, StatxFlags, statx};
-
+use super::mount_table::mount_id;
+use super::origin::{self, Origin};
 use crate::device_folders::{DeviceFolder, DeviceFoldersError};
 use crate::device_store::{DeviceIdentity, OpenError, identity_of, is_vacant};
 use crate::durable_file::FileError;
@@ -37,6 +37,13 @@ pub(crate) enum FolderRefusal {
         .folder.display(), .mount_point.display()
     )]
     NotMounted { folder: PathBuf, mount_point: PathBuf },
+    #[error(
+        "the disk of {} is not mounted, it seems: the mount at {} shows a folder that is not \
+         known to be on it. Mount the disk, and restart the node's container or service. If this \
+         is a new disk, run `skep device replace ID --path {}`",
+        .folder.display(), .mount_point.display(), .folder.display()
+    )]
+    OtherOrigin { folder: PathBuf, mount_point: PathBuf },
     #[error(
         "the data needs {}, but {} has only {} free; choose a larger disk, or spread the data with \
          `skep device add` and `skep device remove`",
@@ -103,33 +110,39 @@ pub(super) fn check_room(folder: &Path, needed_bytes: u64) -> Result<(), FolderR
     Ok(())
 }
 
-/// Checks that a folder is below the same mount point as before.
+/// Checks that a folder is mounted as before.
 ///
 /// A new disk and an unmounted one both leave an empty folder. But the folder of an unmounted disk
-/// belongs to the parent file system, so its mount point differs.
-pub(super) fn check_mounted(entry: &DeviceFolder) -> Result<(), FolderRefusal> {
-    match &entry.mount_point {
-        Some(was) if !mount_point(&entry.path).is_some_and(|is| is.starts_with(was)) => {
-            Err(FolderRefusal::NotMounted { folder: entry.path.clone(), mount_point: was.clone() })
-        }
-        _ => Ok(()),
+/// belongs to the parent file system, so its mount point or its [`Origin`] differs.
+pub(super) fn check_mounted(entry: &DeviceFolder, data_folder: &Path) -> Result<(), FolderRefusal> {
+    // A folder of the root file system has no disk that could be missing.
+    let Some(point) = entry.mount_point.clone().filter(|it| it != Path::new("/")) else {
+        return Ok(());
+    };
+    let folder = entry.path.clone();
+    if !mount_point(&folder).is_some_and(|is| is.starts_with(&point)) {
+        return Err(FolderRefusal::NotMounted { folder, mount_point: point });
     }
+    let was = origin::recorded(data_folder, entry);
+    // An offer can lack a record, and then nothing speaks against the folder that was chosen.
+    let is_chosen = !entry.made && was.is_none();
+    if is_chosen || Origin::of(&folder, data_folder).is_some_and(|is| is.can_follow(was.as_ref())) {
+        return Ok(());
+    }
+    Err(FolderRefusal::OtherOrigin { folder, mount_point: point })
 }
 
 /// Returns the top folder of the file system that holds a folder, or would hold it.
-pub(super) fn mount_point(folder: &Path) -> Option<PathBuf> {
+pub(crate) fn mount_point(folder: &Path) -> Option<PathBuf> {
     let real = folder.ancestors().find_map(|path| path.canonicalize().ok())?;
     // A bind mount has the device number of its source, but a mount id of its own.
-    let number = |path: &Path| {
-        let mount = statx(CWD, path, AtFlags::empty(), StatxFlags::MNT_ID).ok();
-        Some((path.metadata().ok()?.dev(), mount.map(|found| found.stx_mnt_id)))
-    };
+    let number = |path: &Path| Some((path.metadata().ok()?.dev(), mount_id(path)));
     let own = number(&real)?;
     real.ancestors().take_while(|path| number(path) == Some(own)).last().map(Path::to_owned)
 }
 
 /// Resolves the symbolic links in the part of a path that exists.
-fn resolved(path: &Path) -> PathBuf {
+pub(super) fn resolved(path: &Path) -> PathBuf {
     path.canonicalize().unwrap_or_else(|_missing| match (path.parent(), path.file_name()) {
         (Some(parent), Some(name)) => resolved(parent).join(name),
         _ => path.to_owned(),

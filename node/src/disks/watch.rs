@@ -4,7 +4,7 @@
 //! and replaces one that has come back empty.
 //!
 //! Invariant: a device is replaced without an operator only if its folder exists, is empty and is
-//! on its old mount point, and all its data can be rebuilt from devices that respond.
+//! mounted as before, and all its data can be rebuilt from devices that respond.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -224,7 +224,7 @@ fn look(disks: &Disks, entry: &DeviceFolder, id: DeviceId) -> FolderSight {
     if identity_of(&entry.path).is_ok_and(|found| found == Some(disks.identity_of(id))) {
         return FolderSight::Device;
     }
-    match folder::check_mounted(entry) {
+    match folder::check_mounted(entry, &disks.config.node.data_dir) {
         Err(refusal) => FolderSight::Unmounted(refusal.to_string()),
         Ok(()) if is_vacant(&entry.path).unwrap_or(false) => FolderSight::Empty,
         Ok(()) => FolderSight::Other,

@@ -41,6 +41,9 @@ const PREFIX_BYTES: usize = 17;
 /// Makes a write buffer search for a new row's place from the previous row of the same kind. Most
 /// kinds are written in ascending order. The Rust bindings have no setter for this option.
 const INSERT_HINTS: &str = "memtable_insert_with_hint_prefix_extractor=fixed:1";
+/// Preallocated space would use up what a node needs to start on a full disk, and btrfs does not
+/// free the part of it that a file leaves unused.
+const NO_PREALLOCATION: &str = "allow_fallocate=false";
 /// The write buffer size per column family. A node-wide limit bounds their total.
 const WRITE_BUFFER_BYTES: usize = 32 << 20;
 /// The fraction of a write buffer used for its Bloom filter. Even an empty buffer has the whole
@@ -115,8 +118,9 @@ impl RocksShared {
         Ok(Self { cache, write_buffers, env, background_jobs })
     }
 
-    fn database_options(&self) -> Options {
-        let mut options = Options::default();
+    fn database_options(&self) -> Result<Options, StateError> {
+        let mut options =
+            Options::default().get_options_from_string(NO_PREALLOCATION).map_err(failed)?;
         options.create_if_missing(true);
         options.create_missing_column_families(true);
         options.set_env(&self.env);
@@ -124,13 +128,11 @@ impl RocksShared {
         options.set_max_background_jobs(self.background_jobs);
         options.set_atomic_flush(true);
         options.set_paranoid_checks(true);
-        // The default of 4 MiB would use up the space that lets a node start on a full disk.
-        options.set_manifest_preallocation_size(0);
         options.set_max_open_files(512);
         options.set_keep_log_file_num(4);
         options.set_max_log_file_size(1 << 20);
         options.set_bytes_per_sync(1 << 20);
-        options
+        Ok(options)
     }
 
     fn family_options(&self, family: Family) -> Result<Options, StateError> {
@@ -208,7 +210,7 @@ impl RocksStore {
     /// [`StateError::Storage`]: the folder is used by another process, is damaged, or cannot be
     /// written.
     pub fn open(dir: &Path, shared: &RocksShared) -> Result<Self, StateError> {
-        let db = DB::open_cf_descriptors(&shared.database_options(), dir, shared.descriptors()?)
+        let db = DB::open_cf_descriptors(&shared.database_options()?, dir, shared.descriptors()?)
             .map_err(failed)?;
         Ok(Self { db: Arc::new(db) })
     }
@@ -223,7 +225,7 @@ impl RocksStore {
         let shared =
             RocksShared { cache: Cache::new_lru_cache(CHECKPOINT_CACHE_BYTES), ..shared.clone() };
         let db = DB::open_cf_descriptors_read_only(
-            &shared.database_options(),
+            &shared.database_options()?,
             dir,
             shared.descriptors()?,
             false,

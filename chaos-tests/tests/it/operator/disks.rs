@@ -18,12 +18,12 @@ fn folder_of(cluster: &Cluster, index: usize) -> PathBuf {
 }
 
 /// Returns the row of the device in a folder, or null.
-fn device(status: &Value, folder: &Path) -> Value {
+pub(super) fn device(status: &Value, folder: &Path) -> Value {
     let mut devices = rows(status, "devices").iter();
     devices.find(|row| row["label"] == folder.to_str().unwrap()).cloned().unwrap_or_default()
 }
 
-fn warnings(status: &Value, words: &str) -> usize {
+pub(super) fn warnings(status: &Value, words: &str) -> usize {
     status["warnings"].to_string().matches(words).count()
 }
 

@@ -1,11 +1,10 @@
 //! Finds out if a target would be lost together with the node that writes to it.
 
-use std::fs;
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use super::location::TargetLocation;
 use crate::config::Config;
+use crate::disks::file_system::is_shared;
 use crate::{device_store, identity};
 
 /// The reason why a target is not off-site.
@@ -28,8 +27,7 @@ impl NearTarget {
 
     fn among<'a>(target: &Path, mut own: impl Iterator<Item = &'a Path>) -> Option<Self> {
         let target = target.canonicalize().ok()?;
-        let file_system = |path: &Path| fs::metadata(path).ok().map(|found| found.dev());
-        let is_beside = |folder: &&Path| file_system(folder) == file_system(&target);
+        let is_beside = |folder: &&Path| folder.exists() && is_shared(folder, &target);
         // The files reveal the devices that a command has added, which are not configured.
         let names = [device_store::IDENTITY_FILE, identity::IDENTITY_FILE];
         let is_of_node = |folder: &&Path| names.iter().any(|name| folder.join(name).exists());
@@ -58,6 +56,8 @@ impl NearTarget {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     #[test]

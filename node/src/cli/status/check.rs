@@ -39,7 +39,11 @@ impl StatusVerdict {
         let faults = texts.filter(|text| !NO_FAULTS.iter().any(|part| text.contains(*part)));
         let mut warnings: Vec<String> = faults.map(str::to_owned).collect();
         let full = rows(status, "devices").iter().filter(|device| is_nearly_full(device));
-        warnings.extend(full.map(|device| format!("device {} is nearly full", device["id"])));
+        for text in full.map(|device| format!("device {} is nearly full", device["id"])) {
+            if !warnings.iter().any(|known| known.starts_with(&text)) {
+                warnings.push(text);
+            }
+        }
         if status["full_redundancy"] != true {
             warnings.push("redundancy is not full".to_owned());
         }

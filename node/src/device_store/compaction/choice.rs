@@ -48,6 +48,10 @@ struct CompactionThreshold {
 /// it could stay dead, while writes fail and the purge gives up deleted files for nothing.
 const COPIED_PER_FREED_WHEN_FULL: u64 = 16;
 
+/// The ratio of room to dead space below which a disk without hole punching is compacted like a
+/// full one. Otherwise a purge of scattered files would make room for one shard at a time.
+const ROOM_PER_DEAD_BYTE_MIN: u64 = 8;
+
 /// The tombstones in a segment that were still needed at its last scan.
 #[derive(Clone, Copy, Debug)]
 struct Tombstones {
@@ -105,7 +109,9 @@ impl SegmentPicker {
     /// disk has room for copies of its live records.
     pub(super) fn next(&mut self, shared: &DeviceContext) -> io::Result<Option<u64>> {
         let space = shared.files.space(&shared.folder)?;
-        let is_full = shared.reserve.is_reached(space);
+        let room_min = shared.allocation().reclaimable_bytes * ROOM_PER_DEAD_BYTE_MIN;
+        let is_full = shared.reserve.is_reached(space)
+            || (!shared.segments.frees_holes && shared.reserve.available(space) < room_min);
         self.threshold.copied_per_freed = if is_full { COPIED_PER_FREED_WHEN_FULL } else { 1 };
         let candidates = self.candidates(shared);
         let worthy =

@@ -14,6 +14,10 @@ use rocksdb::{
 
 use super::{Change, IndexBackend, IndexError, IndexProvider, KeyValue};
 
+/// Preallocated space would use up what a node needs to start on a full disk, and btrfs does not
+/// free the part of it that a file leaves unused.
+const NO_PREALLOCATION: &str = "allow_fallocate=false";
+
 /// Opens RocksDB indexes that share the node's block cache and write-buffer budget.
 #[derive(Clone)]
 pub struct RocksIndexes {
@@ -36,19 +40,17 @@ impl RocksIndexes {
         Self { cache, write_buffers, memtable_bytes: 16 * 1024 * 1024 }
     }
 
-    fn options(&self) -> Options {
+    fn options(&self) -> Result<Options, IndexError> {
         let mut tables = BlockBasedOptions::default();
         tables.set_block_cache(&self.cache);
         tables.set_bloom_filter(10.0, false);
         tables.set_index_type(BlockBasedIndexType::TwoLevelIndexSearch);
         tables.set_partition_filters(true);
         tables.set_cache_index_and_filter_blocks(true);
-        let mut options = Options::default();
+        let mut options =
+            Options::default().get_options_from_string(NO_PREALLOCATION).map_err(failed)?;
         options.create_if_missing(true);
         options.set_paranoid_checks(true);
-        // By default RocksDB preallocates 4 MiB for its manifest. On a full disk, that would use up
-        // the little space that the node needs to start.
-        options.set_manifest_preallocation_size(0);
         options.set_block_based_table_factory(&tables);
         options.set_compression_type(DBCompressionType::Lz4);
         options.set_write_buffer_size(self.memtable_bytes);
@@ -59,7 +61,7 @@ impl RocksIndexes {
         if let Some(manager) = &self.write_buffers {
             options.set_write_buffer_manager(manager);
         }
-        options
+        Ok(options)
     }
 }
 
@@ -69,7 +71,7 @@ fn failed(error: rocksdb::Error) -> IndexError {
 
 impl IndexProvider for RocksIndexes {
     fn open(&self, folder: &Path) -> Result<Box<dyn IndexBackend>, IndexError> {
-        let db = DB::open(&self.options(), folder).map_err(failed)?;
+        let db = DB::open(&self.options()?, folder).map_err(failed)?;
         let mut unlogged = WriteOptions::default();
         unlogged.disable_wal(true);
         let mut cached = ReadOptions::default();

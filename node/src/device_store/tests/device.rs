@@ -225,8 +225,10 @@ async fn disk_that_fills_up_in_a_write_loses_nothing() {
         Err(PutError::Full),
         "nor can a segment be created"
     );
+    assert!(store.was_refused());
     bench.files.plan().write_error = None;
     store.put(shard(4, 5_000)).await.expect("stored");
+    assert!(!store.was_refused());
     store.put(shard(3, 100_000)).await.expect("stored");
     store.crash().await;
     bench.lose_index();

@@ -1,0 +1,53 @@
+//! Warns about a device that refuses writes, or soon will.
+//!
+//! The state "full" is not enough for that. It means that no further shard fits, but a refused
+//! upload frees its shards at once. So a device can refuse every large file and never stay full.
+
+use indicatif::HumanBytes;
+
+use crate::chunk_rpc::wire::{DeviceCondition, DeviceUsage};
+
+/// The threshold of the alert `SkepDeviceNearlyFull`.
+const ROOM_PERCENT_MIN: u64 = 5;
+/// The threshold for small disks, up to a quarter of their size.
+const ROOM_BYTES_MIN: u64 = 256 << 20;
+
+/// Returns the warning about a device. That about full ones comes with the size of deleted files.
+pub(super) fn of(usage: &DeviceUsage) -> Option<String> {
+    let DeviceUsage { device, reason, total_bytes, .. } = usage;
+    match usage.condition() {
+        DeviceCondition::Failed => Some(format!("device {device} has failed: {reason}")),
+        DeviceCondition::Working if !reason.is_empty() => {
+            Some(format!("device {device} refuses writes: {reason}"))
+        }
+        DeviceCondition::Working => {
+            let least = ROOM_BYTES_MIN.clamp(total_bytes / 100 * ROOM_PERCENT_MIN, total_bytes / 4);
+            let room = HumanBytes(usage.room_bytes.filter(|room| *room < least)?);
+            Some(format!(
+                "device {device} is nearly full, and takes only {room} more: add a disk, or delete \
+                 files permanently and run `skep purge`"
+            ))
+        }
+        DeviceCondition::Full | DeviceCondition::Unspecified => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_device_is_named_before_it_is_full() {
+        let usage = |total_mib: u64, room_mib: u64| DeviceUsage {
+            condition: DeviceCondition::Working.into(),
+            total_bytes: total_mib << 20,
+            room_bytes: Some(room_mib << 20),
+            ..DeviceUsage::default()
+        };
+        assert!(of(&usage(200, 15)).unwrap().contains("only 15.00 MiB"));
+        assert!(of(&usage(100_000, 4_000)).is_some());
+        assert_eq!(of(&usage(200, 60)), None);
+        assert_eq!(of(&usage(100_000, 6_000)), None);
+        assert!(of(&DeviceUsage { reason: "a quota".into(), ..usage(200, 60) }).is_some());
+    }
+}
