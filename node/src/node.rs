@@ -21,6 +21,7 @@ mod copy_check;
 pub(crate) mod device_records;
 mod devices;
 mod errors;
+mod first_call;
 mod growth_mark;
 pub mod metadata;
 pub(crate) mod open_files;
@@ -48,12 +49,12 @@ use crate::identity::{DataFolder, MembershipStage, StoredIdentity, require_membe
 use crate::join::secret::JoinSecret;
 use crate::known_nodes;
 use crate::master_key::MasterKey;
-use crate::peers::{AddressBook, NodePeers};
+use crate::peers::{AddressBook, NodePeers, stored_answers};
 use crate::storage::Storage;
 use crate::tasks::Tasks;
 use crate::telemetry::{self, Metrics};
 use crate::tls::api::ServedCertificate;
-use crate::tls::{NodeCredentials, NodeTls, PeerName};
+use crate::tls::{NodeCredentials, NodeTls, PeerName, authority_file};
 pub use errors::{NodeStartError, RunError};
 use metadata::metadata_options;
 pub(crate) use port::DEVICES_FAILED;
@@ -149,11 +150,14 @@ impl NodeBase {
             );
             return Err(NodeStartError::Refused(message));
         }
-        let tls = Arc::new(NodeTls::new(&credentials)?);
+        // The start itself may need the peers, before the renewal task runs.
+        let valid = authority_file::valid_credentials(&config, &credentials);
+        let tls = Arc::new(NodeTls::new(valid.as_ref().unwrap_or(&credentials))?);
         let https = config.api.tls.as_ref();
         let https = https
             .map(|it| ServedCertificate::load(&it.certificate_file, &it.key_file))
             .transpose()?;
+        stored_answers::load(folder.path());
         let known = known_nodes::load(folder.path())?;
         let devices = growth_mark::own_devices(&config.devices, identity);
         growth_mark::check(&devices, identity.node, &known)?;
@@ -168,7 +172,11 @@ impl NodeBase {
     async fn start_metadata(&mut self) -> Result<Metadata, NodeStartError> {
         let first_start = self.identity.membership == MembershipStage::Joined;
         let mut options = metadata_options(&self.config, self.identity, first_start)?;
-        options.device_folders = Some(device_records::folders(&self.config, self.identity));
+        let device_folders = device_records::folders(&self.config, self.identity);
+        if first_call::may_be_pending(&device_folders()) {
+            options.system_raft_id = Some(self.identity.system_raft_id);
+        }
+        options.device_folders = Some(device_folders);
         let metadata = Metadata::start(options, Arc::new(self.peers.clone())).await?;
         self.identity = self.folder.record_run(self.identity)?;
         Ok(metadata)

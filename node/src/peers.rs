@@ -3,9 +3,14 @@
 //! Invariant: a channel reaches only the node that it was created for. The peer is identified by
 //! its certificate, not by its address.
 
+pub(crate) mod diagnosis;
+pub(crate) mod lookup;
+pub(crate) mod stored_answers;
+
 use std::collections::BTreeMap;
 use std::fmt;
 use std::io;
+use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
 
@@ -25,6 +30,8 @@ use crate::tls::session::handshake_name;
 use crate::tls::socket::{BufferedSocket, SHARD_WRITE_BYTES, buffered};
 use crate::tls::verify::Expected;
 use crate::tls::{Alpn, NodeTls, TlsError};
+use diagnosis::Diagnosis;
+use lookup::Lookup;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// The time for all attempts to connect to a fixed address.
@@ -66,6 +73,12 @@ impl AddressBook {
     /// Returns the RPC address of a node as host:port.
     pub fn get(&self, node: NodeId) -> Option<String> {
         self.addresses.read().unwrap_or_else(PoisonError::into_inner).get(&node).cloned()
+    }
+
+    /// Returns every address that may be dialled.
+    fn all(&self) -> Vec<String> {
+        let known = self.addresses.read().unwrap_or_else(PoisonError::into_inner);
+        known.values().chain(self.configured.values()).cloned().collect()
     }
 }
 
@@ -270,16 +283,26 @@ pub(crate) async fn connect(
     address: &str,
     target: String,
 ) -> Result<TlsStream<BufferedSocket>, DialError> {
-    let connecting = async {
-        let tcp = TcpStream::connect(address).await?;
-        tcp.set_nodelay(true)?;
-        TlsConnector::from(config).connect(handshake_name(), buffered(tcp)).await
-    };
-    match tokio::time::timeout(CONNECT_TIMEOUT, connecting).await {
+    let lookup = Lookup::begin(address);
+    let connecting = lookup.dial(|socket| handshake(Arc::clone(&config), socket));
+    let connected = tokio::time::timeout(CONNECT_TIMEOUT, connecting).await;
+    let address = address.to_owned();
+    match connected {
         Ok(Ok(stream)) => Ok(stream),
-        Ok(Err(source)) => Err(DialError::Failed { target, address: address.to_owned(), source }),
-        Err(_elapsed) => Err(DialError::TimedOut { target, address: address.to_owned() }),
+        Ok(Err(source)) => Err(DialError::Failed { target, address, source }),
+        Err(_elapsed) if lookup.has_answer() => Err(DialError::TimedOut { target, address }),
+        Err(_elapsed) => Err(DialError::Failed { target, address, source: lookup.error() }),
     }
+}
+
+async fn handshake(
+    config: Arc<rustls::ClientConfig>,
+    socket: SocketAddr,
+) -> io::Result<TlsStream<BufferedSocket>> {
+    let tcp = TcpStream::connect(socket).await?;
+    tcp.set_nodelay(true)?;
+    let connected = TlsConnector::from(config).connect(handshake_name(), buffered(tcp)).await;
+    connected.map_err(Diagnosis::explain_handshake)
 }
 
 /// Returns the settings of every control channel. The URI is a placeholder, because the connector

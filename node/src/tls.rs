@@ -10,6 +10,7 @@
 
 pub mod api;
 pub mod authority;
+pub(crate) mod authority_file;
 mod client_verifier;
 pub mod credentials;
 pub mod peer_name;

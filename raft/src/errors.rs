@@ -55,7 +55,9 @@ pub enum StartError {
     },
     /// The node has no replica of the system group, and the options specify none to create.
     #[error(
-        "this node has no replica of the system group yet: start it with `skep init` or `skep join`"
+        "the log of this node lacks the system group, in which the node may have voted. Mount the \
+         right data folder, or remove the node with `skep node remove` and let it join again with \
+         empty folders"
     )]
     NoSystemReplica,
     /// The system group replica in the log differs from the one in the options.

@@ -27,6 +27,7 @@ mod healthy;
 mod history;
 mod hostile;
 mod hung;
+mod joining;
 mod kill;
 mod layouts;
 mod listing;

@@ -6,20 +6,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
+use futures_util::future::join_all;
 use skep_placement::ids::NodeId;
 use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
 
 use super::errors::CliError;
-use super::{ConfigSource, block_on};
+use super::{ConfigSource, block_on, output};
 use crate::admin_rpc::wire::admin_client::AdminClient;
 use crate::backup::lost_data_folder::LostDataFolder;
 use crate::config::Config;
 use crate::identity::require_member;
 use crate::join::client::root_cause;
-use crate::peers::channel_to;
+use crate::peers::diagnosis::Diagnosis;
+use crate::peers::{channel_to, lookup};
 use crate::tls::verify::Expected;
-use crate::tls::{NodeCredentials, NodeTls};
+use crate::tls::{NodeCredentials, NodeTls, authority_file};
 
 pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -37,6 +39,7 @@ pub(super) struct TargetNode {
 pub(super) struct Admin {
     calls: AdminClient<Channel>,
     address: String,
+    has_valid_certificate: bool,
 }
 
 impl TargetNode {
@@ -61,13 +64,15 @@ impl Admin {
     pub(super) fn of(config: &Config, address: Option<String>) -> Result<Self, CliError> {
         LostDataFolder::check(config).map_err(CliError::failed)?;
         let identity = require_member(&config.node.data_dir)?;
-        let tls = Arc::new(NodeTls::new(&NodeCredentials::load(&config.node.data_dir)?)?);
+        let stored = NodeCredentials::load(&config.node.data_dir)?;
+        let valid = authority_file::valid_credentials(config, &stored);
+        let tls = Arc::new(NodeTls::new(valid.as_ref().unwrap_or(&stored))?);
         let expected =
             if address.is_some() { Expected::AnyNode } else { Expected::Node(identity.node) };
         let address = address.unwrap_or_else(|| local(config.rpc.listen).to_string());
         let calls = AdminClient::new(channel_to(tls, address.clone(), expected))
             .max_decoding_message_size(64 << 20);
-        Ok(Self { calls, address })
+        Ok(Self { calls, address, has_valid_certificate: valid.is_some() })
     }
 
     /// Makes a call with the default timeout, and turns a failure into a readable error.
@@ -84,6 +89,9 @@ impl Admin {
         patience: Duration,
         call: impl AsyncFnOnce(&mut AdminClient<Channel>) -> Result<Response<T>, Status>,
     ) -> Result<T, CliError> {
+        begin_lookups(std::slice::from_ref(&self.address)).await;
+        let found = lookup::first_answer(&self.address).await;
+        found.map_err(|error| CliError::unreachable(error.to_string()))?;
         let mut calls = self.calls.clone();
         match tokio::time::timeout(patience, call(&mut calls)).await {
             Ok(Ok(answer)) => Ok(answer.into_inner()),
@@ -99,6 +107,14 @@ impl Admin {
         let why = root_cause(status);
         let from_transport = std::error::Error::source(status).is_some();
         match status.code() {
+            _ if Diagnosis::is_cause_of(status) => {
+                CliError::unreachable(format!("cannot reach the node at {}: {why}", self.address))
+            }
+            _ if from_transport && !self.has_valid_certificate => CliError::unreachable(format!(
+                "cannot reach the node at {} ({why}), and the configured node's certificate is not \
+                 valid now: check this machine's clock, and start that node, which renews it",
+                self.address
+            )),
             Code::Unavailable | Code::Unknown if from_transport => CliError::unreachable(format!(
                 "cannot reach the node at {} ({why}): is it running? Start it with `skep node \
                  --config FILE`, or choose another node with --address",
@@ -116,6 +132,16 @@ impl Admin {
             _ => CliError::failed(why),
         }
     }
+}
+
+/// Looks up all addresses at once, and tells the user which of them are slow.
+pub(super) async fn begin_lookups(addresses: &[String]) {
+    let lookups = addresses.iter().map(|address| async move {
+        if tokio::time::timeout(lookup::SLOW_AFTER, lookup::first_answer(address)).await.is_err() {
+            output::note(&Diagnosis::SlowLookup { address: address.clone() }.to_string());
+        }
+    });
+    join_all(lookups).await;
 }
 
 /// Returns the address at which a listener is reachable from the same machine.

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use super::client::TargetNode;
+use super::client::{TargetNode, begin_lookups};
 use super::errors::CliError;
 use super::init::read_secret;
 use super::{ConfigSource, block_on, output};
@@ -91,7 +91,10 @@ pub(super) fn run(arguments: &JoinArguments) -> Result<(), CliError> {
             check_unused(&device.path).map_err(|refusal| CliError::failed(refusal.to_string()))?;
         }
     }
-    let identity = block_on(async { join(&config, &token).await.map_err(failure) })?;
+    let identity = block_on(async {
+        begin_lookups(&token.addresses).await;
+        join(&config, &token).await.map_err(failure)
+    })?;
     super::config_file::note_file_systems(&config);
     output::line(format!("joined as {identity}"));
     output::line(format!("start the node with: skep node --config {}", config.file.display()));
@@ -106,7 +109,10 @@ pub(super) fn load_secret(config: &Config) -> Result<Option<JoinSecret>, CliErro
 fn derive_token(config: &Config, seeds: &[String]) -> Result<JoinToken, CliError> {
     let secret = load_secret(config)?;
     let secret = secret.ok_or_else(|| CliError::usage("--seed needs rpc.join_secret_file"))?;
-    block_on(async { token_from(&secret, seeds).await.map_err(failure) })
+    block_on(async {
+        begin_lookups(seeds).await;
+        token_from(&secret, seeds).await.map_err(failure)
+    })
 }
 
 fn failure(error: JoinError) -> CliError {

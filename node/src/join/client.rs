@@ -22,11 +22,11 @@ use crate::durable_file::FileError;
 use crate::identity::{DataFolder, IdentityError, MembershipStage, StoredIdentity};
 use crate::known_nodes;
 use crate::master_key::{MasterKey, MasterKeyError};
-use crate::peers::{connect, endpoint};
+use crate::peers::{connect, endpoint, lookup};
 use crate::tls::authority::{certificate_request, fingerprint};
 use crate::tls::credentials::load_or_create_key;
 use crate::tls::session::joining_client_config;
-use crate::tls::{NodeCredentials, PeerName, TlsError, unverified};
+use crate::tls::{NodeCredentials, PeerName, TlsError, authority_file, unverified};
 
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -98,6 +98,10 @@ pub(crate) async fn token_from(
 ) -> Result<JoinToken, JoinError> {
     let (mut reasons, mut refusal) = (Vec::new(), None);
     for seed in seeds {
+        if let Err(error) = lookup::first_answer(seed).await {
+            reasons.push(error.to_string());
+            continue;
+        }
         let mut client = JoinClient::new(channel(unverified::client_config()?, seed));
         match tokio::time::timeout(CALL_TIMEOUT, client.introduce(IntroduceRequest {})).await {
             Ok(Ok(reply)) => match secret.token(reply.get_ref(), std::slice::from_ref(seed)) {
@@ -122,6 +126,10 @@ pub fn advertised(configured: Option<&String>, listen: std::net::SocketAddr) -> 
 async fn ask(token: &JoinToken, request: &JoinRequest) -> Result<JoinReply, JoinError> {
     let mut reasons = Vec::new();
     for address in &token.addresses {
+        if let Err(error) = lookup::first_answer(address).await {
+            reasons.push(error.to_string());
+            continue;
+        }
         let tls = joining_client_config(token.authority_sha256, token.cluster)?;
         let mut client = JoinClient::new(channel(tls, address));
         match tokio::time::timeout(CALL_TIMEOUT, client.join(request.clone())).await {
@@ -200,6 +208,7 @@ fn store_reply(
     crate::tls::NodeTls::new(&credentials)?;
     store(&config.node.master_key_file, &MasterKey::from_bytes(cluster, &reply.master_key)?)?;
     credentials.store(folder.path())?;
+    authority_file::store(folder.path(), &reply.authority_key_sealed)?;
     let nodes: Vec<_> =
         reply.nodes.iter().map(|known| (NodeId(known.node), known.rpc_address.clone())).collect();
     known_nodes::store(folder.path(), &nodes)?;

@@ -3,7 +3,7 @@
 
 use std::fmt;
 use std::path::PathBuf;
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -15,6 +15,7 @@ use skep_placement::ids::{GroupId, NodeId};
 use skep_raft::errors::{ProposeError, QueryError};
 use skep_raft::handle::Metadata;
 use time::OffsetDateTime;
+use tokio::sync::Mutex;
 use tokio::time::Instant;
 use tonic::{Request, Response, Status};
 
@@ -39,7 +40,8 @@ const WITHDRAWN: u64 = u64::MAX;
 pub struct JoinService {
     metadata: Metadata,
     master: MasterKey,
-    secret_file: Option<PathBuf>,
+    /// Locked while the file is read, so that a hung disk takes only one thread.
+    secret_file: Option<Arc<Mutex<PathBuf>>>,
 }
 
 impl fmt::Debug for JoinService {
@@ -83,12 +85,14 @@ impl JoinService {
 
     /// Also admits the nodes that have the secret in this file.
     pub(crate) fn with_secret_file(self, secret_file: Option<PathBuf>) -> Self {
-        Self { secret_file, ..self }
+        Self { secret_file: secret_file.map(|path| Arc::new(Mutex::new(path))), ..self }
     }
 
     /// Reads the file each time, so that a changed or removed secret stops working at once.
-    fn secret(&self) -> Option<JoinSecret> {
-        JoinSecret::load(self.secret_file.as_deref()).ok().flatten()
+    async fn secret(&self) -> Option<JoinSecret> {
+        let path = self.secret_file.clone()?.lock_owned().await;
+        let reading = tokio::task::spawn_blocking(move || JoinSecret::load(Some(path.as_path())));
+        reading.await.ok()?.ok()?
     }
 
     /// Wraps the service in a gRPC server that limits the request size.
@@ -123,6 +127,7 @@ impl JoinService {
             .issue(name, &public_key, OffsetDateTime::now_utc())
             .map_err(|error| Status::internal(error.to_string()))?;
         let group = view.group(GroupId::SYSTEM).map_err(from_state)?;
+        let cluster = view.cluster().map_err(from_state)?.unwrap_or_default();
         tracing::info!(
             %node,
             name = %request.name,
@@ -140,6 +145,7 @@ impl JoinService {
             master_key: Bytes::copy_from_slice(self.master.expose()),
             nodes: known(&view, node)?,
             level: view.level().map_err(from_state)?.to_wire(),
+            authority_key_sealed: cluster.ca_key_sealed,
         })
     }
 
@@ -152,7 +158,7 @@ impl JoinService {
         deadline: Instant,
     ) -> Result<[u8; 32], Status> {
         let sent = hash(&request.secret);
-        let shared = self.secret().map(|it| it.token_secret(self.master.cluster()));
+        let shared = self.secret().await.map(|it| it.token_secret(self.master.cluster()));
         if shared.is_none_or(|shared| hash(shared.as_slice()) != sent) {
             return Ok(sent);
         }
@@ -260,7 +266,7 @@ impl Join for JoinService {
         &self,
         _request: Request<IntroduceRequest>,
     ) -> Result<Response<Introduction>, Status> {
-        let secret = self.secret();
+        let secret = self.secret().await;
         let secret = secret.ok_or_else(|| Status::permission_denied("there is no join secret"))?;
         let cluster = self.metadata.system_stale().cluster().map_err(from_state)?;
         let cluster = cluster.ok_or_else(|| Status::unavailable("the node is starting"))?;

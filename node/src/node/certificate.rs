@@ -1,13 +1,13 @@
-//! Renews this node's certificate before it expires. Renewal uses only the local replica and the
-//! master key, so it needs no quorum.
+//! Renews this node's certificate before it expires, and whenever peers would refuse it. Renewal
+//! uses only the data folder and the master key, so it needs no quorum.
 //!
-//! Invariant: a new certificate is presented only after it is stored. On any failure the old one
-//! stays in use, and renewal is retried soon.
+//! A new certificate is presented before it is stored, so that a full or hung disk does not shut
+//! the node out. If the process dies in between, the next one renews it again.
 
 use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use skep_raft::handle::Metadata;
 use time::OffsetDateTime;
@@ -15,10 +15,11 @@ use tokio_util::sync::CancellationToken;
 
 use crate::join::service::{AuthorityError, open_authority};
 use crate::master_key::MasterKey;
-use crate::tls::{Authority, NodeCredentials, NodeTls, TlsError, renewal};
+use crate::tls::{Authority, NodeCredentials, NodeTls, TlsError, authority_file, renewal};
 
-const INTERVAL: Duration = Duration::from_secs(3600);
-const RETRY_PAUSE: Duration = Duration::from_secs(60);
+/// The clock can be stepped at any time, and no new connection works until the next check.
+const INTERVAL: Duration = Duration::from_secs(2);
+const ERROR_LOG_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Loads the cluster's current certificate authority.
 type OpenAuthority = Box<dyn Fn() -> Result<Authority, AuthorityError> + Send + Sync>;
@@ -37,6 +38,7 @@ enum RenewalError {
 /// The task that renews a node's certificate.
 pub(super) struct CertificateRenewal {
     authority: OpenAuthority,
+    /// The credentials in the data folder.
     credentials: NodeCredentials,
     tls: Arc<NodeTls>,
     data_folder: PathBuf,
@@ -57,39 +59,75 @@ impl CertificateRenewal {
         tls: Arc<NodeTls>,
         data_folder: PathBuf,
     ) -> Self {
-        let authority = Box::new(move || open_authority(&metadata.system_stale(), &master));
+        let folder = data_folder.clone();
+        let certificate = credentials.authority.clone();
+        let authority = Box::new(move || {
+            open_authority(&metadata.system_stale(), &master)
+                .or_else(|error| authority_file::open(&folder, &certificate, &master).ok_or(error))
+        });
         Self { authority, credentials, tls, data_folder }
     }
 
     /// Periodically renews the certificate if it is due, until `stop` is cancelled.
     pub(super) async fn run(mut self, stop: CancellationToken) {
+        let mut logged_at: Option<Instant> = None;
         loop {
-            let pause = match self.renew_if_due(OffsetDateTime::now_utc()) {
-                Ok(()) => INTERVAL,
-                Err(why) => {
+            let now = OffsetDateTime::now_utc();
+            if self.is_due(now) {
+                let renewing = tokio::task::spawn_blocking(move || (self.renew_if_due(now), self));
+                let (result, renewal) = renewing.await.expect("a renewal does not panic");
+                self = renewal;
+                if let Err(why) = result
+                    && logged_at.is_none_or(|at| at.elapsed() > ERROR_LOG_INTERVAL)
+                {
+                    logged_at = Some(Instant::now());
                     tracing::error!(
-                        "the node's certificate could not be renewed: {why}; retrying in a minute"
+                        %now,
+                        "the node's certificate could not be renewed: {why}; retrying. Check this \
+                         machine's clock and data folder"
                     );
-                    RETRY_PAUSE
                 }
-            };
-            if stop.run_until_cancelled(tokio::time::sleep(pause)).await.is_none() {
+            }
+            if stop.run_until_cancelled(tokio::time::sleep(INTERVAL)).await.is_none() {
                 return;
             }
         }
     }
 
+    fn is_due(&self, now: OffsetDateTime) -> bool {
+        renewal::is_due(&self.credentials.certificate, now).unwrap_or(true)
+            || renewal::verify(&self.credentials, now).is_err()
+    }
+
+    /// Blocks on the data folder.
     fn renew_if_due(&mut self, now: OffsetDateTime) -> Result<(), RenewalError> {
-        if !renewal::is_due(&self.credentials.certificate, now)? {
+        if !self.is_due(now) {
             return Ok(());
         }
         let authority = (self.authority)()?;
         let renewed = renewal::renew(&self.credentials, &authority, now)?;
-        renewed.store(&self.data_folder)?;
+        renewal::verify(&renewed, now)?;
         self.tls.replace(&renewed)?;
+        renewed.store(&self.data_folder)?;
         self.credentials = renewed;
         tracing::info!("the node's certificate was renewed");
         Ok(())
+    }
+}
+
+/// Writes the [`authority_file`] once the local replica has the key, if it is missing or damaged.
+pub(super) async fn copy_authority(metadata: Metadata, folder: PathBuf, stop: CancellationToken) {
+    let sealed_key = loop {
+        if let Ok(Some(cluster)) = metadata.system_stale().cluster() {
+            break cluster.ca_key_sealed;
+        }
+        if stop.run_until_cancelled(tokio::time::sleep(INTERVAL)).await.is_none() {
+            return;
+        }
+    };
+    let storing = tokio::task::spawn_blocking(move || authority_file::store(&folder, &sealed_key));
+    if let Ok(Err(error)) = storing.await {
+        tracing::warn!(%error, "cannot copy the authority's sealed key; the next start retries");
     }
 }
 
@@ -185,28 +223,39 @@ mod tests {
     }
 
     #[test]
-    fn a_certificate_is_not_used_until_it_is_stored() {
+    fn a_certificate_that_cannot_be_stored_is_used_and_stored_later() {
         let mut rig = rig(61, 0);
         let before = rig.shown();
         let data_folder = rig.renewal.data_folder.clone();
         std::fs::write(rig.folder.path().join("file"), "").unwrap();
         rig.renewal.data_folder = rig.folder.path().join("file");
         assert!(matches!(rig.renewal.renew_if_due(now()), Err(RenewalError::Tls(_))));
-        assert_eq!(rig.shown(), before, "a certificate that a restart would lose is not used");
+        assert_ne!(rig.shown(), before);
         rig.renewal.data_folder = data_folder;
         rig.renewal.renew_if_due(now()).unwrap();
-        assert_ne!(rig.shown(), before, "the next try renews it");
+        assert_eq!(rig.stored(), rig.shown());
     }
 
     #[test]
     fn a_renewal_under_a_wrong_clock_leaves_a_valid_certificate() {
-        for days in [365, -365] {
+        let to_1970 = (OffsetDateTime::UNIX_EPOCH - now()).whole_days();
+        for days in [365, -365, to_1970, 200 * 365] {
             let mut rig = rig(0, 0);
             let before = rig.shown();
             rig.renewal.renew_if_due(now() + Days::days(days)).unwrap();
             assert_ne!(rig.shown(), before);
-            assert!(!renewal::is_due(&rig.renewal.tls.certificate(), now()).unwrap(), "{days}");
+            assert!(!rig.renewal.is_due(now()), "{days}");
         }
+    }
+
+    #[test]
+    fn a_certificate_that_begins_in_1969_is_replaced() {
+        let mut rig = rig(0, 0);
+        let authority = (rig.renewal.authority)().unwrap();
+        crate::tls::testing::backdate_to_1969(&mut rig.renewal.credentials, &authority);
+        renewal::verify(&rig.renewal.credentials, now()).unwrap_err();
+        rig.renewal.renew_if_due(now()).unwrap();
+        renewal::verify(&rig.renewal.credentials, now()).unwrap();
     }
 
     #[test]

@@ -97,6 +97,8 @@ async fn register(
         what: Some(meta::command::What::Cluster(cluster)),
         ..meta::Command::default()
     };
+    // The cluster must not count on a device that it cannot reach.
+    super::first_call::wait(metadata, base.identity.node).await;
     let mut logged = false;
     loop {
         match metadata

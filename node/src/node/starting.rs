@@ -13,13 +13,13 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use super::certificate::CertificateRenewal;
+use super::certificate::{CertificateRenewal, copy_authority};
 use super::port::{Port, ReadinessTracker};
 use super::shards::DeferredShardHandler;
 use super::upkeep::Registration;
 use super::{
     Addresses, Node, NodeBase, NodeStartError, RpcTask, Servers, TASKS_STOP_TIMEOUT, arrival,
-    devices, upkeep,
+    devices, first_call, upkeep,
 };
 use crate::admin_rpc::wire::admin_server::AdminServer;
 use crate::admin_rpc::{AdminParts, AdminService};
@@ -31,6 +31,7 @@ use crate::disks::Disks;
 use crate::disks::watch::DiskWatcher;
 use crate::health::MetricsSource;
 use crate::join::service::JoinService;
+use crate::peers::stored_answers;
 use crate::rpc_server::{RpcRouter, RpcServer};
 use crate::status::{DetailsSource, StatusSource};
 use crate::storage::{Storage, StorageOptions};
@@ -134,6 +135,9 @@ impl StartingNode {
             superseded: self.superseded.clone(),
         };
         let boot = upkeep::boot_registration(&base.config, base.identity, addresses);
+        let address = boot.rpc_address.clone();
+        let warning = first_call::warn(metadata.clone(), base.identity.node, address, stop.clone());
+        tasks.spawn("first call", warning);
         tasks.spawn("boot registration", registration.run(boot, stop.clone()));
         tasks.spawn(
             "freshness",
@@ -148,6 +152,9 @@ impl StartingNode {
             base.folder.path().to_owned(),
         );
         tasks.spawn("certificate renewal", renewal.run(stop.clone()));
+        let folder = base.folder.path().to_owned();
+        tasks.spawn("authority", copy_authority(metadata.clone(), folder.clone(), stop.clone()));
+        tasks.spawn("name answers", stored_answers::keep(base.book.clone(), folder, stop.clone()));
         tasks
             .spawn("metrics upkeep", upkeep::measure(base.metrics.clone(), base.tls.clone(), stop));
     }

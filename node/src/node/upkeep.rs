@@ -63,8 +63,32 @@ pub(super) async fn follow_addresses(
     identity: StoredIdentity,
     stop: CancellationToken,
 ) {
+    let (members, mut changes) = watch::channel(Vec::<(NodeId, String)>::new());
+    // A hung disk holds up only this loop.
+    let storing = async {
+        while changes.changed().await.is_ok() {
+            let known = changes.borrow_and_update().clone();
+            let path = folder.path().to_owned();
+            let devices = devices.clone();
+            let written = tokio::task::spawn_blocking(move || {
+                growth_mark::store(&path, &growth_mark::own_devices(&devices, identity), &known)
+            });
+            if let Ok(Err(error)) = written.await {
+                tracing::warn!(%error, "cannot store the addresses of the other nodes");
+            }
+        }
+    };
+    tokio::join!(learn_addresses(&metadata, &book, members, &stop), storing);
+}
+
+/// Copies the map's addresses into the book, and publishes those of the members when they change.
+async fn learn_addresses(
+    metadata: &Metadata,
+    book: &AddressBook,
+    published: watch::Sender<Vec<(NodeId, String)>>,
+    stop: &CancellationToken,
+) {
     let mut applied = metadata.watch_system();
-    let mut stored = Vec::new();
     loop {
         applied.borrow_and_update();
         match metadata.system_stale().nodes() {
@@ -73,19 +97,8 @@ pub(super) async fn follow_addresses(
                 let known: Vec<_> =
                     members.map(|node| (NodeId(node.id), node.rpc_address.clone())).collect();
                 book.learn(nodes.into_iter().map(|node| (NodeId(node.id), node.rpc_address)));
-                if !known.is_empty() && known != stored {
-                    stored.clone_from(&known);
-                    let (path, devices) = (folder.path().to_owned(), devices.clone());
-                    let written = tokio::task::spawn_blocking(move || {
-                        growth_mark::store(
-                            &path,
-                            &growth_mark::own_devices(&devices, identity),
-                            &known,
-                        )
-                    });
-                    if let Ok(Err(error)) = written.await {
-                        tracing::warn!(%error, "cannot store the addresses of the other nodes");
-                    }
+                if !known.is_empty() && known != *published.borrow() {
+                    published.send_replace(known);
                 }
             }
             Err(error) => tracing::error!(%error, "the cluster map cannot be read"),
@@ -162,7 +175,10 @@ impl Registration {
                         "the data folder is from a backup: this process needs a higher boot number"
                     );
                     // The next start takes a number above the one recorded here.
-                    match self.folder.record_boot(BootNumber(rejection.value)) {
+                    let folder = Arc::clone(&self.folder);
+                    let known = BootNumber(rejection.value);
+                    let recording = tokio::task::spawn_blocking(move || folder.record_boot(known));
+                    match recording.await.expect("writing a file does not panic") {
                         Ok(()) => return self.superseded.cancel(),
                         Err(error) => tracing::error!(%error, "cannot record the boot number"),
                     }

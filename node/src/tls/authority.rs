@@ -22,6 +22,8 @@ pub const CERTIFICATE_DAYS: i64 = 90;
 const AUTHORITY_DAYS: i64 = 365 * 30;
 /// Certificates are backdated, so that a peer with a slow clock accepts a new one.
 const BACKDATED: Duration = Duration::days(1);
+/// The verifier cannot parse a certificate that begins earlier.
+pub(super) const EARLIEST_START: OffsetDateTime = OffsetDateTime::UNIX_EPOCH;
 
 /// The CA certificate and its private key.
 pub struct Authority {
@@ -47,8 +49,8 @@ impl Authority {
         params.distinguished_name.push(DnType::CommonName, format!("skep cluster {cluster}"));
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-        params.not_before = now - BACKDATED;
-        params.not_after = now + Duration::days(AUTHORITY_DAYS);
+        params.not_before = Self::validity_from(now).start;
+        params.not_after = now.saturating_add(Duration::days(AUTHORITY_DAYS));
         params.serial_number = Some(serial()?);
         let certificate = params.self_signed(&key)?.der().clone();
         let issuer = Issuer::new(params, key);
@@ -92,7 +94,7 @@ impl Authority {
 
     /// Returns the period in which a certificate that is issued at `now` is valid.
     pub(super) fn validity_from(now: OffsetDateTime) -> Range<OffsetDateTime> {
-        now - BACKDATED..now + Duration::days(CERTIFICATE_DAYS)
+        (now - BACKDATED).max(EARLIEST_START)..now.saturating_add(Duration::days(CERTIFICATE_DAYS))
     }
 
     /// Signs a node certificate that is valid in the given period.

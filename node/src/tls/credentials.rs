@@ -11,11 +11,11 @@ use zeroize::Zeroizing;
 use super::{PeerName, TlsError};
 use crate::durable_file::{self, MODE_PLAIN, MODE_SECRET};
 
-const FOLDER: &str = "tls";
+pub(super) const FOLDER: &str = "tls";
 const AUTHORITY_FILE: &str = "authority.der";
 const CERTIFICATE_FILE: &str = "node.der";
 const KEY_FILE: &str = "node.key.der";
-const FILE_BYTES_MAX: u64 = 64 * 1024;
+pub(super) const FILE_BYTES_MAX: u64 = 64 * 1024;
 
 /// The credentials with which a node authenticates itself and verifies its peers.
 #[derive(Clone)]

@@ -6,10 +6,13 @@
 
 use std::ops::Range;
 
-use rustls_pki_types::CertificateDer;
+use rustls::client::danger::ServerCertVerifier;
+use rustls_pki_types::{CertificateDer, UnixTime};
 use time::{Duration, OffsetDateTime};
 
-use super::authority::{Authority, PublicKeyInfo};
+use super::authority::{Authority, EARLIEST_START, PublicKeyInfo};
+use super::session::handshake_name;
+use super::verify::{Expected, NodeVerifier};
 use super::{NodeCredentials, TlsError};
 
 /// How long before its expiry a certificate is renewed.
@@ -43,6 +46,16 @@ pub fn is_due(certificate: &CertificateDer<'_>, now: OffsetDateTime) -> Result<b
     Ok(now < validity.start || validity.end - now < RENEW_BEFORE)
 }
 
+/// Verifies a node's own certificate as a peer would whose clock shows `now`.
+pub(crate) fn verify(credentials: &NodeCredentials, now: OffsetDateTime) -> Result<(), TlsError> {
+    let cluster = credentials.name()?.cluster;
+    let verifier = NodeVerifier::by_authority(&credentials.authority, cluster, Expected::AnyNode)?;
+    let since_epoch = (now - OffsetDateTime::UNIX_EPOCH).try_into().unwrap_or_default();
+    let now = UnixTime::since_unix_epoch(since_epoch);
+    verifier.verify_server_cert(&credentials.certificate, &[], &handshake_name(), &[], now)?;
+    Ok(())
+}
+
 /// Signs a new certificate for the same node and the same key.
 ///
 /// # Errors
@@ -54,7 +67,7 @@ pub fn renew(
 ) -> Result<NodeCredentials, TlsError> {
     let public_key = PublicKeyInfo::of(&credentials.key_pair()?)?;
     let (old, new) = (validity_of(&credentials.certificate)?, Authority::validity_from(now));
-    let validity = old.start.min(new.start)..old.end.max(new.end);
+    let validity = old.start.min(new.start).max(EARLIEST_START)..old.end.max(new.end);
     let certificate = authority.issue_for(credentials.name()?, &public_key, validity)?;
     Ok(NodeCredentials {
         certificate,

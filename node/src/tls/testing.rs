@@ -39,3 +39,11 @@ pub(crate) fn credentials(
 pub(crate) fn node(authority: &Authority, node: u64) -> NodeCredentials {
     credentials(authority, CLUSTER, node, now())
 }
+
+/// Replaces a certificate with the one that release 0.1.1 leaves after a boot in 1970.
+pub(crate) fn backdate_to_1969(own: &mut NodeCredentials, authority: &Authority) {
+    let key = PublicKeyInfo::of(&own.key_pair().unwrap()).unwrap();
+    let start = OffsetDateTime::UNIX_EPOCH - time::Duration::DAY;
+    let validity = start..Authority::validity_from(now()).end;
+    own.certificate = authority.issue_for(own.name().unwrap(), &key, validity).unwrap();
+}

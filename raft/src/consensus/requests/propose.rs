@@ -429,7 +429,14 @@ impl LeaderSearch {
 
     /// Cycles through the nodes with a replica, starting in this node's zone.
     pub(crate) fn next_holder(&mut self, context: &Context, group: GroupId) -> Option<NodeId> {
-        let mut holders = context.directory().holders(group, context.options.node);
+        let own = context.options.node;
+        let directory = context.directory();
+        let mut holders = directory.holders(group, own);
+        // A new node gets the map only once the leader can call it, so it must be able to correct
+        // its address without one. Every node has a replica of the system group.
+        if group == GroupId::SYSTEM && !directory.nodes.contains_key(&own) {
+            holders.extend(context.peers.known().into_iter().filter(|node| *node != own));
+        }
         if holders.len() > 1 {
             holders.retain(|node| Some(*node) != self.failed);
         }
