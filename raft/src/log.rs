@@ -32,6 +32,7 @@ mod set_aside;
 mod shared;
 mod slot;
 mod storage;
+mod sync_times;
 mod synced_vote;
 pub mod testing;
 mod writer;
@@ -61,6 +62,7 @@ pub use set_aside::make_room;
 use shared::LogShared;
 pub use shared::{OnLogFailure, Pressure};
 pub(crate) use storage::decode;
+use sync_times::SyncTimes;
 use writer::LogWriter;
 
 /// The log's crash failpoints. A crash at any of them loses no acknowledged write.
@@ -300,6 +302,10 @@ impl Log {
     /// A system call failed. The log remains usable.
     pub fn adjust_space(&self) -> std::io::Result<()> {
         self.files.adjust_space()
+    }
+
+    pub(crate) fn sync_times(&self) -> &Arc<SyncTimes> {
+        &self.shared.sync_times
     }
 
     /// Watches the log's disk usage and the groups that must take a snapshot.

@@ -10,6 +10,8 @@ mod clocks;
 mod discarded;
 #[path = "consensus/feed.rs"]
 mod feed;
+#[path = "consensus/fitness.rs"]
+mod fitness;
 #[path = "consensus/hand_over.rs"]
 mod hand_over;
 #[path = "consensus/harness.rs"]

@@ -173,8 +173,8 @@ pub struct GroupStatus {
     /// The age of that replica's latest snapshot, if it has had one since its node started.
     pub snapshot_age_seconds: Option<u64>,
     /// The reason for the last election, if the leader responds: `only_voter`, `timeout`, or one
-    /// of the transfers `shutdown`, `balance`, `preference`, `membership`, `clock`, `disk_full`
-    /// and `damage`.
+    /// of the transfers `shutdown`, `balance`, `preference`, `membership`, `clock`, `disk_full`,
+    /// `damage`, `unreachable` and `slow_disk`.
     pub election_reason: Option<String>,
     /// The time since the last election, if the leader responds.
     pub election_seconds_ago: Option<u64>,

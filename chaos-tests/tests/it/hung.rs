@@ -91,9 +91,18 @@ async fn voters_with_slow_disks_elect_a_leader() {
     let mut cluster = Cluster::start(ClusterOptions::nodes(3)).await;
     cluster.kill_nodes(&[0, 1, 2]);
     for index in [1, 2] {
-        cluster.start_armed(index, "log-slow-sync:220");
+        cluster.start_armed(index, "log-slow-sync:800");
     }
     cluster.wait_node_ready(1).await;
+    wait_for("the status names the setting", LIMIT, async || {
+        let warnings = cluster.status(1)?["warnings"].to_string();
+        // Only the log is slow here, so it must not be idle.
+        cluster.client(1).put("/common-files/slow.bin", random_bytes(1, 100)).await;
+        warnings.contains("election_ms_max").then_some(()).ok_or(warnings)
+    })
+    .await;
+    let (ready, why) = cluster.client(1).open("/readyz").await.unwrap();
+    assert!(ready.is_success(), "all disks are equally slow: {why}");
 }
 
 /// Suspends voters, which are the first three nodes, while clients use the other nodes.

@@ -19,6 +19,7 @@ use super::integrity::damage::{DamageAlarm, DamagedReplicas};
 use super::integrity::rollback;
 use super::integrity::warnings::Warnings;
 use super::leadership::clocks::Clocks;
+use super::leadership::fitness::Fitness;
 use super::leadership::space::SpaceGauge;
 use super::placement::directory::Directory;
 use super::recovery::order::RecoveryOrder;
@@ -70,6 +71,7 @@ pub(crate) struct Context {
     pub(crate) shares: FairShares,
     pub(crate) space: SpaceGauge,
     pub(crate) clocks: Arc<Clocks>,
+    pub(crate) fitness: Arc<Fitness>,
     /// The queue of commands for leaders on other nodes.
     pub(crate) forwards: Forwards,
     pub(crate) readers: ReaderQueue,
@@ -124,6 +126,7 @@ impl Context {
         let (orders, orders_taken) = mpsc::channel(super::limits::ORDERS_MAX);
         let system_generation = watch::Sender::new(options.system_generation);
         let clocks = Arc::new(Clocks::new(&options));
+        let fitness = Arc::new(Fitness::new(&options));
         let progress = ProgressLedger::new(options.salt, rollback::on_reverted(&options));
         let lines = Arc::new(Lines::new(Arc::clone(&peers), progress));
         Self {
@@ -143,6 +146,7 @@ impl Context {
             shares: FairShares::default(),
             space,
             clocks,
+            fitness,
             forwards: Forwards::default(),
             readers: ReaderQueue::default(),
             lines,

@@ -9,7 +9,7 @@ pub(crate) mod batcher;
 mod brief_apply;
 pub(crate) mod catch_up;
 mod checkpoint_slot;
-mod config;
+pub(crate) mod config;
 pub mod memory;
 pub(crate) mod recount;
 pub(crate) mod replica_state;
@@ -51,6 +51,7 @@ use self::spare_progress::SpareProgress;
 use self::state_machine::{LatestSnapshot, StateMachine};
 use self::timeline::ReplicaTimeline;
 use super::integrity::damage::DamageAlarm;
+use super::leadership::fitness::Fitness;
 use super::limits;
 use super::requests::read_id::ReadIds;
 use super::transport::commit_notices::CommitNotices;
@@ -75,6 +76,7 @@ pub(crate) struct Replica {
     /// The highest commit index that this replica has sent to another.
     pub(crate) announced_commit: Arc<AtomicU64>,
     pub(crate) alarm: DamageAlarm,
+    pub(crate) fitness: Arc<Fitness>,
     pub(crate) timeline: ReplicaTimeline,
     pub(crate) spare: SpareProgress,
     /// The hash of the state at the last comparison.
@@ -165,6 +167,28 @@ impl Replica {
     /// Returns true if this replica believes that it leads.
     pub(crate) fn leads(&self) -> bool {
         self.raft.metrics().borrow_watched().state == ServerState::Leader
+    }
+
+    /// Returns the nodes of the voters that this replica knows.
+    pub(crate) fn voter_nodes(&self) -> Vec<NodeId> {
+        let stored = Arc::clone(&self.raft.metrics().borrow_watched().membership_config);
+        let members = stored.membership();
+        members.voter_ids().filter_map(|voter| Some(members.get_node(&voter)?.node())).collect()
+    }
+
+    /// Returns true while slow disks may still finish the election in which this replica voted.
+    pub(crate) fn awaits_election(&self) -> bool {
+        let their_sync = self.fitness.view().quorum_sync(&self.voter_nodes());
+        self.log.synced_vote.awaits_result(their_sync, std::time::Instant::now())
+    }
+
+    /// Sets whether this replica may stand for election. It votes in any case.
+    pub(crate) fn allow_campaigns(&self, is_allowed: bool) {
+        let switches = self.raft.runtime_config();
+        // Setting the switch wakes Raft's task.
+        if switches.is_elect_enabled() != is_allowed {
+            switches.elect(is_allowed);
+        }
     }
 
     /// Returns false once Raft has failed or was shut down.

@@ -14,7 +14,7 @@ use crate::consensus::integrity::{
     device_marks, diverged, rebuild, rejoin, rollback, spare_keeper,
 };
 use crate::consensus::leadership::hand_over::{HandOver, hand_over};
-use crate::consensus::leadership::{clock_monitor, full_leader, pulse};
+use crate::consensus::leadership::{clock_monitor, fitness, full_leader, pulse};
 use crate::consensus::parts::growth;
 use crate::consensus::placement::{groups, reconciler, system_placement};
 use crate::consensus::requests::{forwarder, read_rounds};
@@ -79,6 +79,7 @@ impl Metadata {
         tasks.spawn(out_of_line::boxed(|| diverged::run(Arc::clone(&self.context))));
         tasks.spawn(out_of_line::boxed(|| growth::run(Arc::clone(&self.context))));
         tasks.spawn(out_of_line::boxed(|| full_leader::run(Arc::clone(&self.context))));
+        tasks.spawn(out_of_line::boxed(|| fitness::monitor::run(Arc::clone(&self.context))));
         tasks.spawn(out_of_line::boxed(|| reconciler::run(Arc::clone(&self.context))));
         tasks.spawn(out_of_line::boxed(|| clock_monitor::run(Arc::clone(&self.context))));
         Ok(())

@@ -11,7 +11,7 @@ use tokio::sync::watch;
 use super::Metadata;
 use crate::consensus::Leadership;
 use crate::consensus::replica::{replicated, status};
-use crate::wire::raft::v1::ReplicaStatus;
+use crate::wire::raft::v1::{NodeFault, ReplicaStatus};
 
 impl Metadata {
     /// Returns the bytes that this node's data folder can still take before it counts as full.
@@ -24,6 +24,12 @@ impl Metadata {
     #[must_use]
     pub fn is_rejoining(&self) -> bool {
         self.context.is_rejoining.load(Ordering::Acquire)
+    }
+
+    /// Returns the fault of this node's disk or network, if clients are better off elsewhere.
+    #[must_use]
+    pub fn fault_against_serving(&self) -> Option<NodeFault> {
+        self.context.fitness.view().unready(&self.context.replica(GroupId::SYSTEM)?.voter_nodes())
     }
 
     /// Watches the applied index of the local system replica.

@@ -13,6 +13,7 @@ use super::error::LogError;
 use super::limits;
 use super::memory::{LogMemory, OnDurable};
 use super::record::GroupKey;
+use super::sync_times::SyncTimes;
 
 /// A hook that runs once when the log fails permanently, before any pending request is notified.
 pub type OnLogFailure = Box<dyn Fn(&LogError) + Send + Sync>;
@@ -42,6 +43,7 @@ pub(crate) struct LogShared {
     pub(crate) end: Mutex<LogEnd>,
     /// The newest segment that must be replaced because the log is damaged, or 0.
     pub(crate) retired_up_to: AtomicU64,
+    pub(crate) sync_times: Arc<SyncTimes>,
     pressure: watch::Sender<Pressure>,
     on_fatal: OnLogFailure,
 }
@@ -67,6 +69,7 @@ impl LogShared {
             kept_bytes_max,
             end: Mutex::default(),
             retired_up_to: AtomicU64::new(0),
+            sync_times: Arc::default(),
             pressure: watch::Sender::new(Pressure::default()),
             on_fatal,
         }

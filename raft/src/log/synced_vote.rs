@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use crate::types::Vote;
 
-/// The time that the other voters get to sync a vote, as a multiple of the local time.
+/// The time that the other voters get to sync a vote, as a multiple of the time of one sync.
 const PATIENCE_FACTOR: u32 = 3;
 /// The longest such time.
 const PATIENCE_MAX: Duration = Duration::from_secs(5);
@@ -21,14 +21,15 @@ pub(crate) struct SyncedVote(Mutex<Option<Ballot>>);
 #[derive(Clone, Copy, Debug)]
 struct Ballot {
     vote: Vote,
-    result_due: Instant,
+    synced_at: Instant,
+    took: Duration,
 }
 
 impl SyncedVote {
     /// Records a vote that has just become durable, and the time that this took.
     pub(super) fn record(&self, vote: Vote, took: Duration) {
-        let result_due = Instant::now() + (took * PATIENCE_FACTOR).min(PATIENCE_MAX);
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(Ballot { vote, result_due });
+        let ballot = Ballot { vote, synced_at: Instant::now(), took };
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(ballot);
     }
 
     /// Returns true if a vote for the same term and candidate is durable.
@@ -36,9 +37,13 @@ impl SyncedVote {
         self.get().is_some_and(|synced| synced.vote.leader_id == vote.leader_id)
     }
 
-    /// Returns true while other voters, with disks as slow as this one, may still sync that vote.
-    pub(crate) fn awaits_result(&self, now: Instant) -> bool {
-        self.get().is_some_and(|synced| now < synced.result_due)
+    /// Returns true while other voters may still sync that vote, if their disks are as slow as
+    /// this one or take `their_sync`.
+    pub(crate) fn awaits_result(&self, their_sync: Duration, now: Instant) -> bool {
+        self.get().is_some_and(|synced| {
+            now < synced.synced_at
+                + synced.took.max(their_sync).saturating_mul(PATIENCE_FACTOR).min(PATIENCE_MAX)
+        })
     }
 
     fn get(&self) -> Option<Ballot> {
@@ -65,7 +70,7 @@ mod tests {
         let synced = SyncedVote::default();
         let before = Instant::now();
         synced.record(Vote::new(2, 1), Duration::from_secs(100));
-        assert!(synced.awaits_result(before));
-        assert!(!synced.awaits_result(Instant::now() + PATIENCE_MAX));
+        assert!(synced.awaits_result(Duration::ZERO, before));
+        assert!(!synced.awaits_result(Duration::MAX, Instant::now() + PATIENCE_MAX));
     }
 }

@@ -185,7 +185,7 @@ impl LogWriter {
 
     fn write(&mut self, taken: Vec<QueuedWrite>, unproven: bool) -> Result<(), LogError> {
         let (body, batched, done) = self.encode_batch(taken);
-        let written = self.write_batch(body);
+        let written = Arc::clone(&self.shared.sync_times).measure(|| self.write_batch(body));
         match written {
             Ok(offset) => {
                 self.unproven = unproven;

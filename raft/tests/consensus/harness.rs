@@ -111,6 +111,11 @@ impl Partitions {
         });
     }
 
+    /// Blocks the calls of `callers` to a node, but not its calls to them.
+    pub(crate) fn close_port(&self, node: NodeId, callers: &[NodeId]) {
+        self.cut.send_modify(|cut| cut.extend(callers.iter().map(|caller| (*caller, node))));
+    }
+
     pub(crate) fn heal(&self) {
         self.cut.send_modify(BTreeSet::clear);
     }

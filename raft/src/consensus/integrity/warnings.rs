@@ -18,6 +18,8 @@ pub(crate) enum WarningTopic {
     Reverted(NodeId),
     /// Diverged states have been set aside.
     SetAside,
+    /// The syncs of the log come close to the time for a vote.
+    SlowSyncs,
 }
 
 /// The warnings of a node, each with the time at which it expires.

@@ -7,7 +7,6 @@
 //! an accurate clock and free space. If there is none, it logs a warning and keeps leading: half of
 //! the nodes may be wrong, and a group whose leadership keeps bouncing serves no requests.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Once};
 use std::time::Duration;
 
@@ -16,20 +15,19 @@ use skep_placement::ids::{GroupId, NodeId, RaftId};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use super::clocks::{ClockOffsets, ClockReading, difference};
-use super::hand_over::{HandOver, Successor, hand_over};
+use super::clocks::{ClockReading, difference};
+use super::resignation::{Resignations, Shortcoming};
 use crate::consensus::context::Context;
 use crate::consensus::limits;
 use crate::consensus::placement::directory::Directory;
-use crate::consensus::replica::Replica;
 use crate::errors::{REMOVED, SUPERSEDED};
 use crate::metrics as names;
 use crate::wire::raft::v1::metadata_client::MetadataClient;
-use crate::wire::raft::v1::{ClockReply, ClockRequest, ElectionReason};
+use crate::wire::raft::v1::{ClockReply, ClockRequest};
 
 /// Polls the peers' clocks until the node shuts down.
 pub(crate) async fn run(context: Arc<Context>) {
-    let mut attempts = BTreeMap::new();
+    let mut resignations = Resignations::default();
     let mut pause = Duration::ZERO;
     while context.sleep_until(Instant::now() + pause).await {
         measure(&context).await;
@@ -43,41 +41,9 @@ pub(crate) async fn run(context: Arc<Context>) {
         let millis = i32::try_from(offsets.own().unwrap_or(0) / 1_000).unwrap_or(i32::MAX);
         metrics::gauge!(names::CLOCK_OFFSET_SECONDS).set(f64::from(millis) / 1e3);
         if offsets.leader_is_off() {
-            for replica in context.replicas().into_iter().filter(|replica| replica.leads()) {
-                let last = attempts.get(&replica.group).copied();
-                if last.is_none_or(|at: Instant| at.elapsed() >= limits::CLOCK_HAND_OVER_PAUSE) {
-                    attempts.insert(replica.group, Instant::now());
-                    try_hand_over(&replica, &offsets).await;
-                }
+            for replica in context.replicas() {
+                resignations.begin(&context, replica, Shortcoming::Clock);
             }
-        }
-    }
-}
-
-/// Tries to hand a group over. The caller pauses between attempts, so that leadership does not keep
-/// moving from node to node.
-async fn try_hand_over(replica: &Replica, offsets: &ClockOffsets) {
-    let (group, off_micros) = (replica.group, offsets.own().unwrap_or(0));
-    let fit = |successor: &Successor| {
-        let caught_up = successor.behind.is_some_and(|behind| behind <= limits::CAUGHT_UP_ENTRIES);
-        caught_up && offsets.may_lead(successor.node)
-    };
-    match hand_over(replica, ElectionReason::Clock, fit).await {
-        HandOver::Done | HandOver::TakenByAnother => {
-            tracing::warn!(%group, off_micros, "this node's clock is off; handed leadership over");
-        }
-        HandOver::NoSuccessor => {
-            tracing::warn!(
-                %group, off_micros,
-                "this node's clock is off, but no up-to-date voter is fit to take over; check \
-                 time synchronization"
-            );
-        }
-        HandOver::NotTaken => {
-            tracing::warn!(
-                %group, off_micros,
-                "this node's clock is off, and the leadership transfer failed"
-            );
         }
     }
 }
@@ -109,7 +75,7 @@ async fn measure(context: &Arc<Context>) {
 }
 
 /// Returns the other nodes of the cluster.
-fn others(own: NodeId, directory: &Directory) -> Vec<NodeId> {
+pub(super) fn others(own: NodeId, directory: &Directory) -> Vec<NodeId> {
     let others =
         directory.nodes.iter().filter(|(id, node)| **id != own && node.state != NodeState::Removed);
     others.map(|(id, _)| *id).collect()

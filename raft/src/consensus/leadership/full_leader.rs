@@ -5,23 +5,19 @@
 //! caught up and has recently reported free space and an accurate clock. If there is none, it keeps
 //! leading. Followers below the floor still accept entries, using the reserved space.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use skep_placement::ids::GroupId;
 use tokio::time::Instant;
 
-use super::hand_over::{HandOver, Successor, hand_over};
+use super::resignation::{Resignations, Shortcoming};
 use crate::consensus::context::Context;
 use crate::consensus::limits;
 use crate::consensus::placement::membership;
-use crate::consensus::replica::Replica;
-use crate::wire::raft::v1::ElectionReason;
 
 /// Monitors free space until the node shuts down.
 pub(crate) async fn run(context: Arc<Context>) {
-    let mut attempts: BTreeMap<GroupId, Instant> = BTreeMap::new();
+    let mut resignations = Resignations::default();
     // Reserve the space at once: the disk could fill up at any time.
     let mut next = Instant::now();
     while context.sleep_until(next).await {
@@ -40,14 +36,8 @@ pub(crate) async fn run(context: Arc<Context>) {
         if !context.space.is_low() {
             continue;
         }
-        for replica in context.replicas().into_iter().filter(|replica| replica.leads()) {
-            let waits = attempts
-                .get(&replica.group)
-                .is_some_and(|at| at.elapsed() < limits::SPACE_HAND_OVER_PAUSE);
-            if !waits {
-                attempts.insert(replica.group, Instant::now());
-                try_hand_over(&context, &replica).await;
-            }
+        for replica in context.replicas() {
+            resignations.begin(&context, replica, Shortcoming::DiskFull);
         }
     }
 }
@@ -64,34 +54,5 @@ fn update_quorum_rooms(context: &Context) {
         let quorum = members.voter_ids().count() / 2 + 1;
         let least = rooms.into_iter().rev().take(quorum).min();
         replica.quorum_room_bytes.store(least.unwrap_or(u64::MAX), Ordering::Relaxed);
-    }
-}
-
-async fn try_hand_over(context: &Context, replica: &Replica) {
-    let (group, offsets) = (replica.group, context.clocks.offsets());
-    let fit = |successor: &Successor| {
-        successor.behind.is_some_and(|behind| behind <= limits::CAUGHT_UP_ENTRIES)
-            && offsets.may_lead(successor.node)
-    };
-    match hand_over(replica, ElectionReason::DiskFull, fit).await {
-        HandOver::Done | HandOver::TakenByAnother => {
-            tracing::warn!(
-                %group,
-                "this node's data folder is nearly full; handed leadership over"
-            );
-        }
-        HandOver::NoSuccessor => {
-            tracing::warn!(
-                %group,
-                "this node's data folder is nearly full, and no up-to-date voter is fit to take \
-                 over; new data is rejected until space is freed"
-            );
-        }
-        HandOver::NotTaken => {
-            tracing::warn!(
-                %group,
-                "this node's data folder is nearly full, and the leadership transfer failed"
-            );
-        }
     }
 }

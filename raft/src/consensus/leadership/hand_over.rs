@@ -1,5 +1,4 @@
-//! Transfers a group's leadership to another voter, when a node is drained, its clock is off or its
-//! disk is nearly full.
+//! Transfers a group's leadership to another voter.
 
 use openraft::async_runtime::watch::WatchReceiver;
 use skep_placement::ids::NodeId;
@@ -45,12 +44,17 @@ pub(crate) async fn hand_over(
         node: seen.membership.get_node(&voter).map_or(NodeId(0), |node| node.node()),
         behind: seen.behind.get(&voter).copied(),
     };
+    let fitness = replica.fitness.view();
+    // In an idle group, a dead or hung voter lacks no entry.
+    let rank = |voter: &u64| {
+        let Successor { node, behind, .. } = successor(*voter);
+        (!fitness.may_lead(node), behind.unwrap_or(u64::MAX))
+    };
     let voters = seen
         .membership
         .voter_ids()
         .filter(|voter| *voter != replica.id.0 && fit(&successor(*voter)));
-    let Some(chosen) = voters.min_by_key(|voter| successor(*voter).behind.unwrap_or(u64::MAX))
-    else {
+    let Some(chosen) = voters.min_by_key(rank) else {
         return HandOver::NoSuccessor;
     };
     let vote = || replica.raft.metrics().borrow_watched().vote;
@@ -59,10 +63,10 @@ pub(crate) async fn hand_over(
     if transfer(replica, chosen).await {
         return HandOver::Done;
     }
-    // A transfer cannot be undone, and the group serves nobody until it has another leader. If no
-    // election has begun, even a voter that is not fit is better than that.
+    // Once a transfer has begun, the group serves nobody until an election ends. If none has
+    // begun, even a voter that is not fit is better than that.
     let others = seen.membership.voter_ids().filter(|it| ![replica.id.0, chosen].contains(it));
-    let other = others.min_by_key(|voter| successor(*voter).behind.unwrap_or(u64::MAX));
+    let other = others.min_by_key(rank);
     if let Some(other) = other.filter(|_| vote() == before) {
         tracing::warn!(group = %replica.group, "a voter did not take over, so another is asked");
         if transfer(replica, other).await {

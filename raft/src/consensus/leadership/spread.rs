@@ -91,6 +91,7 @@ fn possible_moves(context: &Context, leaders: &[ReplicaStatus]) -> Vec<LeaderMov
     let may_lead = |node: NodeId| {
         directory.nodes.get(&node).is_some_and(|node| node.state == NodeState::Active)
             && (node == context.options.node || offsets.may_lead(node))
+            && is_fit(context, node)
     };
     let keeps_up = |lag: &&MemberLag| {
         lag.heard
@@ -134,6 +135,12 @@ fn weigh(context: &Context, leaders: &[ReplicaStatus], moves: &mut Vec<LeaderMov
             || preferred(context, common) == Some(one.to)
     });
     leading
+}
+
+/// Returns true unless a node would soon hand a group back because of its network or its disk.
+fn is_fit(context: &Context, node: NodeId) -> bool {
+    let fitness = context.fitness.view();
+    fitness.may_lead(node) && fitness.compare_links(node).is_ge()
 }
 
 fn preferred(context: &Context, group: GroupId) -> Option<NodeId> {
@@ -181,7 +188,7 @@ pub(crate) async fn serve(context: &Context, group: GroupId, to: NodeId) -> bool
     let Some(replica) = context.replica(group).filter(|replica| replica.leads()) else {
         return false;
     };
-    let may_lead = context.clocks.offsets().may_lead(to);
+    let may_lead = context.clocks.offsets().may_lead(to) && is_fit(context, to);
     let fit = |successor: &Successor| {
         successor.node == to && successor.behind.is_some_and(|lag| lag <= limits::SUCCESSOR_LAG_MAX)
     };

@@ -64,6 +64,11 @@ fn election_timeouts(options: &MetadataOptions) -> (u64, u64) {
     (least, lease)
 }
 
+/// Returns the time within which a vote is expected, including its sync.
+pub(crate) fn vote_timeout(options: &MetadataOptions) -> Duration {
+    Duration::from_millis(election_timeouts(options).0)
+}
+
 fn milliseconds(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }

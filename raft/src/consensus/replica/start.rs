@@ -89,6 +89,7 @@ pub(crate) async fn start_replica(
         announced_commit,
         commit_notices: CommitNotices::default(),
         alarm: context.alarm(group, id),
+        fitness: Arc::clone(&context.fitness),
         timeline: ReplicaTimeline::default(),
         spare: SpareProgress::default(),
         hash: Mutex::new(None),

@@ -109,6 +109,7 @@ pub(crate) fn of(context: &Context, replica: &Replica) -> ReplicaStatus {
         scrub: None,
         state_bytes: 0,
         warnings: Vec::new(),
+        faults: context.fitness.view().faults(),
         unsettled: metrics.membership_config != metrics.committed_membership_config,
         commit_index: index(metrics.cluster_committed),
         log_bytes: context.log.stored_bytes(replica.alarm.key),

@@ -25,9 +25,9 @@ use crate::consensus::limits;
 use crate::options::Peers;
 use crate::wire::raft::v1::raft_client::RaftClient;
 use crate::wire::raft::v1::{
-    AppendReply, AppendRequest, Call, CallReply, ClockReply, ClockRequest, Envelope,
-    GroupStatusReply, ProposeReply, ProposeRequest, QueryReply, ReadIdReply, ReadIdRequest,
-    StandingsReply, StandingsRequest, call, call_reply,
+    AppendReply, AppendRequest, Call, CallReply, ClockReply, ClockRequest, Envelope, FitnessReport,
+    FitnessRequest, GroupStatusReply, ProposeReply, ProposeRequest, QueryReply, ReadIdReply,
+    ReadIdRequest, StandingsReply, StandingsRequest, call, call_reply,
 };
 
 /// The open lines to other nodes, and the queue of lines to open.
@@ -125,6 +125,18 @@ impl Lines {
     ) -> Result<ClockReply, Status> {
         match self.call(node, call::What::Clock(request)).await? {
             call_reply::What::Clock(reply) => Ok(reply),
+            _ => Err(unexpected_reply()),
+        }
+    }
+
+    /// Exchanges reports with a node. Releases before 0.2.0 refuse the call.
+    pub(crate) async fn fitness(
+        &self,
+        node: NodeId,
+        request: FitnessRequest,
+    ) -> Result<FitnessReport, Status> {
+        match self.call(node, call::What::Fitness(request)).await? {
+            call_reply::What::Fitness(reply) => Ok(reply),
             _ => Err(unexpected_reply()),
         }
     }

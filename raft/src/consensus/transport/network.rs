@@ -224,7 +224,7 @@ impl RaftNetworkV2<TypeConfig> for MemberClient {
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
         // On slow disks, each election would otherwise be overtaken by the next.
         let replica = self.context.replica(self.group);
-        if replica.is_some_and(|it| it.log.synced_vote.awaits_result(Instant::now())) {
+        if replica.is_some_and(|it| it.awaits_election()) {
             return Err(
                 Unreachable::new(&io::Error::other("the last election may still succeed")).into()
             );

@@ -17,6 +17,7 @@ use super::admission::{admit, identity_of, refused};
 use super::codec;
 use crate::consensus::context::Context;
 use crate::consensus::integrity::{contradiction, rollback};
+use crate::consensus::leadership::fitness;
 use crate::consensus::limits;
 use crate::consensus::replica::state_machine::Snapshot;
 use crate::consensus::replica::{FlagGuard, Replica, snapshot_receiver, status};
@@ -248,6 +249,9 @@ async fn serve_call(
         }
         Some(call::What::Clock(request)) => {
             gateway_calls::clock(&context, identity, &request).map(call_reply::What::Clock)
+        }
+        Some(call::What::Fitness(request)) => {
+            fitness::exchange::serve(&context, identity, request).map(call_reply::What::Fitness)
         }
         Some(call::What::Lookup(request)) => {
             let reply = Box::pin(gateway_calls::lookup(&context, identity, &request)).await;

@@ -20,6 +20,8 @@
     clock: t`the last leader’s clock was wrong`,
     disk_full: t`the last leader’s disk was full`,
     damage: t`the last leader’s replica was damaged`,
+    unreachable: t`the last leader could not be called`,
+    slow_disk: t`the last leader’s disk was too slow`,
   };
 
   const cluster = useCluster();
