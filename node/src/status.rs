@@ -5,6 +5,7 @@
 mod connectors;
 mod deleted;
 mod details;
+mod device_warning;
 mod divergence;
 mod expiry;
 mod growth;
@@ -17,6 +18,7 @@ mod scrub;
 mod stop_check;
 pub(crate) mod voters;
 pub(crate) mod workers;
+pub(crate) mod working_voters;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -43,8 +45,8 @@ use crate::peers::NodePeers;
 pub use deleted::DeletedScans;
 pub use details::DetailsSource;
 use rows::{
-    awaiting_collection, clock_warning, counted_row, datasource_row, device_row, failure_warning,
-    group_row, is_below_profile, job_row, node_row, pool_row,
+    awaiting_collection, clock_warning, counted_row, datasource_row, device_row, group_row,
+    is_below_profile, job_row, node_row, pool_row,
 };
 
 /// The timeout for a response from a node or group.
@@ -213,7 +215,7 @@ impl StatusSource {
             let is_alive =
                 record.node == self.node.0 || alive.get(&NodeId(record.node)) == Some(&true);
             let usage = usage.get(&skep_placement::ids::DeviceId(record.id));
-            status.warnings.extend(usage.filter(|_usage| is_alive).and_then(failure_warning));
+            status.warnings.extend(usage.filter(|_usage| is_alive).and_then(device_warning::of));
             status.devices.push(device_row(&record, usage, is_alive));
         }
         for group in system.groups()? {

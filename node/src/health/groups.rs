@@ -6,16 +6,14 @@ use metrics::gauge;
 use skep_metadata::wire::meta::v1::{GroupRecord, GroupTotals, NodeState};
 use skep_placement::ids::{GroupId, NodeId};
 use skep_raft::consensus::VoterTargets;
-use skep_raft::wire::raft::v1::{MemberLag, ReplicaStatus};
+use skep_raft::wire::raft::v1::ReplicaStatus;
 
 use super::names;
 use crate::clock::System;
 use crate::status::StatusSource;
 use crate::status::voters::current_replicas;
+use crate::status::working_voters::{STEADY_LAG_MS_MAX, Voters, voter_nodes};
 use crate::telemetry::number;
-
-/// A voter that has lacked an entry for this long does not work, even if its node answers.
-const STUCK_MS: u64 = 10_000;
 
 /// This node's view of the groups at one moment.
 pub(crate) struct LocalGroups<'a> {
@@ -39,7 +37,7 @@ impl<'a> LocalGroups<'a> {
         replica.damage.is_empty()
             && replica.state != "stopped"
             && self.answers(replica.leader_node)
-            && 2 * self.working_voters(replica) > replica.voters.len()
+            && self.voters(replica).can_commit()
     }
 
     pub(super) fn record(&self) {
@@ -72,7 +70,7 @@ impl<'a> LocalGroups<'a> {
         let active = map.nodes.values().filter(|node| node.state() == NodeState::Active).count();
         let wanted = targets.wanted(group, active).max(replica.voters.len());
         let has_leader = self.has_leader(replica);
-        let mut is_redundant = has_leader && self.working_voters(replica) >= wanted;
+        let mut is_redundant = has_leader && self.voters(replica).working() >= wanted;
         if group != GroupId::SYSTEM
             && let Some(totals) = self.status.metadata.totals_stale(group)
         {
@@ -94,13 +92,9 @@ impl<'a> LocalGroups<'a> {
             && needed.all(|device| self.status.health.answers(device.id))
     }
 
-    fn working_voters(&self, replica: &ReplicaStatus) -> usize {
-        let is_stuck = |lag: &MemberLag| lag.entries > 0 && lag.lag_ms > STUCK_MS;
-        let voters = replica.nodes.iter().filter(|it| replica.voters.contains(&it.raft_id));
-        voters
-            .filter(|it| !replica.lags.iter().any(|lag| lag.raft_id == it.raft_id && is_stuck(lag)))
-            .filter(|it| self.answers(it.node))
-            .count()
+    fn voters(&self, replica: &ReplicaStatus) -> Voters {
+        let answers = |node: u64| self.answers(node);
+        Voters::judge(voter_nodes(replica), &[replica], answers, STEADY_LAG_MS_MAX)
     }
 
     fn answers(&self, node: u64) -> bool {

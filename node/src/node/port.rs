@@ -8,6 +8,7 @@ use futures_util::future::BoxFuture;
 use skep_api::convert::Conversion;
 use skep_api::error_code::Failure;
 use skep_api::peer_requests::{LiveNodes, PeerRequest};
+use skep_api::ports::outside::OutsideOutages;
 use skep_api::ports::{
     ActionMode, ByteStream, ClusterAction, ClusterStatus, NodePort, PreparedAction,
 };
@@ -170,6 +171,8 @@ impl NodePort for Port {
         if self.have_all_devices_failed() {
             reasons.push(DEVICES_FAILED.to_owned());
         }
+        let fault = self.status.metadata.fault_against_serving();
+        reasons.extend(fault.map(|fault| format!("this node {fault}")));
         skep_api::ports::Readiness { ready: reasons.is_empty(), reasons }
     }
 
@@ -219,6 +222,10 @@ impl NodePort for Port {
 
     fn protocols(&self) -> &ProtocolMeters {
         &self.status.details.protocols
+    }
+
+    fn outages(&self) -> OutsideOutages {
+        self.status.details.outages.clone()
     }
 
     fn tasks(&self) -> Vec<String> {

@@ -8,6 +8,8 @@ use skep_api::ports::{ClusterStatus, GroupStatus};
 use skep_api::tolerance::{FailureMargin, Tolerance};
 use skep_raft::wire::raft::v1::ReplicaStatus;
 
+use super::working_voters::{STEADY_LAG_MS_MAX, Voters};
+
 /// The failure domains, smallest first.
 const DOMAINS: [&str; 3] = ["device", "node", "zone"];
 
@@ -27,11 +29,10 @@ pub(super) fn add_to(status: &mut ClusterStatus, replicas: &[ReplicaStatus]) {
         now = now.min(Some(1));
     }
     for group in &status.groups {
-        let works = |node: u64| {
-            let mut own = replicas.iter().filter(|it| (it.group, it.node) == (group.id, node));
-            own.any(|replica| replica.damage.is_empty() && replica.state != "stopped")
-        };
-        now = now.min(spare_domains(status, group, domain, works));
+        let nodes = group.voters.iter().copied();
+        let voters = Voters::of_group(group.id, nodes, replicas, STEADY_LAG_MS_MAX);
+        let spare = spare_domains(status, group, domain, |node| voters.works(node));
+        now = now.min(spare.or_else(|| voters.can_commit().then_some(0)));
         healthy = healthy.min(spare_domains(status, group, domain, |_node| true).unwrap_or(0));
     }
     // Groups with two voters have a warning of their own.
@@ -81,6 +82,7 @@ fn spare_domains(
 #[cfg(test)]
 mod tests {
     use skep_api::ports::{DatasourceStatus, DeviceStatus, NodeStatus, PoolStatus};
+    use skep_raft::wire::raft::v1::{FaultKind, NodeFault};
 
     use super::*;
 
@@ -126,6 +128,30 @@ mod tests {
         add_to(&mut status, &replicas);
         assert_eq!(status.can_fail.now, Some(2));
         assert!(status.warnings.concat().contains("the disk of the data folder"));
+    }
+
+    #[test]
+    fn half_working_voters_do_not_count() {
+        let slow =
+            |node, sync_ms| NodeFault { node, kind: FaultKind::SlowLog.into(), caller: 0, sync_ms };
+        let link = |node, caller| NodeFault {
+            node,
+            kind: FaultKind::BrokenLink.into(),
+            caller,
+            sync_ms: 0,
+        };
+        for (faults, now) in [
+            (vec![slow(1, 9_000)], Some(0)),
+            (vec![slow(1, 9_000), slow(2, 9_000)], None),
+            (vec![slow(1, 800), slow(2, 800), slow(3, 800)], Some(0)),
+            (vec![link(1, 2), link(2, 1)], Some(0)),
+            (vec![link(1, 4)], Some(1)),
+        ] {
+            let (mut status, mut replicas) = cluster("node", "aaaa", 3);
+            replicas[0].faults = faults;
+            add_to(&mut status, &replicas);
+            assert_eq!(status.can_fail.now, now, "{:?}", replicas[0].faults);
+        }
     }
 
     #[test]

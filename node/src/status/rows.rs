@@ -84,12 +84,6 @@ pub(super) fn clock_warning(row: &NodeStatus) -> Option<String> {
     ))
 }
 
-/// Returns a warning with the reason if a device has failed.
-pub(super) fn failure_warning(usage: &DeviceUsage) -> Option<String> {
-    let has_failed = usage.condition() == DeviceCondition::Failed;
-    has_failed.then(|| format!("device {} has failed: {}", usage.device, usage.reason))
-}
-
 pub(super) fn device_row(
     record: &meta::DeviceRecord,
     usage: Option<&DeviceUsage>,

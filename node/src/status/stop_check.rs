@@ -2,16 +2,17 @@
 
 use skep_metadata::store::StateError;
 use skep_metadata::system_view::SystemView;
-use skep_metadata::wire::meta::v1::NodeState;
+use skep_metadata::wire::meta::v1::{NodeRecord, NodeState};
 use skep_placement::ids::{DatasourceId, NodeId};
 use skep_raft::wire::raft::v1::ReplicaStatus;
 
+use super::working_voters::{Voters, lag_of, leader_among, voter_nodes};
 use super::{StatusSource, voters};
 use crate::upgrade::VOTER_LAG_MS_MAX;
 
 impl StatusSource {
     /// Returns a sentence for each group that could lose its quorum without `node`, and then for
-    /// each node that is down.
+    /// each node that is down or faulty.
     pub(crate) async fn groups_needing(
         &self,
         view: &SystemView,
@@ -30,9 +31,13 @@ impl StatusSource {
         }
         if !obstacles.is_empty() {
             let members = map.nodes.values().filter(|it| it.state() != NodeState::Removed);
-            let silent = members.filter(|it| replicas.iter().all(|replica| replica.node != it.id));
-            obstacles
-                .extend(silent.map(|it| format!("node {} ({}) does not answer", it.id, it.name)));
+            for NodeRecord { id, name, .. } in members {
+                if let Some(fault) = voters::fault_of(*id, &replicas) {
+                    obstacles.push(format!("node {id} ({name}) {fault}"));
+                } else if replicas.iter().all(|replica| replica.node != *id) {
+                    obstacles.push(format!("node {id} ({name}) does not answer"));
+                }
+            }
         }
         Ok(obstacles)
     }
@@ -40,23 +45,18 @@ impl StatusSource {
 
 /// Judges one group by the reports of its replicas.
 fn obstacle(replicas: &[ReplicaStatus], node: NodeId) -> Option<&'static str> {
-    let leaders = replicas.iter().filter(|replica| replica.state == "leader");
-    let Some(leader) = leaders.max_by_key(|leader| leader.term) else {
+    let Some(leader) = leader_among(replicas.iter()) else {
         return Some("has no leader; start any node that is down");
     };
     if leader.joint || leader.unsettled {
         return Some("is changing its voters; wait for that");
     }
-    let keeps_up = |voter: u64| {
-        leader.lags.iter().any(|lag| {
-            lag.raft_id == voter && lag.heard && lag.lag_ms.max(lag.silent_ms) <= VOTER_LAG_MS_MAX
-        })
-    };
-    let left = replicas
-        .iter()
-        .filter(|it| it.node != node.0 && leader.voters.contains(&it.raft_id))
-        .filter(|it| it.damage.is_empty() && it.state != "stopped" && keeps_up(it.raft_id));
-    if left.count() * 2 > leader.voters.len() {
+    // A new leader does not know yet how far a voter is behind that has not answered it.
+    let is_heard = |voter: u64| lag_of(leader, voter).is_some_and(|lag| lag.heard);
+    let staying = voter_nodes(leader).filter(|voter| *voter != node.0 && is_heard(*voter));
+    // This is asked once, before a step that relies on it, so it allows less lag than the status.
+    let left = Voters::of_group(leader.group, staying, replicas, VOTER_LAG_MS_MAX);
+    if left.working() * 2 > leader.voters.len() {
         None
     } else if leader.voters.len() < 3 {
         Some("would lose its quorum, because it has fewer than three voters")
@@ -67,7 +67,7 @@ fn obstacle(replicas: &[ReplicaStatus], node: NodeId) -> Option<&'static str> {
 
 #[cfg(test)]
 mod tests {
-    use skep_raft::wire::raft::v1::MemberLag;
+    use skep_raft::wire::raft::v1::{MemberLag, MemberNode};
 
     use super::*;
 
@@ -78,6 +78,7 @@ mod tests {
             node: id,
             state: if id == 1 { "leader" } else { "follower" }.to_owned(),
             voters: (1..=voters).collect(),
+            nodes: (1..=voters).map(|id| MemberNode { raft_id: id, node: id }).collect(),
             lags: (1..=voters).map(lag).collect(),
             ..ReplicaStatus::default()
         };

@@ -10,7 +10,9 @@ use skep_api::ports::{ClusterStatus, GroupStatus, NodeStatus};
 use skep_metadata::wire::meta::v1::GroupRecord;
 use skep_placement::ids::GroupId;
 use skep_raft::consensus::VoterTargets;
-use skep_raft::wire::raft::v1::ReplicaStatus;
+use skep_raft::wire::raft::v1::{FaultKind, NodeFault, ReplicaStatus};
+
+use super::working_voters::{STEADY_LAG_MS_MAX, Voters, leader_among, voter_nodes};
 
 /// Returns the reports of the replicas that are current members of their group. A node may still
 /// run a replica that was removed from its group, or that dates from before a recovery of the
@@ -34,6 +36,7 @@ pub(super) fn check(
     replicas: &[ReplicaStatus],
     targets: &VoterTargets,
 ) {
+    name_flawed_nodes(status, replicas);
     let active: Vec<_> = status.nodes.iter().filter(|node| node.state == "active").collect();
     let needs_zones = status.pools.iter().any(|pool| {
         pool.domain == "zone" && status.datasources.iter().any(|source| source.pool == pool.id)
@@ -55,18 +58,42 @@ pub(super) fn check(
     }
 }
 
-/// Returns the number of a group's voters, or `None` if one of them is silent or damaged, if they
-/// are changing, or if the group has no leader.
+/// Returns the number of a group's voters, or `None` if one of them does not work, if they are
+/// changing, or if the group has no leader.
 fn working_voters(group: u64, replicas: &[ReplicaStatus]) -> Option<usize> {
-    let own = || replicas.iter().filter(|replica| replica.group == group);
-    let leader = own().filter(|replica| replica.state == "leader").max_by_key(|it| it.term)?;
-    let works = |voter: &u64| {
-        own().any(|it| it.raft_id == *voter && it.damage.is_empty() && it.state != "stopped")
-    };
+    let leader = leader_among(replicas.iter().filter(|replica| replica.group == group))?;
+    let voters = Voters::of_group(group, voter_nodes(leader), replicas, STEADY_LAG_MS_MAX);
     // During a membership change (joint consensus), the leader already lists the new voters, but
     // still needs a quorum of the old ones. So the list counts only when no change is under way.
     let is_steady = !leader.joint && !leader.unsettled;
-    (is_steady && leader.voters.iter().all(works)).then_some(leader.voters.len())
+    (is_steady && voters.working() == leader.voters.len()).then_some(leader.voters.len())
+}
+
+/// Adds one warning for each node that runs, but cannot be counted on.
+fn name_flawed_nodes(status: &mut ClusterStatus, replicas: &[ReplicaStatus]) {
+    let mut behind = BTreeMap::<u64, usize>::new();
+    for group in &status.groups {
+        let nodes = group.voters.iter().copied();
+        for node in Voters::of_group(group.id, nodes, replicas, STEADY_LAG_MS_MAX).behind() {
+            *behind.entry(node).or_default() += 1;
+        }
+    }
+    for NodeStatus { id, name, .. } in &status.nodes {
+        if let Some(fault) = fault_of(*id, replicas) {
+            status.warnings.push(format!("node {id} ({name}) {fault}"));
+        } else if let Some(groups) = behind.get(id) {
+            status.warnings.push(format!(
+                "node {id} ({name}) is behind in {groups} of its groups; it counts again once it \
+                 has caught up"
+            ));
+        }
+    }
+}
+
+/// Returns the fault that any node has found in a node, and a broken link only if it has no other.
+pub(super) fn fault_of(node: u64, replicas: &[ReplicaStatus]) -> Option<&NodeFault> {
+    let own = replicas.iter().flat_map(|it| &it.faults).filter(|fault| fault.node == node);
+    own.min_by_key(|fault| fault.kind() == FaultKind::BrokenLink)
 }
 
 /// Returns true if the voters would be better spread over the zones if one moved to another node.
@@ -84,6 +111,7 @@ fn is_crowded(group: &GroupStatus, active: &[&NodeStatus]) -> bool {
 mod tests {
     use skep_api::ports::{DatasourceStatus, PoolStatus};
     use skep_metadata::wire::meta::v1::GroupMember;
+    use skep_raft::wire::raft::v1::{MemberLag, MemberNode};
 
     use super::*;
 
@@ -100,6 +128,8 @@ mod tests {
         let replica = |raft_id: &u64| ReplicaStatus {
             group: 1,
             raft_id: *raft_id,
+            node: *raft_id,
+            nodes: voters.iter().map(|id| MemberNode { raft_id: *id, node: *id }).collect(),
             state: if *raft_id == voters[0] { "leader" } else { "follower" }.into(),
             voters: voters.to_vec(),
             ..ReplicaStatus::default()
@@ -142,6 +172,24 @@ mod tests {
             let (status, mut replicas) = cluster(3, &[1, 2, 3]);
             fault(&mut replicas);
             assert_eq!(verdict((status, replicas)), (false, false));
+        }
+    }
+
+    #[test]
+    fn a_voter_that_answers_but_does_not_work_is_named() {
+        let hung =
+            NodeFault { node: 3, kind: FaultKind::SlowLog.into(), caller: 0, sync_ms: 9_000 };
+        for (faults, lag_ms, said) in [
+            (vec![hung], 0, Some("node 3 () has waited 9 s")),
+            (vec![], STEADY_LAG_MS_MAX + 1, Some("node 3 () is behind")),
+            (vec![], STEADY_LAG_MS_MAX, None),
+        ] {
+            let (mut status, mut replicas) = cluster(3, &[1, 2, 3]);
+            replicas[0].lags.push(MemberLag { raft_id: 3, lag_ms, ..MemberLag::default() });
+            replicas[1].faults = faults;
+            check(&mut status, &replicas, &VoterTargets::default());
+            assert_eq!(status.full_redundancy, said.is_none());
+            assert!(said.is_none_or(|said| status.warnings[0].starts_with(said)));
         }
     }
 
