@@ -23,6 +23,7 @@ pub(crate) fn client_config(authority_pem: &str) -> Result<ClientConfig, rustls:
     for authority in CertificateDer::pem_slice_iter(authority_pem.as_bytes()) {
         roots.add(authority.map_err(|error| rustls::Error::General(error.to_string()))?)?;
     }
+    #[expect(deprecated, reason = "all TLS uses ring")]
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let builder =
         ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions()?;

@@ -148,6 +148,7 @@ fn connector(path: &std::path::Path) -> Result<TlsConnector, Fault> {
     for certificate in CertificateDer::pem_file_iter(path).map_err(|error| bad(&error))? {
         roots.add(certificate.map_err(|error| bad(&error))?).map_err(|error| bad(&error))?;
     }
+    #[expect(deprecated, reason = "all TLS uses ring")]
     let config =
         ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
     let config = config.with_safe_default_protocol_versions().map_err(|error| bad(&error))?;

@@ -58,6 +58,7 @@ impl HttpsClient {
         let trusted =
             CertificateDer::from_pem_slice(certificate.as_bytes()).expect("a certificate");
         roots.add(trusted).expect("it can be trusted");
+        #[expect(deprecated, reason = "all TLS uses ring")]
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let builder = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()

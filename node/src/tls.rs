@@ -71,6 +71,7 @@ pub enum TlsError {
 }
 
 /// Returns the cryptography provider for all TLS connections.
+#[expect(deprecated, reason = "all TLS uses ring")]
 pub(crate) fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }

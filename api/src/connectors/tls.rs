@@ -21,6 +21,7 @@ pub(super) fn client_config(pem: &str) -> Result<ClientConfig, ConnectorError> {
     if ignored > 0 || (added == 0 && !pem.trim().is_empty()) {
         return Err(ConnectorError::Authority);
     }
+    #[expect(deprecated, reason = "all TLS uses ring")]
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
         .with_safe_default_protocol_versions()

@@ -6,7 +6,6 @@ use std::path::Path;
 use std::sync::Arc;
 
 use rcgen::{CertificateParams, KeyPair};
-use rustls::crypto::ring::default_provider;
 use rustls::server::WebPkiClientVerifier;
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer, ServerName};
@@ -34,7 +33,9 @@ pub(super) fn load(folder: &Path) -> io::Result<(TlsAcceptor, TlsConnector)> {
     let key = PrivateKeyDer::from(PrivatePkcs8KeyDer::from(fs::read(folder.join("key.der"))?));
     let mut roots = RootCertStore::empty();
     roots.add(certificate.clone()).map_err(wrong)?;
-    let (roots, provider) = (Arc::new(roots), Arc::new(default_provider()));
+    let roots = Arc::new(roots);
+    #[expect(deprecated, reason = "all TLS uses ring")]
+    let provider = Arc::new(rustls::crypto::ring::default_provider());
     let verifier =
         WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(&provider))
             .build()

@@ -82,7 +82,7 @@ mod tests {
         let direct = leaf.signed_by(&leaf_key, &root).expect("signed");
         let indirect = leaf.signed_by(&leaf_key, &Issuer::new(middle, middle_key)).expect("signed");
 
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = crate::tls::provider();
         let builder = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider);
         let (plain, now) = (builder.build().expect("it has a root"), UnixTime::now());
         plain.verify_client_cert(indirect.der(), &chain, now).expect("the chain is valid");

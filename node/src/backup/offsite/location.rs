@@ -75,6 +75,7 @@ impl TargetLocation {
                 Ok(Arc::new(store.with_fsync(true)))
             }
             Self::Bucket { name, prefix } => {
+                #[expect(deprecated, reason = "all TLS uses ring")]
                 let _already_there = rustls::crypto::ring::default_provider().install_default();
                 let builder = credentials.builder()?.with_http_connector(BoundedConnector);
                 let store = builder.with_bucket_name(name.clone()).build();
