@@ -37,6 +37,7 @@ mod segment_check;
 mod segment_set;
 mod shard;
 mod shared;
+mod stall;
 #[cfg(test)]
 mod tests;
 mod usage;

@@ -245,6 +245,10 @@ pub fn usage(id: DeviceId, store: &DeviceStore) -> DeviceUsage {
         }
     };
     let (condition, reason) = match usage.state {
+        DeviceStoreState::Running | DeviceStoreState::Full if store.is_hung() => {
+            let reason = "writes to its disk hang; it is used again as soon as they complete";
+            (DeviceCondition::Failed, reason.to_owned())
+        }
         DeviceStoreState::Running if store.was_refused() => {
             let reason = "its file system reports free space, but refused the last write; check \
                           its quotas, inodes and metadata space, and the limit of open files";

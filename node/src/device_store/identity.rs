@@ -28,7 +28,7 @@ pub const GROWTH_MARK_FILE: &str = "skep-has-peers";
 pub(crate) const RECORDS_FOLDER: &str = "skep-metadata";
 
 const TEMPORARY: &str = "skep-device.json.tmp";
-const LOCK_FILE: &str = "skep-device.lock";
+pub(super) const LOCK_FILE: &str = "skep-device.lock";
 
 /// The cluster, node and device a folder belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -19,6 +19,7 @@ use super::recovery;
 use super::reserve::Reserve;
 use super::segment_set::SegmentSet;
 use super::shard::ShardKey;
+use super::stall::StallWatch;
 
 #[derive(Debug)]
 pub(super) struct DeviceContext {
@@ -34,6 +35,7 @@ pub(super) struct DeviceContext {
     pub(super) needs_check: AtomicBool,
     /// True if the file system had no room for the last shard, although it reported enough.
     pub(super) was_refused: AtomicBool,
+    pub(super) stall: Arc<StallWatch>,
     /// The reason why the device no longer accepts writes.
     failed: OnceLock<String>,
     allocation: Mutex<Allocation>,
@@ -78,6 +80,7 @@ impl DeviceContext {
             counts: DeviceCounters::default(),
             needs_check: AtomicBool::new(true),
             was_refused: AtomicBool::new(false),
+            stall: Arc::default(),
             failed: OnceLock::new(),
             allocation: Mutex::default(),
             lock: Mutex::new(Some(lock)),

@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join;
 use skep_api::error_code::Failure;
 use skep_api::ports::{ActionMode, ClusterAction};
 use skep_metadata::wire::meta::v1 as meta;
@@ -26,6 +27,8 @@ use crate::device_folders::DeviceFolder;
 use crate::device_store::{IDENTITY_FILE, identity_of, is_vacant, needs_rebuild};
 
 const INTERVAL: Duration = Duration::from_secs(1);
+/// The time between two checks that a disk completes its writes.
+const PROBE_INTERVAL: Duration = Duration::from_secs(3);
 /// The pause before the first attempt to replace a device. It gives the other nodes time to notice
 /// if their own disks have come back empty too.
 const PAUSE_MIN: Duration = Duration::from_secs(3);
@@ -69,6 +72,8 @@ impl DiskWatcher {
     /// Runs until `stop` is cancelled.
     pub(crate) async fn run(mut self, stop: CancellationToken) {
         let mut maps = self.actions.maps.watch();
+        // A round can hang with a disk, so the probes run beside it.
+        let probing = probe_disks(self.local.clone());
         let watching = async {
             loop {
                 let devices = maps.borrow_and_update().view.devices().count();
@@ -80,7 +85,7 @@ impl DiskWatcher {
                 }
             }
         };
-        stop.run_until_cancelled(watching).await;
+        stop.run_until_cancelled(join(watching, probing)).await;
     }
 
     async fn round(&mut self) {
@@ -202,6 +207,13 @@ impl DiskWatcher {
         let Some(disk) = due else { return false };
         (disk.next_attempt, disk.pause) = (now + disk.pause, PAUSE_MAX.min(disk.pause * 3 / 2));
         true
+    }
+}
+
+async fn probe_disks(local: LocalDevices) {
+    loop {
+        sleep(PROBE_INTERVAL).await;
+        local.iter().for_each(|(_id, store)| store.probe_disk());
     }
 }
 
