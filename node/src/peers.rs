@@ -36,6 +36,7 @@ use lookup::Lookup;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// The time for all attempts to connect to a fixed address.
 const FIXED_ADDRESS_TIMEOUT: Duration = Duration::from_secs(7);
+const ADDRESS_CHECK_INTERVAL: Duration = Duration::from_secs(3);
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(2);
 const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(3);
 const STREAM_WINDOW_BYTES: u32 = 2 << 20;
@@ -224,6 +225,15 @@ impl skep_raft::options::Peers for NodePeers {
         Box::pin(async move {
             let dialled = self.shared.dial_line(node).await;
             dialled.map_err(|error| PeerError { node, why: error.to_string() })
+        })
+    }
+
+    fn address_changed(&self, node: NodeId) -> BoxFuture<'_, ()> {
+        let dialled = self.shared.book.get(node);
+        Box::pin(async move {
+            while self.shared.book.get(node) == dialled {
+                tokio::time::sleep(ADDRESS_CHECK_INTERVAL).await;
+            }
         })
     }
 

@@ -141,10 +141,7 @@ impl StatusSource {
                     status.unlinked_bytes =
                         status.unlinked_bytes.saturating_add(totals.unlinked_bytes);
                 }
-                None => status.warnings.push(format!(
-                    "datasource {} has no quorum now: it cannot be read or written",
-                    datasource.name
-                )),
+                None => status.warnings.push(self.silence_warning(&datasource.name, &replicas)),
             }
             status.datasources.push(row);
         }
@@ -155,7 +152,8 @@ impl StatusSource {
         status.growth = *self.growth.borrow();
         status.removed_nodes = rows::removed_nodes(&system);
         reports.into_iter().for_each(|report| report.add_to(&mut status));
-        expiry::add_to(&mut status, crate::clock::System.now_micros() / 1_000_000);
+        let now = self.metadata.cluster_time().unwrap_or_else(|| crate::clock::System.now_micros());
+        expiry::add_to(&mut status, now / 1_000_000);
         workers::sum_up(&mut status, &map, &counted);
         voters::check(&mut status, &current, &VoterTargets::read(&system).unwrap_or_default());
         // Report full redundancy only if the view and the map are up to date. Otherwise, just after
@@ -169,6 +167,15 @@ impl StatusSource {
         parts::advise(&mut status, &system);
         margin::add_to(&mut status, &current);
         status
+    }
+
+    /// Explains a datasource that does not answer. A faulty node cannot tell if it has a quorum.
+    fn silence_warning(&self, datasource: &str, replicas: &[ReplicaStatus]) -> String {
+        let why = match voters::fault_of(self.node.0, replicas) {
+            Some(_) => "does not answer through this node, which is faulty: ask another node",
+            None => "has no quorum now: it cannot be read or written",
+        };
+        format!("datasource {datasource} {why}")
     }
 
     /// Returns true if `view` has the same nodes, devices and datasources as a linearizable read of

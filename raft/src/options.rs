@@ -57,6 +57,12 @@ pub trait Peers: Send + Sync {
         Box::pin(std::future::ready(Ok(None)))
     }
 
+    /// Completes when `node` gets another address. Its lines are then opened again, so that a wrong
+    /// address shows at once, and not only when an old connection breaks.
+    fn address_changed(&self, _node: NodeId) -> BoxFuture<'_, ()> {
+        Box::pin(std::future::pending())
+    }
+
     /// Lists the nodes that can be reached without a readable replica of the system group.
     fn known(&self) -> Vec<NodeId> {
         Vec::new()

@@ -85,7 +85,9 @@ impl StatusVerdict {
 fn critical_faults(status: &Value, now_seconds: u64) -> Vec<String> {
     let mut faults = Vec::new();
     let unavailable = rows(status, "datasources").iter().filter(|row| row["available"] != true);
-    faults.extend(unavailable.map(|row| format!("datasource {} is unavailable", row["name"])));
+    faults.extend(unavailable.map(|row| {
+        format!("datasource {} is unavailable through node {}", row["name"], status["answered_by"])
+    }));
     if status["unreadable_chunks"].as_u64() > Some(0) {
         faults.push("some files are unreadable; `skep unreadable` lists them".to_owned());
     } else if status.pointer("/can_fail/now").is_some_and(Value::is_null) {

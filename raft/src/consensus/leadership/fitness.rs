@@ -43,6 +43,8 @@ struct Contact {
     answers: Streak,
     calls: Streak,
     report: Option<FitnessReport>,
+    /// The time at which the peer last answered a padded call.
+    took_padding_at: Option<Instant>,
 }
 
 /// A series of messages without a gap that exceeds the patience.

@@ -286,7 +286,12 @@ pub(crate) async fn run(lines: Arc<Lines>, mut stop: watch::Receiver<bool>) {
 /// Drives one line until it breaks.
 async fn drive(lines: Arc<Lines>, PendingLine { key, line, calls }: PendingLine) {
     let guard = LineGuard(line);
-    let ended = listen(&lines, key, calls, &guard.0).await;
+    let ended = tokio::select! {
+        ended = listen(&lines, key, calls, &guard.0) => ended,
+        () = lines.peers.address_changed(key.node) => {
+            Status::unavailable("the other node has a new address")
+        }
+    };
     tracing::debug!(node = %key.node, %ended, "the stream to a node was closed");
     let mut open = lines.open.lock().unwrap_or_else(PoisonError::into_inner);
     if open.get(&key).is_some_and(|line| Arc::ptr_eq(line, &guard.0)) {

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use skep_placement::ids::{GroupId, NodeId, RaftId};
@@ -18,6 +19,10 @@ use crate::wire::raft::v1::{FitnessReport, FitnessRequest};
 
 /// The time between two calls to a peer.
 pub(super) const INTERVAL: Duration = Duration::from_millis(500);
+/// More than a jumbo frame. A path with a wrong MTU carries heartbeats, but neither this nor data.
+static PADDING: [u8; 10_000] = [0; 10_000];
+/// The time after which calls are padded again, until one is answered.
+const PADDING_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Calls the peers indefinitely. A silent one delays no other.
 pub(super) async fn run(context: &Context) {
@@ -45,9 +50,12 @@ pub(super) async fn run(context: &Context) {
 
 async fn call(context: &Context, node: NodeId) -> NodeId {
     let fitness = &context.fitness;
+    let took_padding_at = fitness.peers().get(&node).and_then(|contact| contact.took_padding_at);
+    let is_padded = took_padding_at.is_none_or(|at| at.elapsed() >= PADDING_INTERVAL);
     let request = FitnessRequest {
         envelope: Some(context.envelope(GroupId::SYSTEM, RaftId(0), RaftId(0))),
         report: Some(fitness.view().own.clone()),
+        padding: if is_padded { Bytes::from_static(&PADDING) } else { Bytes::new() },
     };
     let reply = timeout(fitness.patience, context.lines.fitness(node, request)).await;
     let mut peers = fitness.peers();
@@ -58,6 +66,9 @@ async fn call(context: &Context, node: NodeId) -> NodeId {
         Ok(Err(refusal)) if refusal.code() == Code::InvalidArgument => None,
         Ok(Err(_)) | Err(_) => return node,
     };
+    if is_padded {
+        contact.took_padding_at = Some(Instant::now());
+    }
     contact.answers.extend(Instant::now(), fitness.patience);
     node
 }

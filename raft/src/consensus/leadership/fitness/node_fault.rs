@@ -22,11 +22,12 @@ impl fmt::Display for NodeFault {
         let seconds = Duration::from_millis(self.sync_ms).as_secs_f32();
         match self.kind() {
             FaultKind::Unreachable => f.write_str(
-                "is running, but the other nodes cannot call it; check its `rpc.advertise`, and \
-                 that no firewall closes that port",
+                "is running, but the other nodes cannot call it; check its `rpc.advertise`, its \
+                 MTU, and that no firewall closes that port",
             ),
             FaultKind::CannotCall => f.write_str(
-                "answers, but cannot call the other nodes; check its firewall and its name servers",
+                "answers, but cannot call the other nodes; check its firewall, its name servers \
+                 and its MTU",
             ),
             FaultKind::BrokenLink => write!(
                 f,
