@@ -139,7 +139,9 @@ impl InjectedFault {
             _ if !testbed.hosts[self.victim].is_running() => true,
             Fault::Basic(FaultKind::OneWayPartition) => self.blocks_incoming,
             Fault::Basic(kind) => matches!(kind, FaultKind::Pause | FaultKind::Partition),
-            Fault::Gray(kind) => kind != GrayFault::SilentNameServer,
+            Fault::Gray(kind) => {
+                !matches!(kind, GrayFault::SilentNameServer | GrayFault::HungDevice)
+            }
         }
     }
 

@@ -35,6 +35,10 @@ pub(super) enum GrayFault {
     SilentNameServer,
     /// A returning node needs half a minute for each snapshot, while clients write
     SlowSnapshot,
+    /// The network drops the large packets of the calls to a node
+    WrongMtu,
+    /// Every write to the disk of a node's device hangs
+    HungDevice,
 }
 
 /// The runs that are judged while their fault lasts.
@@ -185,10 +189,15 @@ impl Fault {
     pub(super) fn layer(self) -> FaultLayer {
         match self {
             Self::Basic(kind) => kind.layer(),
-            Self::Gray(GrayFault::ClosedPort | GrayFault::SilentNameServer) => FaultLayer::Network,
-            Self::Gray(GrayFault::HungDisk | GrayFault::SlowSync | GrayFault::SlowSnapshot) => {
-                FaultLayer::Machine
-            }
+            Self::Gray(
+                GrayFault::ClosedPort | GrayFault::SilentNameServer | GrayFault::WrongMtu,
+            ) => FaultLayer::Network,
+            Self::Gray(
+                GrayFault::HungDisk
+                | GrayFault::HungDevice
+                | GrayFault::SlowSync
+                | GrayFault::SlowSnapshot,
+            ) => FaultLayer::Machine,
         }
     }
 

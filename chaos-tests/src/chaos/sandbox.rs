@@ -122,7 +122,7 @@ impl Sandbox {
             Fault::Gray(GrayFault::SilentNameServer) if !self.has_names => {
                 (false, "root, network namespaces and /etc/resolv.conf")
             }
-            Fault::Gray(GrayFault::HungDisk)
+            Fault::Gray(GrayFault::HungDisk | GrayFault::HungDevice)
             | Fault::Basic(
                 FaultKind::PowerCut
                 | FaultKind::PowerCutAll

@@ -29,8 +29,13 @@ pub(super) async fn begin(
     let host = &mut testbed.hosts[victim];
     match kind {
         GrayFault::ClosedPort => block_one_way(host, true),
-        GrayFault::HungDisk => {
-            host.frozen_disk = Some(FrozenDisk::freeze(&host.disks[0])?);
+        GrayFault::WrongMtu => {
+            let large = |end: &str| format!("tcp {end} {} meta length > 1400", host.rpc_port);
+            host.network()?.filter([&large("dport"), &large("sport")])
+        }
+        GrayFault::HungDisk | GrayFault::HungDevice => {
+            let disk = &host.disks[usize::from(kind == GrayFault::HungDevice)];
+            host.frozen_disk = Some(FrozenDisk::freeze(disk)?);
             Ok(())
         }
         GrayFault::SlowSync => {
@@ -53,10 +58,10 @@ pub(super) async fn begin(
 
 pub(super) async fn has_bitten(kind: GrayFault, host: &Host) -> Result<bool, String> {
     Ok(match kind {
-        GrayFault::ClosedPort | GrayFault::SilentNameServer => {
+        GrayFault::ClosedPort | GrayFault::SilentNameServer | GrayFault::WrongMtu => {
             host.network()?.dropped_packets()? > 0
         }
-        GrayFault::HungDisk => {
+        GrayFault::HungDisk | GrayFault::HungDevice => {
             let before = disk_waits(host)?;
             tokio::time::sleep(PAUSE_NOTICED).await;
             !before.is_disjoint(&disk_waits(host)?)
@@ -67,8 +72,10 @@ pub(super) async fn has_bitten(kind: GrayFault, host: &Host) -> Result<bool, Str
 
 pub(super) fn end(kind: GrayFault, host: &mut Host) -> Result<(), String> {
     match kind {
-        GrayFault::ClosedPort | GrayFault::SilentNameServer => host.network()?.remove_filter(),
-        GrayFault::HungDisk => {
+        GrayFault::ClosedPort | GrayFault::SilentNameServer | GrayFault::WrongMtu => {
+            host.network()?.remove_filter()
+        }
+        GrayFault::HungDisk | GrayFault::HungDevice => {
             host.frozen_disk = None;
             Ok(())
         }
