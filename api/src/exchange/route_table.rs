@@ -12,8 +12,13 @@ use axum::extract::{FromRequest, Request};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodFilter, MethodRouter};
 use futures_util::future::BoxFuture;
+use http::StatusCode;
+use http::header::CONTENT_TYPE;
 
+use super::wire::RestFailure;
 use crate::app::App;
+use crate::error_code::{ErrorCode, Failure};
+use crate::request::context::RequestContext;
 
 type PendingResponse = BoxFuture<'static, Response>;
 
@@ -138,14 +143,36 @@ impl Endpoint {
         Self(Arc::new(move |request: Request, app: App| -> PendingResponse {
             let start = Arc::clone(&start);
             Box::pin(async move {
-                let arguments = match Arguments::from_request(request, &app).await {
-                    Ok(arguments) => arguments,
+                let is_rest = is_rest(&request);
+                let pending = match Arguments::from_request(request, &app).await {
+                    Ok(arguments) => start(arguments),
+                    Err(rejection) if is_rest => as_rest_error(rejection.into_response()),
                     Err(rejection) => return rejection.into_response(),
                 };
-                start(arguments).await
+                pending.await
             })
         }))
     }
+}
+
+fn is_rest(request: &Request) -> bool {
+    // The request's own path has lost its prefix by now.
+    let path = request.extensions().get::<RequestContext>().map_or("", |it| it.facts.path.as_str());
+    path.starts_with("/a/") || path.starts_with("/n/")
+}
+
+/// Turns the plain text with which axum refuses a malformed path or query into a REST error.
+fn as_rest_error(rejection: Response) -> PendingResponse {
+    Box::pin(async move {
+        if rejection.status() != StatusCode::BAD_REQUEST
+            || rejection.headers().get(CONTENT_TYPE).is_some_and(|it| it == "application/json")
+        {
+            return rejection;
+        }
+        let text = axum::body::to_bytes(rejection.into_body(), usize::MAX).await;
+        let why = String::from_utf8_lossy(&text.unwrap_or_default()).into_owned();
+        RestFailure(Failure::new(ErrorCode::BadRequest, why)).into_response()
+    })
 }
 
 impl axum::handler::Handler<(), App> for Endpoint {

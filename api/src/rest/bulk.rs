@@ -76,6 +76,7 @@ enum OrderBy {
 /// Returns nodes, folder listings or file versions.
 #[utoipa::path(
     post, path = "/a/tree/stats", tag = "tree", request_body = BulkRequest,
+    operation_id = "list_nodes",
     responses((status = 200, body = BulkResponse), (status = 404, body = RestError))
 )]
 pub(crate) async fn bulk(State(_app): State<App>, request: RestRequest) -> RestResult {

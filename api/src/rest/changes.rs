@@ -100,7 +100,10 @@ fn number(text: &str, what: &str, default: u64, most: u64) -> Result<u64, Failur
         )
     ),
     responses(
-        (status = 200, body = ChangesResponse),
+        (
+            status = 200,
+            content((ChangesResponse = "application/json"), (String = "text/event-stream"))
+        ),
         (
             status = 410,
             body = RestError,

@@ -77,6 +77,7 @@ pub(crate) struct ChangeRequest {
 /// Lists the datasources.
 #[utoipa::path(
     get, path = "/a/config/datasource", tag = "config",
+    operation_id = "list_datasources",
     responses((status = 200, body = DatasourcesResponse), (status = 403, body = RestError))
 )]
 pub(crate) async fn list(
@@ -99,6 +100,7 @@ pub(crate) async fn list(
     get,
     path = "/a/config/datasource/{Name}",
     tag = "config",
+    operation_id = "get_datasource",
     params(("Name" = String, Path, description = "the datasource name")),
     responses((status = 200, body = DatasourceMessage), (status = 404, body = RestError))
 )]

@@ -43,6 +43,7 @@ pub(crate) struct Discovery {
     get,
     path = "/a/config/discovery",
     tag = "session",
+    security(()),
     responses((status = 200, body = Discovery))
 )]
 pub(crate) async fn discovery(
@@ -75,7 +76,9 @@ pub(crate) async fn discovery(
 
 /// Returns the settings that Cells' apps read before they sign in. Needs no authentication.
 #[utoipa::path(
-    get, path = "/a/frontend/bootconf", tag = "session", responses((status = 200, body = Object))
+    get, path = "/a/frontend/bootconf", tag = "session",
+    security(()),
+    responses((status = 200, body = Object))
 )]
 pub(crate) async fn boot_configuration(State(app): State<App>) -> RestResult {
     let mail = app.service().metadata().system_stale().mail_settings().map_err(Failure::from)?;
@@ -98,6 +101,7 @@ pub(crate) async fn boot_configuration(State(app): State<App>) -> RestResult {
     get,
     path = "/a/frontend/state",
     tag = "session",
+    security((), ("bearer" = [])),
     responses((status = 200, content_type = "application/xml", body = String))
 )]
 pub(crate) async fn state(

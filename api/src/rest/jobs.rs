@@ -131,6 +131,7 @@ async fn restore(caller: &Caller, parameters: &str) -> RestResult {
 /// Lists jobs with their tasks.
 #[utoipa::path(
     post, path = "/a/jobs/user", tag = "jobs", request_body = ListJobsRequest,
+    operation_id = "list_jobs",
     responses((status = 200, body = JobsCollection))
 )]
 pub(crate) async fn list(State(_app): State<App>, request: RestRequest) -> RestResult {

@@ -71,6 +71,7 @@ pub(crate) struct BrokenResponse {
 /// Lists the locks that cover an entry.
 #[utoipa::path(
     get, path = "/a/skep/locks/{path}", tag = "locks",
+    operation_id = "list_locks",
     params(
         ("path" = String, Path, description = "slug/dir/file; slashes may be escaped as %2F"),
         ("below" = Option<bool>, Query, description = "include locks on descendants")
@@ -102,6 +103,7 @@ pub(crate) async fn list(
     delete,
     path = "/a/skep/locks/{path}",
     tag = "locks",
+    operation_id = "break_locks",
     params(
         (
             "path" = String,

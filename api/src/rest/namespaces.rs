@@ -23,6 +23,7 @@ use crate::service::people::Viewer;
     get,
     path = "/a/user-meta/namespace",
     tag = "user-meta",
+    operation_id = "list_namespaces",
     responses((status = 200, body = NamespaceCollection))
 )]
 pub(crate) async fn list(
@@ -42,6 +43,7 @@ pub(crate) async fn list(
     put,
     path = "/a/user-meta/namespace",
     tag = "user-meta",
+    operation_id = "update_namespaces",
     request_body = UpdateNamespacesRequest,
     responses(
         (status = 200, body = NamespaceCollection),

@@ -7,12 +7,14 @@ use axum::response::IntoResponse;
 use axum::routing::get;
 use bytes::Bytes;
 use http::header::CONTENT_TYPE;
-use utoipa::openapi::OpenApi as Document;
-use utoipa::openapi::security::{Http, HttpAuthScheme, SecurityScheme};
-use utoipa::{Modify, OpenApi};
+use serde_json::Value;
+use utoipa::OpenApi;
 
 use crate::app::App;
 use crate::rest;
+
+mod conventions;
+mod examples;
 
 #[derive(OpenApi)]
 #[openapi(
@@ -79,6 +81,8 @@ use crate::rest;
         rest::people::contacts::team_members,
         rest::people::contacts::relation,
         rest::people::summary::summary,
+        rest::people::sync_layout::get_sync_layout,
+        rest::people::sync_layout::put_sync_layout,
         rest::people::import::check_import,
         rest::activity::activity_stream,
         rest::activity::subscribe,
@@ -123,10 +127,13 @@ use crate::rest;
         rest::page::listing::list,
         rest::page::listing::recent,
         rest::page::listing::usage,
+        rest::page::merge::check_merge,
+        rest::page::merge::merge_version,
         rest::page::signed::sign,
         rest::page::signed::content,
         rest::page::text::read,
         rest::page::text::encode,
+        rest::page::downloads::get_file,
         rest::page::uploads::put_whole,
         rest::page::uploads::open,
         rest::page::uploads::status,
@@ -139,23 +146,9 @@ use crate::rest;
         rest::placement::placement,
         rest::placement::placement_contents,
     ),
-    security(("bearer" = [])),
-    modifiers(&Security)
+    security(("bearer" = []), ("basic" = []))
 )]
 struct Api;
-
-/// Adds the Bearer and Basic authentication schemes to the document.
-struct Security;
-
-impl Modify for Security {
-    fn modify(&self, document: &mut Document) {
-        let components = document.components.get_or_insert_with(Default::default);
-        components
-            .add_security_scheme("bearer", SecurityScheme::Http(Http::new(HttpAuthScheme::Bearer)));
-        components
-            .add_security_scheme("basic", SecurityScheme::Http(Http::new(HttpAuthScheme::Basic)));
-    }
-}
 
 pub(crate) fn routes() -> Router<App> {
     Router::new().route("/openapi.json", get(openapi))
@@ -170,13 +163,15 @@ async fn openapi() -> impl IntoResponse {
 }
 
 /// Builds the document, and adds `/a/meta/bulk/get` as the older alias of `/a/tree/stats`.
-fn document() -> Document {
+fn document() -> Value {
     let mut document = Api::openapi();
     document.merge(rest::sign_in::SignInApi::openapi());
     document.merge(rest::sharing::SharingApi::openapi());
-    if let Some(stats) = document.paths.paths.get("/a/tree/stats").cloned() {
-        document.paths.paths.insert("/a/meta/bulk/get".to_owned(), stats);
-    }
+    let mut document = serde_json::to_value(document).expect("the document is serializable");
+    let mut alias = document["paths"]["/a/tree/stats"].clone();
+    alias["post"]["operationId"] = "get_bulk_meta".into();
+    document["paths"]["/a/meta/bulk/get"] = alias;
+    conventions::apply(&mut document);
     document
 }
 
@@ -186,7 +181,7 @@ mod tests {
 
     #[test]
     fn every_call_and_the_error_are_described() {
-        let document = serde_json::to_value(document()).expect("the document is serializable");
+        let document = document();
         for path in [
             "/a/tree/stat/{path}",
             "/a/tree/stats",

@@ -3,12 +3,14 @@
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::exchange::route_table::{RouteTable, get, post, put};
+use crate::exchange::route_table::{RouteTable, get, post};
 use crate::exchange::wire::{RestRequest, RestResult, answer};
 
 pub(crate) mod bins;
+pub(crate) mod downloads;
 pub(crate) mod item_path;
 pub(crate) mod listing;
+pub(crate) mod merge;
 pub(crate) mod organisation;
 pub(crate) mod signed;
 pub(crate) mod text;
@@ -27,9 +29,11 @@ pub(crate) fn routes() -> RouteTable {
         .route("/skep/recent/{*path}", get(listing::recent))
         .route("/skep/usage/{*path}", get(listing::usage))
         .route("/skep/content", get(signed::content).post(signed::sign))
+        .route("/skep/merge/check", post(merge::check_merge))
+        .route("/skep/merge/version", post(merge::merge_version))
         .route("/skep/text", post(text::read))
         .route("/skep/text/encode", post(text::encode))
-        .route("/skep/files/{*path}", put(uploads::put_whole))
+        .route("/skep/files/{*path}", get(downloads::get_file).put(uploads::put_whole))
         .route("/skep/uploads", post(uploads::open))
         .route(
             "/skep/uploads/{id}/{*path}",

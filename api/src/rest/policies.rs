@@ -134,6 +134,7 @@ pub(crate) struct PreviewResponse {
 /// Lists the versioning policies.
 #[utoipa::path(
     get, path = "/a/config/versioning", tag = "config",
+    operation_id = "list_versioning_policies",
     responses((status = 200, body = PoliciesResponse), (status = 403, body = RestError))
 )]
 pub(crate) async fn list(
@@ -151,6 +152,7 @@ pub(crate) async fn list(
     get,
     path = "/a/config/versioning/{Uuid}",
     tag = "config",
+    operation_id = "get_versioning_policy",
     params(("Uuid" = String, Path, description = "the policy id")),
     responses((status = 200, body = VersioningPolicyMessage), (status = 404, body = RestError))
 )]
@@ -171,6 +173,7 @@ pub(crate) async fn get(
     post,
     path = "/a/config/versioning/{Uuid}",
     tag = "config",
+    operation_id = "put_versioning_policy",
     request_body = VersioningPolicyMessage,
     params(("Uuid" = String, Path, description = "the policy id")),
     responses(
@@ -203,6 +206,7 @@ pub(crate) async fn put(
     delete,
     path = "/a/config/versioning/{Uuid}",
     tag = "config",
+    operation_id = "delete_versioning_policy",
     params(("Uuid" = String, Path, description = "the policy id")),
     responses(
         (status = 200, body = DoneResponse),

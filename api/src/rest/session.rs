@@ -25,6 +25,7 @@ use crate::service::sign_in::{SignInFor, SignInProgress, StepInput};
 /// Opens or closes a session. The token in `JWT` is opaque. Send it as `Authorization: Bearer`.
 #[utoipa::path(
     post, path = "/a/frontend/session", tag = "session", request_body = SessionRequest,
+    security((), ("bearer" = [])),
     responses((status = 200, body = SessionResponse), (status = 401, body = RestError))
 )]
 pub(crate) async fn session(

@@ -1,29 +1,31 @@
 //! `/a/skep/thumbnail`: small versions of images.
 
 use axum::extract::{Path, RawQuery, State};
-use axum::response::IntoResponse;
-use http::header::{CACHE_CONTROL, CONTENT_TYPE, ETAG, IF_NONE_MATCH};
-use http::{HeaderMap, StatusCode};
+use http::HeaderMap;
 
 use crate::app::App;
-use crate::auth::rights::PreviewContent;
+use crate::auth::rights::ReadContent;
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::conditions::version_id;
 use crate::exchange::rest_error::RestError;
+use crate::exchange::thumbnail::thumbnail_response;
 use crate::exchange::wire::{Context, RestResult};
 use crate::service::content::OpenRequest;
-use crate::thumbnails::etag;
+use crate::thumbnails::PREVIEW_PIXELS;
 
-/// Returns a thumbnail of a JPEG, PNG, GIF or WebP image.
+/// Returns a thumbnail of a picture, a PDF or a video.
 #[utoipa::path(
     get,
     path = "/a/skep/thumbnail/{path}",
     tag = "tree",
     params(
         ("path" = String, Path, description = "slug/dir/file"),
-        ("size" = Option<u32>, Query, description = "the longer side in pixels: 256 or 1024")
+        ("size" = Option<u32>, Query, description = "the longer side in pixels: 256, 1024 or 2048"),
+        ("versionId" = Option<String>, Query, description = "an older version of the file")
     ),
     responses(
-        (status = 200, description = "a JPEG or PNG image"),
+        (status = 200, description = "the image", content(("image/jpeg"), ("image/png"))),
+        (status = 304, description = "the client's copy is current"),
         (status = 400, body = RestError),
         (status = 404, body = RestError)
     )
@@ -37,19 +39,20 @@ pub(crate) async fn thumbnail(
 ) -> RestResult {
     let caller = app.caller(&headers, &context).await?;
     let query = query.unwrap_or_default();
-    let pixels = match query.split('&').find_map(|pair| pair.strip_prefix("size=")) {
+    let parameter = |start: &str| query.split('&').find_map(|pair| pair.strip_prefix(start));
+    let pixels = match parameter("size=") {
         None | Some("256") => 256,
         Some("1024") => 1_024,
-        Some(_) => return Err(Failure::new(ErrorCode::BadRequest, "size: use 256 or 1024").into()),
+        Some("2048") => PREVIEW_PIXELS,
+        Some(_) => {
+            return Err(Failure::new(ErrorCode::BadRequest, "size: use 256, 1024 or 2048").into());
+        }
     };
-    let proof = caller.at::<PreviewContent>(&path.parse()?)?;
-    let file = caller.service().open_file(proof, OpenRequest::default(), caller.context()).await?;
-    let etag = etag(&file, pixels);
-    // A browser may keep the thumbnail, but must ask again, so that lost rights take effect.
-    let caching = [(ETAG, etag.as_str()), (CACHE_CONTROL, "private, no-cache")];
-    if headers.get(IF_NONE_MATCH).is_some_and(|known| known == etag.as_str()) {
-        return Ok((StatusCode::NOT_MODIFIED, caching).into_response());
+    let path = path.parse()?;
+    let version = parameter("versionId=").map(version_id).transpose()?;
+    if version.is_some() {
+        let _may_download = caller.at::<ReadContent>(&path)?;
     }
-    let made = app.thumbnails().of(file, pixels, caller.context()).await?;
-    Ok((caching, [(CONTENT_TYPE, made.media_type)], made.bytes).into_response())
+    let request = OpenRequest { version, ..OpenRequest::default() };
+    Ok(thumbnail_response(&caller, &path, request, pixels, &headers).await?)
 }

@@ -22,6 +22,7 @@ use crate::service::sign_in::sessions::TokenRequest;
 /// Creates a personal access token. Its secret is returned only in this response.
 #[utoipa::path(
     post, path = "/a/auth/token/personal", tag = "tokens", request_body = PersonalTokenRequest,
+    operation_id = "create_token",
     responses((status = 200, body = PersonalTokenResponse), (status = 401, body = RestError))
 )]
 pub(crate) async fn create(State(_app): State<App>, request: RestRequest) -> RestResult {
@@ -97,6 +98,7 @@ pub(crate) async fn impersonate(app: State<App>, request: RestRequest) -> RestRe
 /// Lists personal access tokens without their secrets, which the server does not store.
 #[utoipa::path(
     post, path = "/a/auth/tokens", tag = "tokens", request_body = TokensRequest,
+    operation_id = "list_tokens",
     responses((status = 200, body = TokensResponse))
 )]
 pub(crate) async fn list(State(_app): State<App>, request: RestRequest) -> RestResult {
@@ -120,6 +122,7 @@ pub(crate) async fn list(State(_app): State<App>, request: RestRequest) -> RestR
     delete,
     path = "/a/auth/tokens/{TokenId}",
     tag = "tokens",
+    operation_id = "delete_token",
     params(("TokenId" = String, Path, description = "the token id")),
     responses((status = 200, body = DoneResponse), (status = 404, body = RestError))
 )]

@@ -125,6 +125,7 @@ pub(crate) fn is_writable(caller: &Caller, place: &Place) -> bool {
 /// Creates folders and files. A file is empty unless `Contents` provides its text.
 #[utoipa::path(
     post, path = "/a/tree/create", tag = "tree", request_body = CreateNodesRequest,
+    operation_id = "create_nodes",
     responses((status = 200, body = NodesCollection), (status = 409, body = RestError))
 )]
 pub(crate) async fn create(State(_app): State<App>, request: RestRequest) -> RestResult {
@@ -302,6 +303,7 @@ pub(super) fn refuse_conditional_headers(request: &RestRequest) -> Result<(), Fa
 /// Deletes nodes, by default to the recycle bin. The change is visible before the response is sent.
 #[utoipa::path(
     post, path = "/a/tree/delete", tag = "tree", request_body = DeleteNodesRequest,
+    operation_id = "delete_nodes",
     responses((status = 200, body = DeleteNodesResponse), (status = 404, body = RestError))
 )]
 pub(crate) async fn delete(State(_app): State<App>, request: RestRequest) -> RestResult {

@@ -49,6 +49,7 @@ struct NoteUpdate {
     put,
     path = "/a/user-meta/update",
     tag = "user-meta",
+    operation_id = "update_user_meta",
     request_body = UpdateUserMetaRequest,
     responses(
         (status = 200, body = UpdateUserMetaResponse),
@@ -162,6 +163,7 @@ pub(crate) async fn bookmarks(State(_app): State<App>, request: RestRequest) -> 
 /// Returns a node with its notes.
 #[utoipa::path(
     post, path = "/a/meta/get/{NodePath}", tag = "meta", request_body = MetaNamesRequest,
+    operation_id = "get_meta",
     params(("NodePath" = String, Path, description = "slug/dir/file")),
     responses((status = 200, body = TreeNode), (status = 404, body = RestError))
 )]
@@ -214,6 +216,7 @@ pub(crate) async fn set(
     post,
     path = "/a/meta/delete/{NodePath}",
     tag = "meta",
+    operation_id = "delete_meta",
     request_body = MetaNamesRequest,
     params(("NodePath" = String, Path, description = "slug/dir/file")),
     responses(

@@ -20,6 +20,7 @@ use crate::service::people::{groups, users};
     delete,
     path = "/a/user/{Login}",
     tag = "users",
+    operation_id = "delete_user",
     params(("Login" = String, Path, description = "the user's login")),
     responses((status = 200, body = DoneResponse), (status = 403, body = RestError))
 )]

@@ -107,6 +107,7 @@ pub(crate) fn routes() -> RouteTable {
 /// Lists the versions of a file.
 #[utoipa::path(
     post, path = "/n/node/{Uuid}/versions", tag = "versions", request_body = VersionsRequest,
+    operation_id = "list_versions",
     params(("Uuid" = String, Path, description = "the file's id")),
     responses((status = 200, body = VersionsResponse), (status = 404, body = RestError))
 )]
@@ -227,6 +228,7 @@ pub(crate) async fn describe(
     delete,
     path = "/n/node/{Uuid}/versions/{VersionId}",
     tag = "versions",
+    operation_id = "delete_version",
     params(
         ("Uuid" = String, Path, description = "the file's id"),
         ("VersionId" = String, Path, description = "the version's id")

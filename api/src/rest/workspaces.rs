@@ -141,6 +141,7 @@ pub(crate) struct PutWorkspaceRequest {
 /// Administrators get all admin workspaces, and their own cells only if they send a filter.
 #[utoipa::path(
     post, path = "/a/workspace", tag = "workspaces", request_body = WorkspaceSearch,
+    operation_id = "list_workspaces",
     responses((status = 200, body = WorkspacesResponse), (status = 401, body = RestError))
 )]
 pub(crate) async fn list(State(_app): State<App>, request: RestRequest) -> RestResult {
@@ -199,6 +200,7 @@ pub(crate) async fn user_state(request: RestRequest) -> RestResult {
     put,
     path = "/a/workspace/{Slug}",
     tag = "workspaces",
+    operation_id = "put_workspace",
     request_body = PutWorkspaceRequest,
     params(("Slug" = String, Path, description = "the workspace slug")),
     responses(
@@ -266,6 +268,7 @@ pub(crate) async fn put(
     delete,
     path = "/a/workspace/{Slug}",
     tag = "workspaces",
+    operation_id = "delete_workspace",
     params(("Slug" = String, Path, description = "the workspace slug")),
     responses((status = 200, body = DoneResponse), (status = 404, body = RestError))
 )]

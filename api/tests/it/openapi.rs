@@ -3,6 +3,8 @@
 //! A router cannot list its routes, so they are extracted from the `.route(path, methods)` calls in
 //! the source code of the REST API.
 
+mod validity;
+
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
@@ -158,7 +160,8 @@ async fn every_route_is_described() {
 async fn every_call_that_is_described_is_served() {
     let node = Node::start().await;
     let token = node.token().await;
-    let calls = described(&document(&node).await);
+    let document = document(&node).await;
+    let calls = described(&document);
     assert!(calls.len() > 20, "too few routes were found: {calls:?}");
     for (method, path) in calls {
         let address = plain(&path).replace("{}", "x");
@@ -171,6 +174,7 @@ async fn every_call_that_is_described_is_served() {
         };
         assert_ne!(answer.status, 405, "{method} {path}: {}", answer.text());
         assert!(!answer.text().contains("no such call"), "{method} {path}: {}", answer.text());
+        validity::assert_describes(&document, &document["paths"][&path][&method], &answer);
     }
     node.stop().await;
 }

@@ -17,7 +17,7 @@ async fn each_path_reaches_its_protocol_and_states_its_length() {
         ("/a/tree/stat/", 200, "json"),
         ("/a/tree/stat/common%2Dfiles", 200, "json"),
         ("/a/tree/stat/common-files?other=1", 200, "json"),
-        ("/a/tree/stat/%ff", 400, "plain"),
+        ("/a/tree/stat/%ff", 400, "json"),
         ("/absent", 404, "html"),
         ("/dav/common-files/absent", 404, "plain"),
         ("/davit", 404, "html"),

@@ -60,3 +60,31 @@ async fn applications_work_on_their_files() {
             .await;
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_commands_of_the_rest_guide_print_what_it_shows() {
+    let cluster = Cluster::start(ClusterOptions::nodes(1)).await;
+    scenario(&cluster, "rest.py guide", "command -v curl && command -v jq").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn generated_rest_clients_work() {
+    if is_short_run("clients::generated_rest_clients_work") {
+        return;
+    }
+    let cluster = Cluster::start(ClusterOptions::nodes(1)).await;
+    scenario(&cluster, "rest.py python", "command -v openapi-python-client").await;
+    let probe = "test -x ../api/ui/node_modules/.bin/openapi-typescript";
+    scenario(&cluster, "rest.py typescript", probe).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_libraries_of_nextcloud_and_owncloud_work() {
+    if is_short_run("clients::the_libraries_of_nextcloud_and_owncloud_work") {
+        return;
+    }
+    let cluster = Cluster::start(ClusterOptions::nodes(1)).await;
+    let probe = "python3 -c 'import os, sys; os.stat(sys.prefix + \"/nc-py-api\")'";
+    scenario(&cluster, "apps.py nextcloud", probe).await;
+    scenario(&cluster, "apps.py owncloud", "python3 -c 'import owncloud'").await;
+}

@@ -1,8 +1,8 @@
 //! The calls on jobs that Cells' command line client offers to administrators.
 
 use axum::extract::{Path, State};
-use serde::Deserialize;
-use serde_json::json;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use crate::app::{App, Caller};
 use crate::error_code::{ErrorCode, Failure};
@@ -11,11 +11,19 @@ use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::rest::messages::StartJobResponse;
 use crate::service::jobs::{job_name, parse_job_name, scheduler};
 
+/// The response to removing a job.
+#[derive(Debug, Serialize, ToSchema)]
+#[serde(rename_all = "PascalCase")]
+pub(crate) struct JobRemoved {
+    /// Always true, because failures are returned as errors.
+    success: bool,
+}
+
 /// Removes a job that has ended from all lists.
 #[utoipa::path(
     delete, path = "/a/scheduler/jobs/{JobID}", tag = "jobs",
     params(("JobID" = String, Path, description = "the job's id")),
-    responses((status = 200, description = "removed"), (status = 404, body = RestError))
+    responses((status = 200, body = JobRemoved), (status = 404, body = RestError))
 )]
 pub(crate) async fn delete_job(
     State(_app): State<App>,
@@ -25,7 +33,7 @@ pub(crate) async fn delete_job(
     let caller = request.caller().await?;
     let job = parse_job_name(&name).ok_or_else(|| Failure::not_found(&name))?;
     scheduler::dismiss(&caller, job).await?;
-    Ok(answer(json!({"Success": true})))
+    Ok(answer(JobRemoved { success: true }))
 }
 
 /// Answers the job `datasource-resync`.

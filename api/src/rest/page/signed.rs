@@ -98,8 +98,15 @@ pub(crate) async fn sign(request: RestRequest) -> RestResult {
 /// Sends the content behind a signed path. It supports ranges and needs no header.
 #[utoipa::path(
     get, path = "/a/skep/content", tag = "page", operation_id = "signed_content",
+    security(()),
     params(("ticket" = String, Query, description = "from the signed path")),
-    responses((status = 200, description = "the content"), (status = 401, body = RestError))
+    responses(
+        (status = 200, description = "the content", content(("*/*"))),
+        (status = 206, description = "the range", content(("*/*"))),
+        (status = 304, description = "the client's copy is current"),
+        (status = 416, description = "the range is outside the file", body = String),
+        (status = 401, body = RestError)
+    )
 )]
 pub(crate) async fn content(
     method: Method,

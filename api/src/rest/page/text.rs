@@ -1,10 +1,11 @@
 //! `/a/skep/text`: converts between files and text, for previews and the editor.
 
-use axum::response::IntoResponse;
+use axum::response::{IntoResponse, Response};
 use serde::{Deserialize, Serialize};
 use skep_convert::text::{BOM, TextEncoding, TextExtent};
 use utoipa::ToSchema;
 
+use crate::app::Caller;
 use crate::auth::rights::ReadContent;
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::charged_response::charged;
@@ -12,7 +13,7 @@ use crate::exchange::conditions::version_id;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::limits;
-use crate::service::content::OpenRequest;
+use crate::service::content::{OpenFile, OpenRequest};
 use crate::service::scan_turns::ScanKind;
 
 /// The file to decode.
@@ -73,6 +74,16 @@ pub(crate) async fn read(request: RestRequest) -> RestResult {
     let proof = caller.at::<ReadContent>(&wanted.path.parse()?)?;
     let range = OpenRequest { version, offset: 0, length: limits::SHOWN_TEXT_BYTES };
     let file = caller.service().open_file(proof, range, context).await?;
+    Ok(decoded(&caller, file, chosen).await?)
+}
+
+/// Answers with the beginning of an open file as text.
+pub(crate) async fn decoded(
+    caller: &Caller,
+    file: OpenFile,
+    chosen: Option<TextEncoding>,
+) -> Result<Response, Failure> {
+    let context = caller.context();
     let Some(read) = file.peek_text(limits::SHOWN_TEXT_BYTES, chosen, context).await? else {
         return Ok(answer(FileTextMessage::default()));
     };
@@ -95,7 +106,10 @@ pub(crate) async fn read(request: RestRequest) -> RestResult {
 #[utoipa::path(
     post, path = "/a/skep/text/encode", tag = "page", operation_id = "encode_text",
     request_body = EncodeTextRequest,
-    responses((status = 200, description = "the bytes"), (status = 400, body = RestError))
+    responses(
+        (status = 200, description = "the bytes", content(("application/octet-stream"))),
+        (status = 400, body = RestError)
+    )
 )]
 pub(crate) async fn encode(request: RestRequest) -> RestResult {
     let (caller, _turn) = request.caller().await?.in_turn(ScanKind::Text).await?;

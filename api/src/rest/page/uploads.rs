@@ -52,9 +52,19 @@ pub(crate) struct UploadMessage {
 
 /// Stores the body as a new file or version.
 #[utoipa::path(
-    put, path = "/a/skep/files/{path}", tag = "uploads", operation_id = "put_file",
-    params(("path" = String, Path, description = "slug/dir/file")),
-    responses((status = 204, description = "stored"), (status = 412, body = RestError))
+    put, path = "/a/skep/files/{path}", tag = "files", operation_id = "put_file",
+    request_body(content(("application/octet-stream"))),
+    params(
+        ("path" = String, Path, description = "slug/dir/file"),
+        ("Content-Digest" = Option<String>, Header, description = "such as sha-256=:BASE64:"),
+        ("If-Match" = Option<String>, Header, description = "the ETag that the file must have"),
+        ("If-None-Match" = Option<String>, Header, description = "* refuses to replace a file"),
+        ("X-OC-Mtime" = Option<i64>, Header, description = "the modification time, as Unix time")
+    ),
+    responses(
+        (status = 204, description = "stored", headers(("ETag" = String))),
+        (status = 412, body = RestError)
+    )
 )]
 pub(crate) async fn put_whole(
     State(app): State<App>,
@@ -103,6 +113,7 @@ pub(crate) async fn status(
 /// Stores the body as the next part.
 #[utoipa::path(
     put, path = "/a/skep/uploads/{id}/{path}", tag = "uploads", operation_id = "put_upload_part",
+    request_body(content(("application/octet-stream"))),
     params(
         ("id" = String, Path),
         ("path" = String, Path),
@@ -137,8 +148,17 @@ pub(crate) async fn put_part(
 /// Commits a complete upload. After a refusal it stays open, and can be committed to another name.
 #[utoipa::path(
     post, path = "/a/skep/uploads/{id}/{path}", tag = "uploads", operation_id = "commit_upload",
-    params(("id" = String, Path), ("path" = String, Path)),
-    responses((status = 204, description = "stored"), (status = 412, body = RestError))
+    params(
+        ("id" = String, Path),
+        ("path" = String, Path),
+        ("If-Match" = Option<String>, Header, description = "the ETag that the file must have"),
+        ("If-None-Match" = Option<String>, Header, description = "* refuses to replace a file"),
+        ("X-OC-Mtime" = Option<i64>, Header, description = "the modification time, as Unix time")
+    ),
+    responses(
+        (status = 204, description = "stored", headers(("ETag" = String))),
+        (status = 412, body = RestError)
+    )
 )]
 pub(crate) async fn commit(
     Path((id, path)): Path<(String, String)>,

@@ -142,7 +142,13 @@ pub(crate) async fn count_audit(request: RestRequest) -> RestResult {
     path = "/a/log/audit/export",
     tag = "audit",
     request_body = ListLogRequest,
-    responses((status = 200, description = "the file"), (status = 400, body = RestError))
+    responses(
+        (status = 200, description = "the file", content(
+            (String = "text/csv"),
+            ("application/vnd.openxmlformats-officedocument.spreadsheetml.sheet")
+        )),
+        (status = 400, body = RestError)
+    )
 )]
 pub(crate) async fn export_audit(request: RestRequest) -> RestResult {
     let caller = auditor(&request).await?;

@@ -16,7 +16,10 @@ use crate::service::paths::user_path::UserPath;
     path = "/a/skep/archive",
     tag = "sharing",
     params(("path" = Vec<String>, Query, description = "slug/dir/name; may be repeated")),
-    responses((status = 200, description = "a zip archive"), (status = "4XX", body = RestError))
+    responses(
+        (status = 200, description = "a zip archive", content(("application/zip"))),
+        (status = "4XX", body = RestError)
+    )
 )]
 pub(crate) async fn get_archive(method: Method, uri: Uri, request: RestRequest) -> RestResult {
     let caller = request.caller().await?;

@@ -16,6 +16,7 @@ use crate::secret::Secret;
 /// logins.
 #[utoipa::path(
     put, path = "/a/auth/reset-password-token/{UserLogin}", tag = "session",
+    security(()),
     params(("UserLogin" = String, Path, description = "the login")),
     responses((status = 200, body = DoneResponse), (status = 429, body = RestError))
 )]
@@ -38,6 +39,7 @@ struct ResetRequest {
 /// Sets a password, and ends all sessions and tokens of the account. Needs no authentication.
 #[utoipa::path(
     post, path = "/a/auth/reset-password", tag = "session", operation_id = "reset_password",
+    security(()),
     request_body = ResetRequest,
     responses((status = 200, body = DoneResponse), (status = 401, body = RestError))
 )]

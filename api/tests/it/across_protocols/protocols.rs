@@ -84,16 +84,29 @@ impl<'a> Client<'a> {
     pub(super) async fn read(&self, path: &str, selector: &Selector) -> Vec<Content> {
         let selected = format!("{path}{}", selector.query());
         let answer = match (self.via, selector) {
-            (Protocol::Rest, Selector::Current) => self.archive(path).await,
-            (Protocol::Rest, Selector::Instant(stamp)) => {
-                self.archive(&path.replacen('/', &format!("@{}/", instant::show(*stamp)), 1)).await
-            }
+            (Protocol::Rest, _) => return self.read_by_rest(path, selector).await,
             (Protocol::S3, Selector::Current | Selector::Version(_)) => {
                 self.s3("GET", &selected, "").await
             }
             _ => self.dav("GET", &selected, "").await,
         };
         Content::all_in(&answer.text())
+    }
+
+    /// Downloads a file directly and in an archive. Returns what either yields.
+    async fn read_by_rest(&self, path: &str, selector: &Selector) -> Vec<Content> {
+        let url = format!("/a/skep/files/{path}{}", selector.query());
+        let direct = Content::all_in(&self.send(self.request("GET", &url), "").await.text());
+        let archive = match selector {
+            Selector::Version(_) => return direct,
+            Selector::Current => self.archive(path).await,
+            Selector::Instant(stamp) => {
+                self.archive(&path.replacen('/', &format!("@{}/", instant::show(*stamp)), 1)).await
+            }
+        };
+        let archived = Content::all_in(&archive.text());
+        // If only one of them yields the content, that must not pass for a correct read.
+        if direct == archived { direct } else { [direct, archived].concat().repeat(2) }
     }
 
     async fn archive(&self, path: &str) -> TestResponse {
@@ -124,8 +137,11 @@ impl<'a> Client<'a> {
         let overwrites = kind != Transfer::Rename;
         let request = match (self.via, kind) {
             (Protocol::Rest, _) => {
-                // Only a batch overwrites, and only a job copies or leaves its datasource.
+                // A job never overwrites.
                 if kind == Transfer::Move && self.move_in_batch(from, to).await {
+                    return true;
+                }
+                if kind == Transfer::Copy && self.add_version(from, to).await {
                     return true;
                 }
                 let wanted = json!({"nodes": [from], "target": to});
@@ -139,6 +155,14 @@ impl<'a> Client<'a> {
         };
         let answer = self.send(request, "").await;
         answer.status.is_success() && !answer.text().contains("<Error>")
+    }
+
+    async fn add_version(&self, from: &str, to: &str) -> bool {
+        let pair = json!({"Path": from, "Target": to});
+        let answer = self.rest("POST", "/a/skep/merge/version", &pair).await.json();
+        let Some(job) = answer["JobUuid"].as_str() else { return false };
+        let token = &self.account.person.token;
+        job.is_empty() || end_of(&self.world.node, token, job).await["Status"] == "Finished"
     }
 
     async fn move_in_batch(&self, from: &str, to: &str) -> bool {
@@ -212,6 +236,9 @@ impl<'a> Client<'a> {
     pub(super) fn dav_url(&self, path: &str) -> String {
         match self.via {
             Protocol::Sync | Protocol::Desktop => {
+                // Desktops have the home as their top, and scripts use its alias.
+                let in_home = path.strip_prefix("personal-files/");
+                let path = in_home.filter(|_| self.via == Protocol::Desktop).unwrap_or(path);
                 format!("/remote.php/dav/files/{}/{path}", self.account.person.login)
             }
             Protocol::Rest | Protocol::Dav | Protocol::S3 => format!("/dav/{path}"),

@@ -152,9 +152,7 @@ export interface components {
             action: "throttle_worker";
             per_second?: number | null;
             worker: string;
-        } | (components["schemas"]["NewDatasource"] & {
-            action: "create_datasource";
-        });
+        } | components["schemas"]["NewDatasource"];
         ClusterActionResult: {
             estimate?: components["schemas"]["DrainEstimate"] | null;
             join_token?: string | null;
@@ -573,6 +571,7 @@ export interface components {
             Label: string;
         };
         NewDatasource: {
+            action: "create_datasource";
             degraded_writes_device: boolean;
             name: string;
             profile: string;
@@ -772,6 +771,7 @@ export interface components {
             Permissions: string[];
             QuotaBytes: string;
             RestrictToTargetUsers: boolean;
+            ShowsDocuments: boolean;
             TargetUsers?: {
                 [key: string]: components["schemas"]["restShareLinkTargetUser"];
             } | null;
@@ -894,7 +894,9 @@ export interface components {
         skepCheckedImport: {
             Encoding: string;
             HeaderLine: number;
+            MissingGroups: string[];
             Rows: components["schemas"]["skepCheckedImportRow"][];
+            Sheet: string;
             SkippedColumns: string[];
         };
         skepCheckedImportRow: {

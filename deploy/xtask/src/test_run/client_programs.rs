@@ -12,12 +12,14 @@ use crate::packages::{self, DebianPackage, on_path};
 use crate::{output, target};
 
 const REQUIREMENTS: &str = include_str!("../../../../chaos-tests/clients/requirements.txt");
+const NC_PY_API: &str = "nc-py-api==0.30.3";
 const JOPLIN: &str = "joplin@3.5.1";
 
 const QUICK: &[DebianPackage] = &[
     DebianPackage::client("rclone", || on_path("rclone").is_some()),
     DebianPackage::client("restic", || on_path("restic").is_some()),
     DebianPackage::client("curl", || on_path("curl").is_some()),
+    DebianPackage::client("jq", || on_path("jq").is_some()),
     DebianPackage::client("lftp", || on_path("lftp").is_some()),
     DebianPackage::client("nextcloud-desktop-cmd", || on_path("nextcloudcmd").is_some()),
     DebianPackage::client("python3-venv", || {
@@ -51,6 +53,10 @@ pub(super) fn install_missing(options: &TestOptions) -> Result<(), Fault> {
     }
     if options.long {
         packages::ensure_if_possible(LONG);
+        // This library replaces urllib3, so it gets a folder of its own. It depends on fastapi.
+        let mut pip = Command::new(python.join("bin/pip"));
+        pip.args(["install", "--quiet", NC_PY_API, "--target"]);
+        install(&python.join("nc-py-api"), "fastapi", &mut pip);
         // Debian's rclone is too old to upload in chunks.
         let create =
             "create rclone --yes --quiet --override-channels --channel conda-forge --prefix";
