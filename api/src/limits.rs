@@ -412,6 +412,10 @@ pub const SMTP_WAIT: Duration = Duration::from_secs(25);
 /// The maximum time in which the server then accepts a mail. It may scan the mail first, and will
 /// deliver it even if its client has given up.
 pub(crate) const SMTP_ACCEPT_WAIT: Duration = Duration::from_secs(300);
+/// The same for a test mail, whose result must arrive before a proxy gives up.
+pub(crate) const SMTP_TEST_ACCEPT_WAIT: Duration = Duration::from_secs(30);
+/// The time for connecting to the SMTP server. Each of its addresses gets an equal share.
+pub(crate) const SMTP_CONNECT_WAIT: Duration = Duration::from_secs(12);
 /// The maximum time for the answer to `QUIT`, which changes nothing.
 pub(crate) const SMTP_QUIT_WAIT: Duration = Duration::from_secs(1);
 /// The time before the end of its claim at which a node claims a mail again.

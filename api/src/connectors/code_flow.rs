@@ -116,7 +116,7 @@ impl CodeFlow {
         let connector =
             self.connector_in(&app.service().metadata().system(context.deadline()).await?)?;
         check_site(app, site)?;
-        let _turn = app.connectors().providers.turns.wait(context.remote).await?;
+        let _turn = app.connectors().providers.turns.wait(&self.connector, context.remote).await?;
         let provider = provider_of(app, &connector).await?;
         Ok(provider.authorization_url(&[
             ("redirect_uri", redirect_uri(site, &self.connector).as_str()),
@@ -139,7 +139,7 @@ impl CodeFlow {
             let why = one_line(or_default(&answer.error_description, &answer.error));
             return Err(ConnectorError::Grant(why).at_sign_in());
         }
-        let turn = app.connectors().providers.turns.wait(context.remote).await?;
+        let turn = app.connectors().providers.turns.wait(&self.connector, context.remote).await?;
         let service = app.service();
         let view = service.metadata().system(context.continued().deadline()).await?;
         let connector = self.connector_in(&view)?;

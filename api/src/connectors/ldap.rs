@@ -4,6 +4,7 @@
 //! Source: RFC 4511; RFC 4513; RFC 2696 for pages.
 
 mod connection;
+mod dial;
 mod entry;
 mod groups;
 mod message;

@@ -136,37 +136,37 @@ impl<'a> DirectorySignIn<'a> {
         if let Some(user) = self.recall(self.view)? {
             return Ok((user, self.view.clone()));
         }
-        let _turn = shared.turns.wait(remote).await?;
-        // An earlier request of the same burst may have verified the password meanwhile.
-        let service = self.app.service();
-        let view = service.metadata().system(self.context.continued().deadline()).await?;
-        if let Some(user) = self.recall(&view)? {
-            return Ok((user, view));
-        }
-        if shared.attempts.pace(remote, Instant::now()) == Pace::AfterPause {
-            sleep(limits::ATTEMPT_PAUSE).await;
-        }
-        let found = self.ask_all().await?;
-        metrics::sign_in("directory", found.is_some());
-        let (connector, person) = found.ok_or_else(wrong_password)?;
-        shared.attempts.succeeded(&self.name, remote);
-        let accounts = ConnectorAccounts { service, connector, view: &view, context: self.context };
-        let admitted = accounts.admit(&person).await?;
-        self.remember(&admitted.0);
-        Ok(admitted)
+        self.ask_all().await
     }
 
     /// Lets the first directory that knows the name decide, and counts the attempt. It is counted
     /// only with its verdict, so clients that give up on a hanging server are not locked out.
-    async fn ask_all(&self) -> Result<Option<(&Connector, OutsidePerson)>, Failure> {
-        let (attempts, remote) = (&self.shared().attempts, self.context.remote);
-        attempts.check(&self.name, remote, Instant::now())?;
+    async fn ask_all(&self) -> Result<(UserRecord, SystemView), Failure> {
+        let DirectoryPasswords { attempts, turns, .. } = self.shared();
+        let remote = self.context.remote;
+        let service = self.app.service();
         let mut outage = None;
         for connector in &self.directories {
-            let secret = connector.secret(self.app.service())?;
-            let verdict = connector.ask(self.app.service(), Box::pin(self.ask(connector, &secret)));
+            let _turn = match turns.wait(&connector.record.name, remote).await {
+                Ok(turn) => turn,
+                Err(busy) => {
+                    outage = Some(busy);
+                    continue;
+                }
+            };
+            // An earlier request of the same burst may have verified the password meanwhile.
+            let view = service.metadata().system(self.context.continued().deadline()).await?;
+            if let Some(user) = self.recall(&view)? {
+                return Ok((user, view));
+            }
+            if attempts.pace(remote, Instant::now()) == Pace::AfterPause {
+                sleep(limits::ATTEMPT_PAUSE).await;
+            }
+            attempts.check(&self.name, remote, Instant::now())?;
+            let secret = connector.secret(service)?;
+            let verdict = connector.ask(service, Box::pin(self.ask(connector, &secret)));
             let person = match verdict.await {
-                Ok(DirectoryVerdict::Right(person)) => Some((connector, person)),
+                Ok(DirectoryVerdict::Right(person)) => Some(person),
                 Ok(DirectoryVerdict::Wrong) => None,
                 Ok(DirectoryVerdict::Unknown) => continue,
                 Err(error) => {
@@ -175,12 +175,20 @@ impl<'a> DirectorySignIn<'a> {
                 }
             };
             attempts.begin(&self.name, remote, Instant::now())?;
-            return Ok(person);
+            metrics::sign_in("directory", person.is_some());
+            let person = person.ok_or_else(wrong_password)?;
+            attempts.succeeded(&self.name, remote);
+            let accounts =
+                ConnectorAccounts { service, connector, view: &view, context: self.context };
+            let admitted = accounts.admit(&person).await?;
+            self.remember(&admitted.0);
+            return Ok(admitted);
         }
         outage.map_or(Ok(()), Err)?;
         attempts.begin(&self.name, remote, Instant::now())?;
         attempts.mark_unknown(&self.name, remote);
-        Ok(None)
+        metrics::sign_in("directory", false);
+        Err(wrong_password())
     }
 
     async fn ask(

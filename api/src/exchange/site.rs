@@ -6,7 +6,7 @@ use std::time::Duration;
 use axum::extract::FromRequestParts;
 use cookie::SameSite;
 use http::HeaderMap;
-use http::header::HOST;
+use http::header::{HOST, ORIGIN};
 use http::request::Parts;
 
 use crate::app::App;
@@ -43,6 +43,14 @@ impl Site {
         };
         let cookies = if is_https { CookieNaming::HostPrefixed } else { CookieNaming::Plain };
         Self { url, cookies }
+    }
+
+    /// Returns true if a form comes from a page on plain HTTP, where browsers drop this site's
+    /// cookies. They send `Sec-Fetch-Site` only to secure addresses.
+    pub(crate) fn loses_cookies(&self, headers: &HeaderMap) -> bool {
+        matches!(self.cookies, CookieNaming::HostPrefixed)
+            && !headers.contains_key("sec-fetch-site")
+            && headers.get(ORIGIN).is_some_and(|origin| origin.as_bytes().starts_with(b"http://"))
     }
 
     /// Returns the session that the browser has sent.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-/// The maximum number of sign-ins for which a node asks directories at once, and also providers.
+/// The maximum number of sign-ins for which a node asks one directory or provider at once.
 pub const CONNECTOR_SIGN_INS: usize = 32;
 /// The maximum time for connecting to a provider or a directory.
 pub const CONNECTOR_WAIT: Duration = Duration::from_secs(5);

@@ -68,6 +68,13 @@ struct SignInForm {
 }
 
 impl SignInForm {
+    /// Returns the login without the spaces that phone keyboards add, unless an account has them.
+    fn trimmed_login(&self, app: &App) -> String {
+        let view = app.service().metadata().system_stale();
+        let is_exact = view.user_by_login(&self.login).is_ok_and(|user| user.is_some());
+        if is_exact { self.login.clone() } else { self.login.trim().to_owned() }
+    }
+
     /// Validates the destination of the sign-in, and notes it in the forms that follow.
     fn party(&self, app: &App, site: &Site, door: &mut Door) -> Result<SignInFor, Failure> {
         if self.login_challenge.is_empty() {
@@ -105,12 +112,17 @@ async fn submit(
     request: Request,
 ) -> Response {
     let mut door = Door::at(&site);
+    let loses_cookies = site.loses_cookies(request.headers());
     let parsed = form::<SignInForm>(request).await;
     let (party, sent) =
         match parsed.and_then(|sent| Ok((sent.party(&app, &site, &mut door)?, sent))) {
             Ok(parsed) => parsed,
             Err(failure) => return door.dead_end(failure),
         };
+    if loses_cookies && matches!(party, SignInFor::Browser) {
+        let why = "signing in needs HTTPS; open this site at its https:// address";
+        return door.password(&sent.login, Some(Failure::new(ErrorCode::BadRequest, why)));
+    }
     let attempt = SignInAttempt { app, site, door, party, context: context.continued() };
     let login = sent.login.clone();
     let answered = if sent.ticket.is_empty() {
@@ -132,10 +144,10 @@ struct SignInAttempt {
 
 impl SignInAttempt {
     async fn with_password(&self, sent: SignInForm) -> Result<Response, Failure> {
+        let login = sent.trimmed_login(&self.app);
         let password = Secret::new(sent.password);
-        match self.app.sign_in_by_password(&sent.login, &password, &self.party, &self.context).await
-        {
-            Ok(progress) => Ok(self.proceed(&sent.login, &progress)),
+        match self.app.sign_in_by_password(&login, &password, &self.party, &self.context).await {
+            Ok(progress) => Ok(self.proceed(&login, &progress)),
             Err(failure) if failure.code == ErrorCode::Unauthorized => {
                 Err(Failure { detail: "incorrect username or password".to_owned(), ..failure })
             }

@@ -125,7 +125,7 @@ impl Service {
         let mail = Mail { to, subject: "Test from Skep".to_owned(), text, path: "/".to_owned() };
         let mail = self.compose(&settings, &mail);
         let mail = mail.ok_or_else(|| bad_request("To: this is not an email address"))?;
-        self.deliver(&settings, &mail)
+        self.deliver(&settings, &mail, limits::SMTP_TEST_ACCEPT_WAIT)
             .await
             .map_err(|error| bad_request(format!("the mail was not sent: {}", error_line(&error))))
     }

@@ -25,6 +25,7 @@ use tokio_rustls::client::TlsStream;
 use tokio_util::either::Either;
 use tokio_util::task::AbortOnDropHandle;
 
+use super::dial::dial;
 use super::message::{LdapMessage, not_ldap, too_large};
 use crate::connectors::error::ConnectorError;
 use crate::connectors::settings::ConnectorSettings;
@@ -116,7 +117,7 @@ async fn connect(
     let begins_plain = url.scheme() == "ldap";
     let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']).to_owned();
     let port = url.port().unwrap_or(if begins_plain { 389 } else { 636 });
-    let mut socket = TcpStream::connect((host.clone(), port)).await?;
+    let mut socket = dial(host.clone(), port).await?;
     socket.set_nodelay(true)?;
     if begins_plain {
         if settings.without_tls {

@@ -30,6 +30,8 @@ use crate::service::jobs::worker::cluster_context;
 pub(super) enum DeliveryError {
     #[error(transparent)]
     Smtp(#[from] smtp::Error),
+    #[error("cannot find the server: {0}")]
+    Lookup(#[from] std::io::Error),
     #[error(transparent)]
     Address(#[from] AddressError),
     #[error(transparent)]
@@ -114,7 +116,7 @@ impl Service {
             self.claim_mail(QueuedMail { due_at: key.due_at.0, id: mail.id.clone() }).await?;
         let ended = CancellationToken::new();
         let delivery = async {
-            let sent = self.deliver(&settings, &mail).await;
+            let sent = self.deliver(&settings, &mail, limits::SMTP_ACCEPT_WAIT).await;
             ended.cancel();
             sent
         };
@@ -170,6 +172,7 @@ impl Service {
         &self,
         settings: &MailSettings,
         mail: &MailRecord,
+        accept_wait: Duration,
     ) -> Result<(), DeliveryError> {
         let from = settings.from.parse::<Mailbox>()?.email;
         let envelope =
@@ -177,10 +180,10 @@ impl Service {
         let message = self.unseal_stored(MESSAGE_PURPOSE, &mail.message_sealed)?;
         let open = async {
             let secret = self.smtp_secret(settings).await?;
-            session::open(settings, secret).await.map_err(DeliveryError::Smtp)
+            session::open(settings, secret).await
         };
         let mut session = contain(limits::SMTP_WAIT, Box::pin(open)).await??;
-        contain(limits::SMTP_ACCEPT_WAIT, Box::pin(session.send(&envelope, &message))).await??;
+        contain(accept_wait, Box::pin(session.send(&envelope, &message))).await??;
         let _accepted_anyway = contain(limits::SMTP_QUIT_WAIT, Box::pin(session.abort())).await;
         Ok(())
     }

@@ -173,3 +173,15 @@ async fn a_download_outlasts_its_access_token_but_not_its_session() {
     assert!(pieces.next().await.unwrap().is_err(), "the download outlasted its session");
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_browser_that_would_drop_the_cookie_is_told_to_use_https() {
+    let public_url = Some("https://files.example.org".to_owned());
+    let node = Node::start_with(AppOptions { public_url, ..AppOptions::default() }).await;
+    let plain = ("origin", "http://here");
+    let refused = browse(&node, "POST /login", &[plain], encoded(ADMIN)).await;
+    assert!(refused.text().contains("needs HTTPS"), "{}", refused.text());
+    let secure = [plain, ("sec-fetch-site", "same-origin")];
+    assert_eq!(browse(&node, "POST /login", &secure, encoded(ADMIN)).await.status, 303);
+    node.stop().await;
+}
