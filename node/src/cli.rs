@@ -219,9 +219,14 @@ fn block_on<T>(work: impl Future<Output = Result<T, CliError>>) -> Result<T, Cli
     // One type for all commands saves compiling the runtime's code for each.
     let work: std::pin::Pin<Box<dyn Future<Output = _>>> = Box::pin(work);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    runtime
-        .map_err(|error| CliError::failed(format!("cannot start the async runtime: {error}")))?
-        .block_on(work)
+    let runtime = runtime
+        .map_err(|error| CliError::failed(format!("cannot start the async runtime: {error}")))?;
+    let result = runtime.block_on(work);
+    if result.is_err() {
+        // A thread that hangs on a disk must not keep the error from being printed.
+        runtime.shutdown_timeout(std::time::Duration::from_secs(5));
+    }
+    result
 }
 
 #[cfg(test)]

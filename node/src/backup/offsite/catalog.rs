@@ -15,9 +15,10 @@ use skep_metadata::store::{Changes, Direction, Family, StateError, StateStore};
 use skep_metadata::wire::meta::v1::ChunkRecord;
 use skep_placement::chunk::ChunkChecksum;
 use skep_raft::store::RocksStore;
+use tokio::time::Instant;
 
 use super::errors::OffsiteError;
-use super::limits::REQUESTS_MAX;
+use super::limits::{REQUESTS_MAX, STRAY_LISTING_WAIT, STRAY_OBJECTS_FREE};
 use super::manifest::ManifestPage;
 use super::pack::{self, Pack, PackedBlob};
 use super::scratch::ScratchFolder;
@@ -64,7 +65,13 @@ impl Catalog {
         let (rows, mut stored_bytes) = (scratch.database("catalog")?, 0);
         let packs = target.list(PACKS).map_ok(|object| Pack::read(target, object));
         let mut packs = pin!(packs.try_buffer_unordered(REQUESTS_MAX));
+        let mut strays = StrayObjects::default();
         while let Some(found) = packs.try_next().await? {
+            if found.as_ref().is_some_and(|pack| !pack.blobs.is_empty()) {
+                strays = StrayObjects::default();
+            } else if !strays.admit(Instant::now()) {
+                return Err(OffsiteError::EndlessListing(format!("{}/{PACKS}", target.location)));
+            }
             let Some(pack) = found else { continue };
             let mut changes = Changes::new();
             for blob in &pack.blobs {
@@ -144,6 +151,22 @@ impl Catalog {
 
     pub(super) fn is_marked(&self, mark: BlobMark, blob: &[u8]) -> Result<bool, StateError> {
         Ok(self.rows.snapshot().get(BY_BLOB, &mark_key(mark, blob))?.is_some())
+    }
+}
+
+/// The objects listed since the last pack that the key opens. A server can invent them without end.
+#[derive(Default)]
+pub(super) struct StrayObjects {
+    count: u64,
+    since: Option<Instant>,
+}
+
+impl StrayObjects {
+    /// Counts one more. Returns false if the listing should be given up.
+    pub(super) fn admit(&mut self, now: Instant) -> bool {
+        self.count += 1;
+        self.count <= STRAY_OBJECTS_FREE
+            || now < *self.since.get_or_insert(now) + STRAY_LISTING_WAIT
     }
 }
 

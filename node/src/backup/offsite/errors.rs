@@ -38,6 +38,8 @@ pub(crate) enum OffsiteError {
     Format(u32),
     #[error("{0} is damaged; it holds no data, so delete it and repeat the command")]
     Label(String),
+    #[error("the server does not answer like S3; AWS_ENDPOINT_URL must name its API, not a page")]
+    NotS3,
     #[error(
         "the key or recovery sheet does not open this target: it belongs to cluster {key}, and \
          the target to cluster {target}"

@@ -22,8 +22,14 @@ pub(super) const PACK_USE_PERCENT_MIN: u64 = 80;
 pub(super) const ANSWER_DEADLINE: Duration = Duration::from_secs(60);
 /// The time in which a bucket must take or deliver a pack.
 pub(super) const TRANSFER_DEADLINE: Duration = Duration::from_secs(900);
-/// The time in which an operation on any target must end, with all its retries.
+/// The time in which an operation on a bucket must end, with all its retries.
 pub(super) const OPERATION_DEADLINE: Duration = Duration::from_secs(1200);
+/// The same for an operation on a folder, and for the next name of any listing.
+pub(super) const STALL_DEADLINE: Duration = Duration::from_secs(300);
+/// The time for which a listing of the packs may bring only other objects.
+pub(super) const STRAY_LISTING_WAIT: Duration = Duration::from_secs(120);
+/// The number of such objects in a row that may take any time.
+pub(super) const STRAY_OBJECTS_FREE: u64 = 100;
 /// The time for which a scheduled run may be without its lease before it counts as hung.
 pub(super) const SILENT_RUN_WAIT: Duration = Duration::from_secs(300);
 /// The size of the largest object. A manifest of this size lists 400 GiB of rows.

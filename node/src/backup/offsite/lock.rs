@@ -53,7 +53,9 @@ impl<'a> TargetLock<'a> {
         &self,
         work: impl Future<Output = Result<T, E>>,
     ) -> Result<T, E> {
-        self.target.put(&self.name, PutPayload::default()).await?;
+        timeout(ANSWER_DEADLINE, self.target.put(&self.name, PutPayload::default()))
+            .await
+            .map_err(|_elapsed| OffsiteError::Silent(self.target.location.to_string()))??;
         let result = match self.check_others().await {
             Ok(()) => tokio::select! {
                 result = work => result,

@@ -9,14 +9,16 @@ use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::Duration;
 
+use rustix::process::{Pid, Signal, kill_process};
 use skep_api::ports::outside::OutsideServer;
 use skep_metadata::level::Level;
 use skep_metadata::state::limits::{BACKUP_LEASE_SECONDS, BACKUP_TEXT_BYTES_MAX};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{BackupSchedule, EndBackup, backup_command};
 use skep_placement::ids::GroupId;
-use tokio::process::Command;
-use tokio::time::{Instant, sleep};
+use tokio::io::{AsyncRead, AsyncReadExt};
+use tokio::process::{Child, Command};
+use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::credentials::{BucketCredentials, PREFIX};
@@ -30,6 +32,14 @@ use crate::converter::own_binary;
 use crate::master_key::MasterKey;
 
 const INTERVAL: Duration = Duration::from_secs(2);
+/// The time in which a run may release its lock after its schedule has been replaced.
+const REPLACED_RUN_WAIT: Duration = Duration::from_secs(10);
+
+/// The end of a run that has not failed.
+enum ScheduledRunEnd {
+    Complete,
+    Replaced,
+}
 
 /// The task that runs scheduled backups and keeps their metric current.
 pub(crate) struct BackupScheduler {
@@ -64,8 +74,15 @@ impl BackupScheduler {
         if !is_own || !self.is_current(&schedule).await {
             return;
         }
-        let Err(error) = self.back_up(&schedule).await else {
-            return tracing::info!(to = %schedule.target, "the scheduled backup is complete");
+        let error = match self.back_up(&schedule).await {
+            Ok(ScheduledRunEnd::Complete) => {
+                return tracing::info!(to = %schedule.target, "the scheduled backup is complete");
+            }
+            Ok(ScheduledRunEnd::Replaced) => {
+                tracing::info!(to = %schedule.target, "a changed schedule has stopped the backup");
+                return self.record_end(schedule.target, String::new()).await;
+            }
+            Err(error) => error,
         };
         OutsideServer::BackupTarget.count_failure();
         let mut error = error.to_string();
@@ -73,15 +90,16 @@ impl BackupScheduler {
         tracing::warn!(to = %schedule.target, %error, "the scheduled backup has failed");
         // A run that has written a manifest has reported its result by itself.
         if self.is_current(&schedule).await {
-            let end = EndBackup {
-                target: schedule.target,
-                made_at: 0,
-                error,
-                ended_at: status::ended_at(metadata),
-            };
-            if let Err(error) = self.actions.propose(backup_command::What::End(end).into()).await {
-                tracing::info!(%error, "cannot record the failed backup; it stays due");
-            }
+            self.record_end(schedule.target, error).await;
+        }
+    }
+
+    /// Ends the lease of a run that has made no backup.
+    async fn record_end(&self, target: String, error: String) {
+        let ended_at = status::ended_at(&self.actions.metadata);
+        let end = EndBackup { target, made_at: 0, error, ended_at };
+        if let Err(error) = self.actions.propose(backup_command::What::End(end).into()).await {
+            tracing::info!(%error, "cannot record the end of the backup");
         }
     }
 
@@ -106,22 +124,31 @@ impl BackupScheduler {
         view.is_ok_and(|view| status::current(metadata, &view).schedule.as_ref() == Some(schedule))
     }
 
-    async fn back_up(&self, schedule: &BackupSchedule) -> io::Result<()> {
-        let mut command = self.command(schedule)?;
-        let ended = tokio::select! {
-            ended = command.output() => ended?,
-            () = self.wait_until_silent(&schedule.target) => {
-                return Err(io::Error::other("the run has stopped reporting; does its disk hang?"));
+    async fn back_up(&self, schedule: &BackupSchedule) -> io::Result<ScheduledRunEnd> {
+        let mut child =
+            self.command(schedule)?.stdout(Stdio::null()).stderr(Stdio::piped()).spawn()?;
+        tokio::select! {
+            ended = result_of(&mut child) => ended.map(|()| ScheduledRunEnd::Complete),
+            () = self.wait_until_replaced(schedule) => {
+                terminate(&mut child).await;
+                Ok(ScheduledRunEnd::Replaced)
             }
-        };
-        if ended.status.success() {
-            return Ok(());
+            () = self.wait_until_silent(&schedule.target) => {
+                Err(io::Error::other("the run has stopped reporting; does its disk hang?"))
+            }
         }
-        let text = format!("\n{}", String::from_utf8_lossy(&ended.stderr));
-        Err(io::Error::other(match text.split_once("\nerror: ") {
-            Some((_, error)) => error.trim().replace(char::is_control, " "),
-            None => format!("the run ended with {}", ended.status),
-        }))
+    }
+
+    /// Returns when the schedule is off, or asks for a different run.
+    async fn wait_until_replaced(&self, begun: &BackupSchedule) {
+        let metadata = &self.actions.metadata;
+        loop {
+            sleep(INTERVAL).await;
+            let current = status::current(metadata, &metadata.system_stale()).schedule;
+            if !current.is_some_and(|current| is_same_run(&self.key, begun, &current)) {
+                return;
+            }
+        }
     }
 
     /// Returns when a run has long been without its lease. On a hung mount, it cannot even exit.
@@ -155,6 +182,52 @@ impl BackupScheduler {
         }
         command.envs(&credentials.variables).stdin(Stdio::null()).kill_on_drop(true);
         Ok(command)
+    }
+}
+
+/// Returns true if two schedules differ at most in their times and results.
+pub(super) fn is_same_run(key: &BackupKey, one: &BackupSchedule, other: &BackupSchedule) -> bool {
+    let credentials = |schedule: &BackupSchedule| {
+        BucketCredentials::unseal(key, schedule.credentials.clone())
+            .map(|it| (it.variables, it.from_instance))
+    };
+    one.target == other.target
+        && one.node == other.node
+        && credentials(one) == credentials(other)
+        && one.bytes_per_second == other.bytes_per_second
+        && one.scratch == other.scratch
+}
+
+async fn terminate(child: &mut Child) {
+    if let Some(pid) = child.id().and_then(|id| Pid::from_raw(i32::try_from(id).ok()?)) {
+        let _already_ended = kill_process(pid, Signal::TERM);
+        let _killed_on_drop = timeout(REPLACED_RUN_WAIT, child.wait()).await;
+    }
+}
+
+async fn result_of(child: &mut Child) -> io::Result<()> {
+    if let Some(error) = read_error(child.stderr.as_mut().expect("it is piped")).await? {
+        return Err(io::Error::other(error));
+    }
+    let status = child.wait().await?;
+    if status.success() {
+        Ok(())
+    } else {
+        Err(io::Error::other(format!("the run ended with {status}")))
+    }
+}
+
+/// Returns the error that a run prints, even if a hung mount then keeps it from exiting.
+pub(super) async fn read_error(mut output: impl AsyncRead + Unpin) -> io::Result<Option<String>> {
+    let mut printed = vec![b'\n'];
+    loop {
+        let error = String::from_utf8_lossy(&printed)
+            .split_once("\nerror: ")
+            .map(|(_, error)| error.trim().replace(char::is_control, " "));
+        let wait = if error.is_some() { INTERVAL } else { Duration::MAX };
+        if timeout(wait, output.read_buf(&mut printed)).await.unwrap_or(Ok(0))? == 0 {
+            return Ok(error);
+        }
     }
 }
 

@@ -14,7 +14,7 @@ use skep_api::ports::outside::contain;
 use super::credentials::BucketCredentials;
 use super::errors::OffsiteError;
 use super::key::BackupKey;
-use super::limits::{ANSWER_DEADLINE, LISTING_BYTES_MAX, OPERATION_DEADLINE};
+use super::limits::{ANSWER_DEADLINE, LISTING_BYTES_MAX, OPERATION_DEADLINE, STALL_DEADLINE};
 use super::location::TargetLocation;
 use super::manifest::BackupManifest;
 use crate::durable_file;
@@ -29,6 +29,8 @@ pub(super) const DAMAGED: &str = "damaged";
 /// The folder of the locks.
 pub(super) const LOCKS: &str = "locks";
 const LABEL: &str = "skep-backup-target.json";
+/// Only a server that answers every request alike has this object.
+const NEVER_WRITTEN: &str = "no-such-object";
 const FORMAT: u32 = 1;
 
 /// The only object that is not sealed. It serves to tell a wrong key from damage.
@@ -86,6 +88,11 @@ impl BackupTarget {
             Some(found) if found.key != own.key && !self.has_own_backup().await? => {
                 Err(OffsiteError::WrongKey { key: master.cluster(), target: found.cluster })
             }
+            None if matches!(self.location, TargetLocation::Bucket { .. })
+                && self.get(NEVER_WRITTEN).await?.is_some() =>
+            {
+                Err(OffsiteError::NotS3)
+            }
             _ => Err(OffsiteError::Label(format!("{}/{LABEL}", self.location))),
         }
     }
@@ -109,7 +116,7 @@ impl BackupTarget {
     }
 
     async fn require_empty(&self) -> Result<(), OffsiteError> {
-        let top = contained(self.store.list_with_delimiter(None)).await?;
+        let top = self.contained(self.store.list_with_delimiter(None)).await?;
         let top = top.map_err(|error| self.location.failure("list", "", error))?;
         let paths = top.objects.iter().map(|object| &object.location).chain(&top.common_prefixes);
         // File systems and storage appliances keep folders of their own.
@@ -121,13 +128,13 @@ impl BackupTarget {
     }
 
     pub(super) async fn put(&self, name: &str, bytes: PutPayload) -> Result<(), OffsiteError> {
-        let stored = contained(self.store.put(&Path::from(name), bytes)).await?;
+        let stored = self.contained(self.store.put(&Path::from(name), bytes)).await?;
         stored.map(drop).map_err(|error| self.location.failure("write", name, error))
     }
 
     pub(super) async fn get(&self, name: &str) -> Result<Option<Bytes>, OffsiteError> {
         let path = Path::from(name);
-        let bytes = contained(async { self.store.get(&path).await?.bytes().await }).await?;
+        let bytes = self.contained(async { self.store.get(&path).await?.bytes().await }).await?;
         self.if_present("read", name, bytes)
     }
 
@@ -136,12 +143,12 @@ impl BackupTarget {
         name: &str,
         range: Range<u64>,
     ) -> Result<Option<Bytes>, OffsiteError> {
-        let bytes = contained(self.store.get_range(&Path::from(name), range)).await?;
+        let bytes = self.contained(self.store.get_range(&Path::from(name), range)).await?;
         self.if_present("read", name, bytes)
     }
 
     pub(super) async fn delete(&self, name: &str) -> Result<(), OffsiteError> {
-        let deleted = contained(self.store.delete(&Path::from(name))).await?;
+        let deleted = self.contained(self.store.delete(&Path::from(name))).await?;
         self.if_present("delete", name, deleted).map(drop)
     }
 
@@ -181,10 +188,17 @@ impl BackupTarget {
             Err(error) => Err(self.location.failure(action, name, error)),
         }
     }
-}
 
-async fn contained<T>(operation: impl Future<Output = T> + Send) -> Result<T, OffsiteError> {
-    Ok(contain(OPERATION_DEADLINE, Box::pin(operation)).await?)
+    async fn contained<T>(
+        &self,
+        operation: impl Future<Output = T> + Send,
+    ) -> Result<T, OffsiteError> {
+        let wait = match self.location {
+            TargetLocation::Folder(_) => STALL_DEADLINE,
+            TargetLocation::Bucket { .. } => OPERATION_DEADLINE,
+        };
+        Ok(contain(wait, Box::pin(operation)).await?)
+    }
 }
 
 /// A listing that fails if it stalls, runs in a circle or would fill the memory.
@@ -200,7 +214,9 @@ struct TargetListing {
 
 impl TargetListing {
     async fn advance(mut self) -> Result<Option<(ObjectMeta, Self)>, OffsiteError> {
-        let Some(next) = contained(self.objects.next()).await? else { return Ok(None) };
+        let Some(next) = contain(STALL_DEADLINE, Box::pin(self.objects.next())).await? else {
+            return Ok(None);
+        };
         let object = next.map_err(|error| self.location.failure("list", self.folder, error))?;
         let name: &str = object.location.as_ref();
         self.count += 1;

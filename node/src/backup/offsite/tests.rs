@@ -1,6 +1,7 @@
 //! Tests the formats, the parsers and the retention rules. Real clusters are in `chaos-tests`.
 
 mod runs;
+mod stuck_runs;
 
 use proptest::prelude::{ProptestConfig, any, prop_assert, prop_assert_eq, proptest};
 use proptest::test_runner::RngSeed;

@@ -42,7 +42,13 @@ impl ChunkSupply for BackupCalls {
     type Error = CliError;
 
     async fn read(&self, group: GroupId, chunk: &PlacedChunk) -> Result<Option<Bytes>, CliError> {
-        self.retry(request(group, What::Read(chunk.encode_to_vec().into()))).await
+        let read = self.retry(request(group, What::Read(chunk.encode_to_vec().into()))).await;
+        read.map_err(|error| {
+            error.with_detail(
+                "a node may be down, or a full device has freed a deleted file meanwhile: check \
+                 `skep status`, and repeat the backup",
+            )
+        })
     }
 }
 
