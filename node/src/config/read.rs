@@ -142,8 +142,9 @@ fn peer(text: &str) -> Result<(NodeId, String), String> {
 }
 
 fn check_advertised(source: &mut Source, section: &str, listen: SocketAddr, is_set: bool) {
-    if listen.ip().is_unspecified() && !is_set {
-        let key = format!("{section}.advertise");
+    let key = format!("{section}.advertise");
+    let is_invalid = source.faults.iter().any(|fault| fault.key == key);
+    if listen.ip().is_unspecified() && !is_set && !is_invalid {
         source.refuse(
             &key,
             format_args!(

@@ -33,17 +33,17 @@ pub(crate) enum FolderRefusal {
     Copied { folder: PathBuf, found: DeviceIdentity },
     #[error(
         "the disk of {} is not mounted at {}; mount it or its replacement there, or name a folder \
-         with `skep device replace ID --path FOLDER`",
+         with `skep device replace {device} --path FOLDER`",
         .folder.display(), .mount_point.display()
     )]
-    NotMounted { folder: PathBuf, mount_point: PathBuf },
+    NotMounted { folder: PathBuf, mount_point: PathBuf, device: String },
     #[error(
         "the disk of {} is not mounted, it seems: the mount at {} shows a folder that is not \
          known to be on it. Mount the disk, and restart the node's container or service. If this \
-         is a new disk, run `skep device replace ID --path {}`",
+         is a new disk, run `skep device replace {device} --path {}`",
         .folder.display(), .mount_point.display(), .folder.display()
     )]
-    OtherOrigin { folder: PathBuf, mount_point: PathBuf },
+    OtherOrigin { folder: PathBuf, mount_point: PathBuf, device: String },
     #[error(
         "the data needs {}, but {} has only {} free; choose a larger disk, or spread the data with \
          `skep device add` and `skep device remove`",
@@ -120,8 +120,9 @@ pub(super) fn check_mounted(entry: &DeviceFolder, data_folder: &Path) -> Result<
         return Ok(());
     };
     let folder = entry.path.clone();
+    let device = entry.device().map_or_else(|| "ID".to_owned(), |id| id.0.to_string());
     if !mount_point(&folder).is_some_and(|is| is.starts_with(&point)) {
-        return Err(FolderRefusal::NotMounted { folder, mount_point: point });
+        return Err(FolderRefusal::NotMounted { folder, mount_point: point, device });
     }
     let was = origin::recorded(data_folder, entry);
     // An offer can lack a record, and then nothing speaks against the folder that was chosen.
@@ -129,7 +130,7 @@ pub(super) fn check_mounted(entry: &DeviceFolder, data_folder: &Path) -> Result<
     if is_chosen || Origin::of(&folder, data_folder).is_some_and(|is| is.can_follow(was.as_ref())) {
         return Ok(());
     }
-    Err(FolderRefusal::OtherOrigin { folder, mount_point: point })
+    Err(FolderRefusal::OtherOrigin { folder, mount_point: point, device })
 }
 
 /// Returns the top folder of the file system that holds a folder, or would hold it.

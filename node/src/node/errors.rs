@@ -1,5 +1,6 @@
 //! Errors that prevent a node from starting or force it to stop.
 
+use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
@@ -11,6 +12,15 @@ use crate::durable_file::FileError;
 use crate::identity::IdentityError;
 use crate::master_key::MasterKeyError;
 use crate::tls::TlsError;
+
+fn listen_hint(error: &std::io::Error) -> &'static str {
+    match error.kind() {
+        ErrorKind::AddrInUse => "; is another process using it?",
+        ErrorKind::AddrNotAvailable => "; use one of this machine's addresses, or 0.0.0.0",
+        ErrorKind::PermissionDenied => "; a port below 1024 needs CAP_NET_BIND_SERVICE",
+        _ => "",
+    }
+}
 
 /// An error during start-up. Its message explains what failed, where, and what to do.
 #[derive(Debug, thiserror::Error)]
@@ -48,7 +58,7 @@ pub enum NodeStartError {
         needed: u64,
     },
     /// A port cannot be bound.
-    #[error("cannot listen on {address} ({key}): {source}; is another process using it?")]
+    #[error("cannot listen on {address} ({key}): {source}{}", listen_hint(source))]
     Listen {
         /// The configuration key that sets the address.
         key: &'static str,

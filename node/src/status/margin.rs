@@ -2,10 +2,11 @@
 //!
 //! Invariant: the number holds for the worst choice of failures, so it is never too high.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use skep_api::ports::{ClusterStatus, GroupStatus};
+use skep_api::ports::{ClusterStatus, DeviceStatus, GroupStatus, PoolStatus};
 use skep_api::tolerance::{FailureMargin, Tolerance};
+use skep_placement::profile::Profile;
 use skep_raft::wire::raft::v1::ReplicaStatus;
 
 use super::working_voters::{STEADY_LAG_MS_MAX, Voters};
@@ -27,6 +28,10 @@ pub(super) fn add_to(status: &mut ClusterStatus, replicas: &[ReplicaStatus]) {
     } else if status.below_profile > 0 {
         // A chunk with a smaller code may have a single parity shard.
         now = now.min(Some(1));
+    }
+    let used = status.pools.iter().filter(|pool| pools.iter().any(|it| it.pool == pool.id));
+    if let Some(spare) = used.filter_map(|pool| spare_for_uploads(status, pool)).min() {
+        now = now.min(Some(spare));
     }
     for group in &status.groups {
         let nodes = group.voters.iter().copied();
@@ -51,6 +56,22 @@ pub(super) fn add_to(status: &mut ClusterStatus, replicas: &[ReplicaStatus]) {
         );
     }
     status.can_fail = FailureMargin { domain: domain.to_owned(), now, healthy };
+}
+
+/// Returns how many failure domains with room a pool can lose, or `None` if no domain is full.
+/// Full devices can still be read, so they never take the margin below 0.
+fn spare_for_uploads(status: &ClusterStatus, pool: &PoolStatus) -> Option<usize> {
+    let domain_of = |device: &DeviceStatus| match pool.domain.as_str() {
+        "device" => Some(device.id.to_string()),
+        "zone" => status.nodes.iter().find(|it| it.id == device.node).map(|it| it.zone.clone()),
+        _ => Some(device.node.to_string()),
+    };
+    let domains_with = |state: &str| -> BTreeSet<String> {
+        status.devices.iter().filter(|it| it.state == state).filter_map(domain_of).collect()
+    };
+    let with_room = domains_with("active");
+    let needed = usize::from(pool.code.parse::<Profile>().ok()?.code.domains_min());
+    (!domains_with("full").is_subset(&with_room)).then(|| with_room.len().saturating_sub(needed))
 }
 
 /// Returns how many failure domains a group can lose, or `None` if it has no quorum.
@@ -81,7 +102,7 @@ fn spare_domains(
 
 #[cfg(test)]
 mod tests {
-    use skep_api::ports::{DatasourceStatus, DeviceStatus, NodeStatus, PoolStatus};
+    use skep_api::ports::{DatasourceStatus, NodeStatus};
     use skep_raft::wire::raft::v1::{FaultKind, NodeFault};
 
     use super::*;
@@ -128,6 +149,18 @@ mod tests {
         add_to(&mut status, &replicas);
         assert_eq!(status.can_fail.now, Some(2));
         assert!(status.warnings.concat().contains("the disk of the data folder"));
+    }
+
+    #[test]
+    fn full_devices_are_neither_counted_on_nor_lost() {
+        for (zones, full, now) in [("aaa", 0, 1), ("aaa", 1, 0), ("aaa", 3, 0), ("aaaaa", 1, 1)] {
+            let (mut status, replicas) = cluster("node", zones, 3);
+            for device in &mut status.devices {
+                device.state = if device.id <= full { "full" } else { "active" }.to_owned();
+            }
+            add_to(&mut status, &replicas);
+            assert_eq!((status.can_fail.now, status.can_fail.healthy), (Some(now), 1), "{full}");
+        }
     }
 
     #[test]
