@@ -8,6 +8,8 @@ use std::time::Duration;
 use http::StatusCode;
 use skep_admission::Limit;
 use skep_metadata::state::rights::gate::Closed;
+use skep_metadata::wire::meta::v1::EntryPath;
+use skep_placement::ids::{GroupId, RecordId};
 
 mod from_raft;
 
@@ -319,8 +321,20 @@ pub struct Failure {
     pub(crate) audit: AuditRule,
     /// The reason, if a security policy refused the request.
     pub(crate) closed: Option<Box<Closed>>,
+    /// The item, if a right on it was missing.
+    pub(crate) item: Option<Box<RefusedItem>>,
     /// The number of the request's items that had been carried out before this one failed.
     pub(crate) items_done: u32,
+}
+
+/// The item of a refused request, for the audit log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct RefusedItem {
+    pub(crate) group: GroupId,
+    pub(crate) workspace: RecordId,
+    pub(crate) path: EntryPath,
+    /// The rights that were asked for, as bits.
+    pub(crate) needs: u32,
 }
 
 /// The rule for writing a failure to the audit log.
@@ -344,6 +358,7 @@ impl Failure {
             retry_after: code.retry_after_default(),
             audit: AuditRule::ByCode,
             closed: None,
+            item: None,
             items_done: 0,
         }
     }

@@ -43,16 +43,20 @@ impl Refusals {
             return;
         }
         let origin = Origin {
-            facts: Some(for_the_record(&context.facts)),
+            facts: Some(for_the_record(context.tested_facts())),
             profile: context.profile().to_owned(),
             node: self.service.metadata().node().0,
             ..Origin::default()
         };
-        let record = AuditRecord { origin: Some(origin), ..record_of(failure, context, subject) };
-        if context.is_user() {
-            self.add(record);
-        } else if let Some(first) = self.anonymous().note(record) {
-            self.add(first);
+        let record = AuditRecord {
+            origin: Some(origin),
+            // The time for the conditions of rules. The group replaces it with its own stamp.
+            stamp: self.service.now_micros(),
+            ..record_of(failure, context, subject)
+        };
+        let record = if context.is_user() { Some(record) } else { self.anonymous().note(record) };
+        if let Some(record) = record {
+            self.service.audit_queue().add_about(GroupId::SYSTEM, record, failure.item.clone());
         }
     }
 

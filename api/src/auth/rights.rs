@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use skep_admission::budget::BudgetPermit;
-use skep_metadata::state::rights::{self, Decision, Denial};
+use skep_metadata::state::rights::{self, Decision, Denial, bits};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{Actor, Command, Query, QuotaLimit, Reach, ReadPurpose, query};
 use skep_placement::ids::RecordId;
@@ -32,6 +32,7 @@ use crate::auth::authenticator::SignedIn;
 use crate::auth::gate;
 use crate::error_code::{AuditRule, ErrorCode, Failure};
 use crate::limits;
+use crate::service::audit::refused_item::refused_at;
 use crate::service::paths::place::Place;
 use crate::service::paths::user_path::UserPath;
 
@@ -41,6 +42,10 @@ pub trait Subject: Send + Sync {
     fn resource(&self) -> rights::Resource;
     /// Returns the name to use in messages.
     fn shown(&self) -> String;
+    /// Returns the subject itself if it is a place.
+    fn as_place(&self) -> Option<&Place> {
+        None
+    }
     /// Returns the memory of the subject's path, or `None` if it has none.
     fn path_bytes(&self) -> Option<usize> {
         None
@@ -487,10 +492,25 @@ fn decide_value(
         rights::Resource::Namespace(_) => !decide(rights::Action::ReadNamespace)?.is_allowed(),
         _ => false,
     };
-    if hidden {
-        return Err(Failure::not_found(&subject.shown()).audit(AuditRule::Always));
+    let failure = if hidden {
+        Failure::not_found(&subject.shown()).audit(AuditRule::Always)
+    } else {
+        Failure::new(ErrorCode::Forbidden, format!("{}: {reason}", subject.shown()))
+    };
+    Err(match subject.as_place() {
+        Some(place) => refused_at(place, rights_for(action), failure),
+        None => failure,
+    })
+}
+
+/// Returns the rights on an entry that an action can need.
+fn rights_for(action: rights::Action) -> u32 {
+    match action {
+        rights::Action::WriteTree => bits::WRITING,
+        rights::Action::WriteContent => bits::ADD | bits::CHANGE,
+        rights::Action::ReadContent | rights::Action::ViewContent => bits::READING,
+        _ => bits::READ,
     }
-    Err(Failure::new(ErrorCode::Forbidden, format!("{}: {reason}", subject.shown())))
 }
 
 impl SignedIn {

@@ -9,6 +9,7 @@ pub(crate) mod names;
 pub(crate) mod queue;
 pub(crate) mod reader;
 pub(crate) mod reads;
+pub(crate) mod refused_item;
 pub(crate) mod syntax;
 
 use bytes::Bytes;

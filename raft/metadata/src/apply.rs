@@ -16,6 +16,7 @@
 mod audit;
 mod audit_pace;
 mod audited_object;
+mod audited_settings;
 mod entry_shares;
 mod pace;
 mod rights_change;

@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use futures_util::future::join_all;
 use skep_admission::rate::Rate;
@@ -18,7 +19,22 @@ use skep_raft::handle::Metadata;
 use tokio::time::Instant;
 
 use super::allowance::{LineSource, allowances};
+use super::refused_item;
+use crate::error_code::RefusedItem;
 use crate::{limits, metrics};
+
+/// The time for looking up the items of one batch. After it, lines are written without them.
+const LOOKUP_WAIT: Duration = Duration::from_secs(2);
+/// The number of items that are looked up at the same time.
+const LOOKUPS_AT_ONCE: usize = 16;
+
+/// A line that waits to be written.
+#[derive(Debug)]
+struct QueuedLine {
+    record: AuditRecord,
+    /// The item of a refusal, until it has been looked up.
+    item: Option<Box<RefusedItem>>,
+}
 
 /// One of the two queues of a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -33,7 +49,7 @@ struct AuditLane {
 pub(crate) struct AuditQueue {
     metadata: Metadata,
     allowances: Rate<LineSource>,
-    waiting: Mutex<BTreeMap<AuditLane, VecDeque<AuditRecord>>>,
+    waiting: Mutex<BTreeMap<AuditLane, VecDeque<QueuedLine>>>,
     /// A lock that is held during each write. If a task has this lock and finds the queue empty, no
     /// write is in flight.
     writing: tokio::sync::Mutex<()>,
@@ -55,6 +71,17 @@ impl AuditQueue {
 
     /// Queues a line. Returns false if there was no room for it.
     pub(crate) fn add(&self, group: GroupId, record: AuditRecord) -> bool {
+        self.add_about(group, record, None)
+    }
+
+    /// Like [`AuditQueue::add`], for a line whose item has yet to be looked up. Bulk lines go
+    /// without, so that a flood of refusals causes no queries.
+    pub(crate) fn add_about(
+        &self,
+        group: GroupId,
+        record: AuditRecord,
+        item: Option<Box<RefusedItem>>,
+    ) -> bool {
         let lane = AuditLane { group, is_bulk: !self.take_allowance(&record) };
         let mut waiting = self.waiting();
         let lines = waiting.entry(lane).or_default();
@@ -62,7 +89,7 @@ impl AuditQueue {
             metrics::queued_audit_lines(group, false, 1);
             return false;
         }
-        lines.push_back(record);
+        lines.push_back(QueuedLine { record, item: item.filter(|_| !lane.is_bulk) });
         if group != GroupId::SYSTEM && lines.len() == limits::REFUSALS_PER_COMMAND {
             self.filling.notify_one();
         }
@@ -127,7 +154,7 @@ impl AuditQueue {
     /// Writes one batch. Returns true if it was full, so that another may follow immediately.
     async fn write_some(&self, lane: AuditLane, deadline: Instant) -> bool {
         let AuditLane { group, is_bulk } = lane;
-        let some: Vec<AuditRecord> = {
+        let mut some: Vec<QueuedLine> = {
             let mut waiting = self.waiting();
             let lines = waiting.entry(lane).or_default();
             lines.drain(..lines.len().min(limits::REFUSALS_PER_COMMAND)).collect()
@@ -135,7 +162,9 @@ impl AuditQueue {
         if some.is_empty() {
             return false;
         }
-        let what = Some(note(NoteRefusal { refusals: some.clone(), is_bulk }));
+        Box::pin(self.look_up_items(&mut some, deadline)).await;
+        let refusals = some.iter().map(|line| line.record.clone()).collect();
+        let what = Some(note(NoteRefusal { refusals, is_bulk }));
         let command = Command { what, ..Command::default() };
         match self.metadata.propose(group, command, deadline).await {
             Ok(_done) => metrics::queued_audit_lines(group, true, some.len()),
@@ -154,10 +183,29 @@ impl AuditQueue {
         some.len() == limits::REFUSALS_PER_COMMAND
     }
 
-    fn put_back(&self, lane: AuditLane, some: Vec<AuditRecord>) {
+    async fn look_up_items(&self, lines: &mut [QueuedLine], deadline: Instant) {
+        let deadline = deadline.min(Instant::now() + LOOKUP_WAIT);
+        for some in lines.chunks_mut(LOOKUPS_AT_ONCE) {
+            let mut lookups = Vec::new();
+            for line in some.iter_mut().filter(|line| line.item.is_some()) {
+                lookups.push(self.look_up_item(line, deadline));
+            }
+            join_all(lookups).await;
+        }
+    }
+
+    async fn look_up_item(&self, line: &mut QueuedLine, deadline: Instant) {
+        let Some(item) = line.item.take() else { return };
+        let done = refused_item::complete(&self.metadata, &mut line.record, &item, deadline).await;
+        if let Err(failure) = done {
+            tracing::debug!(%failure, "a refusal is recorded without its item");
+        }
+    }
+
+    fn put_back(&self, lane: AuditLane, some: Vec<QueuedLine>) {
         let mut waiting = self.waiting();
         let lines = waiting.entry(lane).or_default();
-        some.into_iter().rev().for_each(|record| lines.push_front(record));
+        some.into_iter().rev().for_each(|line| lines.push_front(line));
         let beyond = lines.len().saturating_sub(limits::REFUSALS_WAITING);
         if beyond > 0 {
             lines.truncate(limits::REFUSALS_WAITING);
@@ -165,7 +213,7 @@ impl AuditQueue {
         }
     }
 
-    fn waiting(&self) -> MutexGuard<'_, BTreeMap<AuditLane, VecDeque<AuditRecord>>> {
+    fn waiting(&self) -> MutexGuard<'_, BTreeMap<AuditLane, VecDeque<QueuedLine>>> {
         self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use skep_metadata::level::Level;
+use skep_metadata::state::rights::bits;
 use skep_metadata::wire::meta::v1::{
     Absence, CreateFolder, DeleteEntry, Entry, EntryKind, Precondition, SetTimes, StatQuery,
     VersionPage, VersionsQuery, answer, query, tree_command,
@@ -14,6 +15,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::audit::reads::AuditedRead;
+use crate::service::audit::refused_item::refused_at;
 use crate::service::history::recycle::note_of_place;
 use crate::service::paths::place::Place;
 use crate::service::{Service, id_bytes};
@@ -260,10 +262,10 @@ impl Service {
 pub(crate) fn absent_or_fault(place: &Place, what: Option<answer::What>) -> Failure {
     let shown = place.path().to_string();
     match what {
-        Some(answer::What::Absence(absence)) if absence.forbidden => Failure::new(
-            ErrorCode::Forbidden,
-            format!("{shown}: you may see this file, but not download it"),
-        ),
+        Some(answer::What::Absence(absence)) if absence.forbidden => {
+            let why = format!("{shown}: you may see this file, but not download it");
+            refused_at(place, bits::DOWNLOAD, Failure::new(ErrorCode::Forbidden, why))
+        }
         Some(answer::What::Absence(absence)) if absence.horizon == u64::MAX => Failure::new(
             ErrorCode::OutsideRetention,
             format!("{shown}: a public link shows only the present"),

@@ -105,6 +105,10 @@ impl Subject for Place {
         self.path.to_string()
     }
 
+    fn as_place(&self) -> Option<&Place> {
+        Some(self)
+    }
+
     fn path_bytes(&self) -> Option<usize> {
         Some(skep_metadata::query::path_bytes(self.path.names()))
     }

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use skep_placement::ids::EntryId;
 
 use super::audited_object::AuditedObject;
+use super::audited_settings;
 use super::rights_change::{Statements, workspace_of};
 use crate::command::{AuditDescription, about, about_refused_step, about_step, about_upload, hex};
 use crate::level::Level;
@@ -20,7 +21,7 @@ use crate::store::StateError;
 use crate::wire::meta::v1::outcome::What as Outcome;
 use crate::wire::meta::v1::{
     AuditRecord, Command, Done, EntryKind, EntryPath, Rejection, RejectionCode, TreeBatch,
-    TreeCommand, command, tree_command,
+    TreeCommand, batch_step, command, tree_command,
 };
 
 /// The rights and the object that a command may change, at one moment.
@@ -40,13 +41,22 @@ impl AuditedState {
     }
 
     /// Describes how a later state differs.
-    fn until(&self, after: &Self) -> String {
-        match self.object.as_ref().zip(after.object.as_ref()) {
-            Some((was, is)) => {
-                self.rights.with(&was.visibility).until(&after.rights.with(&is.visibility))
+    fn until(&self, after: &Self, level: Level) -> String {
+        let Some((was, is)) = self.object.as_ref().zip(after.object.as_ref()) else {
+            return self.rights.until(&after.rights);
+        };
+        let mut old = was.visibility.clone();
+        let mut new = is.visibility.clone();
+        if level >= Level::THREE
+            && let (Some(was), Some(is)) = (&was.workspace, &is.workspace)
+        {
+            old.extend(audited_settings::statements(was));
+            new.extend(audited_settings::statements(is));
+            if let (Some(was), Some(is)) = (&was.link, &is.link) {
+                new.extend(audited_settings::new_secrets(was, is));
             }
-            None => self.rights.until(&after.rights),
         }
+        self.rights.with(&old).until(&after.rights.with(&new))
     }
 }
 
@@ -106,16 +116,26 @@ fn record_success(
             ..AuditRecord::default()
         }
     };
+    // A command that makes sure of a folder has changed nothing if the folder was there.
+    let level = transaction.level();
+    let was_there = |done: &Done| level >= Level::THREE && !done.created;
+    if creates_folder(command) && was_there(done) {
+        return Ok(());
+    }
     if let Some(batch) = batch(command) {
         let mut bases = BasePaths::default();
         for (step, done) in batch.steps.iter().zip(&done.steps) {
+            if matches!(step.what, Some(batch_step::What::CreateFolder(_))) && was_there(done) {
+                continue;
+            }
             if let Some(about) = about_step(step) {
                 write_record(transaction, command, about, result(done), &mut bases)?;
             }
         }
     } else if let Some(mut about) = about(command) {
         let after = AuditedState::of(transaction, command)?;
-        let mut record = AuditRecord { detail: shortened(before.until(&after)), ..result(done) };
+        let mut record =
+            AuditRecord { detail: shortened(before.until(&after, level)), ..result(done) };
         let objects = || after.object.iter().chain(&before.object);
         if let Some(object) = objects().next() {
             about.subject = object.subject(command, about.subject);
@@ -160,6 +180,11 @@ fn record_rejection(
     };
     let mut bases = BasePaths::default();
     write_record(transaction, command, about, result, &mut bases)
+}
+
+fn creates_folder(command: &Command) -> bool {
+    let Some(command::What::Tree(tree)) = &command.what else { return false };
+    matches!(tree.what, Some(tree_command::What::CreateFolder(_)))
 }
 
 fn batch(command: &Command) -> Option<&TreeBatch> {

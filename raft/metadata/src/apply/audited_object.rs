@@ -31,6 +31,8 @@ pub(super) struct AuditedObject {
     pub(super) entry: Bytes,
     /// The ids of its roots, followed by those of the folders above them.
     pub(super) within: Vec<Bytes>,
+    /// Its record, if it is a workspace or share.
+    pub(super) workspace: Option<WorkspaceRecord>,
 }
 
 impl AuditedObject {
@@ -65,7 +67,14 @@ impl AuditedObject {
             [only] => only.entry.clone(),
             _ => Bytes::new(),
         };
-        Ok(Self { id: record.id, name: record.label, visibility, entry, within })
+        Ok(Self {
+            id: record.id.clone(),
+            name: record.label.clone(),
+            visibility,
+            entry,
+            within,
+            workspace: Some(record),
+        })
     }
 
     /// Adds the name to a subject that is only an id, and the paths of newly shared items.

@@ -8,9 +8,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use skep_metadata::state::lineage;
 use skep_metadata::state::rights::gate::{self, Asking, Person, Rules};
-use skep_metadata::state::rights::{Facts, bits, entry_rules};
+use skep_metadata::state::rights::{Facts, bits};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     AuditRecord, AuditSearch, EntryPath, LocateAnswer, LocateQuery, PolicyGroupRecord, Query,
@@ -24,6 +23,7 @@ use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::Service;
 use crate::service::audit::reader::{AuditCursor, FoundLine};
+use crate::service::audit::refused_item::concerns;
 
 /// The result of a dry run.
 #[derive(Debug, Default)]
@@ -132,13 +132,7 @@ impl LineJudge<'_> {
             if rule.folder.is_none() && rule.tests.is_empty() {
                 return Ok(false);
             }
-            let found = self.entry_of(line).await?;
-            let Some(entry) = &found.entry else { continue };
-            let mut chain = found.ancestors.iter().chain([&entry.entry]);
-            if rule.folder.is_none_or(|folder| chain.any(|id| lineage::are_related(id, &folder.0)))
-                && (rule.tests.is_empty()
-                    || entry_rules::passes_all(&rule.tests, entry, &found.names))
-            {
+            if concerns(&rule, &self.entry_of(line).await?) {
                 return Ok(false);
             }
         }

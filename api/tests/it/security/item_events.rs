@@ -1,0 +1,75 @@
+//! Tests that the audit log has the events of an item, and no others.
+
+use serde_json::json;
+
+use super::{Office, always, deny, when};
+use crate::people_fixtures::column;
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_refusal_names_its_item_and_its_rule() {
+    let office = Office::start().await;
+    office.expect(&office.admin, &[("MKCOL ~/d", 201), ("PUT ~/d/a.pdf", 201)]).await;
+    let folder = office.uuid("d").await;
+    let file = office.uuid("d/a.pdf").await;
+    let in_folder = format!("acl:{folder}");
+    let is_pdf = when("NodeMetaExtension", "StringMatch", json!({"matches": "pdf"}));
+    let cases = [
+        (deny("user:bob", "acl", "download", always()), "GET ~/d/a.pdf", file.as_str()),
+        (deny("user:bob", &in_folder, "download", always()), "GET ~/d/a.pdf", file.as_str()),
+        (deny("user:bob", "acl", "download", is_pdf), "GET ~/d/a.pdf", file.as_str()),
+        (deny("user:bob", "acl", "write", always()), "DELETE ~/d/a.pdf", file.as_str()),
+        (deny("user:bob", "acl", "write", always()), "PUT ~/d/new", ""),
+    ];
+    for (count, (rule, request, item)) in (1..).zip(cases) {
+        office.store(&rule).await;
+        office.expect(&office.bob, &[(request, 403)]).await;
+        let lines = office.logs(&format!("+Item:{folder} +UserName:bob")).await;
+        assert_eq!(column(&lines, "/Rule"), vec!["test/rule"; count], "{rule}");
+        assert_eq!(lines[0]["NodeUuid"].as_str().unwrap_or_default(), item, "{rule}");
+    }
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn each_setting_of_a_link_has_a_detail() {
+    let office = Office::start().await;
+    office.expect(&office.admin, &[("PUT ~/a", 201)]).await;
+    let token = &office.admin.token;
+    let link = office.node.create_link(token, "common-files/a", &["Download"]).await;
+    let mut card = link.card;
+    for (field, value, detail) in [
+        ("MaxDownloads", "3", "before: no limit on downloads; after: at most 3 downloads"),
+        ("MaxDownloads", "5", "before: at most 3 downloads; after: at most 5 downloads"),
+        ("AccessStart", "4000000000", "after: it starts at 4000000000000000"),
+        ("Label", "Plans", "after: it is named \"Plans\""),
+    ] {
+        card[field] = json!(value);
+        card = office.call("PUT /a/share/link", &json!({"ShareLink": card})).await;
+        let details = column(&office.logs(&format!("+WsUuid:{}", link.uuid)).await, "/Detail");
+        assert!(details[0].ends_with(detail), "{details:?}");
+    }
+    for field in ["CreatePassword", "UpdatePassword"] {
+        let sent = json!({"ShareLink": card, "PasswordEnabled": true, field: field.repeat(2)});
+        card = office.call("PUT /a/share/link", &sent).await;
+    }
+    let lines = office.logs(&format!("+WsUuid:{}", link.uuid)).await;
+    assert_eq!(lines[0]["Detail"], "before: nothing; after: a new password");
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_folder_that_exists_is_not_recorded_as_created() {
+    let office = Office::start().await;
+    // A missing parent makes the node forget that the home exists.
+    let steps = [
+        ("PUT /dav/personal-files/a", 201),
+        ("MKCOL /dav/personal-files/no/folder", 409),
+        ("MOVE /dav/personal-files/a /dav/personal-files/b", 201),
+    ];
+    office.expect(&office.bob, &steps).await;
+    let create = json!({"Type": "CREATE_FOLDER", "Path": "common-files/d", "Recursive": true});
+    office.call("POST /a/tree/batch", &json!({"Operations": [create, create]})).await;
+    let lines = office.logs("+Action:create-folder +Outcome:done").await;
+    assert_eq!(column(&lines, "/UserName"), ["admin", "bob"]);
+    office.node.stop().await;
+}
