@@ -8,7 +8,7 @@ mod mail;
 mod mail_relays;
 mod oidc;
 mod sessions;
-mod smtp;
+pub(crate) mod smtp;
 mod tokens;
 
 use axum::body::Body;
@@ -33,7 +33,7 @@ async fn browse(node: &Node, call: &str, headers: Fields<'_>, body: String) -> T
         .header("host", "here")
         .header("content-type", "application/x-www-form-urlencoded");
     for (name, value) in headers {
-        request = request.header(*name, *value);
+        request = request.header(*name, value.as_bytes());
     }
     node.send(request.body(Body::from(body)).expect("a request")).await
 }
@@ -105,4 +105,19 @@ fn code_in(node: &Node, secret: &str, seconds: u64) -> String {
     let rest = &tag.as_ref()[usize::from(tag.as_ref()[19] & 15)..];
     let number = u32::from_be_bytes(*rest.first_chunk().expect("four bytes are left"));
     format!("{:06}", (number & 0x7fff_ffff) % 1_000_000)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_forms_trim_the_name_but_not_the_password() {
+    let node = Node::start().await;
+    let padded = format!("{PASSWORD} ");
+    for (path, login, password, status) in [
+        ("/login", "admin ", PASSWORD, 303),
+        ("/web/login", " Admin\u{a0}", PASSWORD, 303),
+        ("/login", "admin", padded.as_str(), 401),
+    ] {
+        let page = submit(&node, path, &[("login", login), ("password", password)]).await;
+        assert_eq!(page.status, status, "{login:?}");
+    }
+    node.stop().await;
 }

@@ -9,6 +9,7 @@ use super::SignInForm;
 use super::pages::Door;
 use crate::app::App;
 use crate::auth::ticket::MAILED_KINDS;
+use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::site::Site;
 use crate::exchange::wire::Context;
 use crate::pages::language::text;
@@ -27,7 +28,8 @@ pub(super) async fn request(
 ) -> Response {
     let requested = async {
         let sent: SignInForm = form(request).await?;
-        app.service().request_reset(app.authenticator(), &sent.login, &context.continued()).await
+        let login = sent.trimmed_login(&app);
+        app.service().request_reset(app.authenticator(), &login, &context.continued()).await
     };
     match requested.await {
         Ok(()) => Door::at(&site).notice(
@@ -49,7 +51,7 @@ pub(super) async fn show(
 ) -> Response {
     match app.caller_by_ticket(Secret::new(ticket), MAILED_KINDS, &context).await {
         Ok((caller, _)) => Door::at(&site).reset(caller.login(), None),
-        Err(failure) => Door::at(&site).dead_end(failure),
+        Err(failure) => refusal(&Door::at(&site), failure),
     }
 }
 
@@ -60,11 +62,11 @@ pub(super) async fn set_password(
     Path(ticket): Path<String>,
     request: Request,
 ) -> Response {
-    let door = Door::at(&site);
+    let mut door = Door::at(&site);
     let (caller, ticket) =
         match app.caller_by_ticket(Secret::new(ticket), MAILED_KINDS, &context).await {
             Ok(found) => found,
-            Err(failure) => return door.dead_end(failure),
+            Err(failure) => return refusal(&door, failure),
         };
     let set = async {
         let password = Secret::new(form::<SignInForm>(request).await?.password);
@@ -74,7 +76,19 @@ pub(super) async fn set_password(
             .await
     };
     match set.await {
-        Ok(()) => door.notice(text("Your password is set"), text("You can sign in with it now.")),
+        Ok(()) => {
+            door.has_new_password = true;
+            door.password(caller.login(), None)
+        }
         Err(failure) => door.reset(caller.login(), Some(failure)),
     }
+}
+
+/// Offers the sign-in for a spent link, because people come back through their invitation.
+fn refusal(door: &Door, failure: Failure) -> Response {
+    if failure.code != ErrorCode::Unauthorized {
+        return door.dead_end(failure);
+    }
+    let why = "This link was already used, or has expired. Sign in, or ask for a new one.";
+    door.password("", Some(Failure { detail: why.to_owned(), ..failure }))
 }
