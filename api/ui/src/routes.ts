@@ -1,4 +1,5 @@
 import type { Component } from 'svelte';
+import { watchOf } from './core/nodes.svelte';
 import Favourites from './files/Favourites.svelte';
 import Files from './files/Files.svelte';
 import Search from './files/Search.svelte';
@@ -20,12 +21,17 @@ export const screens: Record<string, () => Promise<{ default: Component }>> = {
 };
 
 /** Loads the other screens ahead, because scripts can only come from a node that may fail later. */
-export function preloadScreens(isAdmin: boolean) {
+export async function preloadScreens(isAdmin: boolean) {
   const wanted = Object.keys(screens).filter((name) => isAdmin || name !== 'admin');
-  void Promise.allSettled([
-    ...wanted.map((name) => screens[name]()),
-    import('./sharing/AddToCellDialog.svelte'),
-    import('./files/preview/markup'),
-    import('./files/preview/markdown'),
-  ]);
+  const loads: (() => Promise<unknown>)[] = [
+    ...wanted.map((name) => screens[name]),
+    () => import('./sharing/AddToCellDialog.svelte'),
+    () => import('./files/preview/markup'),
+    () => import('./files/preview/markdown'),
+  ];
+  for (const load of loads) {
+    const loaded = load().catch(() => {});
+    // On a slow line, they would take all of the browser's connections from the person's requests.
+    if (watchOf(location.origin).delayMs > 0) await loaded;
+  }
 }

@@ -4,10 +4,11 @@
 
 import { t } from '../language/language';
 import { ApiError } from './errors';
-import { connection, currentNode, isSilent, leaveNode } from './nodes.svelte';
+import { connection, currentNode, leaveNode, pause, watchOf } from './nodes.svelte';
 import { renewToken, session } from './session.svelte';
 
 export { ApiError, hasCode, messageOf } from './errors';
+export { pause };
 
 export interface RequestOptions {
   /** A Blob or string is sent as it is, and everything else as JSON. */
@@ -24,7 +25,8 @@ export interface RequestOptions {
 const RETRIES = 5;
 const RETRIES_WHILE_UNKNOWN = 30;
 const RETRY_AFTER_MS_MAX = 60_000;
-const SILENCE_MS = 2000;
+/** After this time, a retry goes to the same node while the search for another goes on. */
+const SEARCH_WAIT_MS = 3000;
 const DOT_SEGMENT = /^[^?]*\/(\.|%2e){1,2}([/?]|$)/i;
 
 export const get = <T>(path: string, options?: RequestOptions) =>
@@ -63,7 +65,10 @@ export async function retrying<T>(
     for (let retry = 0; ; retry++) {
       const origin = currentNode();
       try {
-        return await attempt(origin, method, path, { ...options, headers }, read);
+        return await watchOf(origin).run((silence) => {
+          const signal = AbortSignal.any([silence, options.signal ?? silence]);
+          return attempt(origin, method, path, { ...options, headers, signal }, read);
+        });
       } catch (error) {
         options.signal?.throwIfAborted();
         if (!(error instanceof ApiError || error instanceof TypeError)) throw error;
@@ -75,7 +80,7 @@ export async function retrying<T>(
           );
         } else if ([0, 502, 503, 504].includes(status)) {
           hasRenewed = false;
-          await leaveNode(origin);
+          await Promise.race([leaveNode(origin), pause(SEARCH_WAIT_MS)]);
         } else throw error;
         if (options.once) throw error;
         if (changes && !isUnknown && [0, 502, 504].includes(status)) {
@@ -97,16 +102,9 @@ async function attempt<T>(
   origin: string,
   method: string,
   path: string,
-  { body, onProgress, ...options }: RequestOptions,
+  { body, onProgress, ...options }: RequestOptions & { signal: AbortSignal },
   read: (response: Response) => Promise<T>,
 ) {
-  const silence = new AbortController();
-  let hasProgressed = false;
-  const watch = setInterval(async () => {
-    if (hasProgressed) hasProgressed = false;
-    else if ((await isSilent(origin)) && !hasProgressed)
-      silence.abort(new TypeError('silent node'));
-  }, SILENCE_MS);
   const isJson = body !== undefined && !(body instanceof Blob);
   const sent = {
     method,
@@ -116,23 +114,17 @@ async function attempt<T>(
       ...options.headers,
     },
     body: body instanceof Blob || typeof body === 'string' ? body : JSON.stringify(body),
-    signal: AbortSignal.any([silence.signal, options.signal ?? silence.signal]),
+    signal: options.signal,
   };
-  try {
-    const response = await (onProgress
-      ? fetchWithProgress(origin + path, sent, (bytes) => {
-          hasProgressed = true;
-          onProgress(bytes);
-        })
-      : fetch(origin + path, sent));
-    if (!response.ok) throw await ApiError.of(response);
-    return await read(response);
-  } catch (error) {
-    throw silence.signal.reason ?? error;
-  } finally {
-    hasProgressed = true;
-    clearInterval(watch);
-  }
+  const response = await (onProgress
+    ? fetchWithProgress(origin + path, sent, (bytes) => {
+        watchOf(origin).hear();
+        onProgress(bytes);
+      })
+    : fetch(origin + path, sent));
+  watchOf(origin).hear();
+  if (!response.ok) throw await ApiError.of(response);
+  return read(response);
 }
 
 /** Sends with XMLHttpRequest, because `fetch` does not report an upload's progress. */
@@ -164,8 +156,6 @@ function fetchWithProgress(
 
 export const backoffMs = (retry: number) =>
   Math.min(250 * 2 ** retry, 4000) * (0.75 + Math.random() / 2);
-
-export const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
 /** Waits before a retry, at least as long as the server has asked. An abort ends the wait. */
 export async function pauseAfter(error: unknown, retry: number, signal?: AbortSignal) {

@@ -2,7 +2,7 @@
 
 import { t } from '../language/language';
 import { ApiError } from './errors';
-import { currentNode, leaveNode } from './nodes.svelte';
+import { currentNode, leaveNode, watchOf } from './nodes.svelte';
 import { report } from './overlays.svelte';
 
 export interface Workspace {
@@ -21,6 +21,8 @@ export interface Workspace {
 
 const RETRY_MS = 5000;
 const WAIT_MS = 10_000;
+/** All renewals wait for the running one, so it must end even if its connection hangs. */
+const CALL_WAIT_MS = 60_000;
 
 // The token is not reactive, so that renewing it does not reload every screen.
 let token = '';
@@ -65,7 +67,7 @@ export const renewToken = () => (renewal ??= renew().finally(() => (renewal = un
 async function renew() {
   let nextMs = RETRY_MS;
   try {
-    const response = await call('', { AuthInfo: { type: 'refresh' } });
+    const response = await call(location.origin, { AuthInfo: { type: 'refresh' } });
     if (response.status === 401) {
       location.replace(`/login?next=${encodeURIComponent(location.pathname + location.search)}`);
       await new Promise((resolve) => setTimeout(resolve, WAIT_MS));
@@ -88,10 +90,12 @@ async function renew() {
 }
 
 function call(origin: string, body: unknown, headers = {}) {
-  return fetch(`${origin}/a/frontend/session`, {
-    method: 'POST',
-    headers: { 'content-type': 'application/json', ...headers },
-    body: JSON.stringify(body),
-    signal: AbortSignal.timeout(WAIT_MS),
-  });
+  return watchOf(origin).run((silence) =>
+    fetch(`${origin}/a/frontend/session`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json', ...headers },
+      body: JSON.stringify(body),
+      signal: AbortSignal.any([silence, AbortSignal.timeout(CALL_WAIT_MS)]),
+    }),
+  );
 }

@@ -2,6 +2,7 @@
   import { messageOf } from '../../core/api';
   import { formatTime, plural } from '../../core/format';
   import { isTyping, openDialog } from '../../core/overlays.svelte';
+  import { currentNode, watchOf } from '../../core/nodes.svelte';
   import { t } from '../../language/language';
   import { fromServer } from '../../language/server';
   import Icon from '../../ui/Icon.svelte';
@@ -25,7 +26,10 @@
   $effect(() => {
     isOverdue = false;
     if (!cluster.loading) return;
-    const timer = setTimeout(() => (isOverdue = true), OVERDUE_MS);
+    let timer = setTimeout(() => {
+      // The time that a slow line takes says nothing about the cluster.
+      timer = setTimeout(() => (isOverdue = true), 2 * watchOf(currentNode()).delayMs);
+    }, OVERDUE_MS);
     return () => clearTimeout(timer);
   });
 </script>
