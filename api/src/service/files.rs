@@ -3,6 +3,7 @@
 pub mod batch;
 pub mod listing;
 pub mod locks;
+pub(crate) mod merge;
 pub mod metadata;
 pub(crate) mod page_hints;
 pub mod properties;

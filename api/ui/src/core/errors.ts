@@ -8,6 +8,15 @@ export interface RestError {
   Meta?: Record<string, string>;
 }
 
+/** Removes the words about a batch from a refusal, because the person has never sent one. */
+const withoutSteps = (detail = '') =>
+  detail
+    .replace(/(?<=^|: |\()(step \d+|Operations\[\d+\]): /g, '')
+    .replace(/; the batch was not applied/, '')
+    .replace(/ from the earlier steps; a batch .*/, '')
+    .replace(/^this batch (involves .*); split it/, 'this $1')
+    .replace(/ \(\)$/, '');
+
 export class ApiError extends Error {
   readonly status: number;
   readonly code: string;
@@ -16,7 +25,9 @@ export class ApiError extends Error {
   readonly retryAfterMs: number;
 
   constructor(status: number, body: RestError, headers = new Headers()) {
-    super(body.Detail || t`The server couldn't handle the request (status ${status})`);
+    super(
+      withoutSteps(body.Detail) || t`The server couldn't handle the request (status ${status})`,
+    );
     this.status = status;
     this.code = body.Meta?.code ?? '';
     this.requestId = headers.get('x-request-id') ?? '';

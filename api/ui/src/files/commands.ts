@@ -27,7 +27,9 @@ import {
 } from './item';
 import type { Listing } from './listing';
 import * as operations from './operations';
+import { recycle, restoreRecycled } from './recycling';
 import RestoreDialog from './time/RestoreDialog.svelte';
+import * as transfer from './transfer';
 
 export interface Command extends MenuEntry {
   when: unknown;
@@ -195,7 +197,7 @@ function panelCommands(items: Item[], { showPanel }: CommandContext): Command[] 
 function deleteCommand(items: Item[], listing?: Listing): Command {
   const isFinal = isInBin(listing) || items[0].deletion || workspaceOf(items[0].path)?.skipRecycle;
   const label = isFinal ? t`Delete permanently` : t`Delete`;
-  const run = () => (isFinal ? confirmDeletion(items) : operations.recycle(items, listing!.root!));
+  const run = () => (isFinal ? confirmDeletion(items) : recycle(items, listing!.root!));
   return {
     label,
     short: label,
@@ -216,7 +218,7 @@ const binCommands = (items: Item[], listing?: Listing): Command[] => [
     short: t`Restore`,
     icon: 'undo',
     when: canEdit(items, listing) && items.every(deletedFrom),
-    run: () => operations.restoreRecycled(items),
+    run: () => restoreRecycled(items),
   },
   {
     label: t`Restore to…`,
@@ -278,6 +280,6 @@ export function putOnClipboard(items: Item[], verb: 'copy' | 'move') {
 export async function paste(folder: string) {
   if (!clipboard) return;
   const { items, verb } = clipboard;
-  await operations[verb](items, folder);
-  if (verb === 'move') clipboard = undefined;
+  const isDone = await transfer[verb](items, folder);
+  if (isDone && verb === 'move') clipboard = undefined;
 }

@@ -8,7 +8,7 @@ import { askToAdd } from '../sharing/adding';
 import { takeDropped, uploadDropped } from '../upload/choose';
 import { canShare, isWithin, labelOf, parentOf, pathInTime, type Item } from './item';
 import { list } from './listing';
-import { copy, move } from './operations';
+import { copy, move } from './transfer';
 import { choicesForFiles, choicesForItems, uploadNamesakes } from './top-drop';
 
 const ITEMS = 'application/x-skep-items';

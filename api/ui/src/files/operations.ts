@@ -1,28 +1,18 @@
 // Changes to files and folders. Each marks its rows while it runs, and throws if it is refused.
 
-import { hasCode, pause, post, put, query } from '../core/api';
+import { pause, post, put, query } from '../core/api';
 import { toast } from '../core/overlays.svelte';
 import type { Schema } from '../core/schema';
-import { workspaceOf } from '../core/session.svelte';
 import { t } from '../language/language';
 import { changed } from './changes';
-import {
-  describe,
-  labelOf,
-  nameOf,
-  parentOf,
-  pathInTime,
-  RECYCLE_BIN,
-  splitName,
-  type Item,
-} from './item';
-import { ifMissing, list, stat } from './listing';
+import { describe, nameOf, parentOf, splitName, type Item } from './item';
+import { ifMissing, stat } from './listing';
 import { whileSaving, type Forecast } from './pending';
 
 const PATHS_PER_REQUEST = 1000;
 const JOB_POLL_MS = 300;
 
-const leaves: Forecast = () => undefined;
+export const leaves: Forecast = () => undefined;
 
 export async function change(
   items: Item[],
@@ -45,7 +35,7 @@ export async function change(
 const batch = (Operations: object[]) => post('/a/tree/batch', { Operations });
 
 /** Applies a step to each item, unless one has been replaced since the person saw it. */
-function batchIfSame(items: Item[], stepOf: (item: Item, index: number) => object) {
+export function batchIfSame(items: Item[], stepOf: (item: Item, index: number) => object) {
   return batch(
     items.map((item, index) => ({
       Path: item.path,
@@ -57,20 +47,18 @@ function batchIfSame(items: Item[], stepOf: (item: Item, index: number) => objec
   );
 }
 
-/** Names the sources of a job, so that it takes no other items that have their paths by then. */
-const sources = (items: Item[]) => ({
-  nodes: items.map(pathInTime),
-  nodeIds: items.map(({ id }) => id),
-});
-
 export async function runJob(name: string, parameters: object) {
   const { JobUuid } = await put<{ JobUuid: string }>(`/a/jobs/user/${name}`, {
     JsonParameters: JSON.stringify(parameters),
   });
+  return endOfJob(JobUuid);
+}
+
+export async function endOfJob(id: string) {
   for (;;) {
     await pause(JOB_POLL_MS);
     const { Jobs } = await query<Schema<'restUserJobsCollection'>>('/a/jobs/user', {
-      JobIDs: [JobUuid],
+      JobIDs: [id],
     });
     const task = Jobs[0]?.Tasks[0];
     if (task?.Status === 'Finished') return task.StatusMessage ?? '';
@@ -95,46 +83,7 @@ export function rename(item: Item, name: string) {
   );
 }
 
-export async function move(chosen: Item[], target: string) {
-  const items = chosen.filter(({ path }) => parentOf(path) !== target);
-  if (items.length === 0) return;
-  const newPath = ({ name }: Item) => `${target}/${name}`;
-  let canUndo = true;
-  await change(
-    items,
-    t`Moving…`,
-    (some) =>
-      batchIfSame(some, (item) => ({ Type: 'MOVE', Target: newPath(item) })).catch(
-        async (error) => {
-          // A batch stays within one datasource. A job does not have to.
-          if (!hasCode(error, 'across-datasources')) throw error;
-          canUndo = false;
-          await runJob('move', { ...sources(some), target, targetParent: true });
-        },
-      ),
-    // A move to another workspace may need a long job.
-    workspaceOf(target) === workspaceOf(items[0].path) ? leaves : undefined,
-  );
-  changed(target);
-  const undo = () =>
-    change(items, t`Moving…`, (some) =>
-      batchIfSame(
-        some.map((item) => ({ ...item, path: newPath(item) })),
-        (_, index) => ({ Type: 'MOVE', Target: some[index].path }),
-      ),
-    );
-  toast(t`${describe(items)} moved to ${labelOf(target)}`, canUndo ? undo : undefined);
-}
-
-export async function copy(items: Item[], target: string) {
-  await change(items, t`Copying…`, (some) =>
-    runJob('copy', { ...sources(some), target, targetParent: true }),
-  );
-  changed(target);
-  toast(t`${describe(items)} copied to ${labelOf(target)}`);
-}
-
-const remove = (items: Item[], RemovePermanently: boolean) =>
+export const remove = (items: Item[], RemovePermanently: boolean) =>
   change(
     items,
     t`Deleting…`,
@@ -142,27 +91,9 @@ const remove = (items: Item[], RemovePermanently: boolean) =>
     leaves,
   );
 
-export async function recycle(items: Item[], root: string) {
-  await remove(items, false);
-  toast(t`${describe(items)} moved to the recycle bin`, async () => {
-    // The bin renames items whose names it already has, so find them by id.
-    const ids = new Set(items.map(({ id }) => id));
-    const bin = await list(`${root}/${RECYCLE_BIN}`);
-    await restoreRecycled(bin.items.filter(({ id }) => ids.has(id)));
-    changed(root);
-  });
-}
-
 export async function deletePermanently(items: Item[]) {
   await remove(items, true);
   toast(t`${describe(items)} deleted permanently`);
-}
-
-export async function restoreRecycled(items: Item[]) {
-  await change(items, t`Restoring…`, (some) =>
-    post('/a/tree/restore', { Nodes: some.map(({ id, path }) => ({ Path: path, Uuid: id })) }),
-  );
-  toast(t`${describe(items)} restored`);
 }
 
 /** Returns `path`, with a number in its name if it is taken. */

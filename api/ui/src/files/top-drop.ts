@@ -10,7 +10,7 @@ import { uploadNewVersion } from '../upload/new-version';
 import { uploads } from '../upload/queue.svelte';
 import type { Item } from './item';
 import type { Listing } from './listing';
-import { copy } from './operations';
+import { copy } from './transfer';
 
 const OFFERED_MAX = 12;
 

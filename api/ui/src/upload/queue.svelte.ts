@@ -3,6 +3,7 @@
 
 import { changed } from '../files/changes';
 import type { Item } from '../files/item';
+import type { Choice } from '../files/dialogs/ClashDialog.svelte';
 import { freePath } from '../files/operations';
 import type { Destination } from './destination';
 import type { Source } from './sources';
@@ -10,8 +11,6 @@ import { Transfer } from './transfer';
 
 const RUNNING_MAX = 3;
 const DRAW_MS = 250;
-
-export type Choice = 'version' | 'both' | 'skip';
 
 export interface Upload {
   transfer: Transfer;

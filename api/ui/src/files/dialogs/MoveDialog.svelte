@@ -4,7 +4,7 @@
   import Dialog from '../../ui/Dialog.svelte';
   import Outcome from '../../ui/Outcome.svelte';
   import { describe, labelOf, parentOf, type Item } from '../item';
-  import { copy, move } from '../operations';
+  import { copy, move } from '../transfer';
   import ItemChooser from './ItemChooser.svelte';
 
   interface Props {

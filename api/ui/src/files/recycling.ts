@@ -1,0 +1,45 @@
+// Puts items into a recycle bin, and takes them out again.
+
+import { hasCode, post } from '../core/api';
+import { toast } from '../core/overlays.svelte';
+import { t } from '../language/language';
+import { changed } from './changes';
+import { deletedFrom, describe, RECYCLE_BIN, type Item } from './item';
+import { list } from './listing';
+import { change, remove } from './operations';
+import { moveEach } from './transfer';
+
+export async function recycle(items: Item[], root: string) {
+  await remove(items, false);
+  toast(t`${describe(items)} moved to the recycle bin`, async () => {
+    // The bin renames items whose names it already has, so find them by id.
+    const ids = new Set(items.map(({ id }) => id));
+    const bin = await list(`${root}/${RECYCLE_BIN}`);
+    await restoreRecycled(bin.items.filter(({ id }) => ids.has(id)));
+    changed(root);
+  });
+}
+
+const restore = (items: Item[]) =>
+  change(items, t`Restoring…`, (some) =>
+    post('/a/tree/restore', { Nodes: some.map(({ id, path }) => ({ Path: path, Uuid: id })) }),
+  );
+
+export async function restoreRecycled(items: Item[]) {
+  const taken: Item[] = [];
+  await restore(items).catch(async (error) => {
+    if (!hasCode(error, 'already-exists')) throw error;
+    if (items.length === 1) return void taken.push(items[0]);
+    for (const item of items)
+      await restore([item]).catch((own) => {
+        if (hasCode(own, 'already-exists')) taken.push(item);
+        // The items before the first refused one have left the bin already.
+        else if (taken.length > 0 || !hasCode(own, 'not-found')) throw own;
+      });
+  });
+  // The server reports a taken name only if the folder would give the item no new readers.
+  const plan = await moveEach(taken.map((item) => ({ item, path: deletedFrom(item) })));
+  const left = new Set(plan?.skipped.map(({ item }) => item) ?? taken);
+  const done = items.filter((item) => !left.has(item));
+  if (done.length > 0) toast(t`${describe(done)} restored`);
+}
