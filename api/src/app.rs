@@ -450,9 +450,14 @@ impl App {
         }
         let now_micros = self.authenticator().now_micros(&view)?;
         let who = who.with_facts(Facts { request: Arc::clone(&context.facts), now_micros });
-        context.admitted(gate::admit(&view, &who)?, view.audit_settings()?.reads());
         // Restart the deadline: time spent hashing a password or pausing must not count against it.
-        Ok(Caller::new(self.clone(), Arc::new(who), view, context.continued()))
+        let mut caller = Caller::new(self.clone(), Arc::new(who), view, context.continued());
+        if let Some(request) = &context.sync {
+            Box::pin(caller.enter_sync_folder(request)).await?;
+        }
+        let view = caller.view();
+        context.admitted(gate::admit(view, caller.who())?, view.audit_settings()?.reads());
+        Ok(caller)
     }
 }
 

@@ -32,14 +32,17 @@ mod folder;
 pub(crate) mod if_header;
 mod index;
 pub(crate) mod link;
+mod link_marks;
 mod live;
 mod lock_xml;
 mod locking;
 pub(crate) mod owncloud;
 pub(crate) mod path;
+mod prefixes;
 pub(crate) mod propfind;
 mod proppatch;
 pub(crate) mod put;
+pub(crate) mod search;
 pub(crate) mod transfer;
 mod transfer_job;
 pub(crate) mod xml;
@@ -119,7 +122,11 @@ async fn authenticate_in(
         parts.extensions.insert(path::PublicUrl(url.clone()));
     }
     // Other sites may link to files. A form cannot send any of the methods that change them.
-    app.caller_by(&Credentials::from_headers(&parts.headers)?, context).await
+    let caller = app.caller_by(&Credentials::from_headers(&parts.headers)?, context).await?;
+    if caller.sync_folder().has_home() {
+        parts.extensions.insert(caller.sync_folder().clone());
+    }
+    Ok(caller)
 }
 
 async fn dispatch(
@@ -138,7 +145,7 @@ async fn dispatch(
 
 /// Serves an authenticated request for a user's files, at any of their addresses.
 pub(crate) async fn serve(caller: Caller, parts: Parts, body: Body) -> Result<Response, Failure> {
-    let path = path::of_uri(parts.uri.path()).map_err(|failure| absent(failure, &parts))?;
+    let path = path::of_request(&parts).map_err(|failure| absent(failure, &parts))?;
     entry::check_selects_no_version(&parts)?;
     let caller = if_header::attach_to_caller(caller, &path, &parts)?;
     let has_states = !caller.context().conditions.lists.is_empty();

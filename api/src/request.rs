@@ -1,6 +1,7 @@
 //! The facts, the context and the body of one request, whichever protocol it uses.
 
 pub(crate) mod account;
+pub(crate) mod app_call;
 pub(crate) mod body;
 pub(crate) mod cells_client;
 pub(crate) mod client_address;
@@ -11,5 +12,6 @@ pub(crate) mod dav_address;
 pub(crate) mod facts;
 pub(crate) mod headers;
 pub(crate) mod read_ahead;
+pub(crate) mod sync_request;
 pub mod transfer_retry;
 pub(crate) mod upload_buffers;

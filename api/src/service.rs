@@ -53,6 +53,7 @@ pub(crate) mod scan_turns;
 mod sealing;
 pub(crate) mod sharing;
 pub(crate) mod sign_in;
+pub(crate) mod sync_folder;
 mod system_turns;
 pub mod workspaces;
 

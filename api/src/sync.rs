@@ -1,10 +1,17 @@
 //! The front end for the sync clients of Nextcloud and ownCloud.
 //!
 //! They speak WebDAV at their own addresses, so files are served by [`crate::dav`]. This module
-//! adds what is theirs alone: discovery, signing in, and uploads in chunks.
+//! adds what is theirs alone: discovery, signing in and uploads in chunks, and for their apps also
+//! thumbnails, public links, the recycle bin and versions.
 
 mod account;
+mod by_id;
+mod capabilities;
 mod chunks;
+mod history;
+mod links;
+mod ocs;
+mod previews;
 mod refusal;
 
 use axum::Router;
@@ -26,13 +33,18 @@ use crate::auth::rights::WriteTree;
 use crate::dav::{self, if_header, path, transfer};
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::site::Site;
+use crate::request::app_call::AppCall;
 use crate::request::dav_address::{DavAddress, DavArea, destination_of};
+use crate::service::desktops::is_desktop;
 use crate::service::files::tree::{DeleteRequest, StatRequest};
 use crate::service::paths::place::RECYCLE_BIN;
 use crate::service::paths::user_path::UserPath;
 
 pub(crate) fn routes() -> Router<App> {
     account::routes()
+        .merge(ocs::routes())
+        .merge(previews::routes())
+        .merge(by_id::routes())
         .route("/remote.php/{*path}", any(handle))
         .route("//remote.php/{*path}", any(handle))
 }
@@ -64,17 +76,35 @@ async fn dispatch(app: App, request: Request) -> Result<Response, Failure> {
     }
     // Clients learn from a refusal how to sign in, before they know the rest of the address.
     let caller = dav::authenticate(&app, &mut parts).await?;
+    if AppCall::of(parts.method.as_str(), parts.uri.path()) == Some(AppCall::FindById) {
+        return Box::pin(by_id::search(caller, parts, body)).await;
+    }
     let address = DavAddress::of(parts.uri.path()).ok_or_else(|| elsewhere(&caller))?;
     let destination = destination_of(&parts.headers);
     if !is_own(&caller, address) || destination.is_some_and(|it| !is_own(&caller, it)) {
         return Err(elsewhere(&caller));
     }
+    if matches!(address.area, DavArea::Bin | DavArea::Versions) {
+        return Box::pin(history::serve(caller, address, &parts, body)).await;
+    }
+    let is_transfer =
+        address.area == DavArea::Sync && matches!(parts.method.as_str(), "COPY" | "MOVE");
+    // Desktops do not read the id of a transfer's result.
+    let target = (is_transfer && !is_desktop(&caller)).then(|| path::destination(&parts));
     let named = NamedPaths::of(address, &parts);
     // Below level 3, any rename can begin a save, and sync clients send unrelated ones in a row.
     let may_save = caller.service().metadata().level() >= Level::THREE;
     let saver = if may_save { caller.clone().saving_in_steps() } else { caller.clone() };
     match serve(saver, parts, body).await {
-        Ok(response) => Ok(response),
+        Ok(mut response) => {
+            if let Some(Ok(target)) = target.filter(|_| response.status().is_success())
+                && let Err(failure) =
+                    Box::pin(by_id::describe_target(&caller, &target, &mut response)).await
+            {
+                tracing::debug!(%failure, "the answer to a finished transfer lacks the file's id");
+            }
+            Ok(response)
+        }
         Err(failure) => Err(Box::pin(named.explain(&caller, failure)).await),
     }
 }
@@ -87,7 +117,12 @@ async fn serve(caller: Caller, mut parts: Parts, body: Body) -> Result<Response,
     if address.area == DavArea::Uploads {
         return chunks::serve(caller, &path::decoded(address.below)?, &parts, body).await;
     }
-    match (parts.method.as_str(), path::decoded(address.below)) {
+    match (parts.method.as_str(), path::of_request(&parts)) {
+        // On "it exists", a desktop would merge its folder with one that it is not shown.
+        ("MKCOL", Ok(path)) if is_workspace_in_home(&caller, address, &path) => {
+            let why = "a workspace has this name; rename your folder";
+            return Err(Failure::new(ErrorCode::Forbidden, why));
+        }
         ("PUT" | "MKCOL" | "LOCK" | "DELETE", Ok(path)) => refuse_bin(&caller, &path).await?,
         ("MOVE", Ok(path)) if leaves_share(&caller, &path, &path::destination(&parts)?) => {
             // A copy without members must not be followed by the deletion of all of them.
@@ -97,6 +132,12 @@ async fn serve(caller: Caller, mut parts: Parts, body: Body) -> Result<Response,
         _ => {}
     }
     dav::serve(caller, parts, body).await
+}
+
+/// Returns true if a desktop names a workspace, or the home's alias, at the top of a home.
+fn is_workspace_in_home(caller: &Caller, address: DavAddress<'_>, real: &UserPath) -> bool {
+    let is_top = address.below.trim_matches('/').is_empty();
+    is_desktop(caller) && caller.sync_folder().has_home() && real.below().is_empty() && !is_top
 }
 
 fn is_own(caller: &Caller, address: DavAddress<'_>) -> bool {

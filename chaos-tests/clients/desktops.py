@@ -22,7 +22,7 @@ NOBODY = 65534
 class Desktop:
     def __init__(self, name, program, user, node):
         self.folder, self.program, self.user, self.node = Path(name), program, user, node
-        self.folder.mkdir()
+        self.folder.mkdir(exist_ok=True)
         write("excluded", b"")
 
     def command(self):
@@ -75,35 +75,35 @@ def exchange(one, two):
 
 
 def edits_and_moves(one, two, team):
-    one.write("personal-files/Acme Inc./Grüße.txt", b"first")
-    one.write("personal-files/gone.txt", b"gone")
-    one.write("personal-files/public.txt", b"public")
-    two.write("personal-files/large.bin", os.urandom(LARGE_BYTES))
+    one.write("Acme Inc./Grüße.txt", b"first")
+    one.write("gone.txt", b"gone")
+    one.write("public.txt", b"public")
+    two.write("large.bin", os.urandom(LARGE_BYTES))
     expected = exchange(one, two)
     folder = one.user.stat("personal-files/Acme%20Inc.")["Uuid"]
-    one.move("personal-files/Acme Inc.", "personal-files/acme")
-    expected["personal-files/acme/Grüße.txt"] = expected.pop("personal-files/Acme Inc./Grüße.txt")
+    one.move("Acme Inc.", "acme")
+    expected["acme/Grüße.txt"] = expected.pop("Acme Inc./Grüße.txt")
     for source, target in [
-        ("personal-files/public.txt", f"common-files/{one.user.login}.txt"),
-        (f"{team}/old.txt", "personal-files/old.txt"),
+        ("public.txt", f"common-files/{one.user.login}.txt"),
+        (f"{team}/old.txt", "old.txt"),
     ]:
         two.move(source, target)
         expected[target] = expected.pop(source)
     for path, content in [
         (f"{team}/plan.txt", b"edited"),
-        ("personal-files/large.bin", os.urandom(LARGE_BYTES)),
+        ("large.bin", os.urandom(LARGE_BYTES)),
     ]:
         two.write(path, content)
         expected[path] = content
-    (one.folder / "personal-files/gone.txt").unlink()
-    del expected["personal-files/gone.txt"]
+    (one.folder / "gone.txt").unlink()
+    del expected["gone.txt"]
     assert_equal(exchange(one, two), expected)
     assert one.user.stat("personal-files/acme")["Uuid"] == folder
 
 
 def conflict(one, two):
-    one.write("personal-files/old.txt", b"by one")
-    two.write("personal-files/old.txt", b"by two")
+    one.write("old.txt", b"by one")
+    two.write("old.txt", b"by two")
     assert {b"by one", b"by two"} <= set(exchange(one, two).values())
 
 
@@ -113,16 +113,16 @@ def revocation(one, two, cell):
     one.write(unsent, b"unsent")
     ADMIN.call("DELETE", f"/a/share/cell/{cell['Uuid']}")
     one.keeps(b"unsent")
-    one.move(unsent, "personal-files/rescued.txt")
+    one.move(unsent, "rescued.txt")
     run("rm", "-r", one.folder / cell["Slug"], two.folder / cell["Slug"])
-    assert exchange(one, two)["personal-files/rescued.txt"] == b"unsent"
+    assert exchange(one, two)["rescued.txt"] == b"unsent"
 
 
 def killed_node(one, two, pid):
     """The first node dies between two chunks, and its desktop continues on another."""
     path, content = f"common-files/{one.user.login}.bin", os.urandom(LARGE_BYTES)
     one.write(path, content)
-    two.write("personal-files/meanwhile.txt", b"meanwhile")
+    two.write("meanwhile.txt", b"meanwhile")
     output = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT, "text": True}
     with subprocess.Popen(one.command(), **output) as client:
         next(line for line in client.stdout if re.search("PUT of .*/uploads/.*FINISHED", line))
@@ -132,7 +132,7 @@ def killed_node(one, two, pid):
     # This is repeated until every group has a leader again.
     one.user.send("PROPFIND", "/remote.php/webdav/")
     found = exchange(one, two)
-    assert found[path] == content and found["personal-files/meanwhile.txt"] == b"meanwhile"
+    assert found[path] == content and found["meanwhile.txt"] == b"meanwhile"
 
 
 def converge(second_program, first_node_pid):
@@ -151,12 +151,42 @@ def converge(second_program, first_node_pid):
 def new_at_the_top(desktop, skep):
     desktop.write("note.txt", b"note")
     desktop.write("Thesis/1.txt", b"thesis")
+    arrives(desktop, "note.txt", b"note")
+    arrives(desktop, "Thesis/1.txt", b"thesis")
+    for name in ["personal-files", "recycle_bin"]:
+        desktop.write(f"{name}/1.txt", name.encode())
+    desktop.keeps(b"personal-files", b"recycle_bin")
+
+
+def new_beside_the_workspaces(desktop, skep):
+    run(*skep("user", "sync-layout", desktop.user.login, "workspaces"))
+    desktop.write("note.txt", b"note")
+    desktop.write("Thesis/1.txt", b"thesis")
     desktop.keeps(b"note", b"thesis")
     desktop.write("later.txt", b"later")
     desktop.keeps(b"note", b"thesis", b"later")
     for name in ["note.txt", "Thesis", "later.txt"]:
         desktop.move(name, f"personal-files/{name}")
     arrives(desktop, "personal-files/Thesis/1.txt", b"thesis")
+
+
+def switched_while_connected(desktop, skep):
+    run(*skep("user", "sync-layout", desktop.user.login, "workspaces"))
+    with_unsent_work(desktop, "personal-files/work")
+    run(*skep("user", "sync-layout", desktop.user.login, "home"))
+    # Client 35 loses the new file, which is why the manual says to disconnect first.
+    desktop.keeps(b"edited")
+
+
+def workspace_with_a_taken_name(desktop, skep):
+    name = desktop.user.login
+    with_unsent_work(desktop, name)
+    ADMIN.call("PUT", f"/a/workspace/{name}", {"RootNodes": {"1": {"Path": f"pydiods1/{name}"}}})
+    ADMIN.call("PUT", "/a/skep/grant", {"Login": name, "Workspace": name, "Permission": "rw"})
+    desktop.user.put(f"{name}/team.txt", b"team")
+    desktop.sync()
+    assert files(desktop.folder / f"{name} (2)") == {"team.txt": b"team"}
+    assert desktop.user.send("GET", f"/dav/personal-files/{name}/added.txt") == b"added"
 
 
 def read_only_cell(desktop, skep):
@@ -167,27 +197,27 @@ def read_only_cell(desktop, skep):
 
 
 def frozen(desktop, skep):
-    with_unsent_work(desktop, "personal-files/work")
+    with_unsent_work(desktop, "work")
     run(*skep("datasource", "freeze", "personal"))
     try:
         desktop.keeps(b"edited", b"added")
     finally:
         run(*skep("datasource", "freeze", "personal", "--undo"))
     # The client retries a refused file only after a pause, or when it has changed.
-    os.utime(desktop.folder / "personal-files/work/added.txt", (next(CLOCK),) * 2)
-    arrives(desktop, "personal-files/work/added.txt", b"added")
+    os.utime(desktop.folder / "work/added.txt", (next(CLOCK),) * 2)
+    arrives(desktop, "work/added.txt", b"added")
 
 
 def closed_workspace(desktop, skep):
-    with_unsent_work(desktop, "personal-files/work")
+    with_unsent_work(desktop, "work")
     outside_the_office(desktop, "acl")
-    arrives(desktop, "personal-files/work/sub/plan.txt", b"edited")
+    arrives(desktop, "work/sub/plan.txt", b"edited")
 
 
 def closed_folder(desktop, skep):
-    with_unsent_work(desktop, "personal-files/work")
+    with_unsent_work(desktop, "work")
     outside_the_office(desktop, f"acl:{desktop.user.stat('personal-files/work')['Uuid']}")
-    arrives(desktop, "personal-files/work/sub/plan.txt", b"edited")
+    arrives(desktop, "work/sub/plan.txt", b"edited")
 
 
 def ended_cell(desktop, skep):
@@ -195,12 +225,12 @@ def ended_cell(desktop, skep):
     with_unsent_work(desktop, cell["Slug"])
     ADMIN.call("DELETE", f"/a/share/cell/{cell['Uuid']}")
     desktop.keeps(b"edited", b"added")
-    desktop.move(f"{cell['Slug']}/sub", "personal-files/rescued")
-    arrives(desktop, "personal-files/rescued/plan.txt", b"edited")
+    desktop.move(f"{cell['Slug']}/sub", "rescued")
+    arrives(desktop, "rescued/plan.txt", b"edited")
 
 
 def moved_on_the_server(desktop, skep):
-    with_unsent_work(desktop, "personal-files/work")
+    with_unsent_work(desktop, "work")
     target = f"common-files/{desktop.user.login}"
     desktop.user.send("MOVE", "/dav/personal-files/work", Destination=f"/dav/{target}")
     desktop.keeps(b"edited", b"added")
@@ -211,8 +241,8 @@ def moved_on_the_server(desktop, skep):
 def moved_out_of_a_cell(desktop, skep):
     cell = share("team", desktop.user, ["read", "write"])["Slug"]
     with_unsent_work(desktop, f"{cell}/work")
-    desktop.move(f"{cell}/work", "personal-files/work")
-    arrives(desktop, "personal-files/work/sub/plan.txt", b"edited")
+    desktop.move(f"{cell}/work", "work")
+    arrives(desktop, "work/sub/plan.txt", b"edited")
     assert not any("conflict" in name for name in desktop.files())
 
 
@@ -224,9 +254,15 @@ def own_cell(desktop, skep):
     assert list(desktop.files().values()).count(b"plan") == 1
 
 
+def real(desktop, path):
+    """Returns the path on the server for one in the sync folder."""
+    is_workspace = f"/dav/{path.split('/')[0]}/".encode() in desktop.user.send("GET", "/dav/")
+    return path if is_workspace else f"personal-files/{path}"
+
+
 def with_unsent_work(desktop, folder):
-    desktop.user.put(f"{folder}/sub/plan.txt", b"first")
-    desktop.user.put(f"{folder}/sub/other.txt", b"other")
+    desktop.user.put(real(desktop, f"{folder}/sub/plan.txt"), b"first")
+    desktop.user.put(real(desktop, f"{folder}/sub/other.txt"), b"other")
     desktop.sync()
     desktop.write(f"{folder}/sub/plan.txt", b"edited")
     desktop.write(f"{folder}/added.txt", b"added")
@@ -247,7 +283,7 @@ def outside_the_office(desktop, resource):
 
 def arrives(desktop, path, content):
     desktop.sync(succeeds=None)
-    assert desktop.user.send("GET", f"/dav/{path}") == content, path
+    assert desktop.user.send("GET", f"/dav/{real(desktop, path)}") == content, path
 
 
 def unsent_work(program, binary, config):
@@ -263,6 +299,7 @@ def unsent_work(program, binary, config):
     for case in [
         *(new_at_the_top, read_only_cell, frozen, closed_workspace, closed_folder, ended_cell),
         *(moved_on_the_server, moved_out_of_a_cell, own_cell),
+        *(new_beside_the_workspaces, switched_while_connected, workspace_with_a_taken_name),
     ]:
         desktop = Desktop(case.__name__, program, new_user(), NODES[0])
         desktop.user.put("common-files/unchanged.txt", b"unchanged")
@@ -283,10 +320,33 @@ def idle(*counts):
         for folder in range(before, count, 100):
             user.send("COPY", "/dav/personal-files/0", Destination=f"/dav/personal-files/{folder}")
         run(desktop.program, "--silent", *desktop.command()[1:])
-        assert len(files(desktop.folder / "personal-files")) == count
+        assert sum(path[0].isdigit() for path in desktop.files()) == count
         requests.add(desktop.idle_requests())
         print(f"{count} files: {max(requests)} requests")
     assert len(requests) == 1 and 0 < max(requests) <= 5, requests
 
 
-main(converge, unsent_work, idle)
+def across_upgrade(program, folder, stage):
+    """Syncs one folder at each stage of an upgrade, and leaves unsent work for the next."""
+    os.chdir(folder)
+    os.environ["HOME"] = folder
+    desktop = Desktop("one", program, ADMIN, NODES[0])
+    tops = ["personal-files", "common-files"]
+    if stage == "0":
+        for top, name in itertools.product(tops, ["plan.txt", "other.txt"]):
+            ADMIN.put(f"{top}/work/{name}", b"first")
+        desktop.sync()
+    else:
+        before = desktop.files()
+        # A download replaces the local file.
+        inodes = {path: (desktop.folder / path).stat().st_ino for path in before}
+        desktop.sync()
+        assert_equal(desktop.files(), before)
+        for path, content in before.items():
+            assert ADMIN.send("GET", f"/dav/{path}") == content, path
+            assert (desktop.folder / path).stat().st_ino == inodes[path], path
+    for top, name in itertools.product(tops, ["plan.txt", f"{stage}.txt"]):
+        desktop.write(f"{top}/work/{name}", b"edited" * (int(stage) + 1))
+
+
+main(converge, unsent_work, idle, across_upgrade)

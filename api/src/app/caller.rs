@@ -24,6 +24,7 @@ use crate::limits::ROOTS_NAMED_MAX;
 use crate::request::conditions::RequestConditions;
 use crate::request::context::RequestContext;
 use crate::request::facts::path_fact;
+use crate::request::sync_request::SyncRequest;
 use crate::service::Service;
 use crate::service::collected_size::CollectedSize;
 use crate::service::files::metadata::{Namespace, VisibleNotes};
@@ -32,6 +33,7 @@ use crate::service::paths::place::Place;
 use crate::service::paths::user_path::UserPath;
 use crate::service::people::identity::record_id;
 use crate::service::scan_turns::ScanKind;
+use crate::service::sync_folder::SyncFolder;
 use crate::service::workspaces::{SeenWorkspace, seen_by};
 
 /// The estimated memory of a proof for one root.
@@ -53,6 +55,7 @@ pub struct Caller {
     workspaces_size: Option<Arc<Mutex<Option<CollectedSize>>>>,
     /// The number of proofs for paths that the request has made.
     proof_count: Arc<AtomicUsize>,
+    sync_folder: SyncFolder,
 }
 
 impl Caller {
@@ -69,7 +72,38 @@ impl Caller {
             context,
             workspaces_size: Some(Arc::default()),
             proof_count: Arc::default(),
+            sync_folder: SyncFolder::default(),
         }
+    }
+
+    /// Fixes what the request's paths in the sync folder mean, for policies and handlers alike.
+    pub(super) async fn enter_sync_folder(&mut self, request: &SyncRequest) -> Result<(), Failure> {
+        self.sync_folder = SyncFolder::for_request(self, request).await?;
+        self.context = self.context.continued();
+        // If a name has no meaning, the handler refuses it.
+        if let Some(subject) = &request.subject
+            && self.sync_folder.has_home()
+            && let Ok(first) = subject.first.parse::<UserPath>()
+            && let Ok(real) = self.sync_folder.resolve(&first)
+        {
+            self.context.facts = subject.facts(&self.context.facts, &real.to_string());
+            request.resolved.get_or_init(|| Arc::clone(&self.context.facts));
+            let mut facts = self.facts().clone();
+            facts.request = Arc::clone(&self.context.facts);
+            self.who = Arc::new(SignedIn::clone(&self.who).with_facts(facts));
+        }
+        Ok(())
+    }
+
+    /// Returns the sync folder in which the request's WebDAV paths are. For any other request, use
+    /// [`SyncFolder::of`].
+    pub(crate) fn sync_folder(&self) -> &SyncFolder {
+        &self.sync_folder
+    }
+
+    /// Sets the sync folder of a request that has named its file by an id.
+    pub(crate) fn in_sync_folder(self, sync_folder: SyncFolder) -> Self {
+        Self { sync_folder, ..self }
     }
 
     /// Returns the caller for a socket. It keeps few workspaces, and is not charged for them.
@@ -116,6 +150,13 @@ impl Caller {
         let who = SignedIn::clone(&self.who).with_facts(facts);
         crate::auth::gate::admit(&self.view, &who)?;
         Ok(Self { who: Arc::new(who), ..self.continued() })
+    }
+
+    /// Like [`Self::as_if`], for a whole request. The audit log then names this method and path.
+    pub(crate) fn admitted_as(&self, method: &str, path: &str) -> Result<Self, Failure> {
+        let mut caller = self.as_if(method, path)?;
+        caller.context.facts = Arc::clone(&caller.facts().request);
+        Ok(caller)
     }
 
     /// Attaches the request's lock tokens and state conditions.

@@ -16,6 +16,7 @@ use super::authenticator::SignedIn;
 use crate::app::App;
 use crate::error_code::{ErrorCode, Failure};
 use crate::request::context::RequestContext;
+use crate::service::sync_folder::is_home;
 
 /// Lets a user or a link visitor in, and returns the name of the caller's profile. No rule applies
 /// to an operator.
@@ -94,7 +95,20 @@ pub(crate) fn admit_password(
     rules.admit(&Person::anonymous(), &sign_in).map_err(refusal)?;
     let nobody = || UserRecord { id: vec![0xff; 16].into(), ..UserRecord::default() };
     let user = view.user_by_login(login)?.unwrap_or_else(nobody);
-    match rules.admit(&rules.person(view, &user)?, &facts) {
+    let person = rules.person(view, &user)?;
+    let verdict = rules.admit(&person, &facts);
+    // A path in a sync folder may be in a home. A stranger must not learn whether it is.
+    if verdict.is_err()
+        && let Some(path) = context.sync.as_ref().and_then(|sync| sync.subject.as_ref())
+    {
+        for home in view.admin_workspaces()?.iter().filter(|it| is_home(it)) {
+            let request = path.facts(&context.facts, &format!("{}/{}", home.slug, path.first));
+            if rules.admit(&person, &Facts { request, now_micros }).is_ok() {
+                return Ok(());
+            }
+        }
+    }
+    match verdict {
         Err(closed) if closed.is_sign_in || closed.rule.is_some() => Err(refusal(closed)),
         // A call that is refused only because no rule allows it passes here, and is refused after
         // the password check. Otherwise a stranger could try an administrator's call with any

@@ -8,8 +8,9 @@ use time::format_description::well_known::Rfc3339;
 use super::lock_xml;
 use super::owncloud::{OWNCLOUD, checksums};
 use super::path::Mount;
+use super::prefixes::{COLLABORATION, NEXTCLOUD, Prefixes};
 use super::propfind::members::ListedEntry;
-use super::xml::{DAV, element, escaped};
+use super::xml::{DAV, escaped};
 use crate::exchange::http_date;
 use crate::exchange::media_type::media_type;
 use crate::exchange::wire::seconds;
@@ -17,6 +18,7 @@ use crate::request::dav_address::DavArea;
 use crate::service::files::locks::SeenLock;
 use crate::service::files::properties::PropertyName;
 use crate::service::files::tree::is_folder;
+use crate::thumbnails::has_thumbnail;
 
 /// The XML namespace of Windows file properties.
 pub(super) const MICROSOFT: &str = "urn:schemas-microsoft-com:";
@@ -46,10 +48,14 @@ pub(super) enum LiveProperty {
     Size,
     Checksums,
     DataFingerprint,
+    HasPreview,
+    ShareTypes,
+    /// The rights that a share of the entry can give, as the bits of the OCS API.
+    SharePermissions,
 }
 
 /// Each property with its namespace and name. `allprop` includes the first [`IN_ALLPROP`].
-const NAMES: [(LiveProperty, &str, &str); 19] = [
+const NAMES: [(LiveProperty, &str, &str); 22] = [
     (LiveProperty::CreationDate, DAV, "creationdate"),
     (LiveProperty::DisplayName, DAV, "displayname"),
     (LiveProperty::ContentLength, DAV, "getcontentlength"),
@@ -69,6 +75,9 @@ const NAMES: [(LiveProperty, &str, &str); 19] = [
     (LiveProperty::Size, OWNCLOUD, "size"),
     (LiveProperty::Checksums, OWNCLOUD, "checksums"),
     (LiveProperty::DataFingerprint, OWNCLOUD, "data-fingerprint"),
+    (LiveProperty::HasPreview, NEXTCLOUD, "has-preview"),
+    (LiveProperty::ShareTypes, OWNCLOUD, "share-types"),
+    (LiveProperty::SharePermissions, COLLABORATION, "share-permissions"),
 ];
 /// The number of properties that RFC 4918 defines. All others must be requested by name.
 const IN_ALLPROP: usize = 9;
@@ -107,13 +116,17 @@ impl LiveProperty {
         let ListedEntry { path, entry, around } = shown.item;
         let (name, access) = (path.last().unwrap_or_default(), around.access.as_deref());
         let is_folder = is_folder(entry);
+        let prefixes = Prefixes::of(shown.mount.area);
+        let sharing = around.sharing.as_ref().filter(|it| it.covers(path, entry));
         let content = match self {
             // A listing of the past has no creation times.
             LiveProperty::CreationDate if entry.created_at == 0 => {
                 rfc3339(entry.mtime.min(entry.changed_at))?
             }
             LiveProperty::CreationDate => rfc3339(entry.created_at)?,
-            LiveProperty::DisplayName => escaped(name),
+            LiveProperty::DisplayName => {
+                escaped(shown.item.shown(shown.mount).last().unwrap_or_default())
+            }
             LiveProperty::ContentLength => (!is_folder).then(|| entry.size.to_string())?,
             LiveProperty::ContentType if is_folder => "httpd/unix-directory".to_owned(),
             LiveProperty::ContentType => escaped(&media_type("", name)),
@@ -127,9 +140,8 @@ impl LiveProperty {
             LiveProperty::LastModified | LiveProperty::WindowsModified => {
                 http_date::format(seconds(entry.mtime).max(shown.mtime_min))?
             }
-            LiveProperty::ResourceType => {
-                (if is_folder { "<D:collection/>" } else { "" }).to_owned()
-            }
+            LiveProperty::ResourceType if is_folder => format!("<{}:collection/>", prefixes.dav()),
+            LiveProperty::ResourceType => String::new(),
             LiveProperty::SupportedLock => lock_xml::SUPPORTED.to_owned(),
             LiveProperty::LockDiscovery => shown
                 .locks
@@ -143,19 +155,25 @@ impl LiveProperty {
             LiveProperty::QuotaUsed => around.usage.filter(|_| is_folder)?.used.to_string(),
             LiveProperty::UnixModified => seconds(entry.mtime).to_string(),
             LiveProperty::Id => access?.id(path, entry),
-            // Thirteen digits fit into a number of JavaScript.
-            LiveProperty::NumericId => {
-                u64::from_str_radix(access?.id(path, entry).get(..13)?, 16).ok()?.to_string()
+            LiveProperty::NumericId => access?.number(path, entry).to_string(),
+            LiveProperty::Permissions => {
+                sharing.map_or("", |_| "R").to_owned() + &access?.permissions(path, entry)
             }
-            LiveProperty::Permissions => access?.permissions(path, entry),
             LiveProperty::Size => entry.size.to_string(),
             LiveProperty::Checksums => {
                 let all = checksums(entry).reduce(|all, next| all + " " + &next)?;
-                format!("<checksum>{}</checksum>", escaped(&all))
+                let prefix = if prefixes == Prefixes::Plain { "" } else { "oc:" };
+                format!("<{prefix}checksum>{}</{prefix}checksum>", escaped(&all))
             }
             LiveProperty::DataFingerprint => access?.fingerprint.to_string(),
+            LiveProperty::HasPreview => (!is_folder && has_thumbnail(name, entry.size)).to_string(),
+            LiveProperty::ShareTypes => sharing?.share_types(entry)?.to_owned(),
+            // Reading is 1, adding is 4, and sharing is 16.
+            LiveProperty::SharePermissions => {
+                sharing.map(|_| if is_folder { "21" } else { "17" })?.to_owned()
+            }
         };
-        Some(element(&self.name(), &content))
+        Some(prefixes.element(&self.name(), &content))
     }
 }
 

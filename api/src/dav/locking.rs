@@ -33,7 +33,7 @@ pub(super) async fn lock(
 ) -> Result<Response, Failure> {
     let caller = &caller.with_body(&body);
     refuse_workspace(path)?;
-    let (headers, mount) = (&parts.headers, Mount::of(parts.uri.path()));
+    let (headers, mount) = (&parts.headers, Mount::of_request(parts));
     let deep = is_deep(headers)?;
     let seconds = requested_timeout(headers);
     let proof = caller.at::<WriteTree>(path)?;

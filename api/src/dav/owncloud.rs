@@ -16,6 +16,7 @@ use crate::service::desktops::is_desktop;
 use crate::service::desktops::workspaces::shares_ids;
 use crate::service::files::tree::is_folder;
 use crate::service::paths::user_path::UserPath;
+use crate::service::sync_folder::file_id::FileId;
 
 /// The XML namespace of these properties.
 pub(super) const OWNCLOUD: &str = "http://owncloud.org/ns";
@@ -41,14 +42,18 @@ impl WorkspaceAccess {
     pub(super) fn of_list(caller: &Caller) -> Result<Self, Failure> {
         // Each new generation is greater than all earlier ones, in any group.
         let newest = caller.view().groups()?.iter().map(|group| group.generation).max();
-        let fingerprint = newest.unwrap_or_default();
+        // A client that has missed a switch of the layout must not delete the former home.
+        let fingerprint =
+            newest.unwrap_or_default().wrapping_add(caller.sync_folder().switched_at());
         let is_desktop = is_desktop(caller);
         Ok(Self { is_desktop, fingerprint, digest: fingerprint.to_string(), ..Self::default() })
     }
 
     /// Returns the access to the stub of the workspace with this id.
-    pub(super) fn of_stub(workspace: Bytes) -> Self {
-        Self { ids: FileIds { workspace, are_shared: false }, is_desktop: true, ..Self::default() }
+    pub(super) fn of_stub(caller: &Caller, workspace: Bytes) -> Self {
+        let ids =
+            FileIds { workspace, are_shared: false, has_home: caller.sync_folder().has_home() };
+        Self { ids, is_desktop: true, ..Self::default() }
     }
 
     /// Returns the access to the workspace that a path is in.
@@ -85,6 +90,11 @@ impl WorkspaceAccess {
         self.ids.of_entry(if path.below().is_empty() { &[] } else { &entry.entry[..] })
     }
 
+    /// Returns the number by which an entry can be looked up.
+    pub(super) fn number(&self, path: &UserPath, entry: &Entry) -> FileId {
+        self.ids.number(if path.below().is_empty() { &[] } else { &entry.entry[..] })
+    }
+
     /// Returns the caller's rights as letters: G read, W write, C add files, K add folders,
     /// D delete, N rename and V move.
     ///
@@ -109,22 +119,39 @@ impl WorkspaceAccess {
 
 /// The ids of one workspace's entries, by which clients follow a move.
 #[derive(Debug, Default)]
-pub(super) struct FileIds {
+pub(crate) struct FileIds {
     workspace: Bytes,
     /// True if an id survives a move to another workspace or datasource. It must not if the caller
     /// can see one entry in two workspaces, because a client would take that for a move too.
     are_shared: bool,
+    /// False for the layout in which clients may hold the hashed ids of earlier releases.
+    has_home: bool,
 }
 
 impl FileIds {
-    pub(super) fn of(caller: &Caller, workspace: &WorkspaceRecord) -> Result<Self, Failure> {
-        Ok(Self { workspace: workspace.id.clone(), are_shared: shares_ids(caller, workspace)? })
+    pub(crate) fn of(caller: &Caller, workspace: &WorkspaceRecord) -> Result<Self, Failure> {
+        Ok(Self {
+            workspace: workspace.id.clone(),
+            are_shared: shares_ids(caller, workspace)?,
+            has_home: caller.sync_folder().has_home(),
+        })
+    }
+
+    fn number(&self, entry: &[u8]) -> FileId {
+        let is_top = entry.is_empty() || entry == EntryId::ROOT.0;
+        FileId::of(if is_top { &self.workspace[..] } else { entry })
     }
 
     /// Returns the id of an entry, or that of the workspace itself if `entry` is empty.
-    pub(super) fn of_entry(&self, entry: &[u8]) -> String {
+    pub(crate) fn of_entry(&self, entry: &[u8]) -> String {
         // The roots of all datasources have the same entry id.
-        let named = if self.are_shared && !entry.is_empty() && entry != EntryId::ROOT.0 {
+        let is_shared = self.are_shared && !entry.is_empty() && entry != EntryId::ROOT.0;
+        if self.has_home {
+            // Clients take the digits before the first letter for `oc:fileid`.
+            let workspace = if is_shared { String::new() } else { hex(&self.workspace) };
+            return format!("{:08}s{}{workspace}", self.number(entry), hex(lineage::of(entry)));
+        }
+        let named = if is_shared {
             hash(lineage::of(entry))
         } else {
             hash(&[&self.workspace[..], entry].concat())

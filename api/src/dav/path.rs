@@ -10,6 +10,7 @@ use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_enco
 use crate::error_code::{ErrorCode, Failure};
 use crate::request::dav_address::{DavAddress, DavArea, split_origin};
 use crate::service::paths::user_path::UserPath;
+use crate::service::sync_folder::SyncFolder;
 
 /// The ASCII characters that are percent-encoded in a path segment. Source: RFC 3986.
 const ESCAPED: &AsciiSet = &CONTROLS
@@ -44,21 +45,70 @@ pub(super) struct PublicUrl(pub(super) String);
 pub(crate) struct Mount {
     pub(super) area: DavArea,
     prefix: String,
+    naming: Naming,
+}
+
+/// The way in which real paths appear in URLs.
+#[derive(Clone, Debug)]
+enum Naming {
+    Unchanged,
+    HomeAtTop(SyncFolder),
+    /// The request has used the home's alias, and expects the answer's paths below its own.
+    HomeByAlias(SyncFolder),
 }
 
 impl Mount {
-    pub(super) const WHOLE_SERVER: Self = Self { area: DavArea::Plain, prefix: String::new() };
+    pub(super) const WHOLE_SERVER: Self =
+        Self { area: DavArea::Plain, prefix: String::new(), naming: Naming::Unchanged };
 
     /// Returns the mount that a URL path is in, or else the plain one.
     pub(crate) fn of(path: &str) -> Self {
         let (area, prefix) =
             DavAddress::of(path).map_or((DavArea::Plain, "dav"), |it| (it.area, it.prefix));
         // With two slashes in front, the first name would be taken for a host.
-        Self { area, prefix: format!("/{}", prefix.trim_start_matches('/')) }
+        Self {
+            area,
+            prefix: format!("/{}", prefix.trim_start_matches('/')),
+            naming: Naming::Unchanged,
+        }
+    }
+
+    /// Returns the mount of an authenticated request.
+    pub(crate) fn of_request(parts: &Parts) -> Self {
+        let mut mount = Self::of(parts.uri.path());
+        if mount.area == DavArea::Sync
+            && let Some(folder) = parts.extensions.get::<SyncFolder>()
+        {
+            let sent = of_uri(parts.uri.path()).unwrap_or_default();
+            let is_alias = sent.slug() == folder.home().map(|home| home.name.as_str());
+            let folder = folder.clone();
+            mount.naming =
+                if is_alias { Naming::HomeByAlias(folder) } else { Naming::HomeAtTop(folder) };
+        }
+        mount
+    }
+
+    /// Returns a real path as the client sees it.
+    pub(crate) fn shown(&self, path: &UserPath) -> UserPath {
+        match &self.naming {
+            Naming::Unchanged => path.clone(),
+            Naming::HomeAtTop(folder) => folder.shown(path),
+            Naming::HomeByAlias(folder) => folder.below_workspace(path),
+        }
+    }
+
+    /// Returns true for a home that also lists the other workspaces here.
+    pub(super) fn is_home_at_top(&self, path: &UserPath) -> bool {
+        path.slug().is_some() && self.shown(path).slug().is_none()
     }
 
     /// Converts a user path to a URL path. A link's address stands for its slug.
     pub(crate) fn href(&self, path: &UserPath) -> String {
+        self.href_of_shown(&self.shown(path))
+    }
+
+    /// Like [`Self::href`], for a path as the client sees it.
+    pub(super) fn href_of_shown(&self, path: &UserPath) -> String {
         let mut href = self.prefix.clone();
         for name in if self.area == DavArea::Link { path.below() } else { path.names() } {
             href.push('/');
@@ -68,8 +118,30 @@ impl Mount {
     }
 }
 
-/// Converts the URL path of a user's file to a user path.
-pub(crate) fn of_uri(path: &str) -> Result<UserPath, Failure> {
+/// Returns the real path of the file that an authenticated request names.
+pub(crate) fn of_request(parts: &Parts) -> Result<UserPath, Failure> {
+    let creates = matches!(parts.method.as_str(), "PUT" | "MKCOL" | "LOCK");
+    resolved(parts.uri.path(), parts).map_err(|it| if creates { as_target(it) } else { it })
+}
+
+fn resolved(path: &str, parts: &Parts) -> Result<UserPath, Failure> {
+    let sent = of_uri(path)?;
+    match parts.extensions.get::<SyncFolder>() {
+        Some(folder) if Mount::of(path).area == DavArea::Sync => folder.resolve(&sent),
+        _ => Ok(sent),
+    }
+}
+
+/// A reserved name is missing for a reader, and forbidden for a writer.
+fn as_target(mut failure: Failure) -> Failure {
+    if failure.code == ErrorCode::NotFound {
+        failure.code = ErrorCode::Forbidden;
+    }
+    failure
+}
+
+/// Converts the URL path of a user's file to the path that the client sees.
+fn of_uri(path: &str) -> Result<UserPath, Failure> {
     match DavAddress::of(path) {
         Some(DavAddress { area: DavArea::Plain | DavArea::Sync, below, .. }) => decoded(below),
         _ => Err(Failure::new(
@@ -99,7 +171,7 @@ pub(crate) fn destination(parts: &Parts) -> Result<UserPath, Failure> {
     if text.contains(['#', '?']) {
         return Err(bad("write # in a name as %23, and ? as %3F"));
     }
-    of_url(text, parts).map_err(|failure| Failure {
+    of_url(text, parts).map_err(as_target).map_err(|failure| Failure {
         detail: format!("Destination: {}", failure.detail),
         ..failure
     })
@@ -115,7 +187,7 @@ pub(super) fn of_url(text: &str, parts: &Parts) -> Result<UserPath, Failure> {
         let why = format!("{origin} is not this server; behind a proxy, set api.public_url");
         return Err(Failure::new(ErrorCode::AcrossDatasources, why));
     }
-    of_uri(path.split(['#', '?']).next().unwrap_or_default())
+    resolved(path.split(['#', '?']).next().unwrap_or_default(), parts)
 }
 
 /// Returns true if an origin means this server. Schemes are not compared, because a proxy may have

@@ -2,6 +2,8 @@
 //!
 //! Source: RFC 4918, section 9.1.
 
+pub(crate) mod history;
+pub(super) mod home;
 pub(crate) mod members;
 pub(super) mod on_link;
 pub(super) mod workspaces;
@@ -9,6 +11,7 @@ pub(super) mod workspaces;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use http::header::{CACHE_CONTROL, CONTENT_TYPE};
@@ -18,12 +21,15 @@ use roxmltree::Node;
 use skep_metadata::state::rights::bits;
 use skep_metadata::wire::meta::v1::Entry;
 
+use self::home::OtherWorkspaces;
 use self::members::{ListedEntry, Members, Subfolders};
 use super::context;
+use super::link_marks::LinkMarks;
 use super::live::{LiveProperty, PropertySource};
 use super::lock_xml::ListingLocks;
 use super::owncloud::WorkspaceAccess;
 use super::path::Mount;
+use super::prefixes::Prefixes;
 use super::xml::{self, bad, elements, is_dav, name_of};
 use crate::app::Caller;
 use crate::auth::rights::ReadTree;
@@ -38,12 +44,8 @@ use crate::service::files::locks::LocksBelow;
 use crate::service::files::properties::{PropertyName, properties_of};
 use crate::service::files::tree::{StatRequest, is_folder};
 use crate::service::paths::user_path::UserPath;
+use crate::service::sync_folder::SyncFolder;
 
-/// The start of a multistatus document.
-pub(super) const BEGIN: &str =
-    "<?xml version=\"1.0\" encoding=\"utf-8\"?>\n<D:multistatus xmlns:D=\"DAV:\">";
-/// The end of a multistatus document.
-pub(super) const END: &str = "</D:multistatus>\n";
 /// Finder's user agent. Its users report that it connects very slowly if it gets free space.
 const FINDER: &str = "WebDAVFS";
 
@@ -145,6 +147,14 @@ pub(super) async fn propfind(
         let items = list_workspaces(caller, &writer).await?;
         return Ok(writer.respond(items, None));
     }
+    let mut others = None;
+    if writer.mount.is_home_at_top(path) {
+        others = Some(Box::pin(OtherWorkspaces::read(caller, path, &writer)).await?);
+        writer.top = caller.sync_folder().clone();
+    }
+    // Reading many workspaces may have used up the deadline.
+    let continued = others.is_some().then(|| caller.continued());
+    let caller = continued.as_ref().unwrap_or(caller);
     let with_meta =
         writer.selection.needs_dead_properties() || writer.has(LiveProperty::CreationDate);
     let folder =
@@ -167,7 +177,11 @@ pub(super) async fn propfind(
     if let Some(folder) = folder.as_ref().filter(|_| writer.shows_stubs(caller)) {
         writer.subfolders = Box::pin(subfolders_at_best(caller, folder.place(), &mut size)).await?;
     }
-    Ok(charged(writer.respond(vec![itself], folder), size))
+    let items = match others {
+        Some(others) => others.around(itself),
+        None => vec![itself],
+    };
+    Ok(charged(writer.respond(items, folder), size))
 }
 
 /// Returns the list of workspaces and its members. Plain WebDAV asks their datasources only for
@@ -275,6 +289,8 @@ struct PropertyWriter {
     locks: ListingLocks,
     /// The folders that are listed as stubs unless the listing has them.
     subfolders: Subfolders,
+    /// The sync folder whose top is listed, if any.
+    top: SyncFolder,
     now_micros: u64,
     mtime_min: u64,
 }
@@ -289,6 +305,7 @@ impl PropertyWriter {
             mount,
             locks: ListingLocks::default(),
             subfolders: Subfolders::new(),
+            top: SyncFolder::default(),
             now_micros: 0,
             mtime_min: 0,
         }
@@ -305,7 +322,7 @@ impl PropertyWriter {
             now_micros: caller.service().now_micros(),
             // Sync clients refuse a file whose modification time is 0.
             mtime_min: is_desktop(caller).into(),
-            ..Self::new(selection, depth, Mount::of(parts.uri.path()))
+            ..Self::new(selection, depth, Mount::of_request(parts))
         })
     }
 
@@ -319,6 +336,12 @@ impl PropertyWriter {
 
     fn needs_usage(&self) -> bool {
         self.has(LiveProperty::QuotaAvailable) || self.has(LiveProperty::QuotaUsed)
+    }
+
+    fn needs_links(&self) -> bool {
+        use LiveProperty::{Permissions, SharePermissions, ShareTypes};
+        self.mount.area == DavArea::Sync
+            && [Permissions, SharePermissions, ShareTypes].into_iter().any(|live| self.has(live))
     }
 
     fn needs_access(&self) -> bool {
@@ -341,6 +364,9 @@ impl PropertyWriter {
         if self.needs_access() {
             item.around.access = Some(Arc::new(WorkspaceAccess::of(caller, path)?));
         }
+        if self.needs_links() {
+            item.around.sharing = LinkMarks::of(caller, path)?.map(Arc::new);
+        }
         Ok(item)
     }
 
@@ -356,15 +382,16 @@ impl PropertyWriter {
         if !self.depth.has_members() {
             items.truncate(1);
         }
-        let members = Members::new(items, folder).with_stubs(std::mem::take(&mut self.subfolders));
-        let body = members.into_body([BEGIN, END], move |text, item| {
-            if skipped.as_ref() != Some(&item.path) {
-                self.write(text, item);
-            }
-        });
-        let headers =
-            [(CONTENT_TYPE, "application/xml; charset=utf-8"), (CACHE_CONTROL, "no-cache")];
-        (StatusCode::MULTI_STATUS, headers, body).into_response()
+        let members = Members::new(items, folder)
+            .with_stubs(std::mem::take(&mut self.subfolders))
+            .at_top_of(self.top.clone());
+        let body =
+            members.into_body(Prefixes::of(self.mount.area).multistatus(), move |text, item| {
+                if skipped.as_ref() != Some(&item.path) {
+                    self.write(text, item);
+                }
+            });
+        multistatus(body)
     }
 
     /// Writes the properties that an entry has, and lists the requested ones that it lacks.
@@ -377,6 +404,7 @@ impl PropertyWriter {
             now_micros: self.now_micros,
             mtime_min: self.mtime_min,
         };
+        let prefixes = Prefixes::of(mount.area);
         let mut found = Vec::new();
         let mut kept = BTreeSet::new();
         for (name, element) in properties_of(&item.entry).filter(|(name, _)| is_stored(name)) {
@@ -387,9 +415,9 @@ impl PropertyWriter {
             };
             if is_asked {
                 found.push(if self.selection == PropertySelection::Names {
-                    xml::element(&name, "")
+                    prefixes.element(&name, "")
                 } else {
-                    element.to_owned()
+                    prefixes.stored(&name, element)
                 });
                 kept.insert(name);
             }
@@ -399,7 +427,7 @@ impl PropertyWriter {
                 && let Some(element) = live.show(&shown)
             {
                 found.push(if self.selection == PropertySelection::Names {
-                    xml::element(&live.name(), "")
+                    prefixes.element(&live.name(), "")
                 } else {
                     element
                 });
@@ -408,29 +436,28 @@ impl PropertyWriter {
         }
         let missing: Vec<String> = match &self.selection {
             PropertySelection::Only(names) | PropertySelection::All(names) => {
-                names.difference(&kept).map(|name| xml::element(name, "")).collect()
+                names.difference(&kept).map(|name| prefixes.element(name, "")).collect()
             }
             PropertySelection::Names => Vec::new(),
         };
-        text.push_str(&format!("<D:response><D:href>{}</D:href>", xml::escaped(&item.href(mount))));
+        let mut content = String::new();
         if !found.is_empty() || missing.is_empty() {
-            text.push_str(&propstat(&found.concat(), StatusCode::OK, ""));
+            content.push_str(&prefixes.propstat(&found.concat(), StatusCode::OK, ""));
         }
         if !missing.is_empty() {
-            text.push_str(&propstat(&missing.concat(), StatusCode::NOT_FOUND, ""));
+            content.push_str(&prefixes.propstat(&missing.concat(), StatusCode::NOT_FOUND, ""));
         }
         if self.locks.has_more(&item.path, locks) {
-            text.push_str("<D:error><D:number-of-matches-within-limits/></D:error>");
+            content.push_str("<D:error><D:number-of-matches-within-limits/></D:error>");
         }
-        text.push_str("</D:response>");
+        text.push_str(&prefixes.response(&item.href(mount), &content));
     }
 }
 
-/// Renders a `propstat` element: properties, their status and an optional error element.
-pub(super) fn propstat(properties: &str, status: StatusCode, error: &str) -> String {
-    let reason = status.canonical_reason().unwrap_or_default();
-    let status = format!("<D:status>HTTP/1.1 {} {reason}</D:status>", status.as_u16());
-    format!("<D:propstat><D:prop>{properties}</D:prop>{status}{error}</D:propstat>")
+/// Wraps a multistatus document in a response.
+pub(super) fn multistatus(body: Body) -> Response {
+    let headers = [(CONTENT_TYPE, "application/xml; charset=utf-8"), (CACHE_CONTROL, "no-cache")];
+    (StatusCode::MULTI_STATUS, headers, body).into_response()
 }
 
 #[cfg(test)]

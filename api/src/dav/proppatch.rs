@@ -16,7 +16,7 @@ use roxmltree::Node;
 
 use super::live::LiveProperty;
 use super::path::Mount;
-use super::propfind::{BEGIN, END, propstat};
+use super::prefixes::Prefixes;
 use super::xml::{self, bad, elements, is_dav, name_of, standalone};
 use super::{context, refuse_workspace};
 use crate::app::Caller;
@@ -101,23 +101,27 @@ impl PropertyUpdate {
     }
 
     /// Renders the multistatus response with the status of each property.
-    fn answer(&self, href: &str) -> String {
+    fn answer(&self, href: &str, prefixes: Prefixes) -> String {
         let of = |names: &BTreeSet<PropertyName>, status, error| {
-            let elements: String = names.iter().map(|name| xml::element(name, "")).collect();
-            if elements.is_empty() { String::new() } else { propstat(&elements, status, error) }
+            let elements: String = names.iter().map(|name| prefixes.element(name, "")).collect();
+            if elements.is_empty() {
+                String::new()
+            } else {
+                prefixes.propstat(&elements, status, error)
+            }
         };
         let refused: BTreeSet<PropertyName> =
             self.protected.union(&self.invalid).cloned().collect();
         let others: BTreeSet<PropertyName> = self.names.difference(&refused).cloned().collect();
         let status =
             if refused.is_empty() { StatusCode::OK } else { StatusCode::FAILED_DEPENDENCY };
-        format!(
-            "{BEGIN}<D:response><D:href>{}</D:href>{}{}{}</D:response>{END}",
-            xml::escaped(href),
+        let content = [
             of(&self.protected, StatusCode::FORBIDDEN, PROTECTED),
             of(&self.invalid, StatusCode::CONFLICT, ""),
-            of(&others, status, "")
-        )
+            of(&others, status, ""),
+        ];
+        let [begin, end] = prefixes.multistatus();
+        [begin, &prefixes.response(href, &content.concat()), end].concat()
     }
 }
 
@@ -159,8 +163,9 @@ pub(super) async fn proppatch(
     }
     let update = read?;
     let headers = [(CONTENT_TYPE, "application/xml; charset=utf-8")];
-    Ok((StatusCode::MULTI_STATUS, headers, update.answer(&Mount::of(parts.uri.path()).href(path)))
-        .into_response())
+    let mount = Mount::of_request(parts);
+    let answer = update.answer(&mount.href(path), Prefixes::of(mount.area));
+    Ok((StatusCode::MULTI_STATUS, headers, answer).into_response())
 }
 
 #[cfg(test)]
@@ -200,7 +205,7 @@ mod tests {
             "<D:set><D:prop><a/><D:getetag>x</D:getetag>\
              <Z:Win32LastModifiedTime>now</Z:Win32LastModifiedTime></D:prop></D:set>",
         );
-        let text = update.expect("an update").answer("/dav/ws/f");
+        let text = update.expect("an update").answer("/dav/ws/f", super::Prefixes::Plain);
         for (element, status) in
             [("<a xmlns=\"\"/>", 424), ("<D:getetag/>", 403), ("<Win32LastModifiedTime", 409)]
         {

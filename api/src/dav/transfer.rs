@@ -148,7 +148,7 @@ fn parse_headers(from: &UserPath, parts: &Parts) -> Result<TransferHeaders, Fail
         condition: conditions::for_change(&parts.headers)?,
         ..TransferRequest::default()
     };
-    Ok(TransferHeaders { location: path::Mount::of(parts.uri.path()).href(&to), to, request })
+    Ok(TransferHeaders { location: path::Mount::of_request(parts).href(&to), to, request })
 }
 
 fn depth(headers: &HeaderMap) -> Result<Depth, Failure> {
@@ -170,8 +170,8 @@ fn transferred(
     Ok(if done.has_skipped { marked_as_skipping(response) } else { response })
 }
 
-/// Tells the client that a copy from the past lacks entries that the caller can no longer reach.
-pub(super) fn marked_as_skipping(response: Response) -> Response {
+/// Tells the client that entries were left out, such as those of the past that it cannot reach.
+pub(crate) fn marked_as_skipping(response: Response) -> Response {
     ([("x-skep-skipped", "true")], response).into_response()
 }
 

@@ -19,6 +19,7 @@ use crate::limits;
 use crate::ports::Random;
 use crate::request::conditions::RequestConditions;
 use crate::request::read_ahead::ReadAhead;
+use crate::request::sync_request::SyncRequest;
 
 /// The header that lets a client retry a request without having it executed twice.
 ///
@@ -61,6 +62,8 @@ pub struct RequestContext {
     pub(crate) keeps_version_ids: bool,
     /// Present if the request only reads.
     pub(crate) read_ahead: Option<Arc<ReadAhead>>,
+    /// Present if the request names a path in a sync folder.
+    pub(crate) sync: Option<Arc<SyncRequest>>,
     /// True if the whole body had arrived before the caller was authenticated.
     pub(crate) has_early_body: bool,
     asker: Arc<ClientIdentity>,
@@ -195,11 +198,17 @@ impl RequestContext {
             save_step_at: None,
             keeps_version_ids: false,
             read_ahead: None,
+            sync: None,
             has_early_body: false,
             asker: Arc::default(),
             wait: limits::METADATA_WAIT,
             deadline: Instant::now() + limits::METADATA_WAIT,
         }
+    }
+
+    /// Returns the facts that the security policies have tested.
+    pub(crate) fn tested_facts(&self) -> &RequestFacts {
+        self.sync.as_ref().and_then(|sync| sync.resolved.get()).unwrap_or(&self.facts).as_ref()
     }
 
     /// Records the login that the client claims, before it is verified.

@@ -8,6 +8,7 @@ mod messages;
 pub(crate) mod roles;
 pub(crate) mod search;
 pub(crate) mod summary;
+pub(crate) mod sync_layout;
 
 use skep_metadata::state::people::parse_role;
 use skep_metadata::state::resource_policy::Visibility;
@@ -30,6 +31,10 @@ pub(crate) fn routes() -> RouteTable {
         )
         .route("/user/roles/{login}", put(accounts::put_user_roles))
         .route("/skep/user/{login}/summary", get(summary::summary))
+        .route(
+            "/skep/user/{login}/sync-layout",
+            get(sync_layout::get_sync_layout).put(sync_layout::put_sync_layout),
+        )
         .route("/skep/people/check-import", post(import::check_import))
         .route("/role", post(search::search_roles))
         .route("/role/{uuid}", get(roles::get_role).put(roles::put_role).delete(roles::delete_role))

@@ -41,6 +41,7 @@ use crate::request::context::{
 use crate::request::facts::{facts_of, path_fact, path_without_secrets};
 use crate::request::headers::find;
 use crate::request::read_ahead::ReadAhead;
+use crate::request::sync_request::SyncRequest;
 use crate::{limits, metrics, s3};
 
 static REQUEST_ID: HeaderName = HeaderName::from_static(REQUEST_ID_HEADER);
@@ -151,6 +152,9 @@ impl Middleware {
         context.repeatable = repeatable.map(Arc::new);
         if stated != *context.conditions {
             context.conditions = Arc::new(stated);
+        }
+        if s3_address.is_none() {
+            context.sync = SyncRequest::of(request).map(Arc::new);
         }
         context.operator = request.extensions_mut().remove();
         let service = app.service();

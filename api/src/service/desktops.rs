@@ -11,10 +11,19 @@ pub(crate) mod workspaces;
 use skep_metadata::state::rights::{self, Action, Decision, Resource};
 
 use crate::app::Caller;
-use crate::error_code::Failure;
+use crate::error_code::{ErrorCode, Failure};
 
 /// The word in the user agents of Nextcloud's and ownCloud's desktop clients.
 const SYNC_CLIENT: &str = "mirall";
+
+/// The one reason for all stubs, so that it does not tell what has become of a workspace.
+pub(crate) const CLOSED: &str = "you have no access to this folder at present, so it is not \
+                                 synced; move any unsent changes out of it";
+
+/// Returns the refusal to open a stub.
+pub(crate) fn closed() -> Failure {
+    Failure::new(ErrorCode::Forbidden, CLOSED)
+}
 
 /// Returns true for a desktop sync client. Other programs would fail on a stub.
 pub(crate) fn is_desktop(caller: &Caller) -> bool {

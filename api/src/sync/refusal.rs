@@ -7,12 +7,9 @@ use crate::auth::rights::WriteTree;
 use crate::dav::path;
 use crate::error_code::{ErrorCode, Failure};
 use crate::request::dav_address::{DavAddress, DavArea};
-use crate::service::desktops::{closed_folders, is_desktop, workspaces};
+use crate::service::desktops::{CLOSED, closed_folders, is_desktop, workspaces};
 use crate::service::paths::user_path::UserPath;
 
-/// The one reason for all stubs, so that it does not tell what has become of a workspace.
-const CLOSED: &str = "you have no access to this folder at present, so it is not synced; move any \
-                      unsent changes out of it";
 const ONLY_LISTS: &str = "nothing can be stored here; move it into one of the folders that the \
                           server provides";
 
@@ -26,7 +23,7 @@ pub(super) struct NamedPaths {
 
 impl NamedPaths {
     pub(super) fn of(address: DavAddress<'_>, parts: &Parts) -> Self {
-        let path = path::decoded(address.below).ok().filter(|_| address.area == DavArea::Sync);
+        let path = path::of_request(parts).ok().filter(|_| address.area == DavArea::Sync);
         let creates = matches!(parts.method.as_str(), "PUT" | "MKCOL" | "LOCK");
         let target = path.clone().filter(|_| creates).or_else(|| path::destination(parts).ok());
         Self { path, target, is_listing: parts.method == "PROPFIND" }

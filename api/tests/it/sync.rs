@@ -1,5 +1,6 @@
 //! Tests the parts of the sync protocol that the command-line clients do not reach.
 
+pub(crate) mod apps;
 mod desktops;
 
 use serde_json::json;
@@ -63,9 +64,12 @@ async fn etags_change_with_the_rights_of_the_caller_only() {
     let etags = async || [get("", "getetag").await, get("common-files/d", "getetag").await];
     let cell = node.create_cell(&admin.token, "Work", &["common-files/d"], &[(&ana.id, "r")]).await;
     let shared = format!("{}/f", cell.slug);
-    for (path, letters) in
-        [("", "G"), ("common-files", "GCK"), ("common-files/d/f", "GDNVW"), (shared.as_str(), "G")]
-    {
+    for (path, letters) in [
+        ("", "GCK"),
+        ("common-files", "GCK"),
+        ("common-files/d/f", "RGDNVW"),
+        (shared.as_str(), "G"),
+    ] {
         assert_eq!(get(path, "oc:permissions").await, letters, "{path}");
     }
     assert_ne!(get(&shared, "oc:id").await, get("common-files/d/f", "oc:id").await);

@@ -273,6 +273,7 @@ fn identity(transaction: &mut Transaction<'_>, command: &IdentityCommand) -> Res
         What::SetMembers(command) => membership::set_members(transaction, command),
         What::DeleteUser(command) => user::delete(transaction, command),
         What::PutDesktopWorkspaces(command) => desktop::put(transaction, command),
+        What::PutSyncLayout(command) => desktop::put_layout(transaction, command),
         What::SetPassword(command) => user::set_password(transaction, command),
         What::PutGrants(command) => grant::put_many(transaction, command),
         What::PutGrant(command) => grant::put(transaction, command),

@@ -111,6 +111,7 @@ fn find(sight: &Sight<'_>, query: &Query) -> Result<Found, StateError> {
         Some(What::Repair(query)) => queues::repair(state, query),
         Some(What::Locate(query)) => locate::one(sight, query),
         Some(What::LocateMany(query)) => locate::many(sight, query),
+        Some(What::LocateByPrefix(prefix)) => locate::by_prefix(sight, prefix),
         Some(What::Walk(query)) => walk::walk(sight, query),
         Some(What::Keys(query)) => list_keys::list(sight, query),
         Some(What::Multipart(query)) => multipart::answer(state, query).map(Found::Multipart),

@@ -15,15 +15,17 @@ use futures_util::stream;
 use skep_metadata::state::rights::bits;
 use skep_metadata::wire::meta::v1::{Entry, EntryKind};
 
+use crate::dav::link_marks::LinkMarks;
 use crate::dav::owncloud::WorkspaceAccess;
 use crate::dav::path::Mount;
-use crate::error_code::Failure;
+use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::wire::log;
 use crate::ports::BodyError;
 use crate::service::content::quota::Usage;
 use crate::service::files::listing::FolderReader;
 use crate::service::files::tree::is_folder;
 use crate::service::paths::user_path::UserPath;
+use crate::service::sync_folder::SyncFolder;
 
 /// The number of buffered bytes at which a piece of the response is sent.
 const PIECE_BYTES: usize = 32 * 1024;
@@ -47,6 +49,9 @@ pub(crate) struct ListedEntry {
 pub(in crate::dav) struct Surroundings {
     pub(in crate::dav) usage: Option<Usage>,
     pub(in crate::dav) access: Option<Arc<WorkspaceAccess>>,
+    pub(in crate::dav) sharing: Option<Arc<LinkMarks>>,
+    /// The name of a stub in a home. Its slug may belong to another workspace by now.
+    pub(in crate::dav) shown_as: Option<UserPath>,
 }
 
 impl ListedEntry {
@@ -68,11 +73,16 @@ impl ListedEntry {
             rights: Some(bits::READ),
             ..Entry::default()
         };
-        Self { path, entry, around: Surroundings { usage: None, access } }
+        Self { path, entry, around: Surroundings { access, ..Surroundings::default() } }
+    }
+
+    /// Returns the path as the client sees it.
+    pub(in crate::dav) fn shown(&self, mount: &Mount) -> UserPath {
+        self.around.shown_as.clone().unwrap_or_else(|| mount.shown(&self.path))
     }
 
     pub(in crate::dav) fn href(&self, mount: &Mount) -> String {
-        mount.href(&self.path) + if is_folder(&self.entry) { "/" } else { "" }
+        mount.href_of_shown(&self.shown(mount)) + if is_folder(&self.entry) { "/" } else { "" }
     }
 }
 
@@ -85,6 +95,8 @@ pub(in crate::dav) struct Members {
     /// The subfolders that the pages have not had yet. Those that remain are stubs.
     unseen: Subfolders,
     around: Surroundings,
+    /// The sync folder whose top is listed, if any.
+    top: SyncFolder,
 }
 
 impl Members {
@@ -92,12 +104,24 @@ impl Members {
     pub(in crate::dav) fn new(known: Vec<ListedEntry>, folder: Option<FolderReader>) -> Self {
         let around = known.first().map(|first| first.around.clone()).unwrap_or_default();
         let unseen = Subfolders::new();
-        Self { known: known.into_iter(), page: IntoIter::default(), folder, unseen, around }
+        Self {
+            known: known.into_iter(),
+            page: IntoIter::default(),
+            folder,
+            unseen,
+            around,
+            top: SyncFolder::default(),
+        }
     }
 
     /// Adds a stub for each of these subfolders that the folder's listing lacks.
     pub(super) fn with_stubs(self, unseen: Subfolders) -> Self {
         Self { unseen, ..self }
+    }
+
+    /// Makes the listing fail at a member that has got a taken name since the request began.
+    pub(in crate::dav) fn at_top_of(self, top: SyncFolder) -> Self {
+        Self { top, ..self }
     }
 
     /// Writes all entries between two texts. The second is sent only if the whole folder was read.
@@ -129,14 +153,23 @@ impl Members {
         loop {
             if let Some(entry) = self.page.find(|entry| !entry.is_bin()) {
                 self.unseen.remove(&entry.name);
-                let path = folder.place().path().child(&entry.name)?;
+                let path = member_path(&self.top, folder, &entry.name)?;
                 return Ok(Some(ListedEntry { path, entry, around: self.around.clone() }));
             }
             let Some(page) = Box::pin(folder.next_page()).await? else { break };
             self.page = page.into_iter();
         }
         let Some((name, id)) = self.unseen.pop_first() else { return Ok(None) };
-        let path = folder.place().path().child(&name)?;
+        let path = member_path(&self.top, folder, &name)?;
         Ok(Some(ListedEntry::stub(path, id, self.around.access.clone())))
     }
+}
+
+fn member_path(top: &SyncFolder, folder: &FolderReader, name: &str) -> Result<UserPath, Failure> {
+    let path = folder.place().path().child(name)?;
+    if top.listed(&path).is_none() {
+        let why = format!("{path}: this has no name in the sync folder yet; try again");
+        return Err(Failure::new(ErrorCode::Conflict, why));
+    }
+    Ok(path)
 }

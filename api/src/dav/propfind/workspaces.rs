@@ -73,9 +73,15 @@ async fn adjust_for_desktop(caller: &Caller, items: &mut Vec<ListedEntry>) -> Re
     let list = show(caller, open).await?;
     items.retain(|item| item.path.slug().is_none_or(|slug| !list.twins.contains(slug)));
     for stub in list.stubs {
-        let access = Arc::new(WorkspaceAccess::of_stub(stub.id.clone()));
+        let access = Arc::new(WorkspaceAccess::of_stub(caller, stub.id.clone()));
         let path = UserPath::default().child(&stub.slug)?;
-        items.push(ListedEntry::stub(path, stub.id, Some(access)));
+        let mut item = ListedEntry::stub(path, stub.id.clone(), Some(access));
+        if let Some(home) = caller.sync_folder().home() {
+            let named = caller.sync_folder().workspace(&stub.id).filter(|it| it.id != home.id);
+            let Some(named) = named else { continue };
+            item.around.shown_as = Some(UserPath::default().child(&named.name)?);
+        }
+        items.push(item);
     }
     Ok(())
 }

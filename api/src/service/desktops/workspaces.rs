@@ -11,6 +11,7 @@ use std::sync::Arc;
 use skep_metadata::level::Level;
 use skep_metadata::state::limits::DESKTOP_WORKSPACES_MAX;
 use skep_metadata::state::rights::{self, Resource, Target};
+use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     DesktopWorkspace, Entry, PutDesktopWorkspaces, WorkspaceRecord, WorkspaceRoot, WorkspaceScope,
     identity_command,
@@ -65,7 +66,7 @@ pub(crate) async fn show(
         synced.add(workspace);
     }
     shown.truncate(DESKTOP_WORKSPACES_MAX);
-    mark_overlaps(caller, &mut shown)?;
+    mark_overlaps(caller.view(), &mut shown)?;
     if shown != was.workspaces && caller.service().metadata().level() >= Level::THREE {
         // Syncing must go on while a disk is full. The next listing tries again.
         if let Err(failure) = store(caller, shown, was.changed_at).await {
@@ -87,6 +88,9 @@ pub(crate) async fn is_in_stub(caller: &Caller, path: &UserPath) -> Result<bool,
 
 /// Returns true if the caller gets the same id for an entry in this and in other workspaces.
 pub(crate) fn shares_ids(caller: &Caller, workspace: &WorkspaceRecord) -> Result<bool, Failure> {
+    if let Some(named) = caller.sync_folder().workspace(&workspace.id) {
+        return Ok(workspace.scope() == WorkspaceScope::Admin && !named.overlaps);
+    }
     if !is_desktop(caller) || workspace.scope() != WorkspaceScope::Admin {
         return Ok(false);
     }
@@ -111,7 +115,8 @@ fn still_shown(
             shown.push(DesktopWorkspace { slug: (*slug).clone(), missing_since: 0, ..workspace });
             continue;
         }
-        if taken.contains(&workspace.slug) {
+        // In a home, the later workspace has got another name.
+        if taken.contains(&workspace.slug) && !caller.sync_folder().has_home() {
             continue;
         }
         // A condition leaves the date alone, so desktops in different places never fight over it.
@@ -131,11 +136,14 @@ fn still_shown(
 }
 
 /// Marks each admin workspace that overlaps one that was shown earlier, which thus keeps its ids.
-fn mark_overlaps(caller: &Caller, shown: &mut [DesktopWorkspace]) -> Result<(), Failure> {
+pub(crate) fn mark_overlaps(
+    view: &SystemView,
+    shown: &mut [DesktopWorkspace],
+) -> Result<(), Failure> {
     let mut roots = BTreeSet::new();
     let mut chains = BTreeSet::new();
     for workspace in shown {
-        let record = caller.view().shared_workspace(record_id(&workspace.id))?;
+        let record = view.shared_workspace(record_id(&workspace.id))?;
         let Some(record) = record.filter(|record| !is_cell(record)) else { continue };
         let own = |root: &WorkspaceRoot| (root.datasource, root.entry.clone());
         let above = |root: &WorkspaceRoot| {

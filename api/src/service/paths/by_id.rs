@@ -3,6 +3,7 @@
 //! Invariant: an id outside the caller's workspaces is indistinguishable from one that does not
 //! exist.
 
+pub(crate) mod by_prefix;
 pub(crate) mod entry_finder;
 
 use std::collections::BTreeMap;

@@ -1,5 +1,7 @@
 //! Tests the answers on which it depends whether a desktop client keeps its unsent work.
 
+mod home;
+
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
@@ -119,6 +121,11 @@ impl<'a> Client<'a> {
     }
 }
 
+async fn set_top(node: &Node, login: &str, top: &str) {
+    let url = format!("/a/skep/user/{login}/sync-layout");
+    node.call_as(&node.admin().await, "PUT", &url, json!({"Top": top})).await;
+}
+
 async fn uuid(node: &Node, path: &str) -> String {
     let stat = node.dav("GET", &format!("/a/tree/stat/{path}"), &[], "").await.json();
     text_of(&stat["Node"]["Uuid"])
@@ -151,6 +158,8 @@ async fn grant(node: &Node, slug: &str, permission: &str) {
 async fn every_folder_takes_new_files_and_a_refusal_has_a_reason() {
     let node = Node::start().await;
     let (admin, ana) = (node.admin().await, node.person("ana").await);
+    set_top(&node, "ana", "workspaces").await;
+    set_top(&node, "admin", "workspaces").await;
     for path in ["a/sub/f", "b/f", "c/f"] {
         node.dav("PUT", &format!("/a/skep/files/personal-files/{path}"), &[], "x").await;
     }
@@ -195,6 +204,8 @@ async fn every_folder_takes_new_files_and_a_refusal_has_a_reason() {
 async fn a_workspace_stays_listed_for_as_long_as_a_condition_closes_it() {
     let node = Node::start().await;
     let (ana, bob) = (node.person("ana").await, node.person("bob").await);
+    set_top(&node, "ana", "workspaces").await;
+    set_top(&node, "bob", "workspaces").await;
     let desktop = Client::desktop(&node, &ana);
     desktop.expect(201, &["PUT common-files/f"]).await;
     let before = desktop.list("").await;
@@ -247,8 +258,15 @@ async fn a_folder_that_a_condition_closes_stays_listed_and_a_denied_one_does_not
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn ended_access_leaves_the_same_stub_for_thirty_days() {
+    for top in ["home", "workspaces"] {
+        Box::pin(end_access(top)).await;
+    }
+}
+
+async fn end_access(top: &str) {
     let node = Node::start().await;
     let (admin, ana) = (node.admin().await, node.person("ana").await);
+    set_top(&node, "ana", top).await;
     let mut cells = Vec::new();
     for name in ["ended", "emptied"] {
         let folder = format!("personal-files/{name}");
@@ -289,8 +307,9 @@ async fn ended_access_leaves_the_same_stub_for_thirty_days() {
     desktop.expect_stub("", "revoked", &before["revoked"]).await;
     assert_eq!(recorded().unwrap(), second, "a listing without news writes nothing");
     node.skip_seconds(2 * DAY_SECONDS).await;
-    let left = Vec::from_iter(desktop.list("").await.into_keys());
-    assert_eq!(left, ["", "common-files", "personal-files", "returned"]);
+    let mut left = desktop.list("").await;
+    assert_eq!(left.remove("personal-files").is_some(), top == "workspaces");
+    assert_eq!(Vec::from_iter(left.into_keys()), ["", "common-files", "returned"]);
     desktop.expect(404, &["PROPFIND revoked"]).await;
     node.stop().await;
 }
@@ -299,6 +318,7 @@ async fn ended_access_leaves_the_same_stub_for_thirty_days() {
 async fn a_new_workspace_takes_the_name_of_a_stub() {
     let node = Node::start().await;
     let (admin, ana) = (node.admin().await, node.person("ana").await);
+    set_top(&node, "ana", "workspaces").await;
     workspace(&node, "team", "one").await;
     let desktop = Client::desktop(&node, &ana);
     let before = desktop.list("").await;
@@ -312,9 +332,16 @@ async fn a_new_workspace_takes_the_name_of_a_stub() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn ids_and_etags_survive_moves_between_workspaces_that_do_not_overlap() {
+    for top in ["home", "workspaces"] {
+        Box::pin(move_between_workspaces(top)).await;
+    }
+}
+
+async fn move_between_workspaces(top: &str) {
     let node = Node::start().await;
     let worker = node.start_worker();
     let ana = node.person("ana").await;
+    set_top(&node, "ana", top).await;
     workspace(&node, "team", "team").await;
     let desktop = Client::desktop(&node, &ana);
     desktop.list("").await;

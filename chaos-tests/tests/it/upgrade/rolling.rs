@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use skep_chaos_tests::client::{Client, Outcome};
+use skep_chaos_tests::cluster::PASSWORD;
 use skep_chaos_tests::content::random_bytes;
 use skep_chaos_tests::manual_cluster::ManualCluster;
 use skep_chaos_tests::processes::skep_binary;
@@ -18,6 +19,7 @@ use tokio::task::JoinHandle;
 use super::release::{Release, format_at, newest_level};
 use super::{LIMIT, assert_intact, command, edit, json, output, refused, skep, succeeds};
 use crate::backup::settled;
+use crate::programs::{has, program, run};
 
 /// The number of commands after which a group takes a snapshot and shortens its log.
 const SNAPSHOT_COMMANDS: usize = 100;
@@ -100,6 +102,35 @@ async fn the_level_rises_by_itself_after_five_minutes() {
     .await;
     assert!(started.elapsed() >= probation);
     assert_eq!(json(&cluster, 0, "upgrade status").await["level"], newest_level());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_synced_folder_keeps_its_files_and_its_unsent_edits() {
+    let test = "a_synced_folder_keeps_its_files_and_its_unsent_edits";
+    if is_short_run(test) || !has(test, "command -v nextcloudcmd").await {
+        return;
+    }
+    // The first release had no addresses for sync clients.
+    for release in Release::to_run(test).into_iter().filter(|it| it.level > 1) {
+        let mut cluster = ManualCluster::new(1).await;
+        let folder = tempfile::tempdir().unwrap();
+        form(&mut cluster, &release.binary(), 1).await;
+        sync(&cluster, folder.path(), 0).await;
+        cluster.stop(0);
+        cluster.start(0).await;
+        sync(&cluster, folder.path(), 1).await;
+        succeeds(&cluster, 0, "upgrade finish").await;
+        for stage in [2, 3] {
+            sync(&cluster, folder.path(), stage).await;
+        }
+    }
+}
+
+async fn sync(cluster: &ManualCluster, folder: &Path, stage: usize) {
+    let mut python = program("python3");
+    python.current_dir("clients").args(["-B", "desktops.py", "across_upgrade", "nextcloudcmd"]);
+    python.arg(folder).arg(stage.to_string());
+    run(python.env("NODES", cluster.client(0).base()).env("PASSWORD", PASSWORD)).await;
 }
 
 async fn form(cluster: &mut ManualCluster, binary: &Path, nodes: usize) {

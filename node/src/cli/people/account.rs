@@ -57,6 +57,15 @@ pub(in crate::cli) enum AccountCommand {
     SignOut(NamedUser),
     /// Removes the second factors of a user who has lost them.
     RemoveFactors(NamedUser),
+    /// Shows or changes what the top of a user's sync folder is.
+    SyncLayout {
+        #[command(flatten)]
+        user: NamedUser,
+        /// The new top: the personal files, or the list of workspaces. Remove the account from all
+        /// its sync clients first, and afterwards sync into an empty folder.
+        #[arg(value_parser = ["home", "workspaces"])]
+        top: Option<String>,
+    },
     /// Disables a user, and hands their cells and links to someone else or ends them.
     HandOver {
         #[command(flatten)]
@@ -74,7 +83,9 @@ pub(in crate::cli) enum AccountCommand {
 }
 
 pub(in crate::cli) fn run(command: &AccountCommand) -> Result<(), CliError> {
-    use AccountCommand::{HandOver, Invite, Move, Profile, RemoveFactors, Sessions, Show, SignOut};
+    use AccountCommand::{
+        HandOver, Invite, Move, Profile, RemoveFactors, Sessions, Show, SignOut, SyncLayout,
+    };
     let (Show(user)
     | Move { user, .. }
     | Profile { user, .. }
@@ -82,6 +93,7 @@ pub(in crate::cli) fn run(command: &AccountCommand) -> Result<(), CliError> {
     | Sessions(user)
     | SignOut(user)
     | RemoveFactors(user)
+    | SyncLayout { user, .. }
     | HandOver { user, .. }) = command;
     let (target, name) = (&user.target, encoded(&user.login));
     // Fetch the user first. This fails for a mistyped login, for which the PUT below would create a
@@ -102,6 +114,15 @@ pub(in crate::cli) fn run(command: &AccountCommand) -> Result<(), CliError> {
             let answer = target.get(&format!("/a/skep/sessions?user={name}"))?;
             target.list(items(&answer["Sessions"]), &SESSION_COLUMNS, "no session");
             return Ok(());
+        }
+        SyncLayout { top: None, .. } => {
+            let answer = target.get(&format!("/a/skep/user/{name}/sync-layout"))?;
+            target.report(&answer, &text(&answer["Top"]));
+            return Ok(());
+        }
+        SyncLayout { top, .. } => {
+            let call = format!("PUT /a/skep/user/{name}/sync-layout");
+            (call, json!({"Top": top}), "set the sync layout of")
         }
         Move { group, .. } => (put, json!({"GroupPath": group}), "moved"),
         Profile { profile, .. } => (put, json!({"Attributes": {"profile": profile}}), "updated"),

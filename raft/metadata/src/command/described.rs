@@ -307,8 +307,11 @@ fn identity(what: &identity_command::What) -> Option<AuditDescription<'static>> 
         What::PutAuditSettings(_) => AuditDescription::other("put-audit-settings", String::new()),
         // The request that used the token has a more informative audit record.
         What::ExtendToken(_) => return None,
-        // It changes no right, and follows from a listing.
-        What::PutDesktopWorkspaces(_) => return None,
+        What::PutSyncLayout(put) if put.is_switch => {
+            AuditDescription::other("switch-sync-layout", hex(&put.user))
+        }
+        // They change no right, and follow from a listing.
+        What::PutDesktopWorkspaces(_) | What::PutSyncLayout(_) => return None,
         What::ExpireTokens(_) | What::NoteRefusal(_) | What::AdvanceAuditArchive(_) => return None,
     })
 }

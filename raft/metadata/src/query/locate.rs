@@ -8,8 +8,13 @@ use crate::state::path::{self, Located};
 use crate::state::reach::Sight;
 use crate::state::rights::bits;
 use crate::state::{bin_role, entry, freed_name, limits, read};
-use crate::store::StateError;
+use crate::store::{Direction, StateError};
 use crate::wire::meta::v1::{LocateAnswer, LocateManyAnswer, LocateManyQuery, LocateQuery};
+
+/// The length of the prefix by which entries are found.
+const PREFIX_BYTES: usize = 6;
+/// The most entries that one prefix finds. Nearly always, they are of one lineage.
+const PREFIX_MATCHES_MAX: usize = 64;
 
 pub(super) fn one(sight: &Sight<'_>, query: &LocateQuery) -> Result<Found, StateError> {
     let Ok(entry) = EntryId::try_from(query.entry.as_ref()) else { return Ok(absent(0)) };
@@ -42,6 +47,19 @@ pub(super) fn many(sight: &Sight<'_>, query: &LocateManyQuery) -> Result<Found, 
             (one.names, one.recycled_from) = Default::default();
         }
         found.push(one);
+    }
+    Ok(Found::LocateMany(LocateManyAnswer { found }))
+}
+
+pub(super) fn by_prefix(sight: &Sight<'_>, prefix: &[u8]) -> Result<Found, StateError> {
+    let Ok(prefix) = <[u8; PREFIX_BYTES]>::try_from(prefix) else { return Ok(absent(0)) };
+    let mut found = Vec::new();
+    let rows = read::rows::<ByIdKey>(sight.state, &[&prefix], Direction::Forward);
+    for row in rows.take(limits::PAGE_MAX) {
+        found.extend(show(sight, path::locate(sight.state, row?.0.entry)?)?);
+        if found.len() == PREFIX_MATCHES_MAX {
+            break;
+        }
     }
     Ok(Found::LocateMany(LocateManyAnswer { found }))
 }

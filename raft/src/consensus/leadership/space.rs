@@ -219,6 +219,8 @@ fn is_allowed_identity_command(what: &identity_command::What) -> bool {
         | What::DeleteUser(_)
         | What::DeleteToken(_)
         | What::ExpireTokens(_) => true,
+        // Sync clients can neither list nor delete until their folders have names.
+        What::PutSyncLayout(_) => true,
         What::SignIn(command) => !matches!(command.what, Some(SignIn::QueueMails(_))),
         // Administrators must be able to take rights away. That can mean adding a denial, so these
         // commands are allowed although they may grow the state.

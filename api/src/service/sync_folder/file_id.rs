@@ -1,0 +1,54 @@
+//! The number by which Nextcloud's apps name a file: `oc:fileid`.
+//!
+//! It is the start of the entry's lineage, so it survives saves, restores and all moves.
+
+use std::fmt;
+use std::str::FromStr;
+
+use skep_metadata::level::Level;
+
+use crate::app::Caller;
+use crate::error_code::Failure;
+use crate::service::paths::by_id::by_prefix::place_of_prefix;
+use crate::service::paths::place::Place;
+
+/// The first 48 bits of an id, which fit into a number of JavaScript.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct FileId([u8; 6]);
+
+impl FileId {
+    /// Takes the id of an entry or, for the top of a workspace, that of the workspace.
+    pub(crate) fn of(id: &[u8]) -> Self {
+        Self(id.first_chunk().copied().unwrap_or_default())
+    }
+
+    pub(crate) fn number(self) -> u64 {
+        self.0.iter().fold(0, |number, byte| (number << 8) | u64::from(*byte))
+    }
+
+    /// Finds the entry. One that the caller may not read is not found, and below level 3 none is.
+    pub(crate) async fn find(self, caller: &Caller) -> Result<Place, Failure> {
+        let mut found = None;
+        if caller.service().metadata().level() >= Level::THREE {
+            found = Box::pin(place_of_prefix(caller, &self.0)).await?;
+        }
+        found.ok_or_else(|| Failure::not_found(&format!("the file {self}")))
+    }
+}
+
+impl fmt::Display for FileId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(&self.number(), f)
+    }
+}
+
+impl FromStr for FileId {
+    type Err = Failure;
+
+    fn from_str(text: &str) -> Result<Self, Failure> {
+        match text.parse().map(u64::to_be_bytes) {
+            Ok([0, 0, bytes @ ..]) => Ok(Self(bytes)),
+            _ => Err(Failure::not_found("the file with this id")),
+        }
+    }
+}
