@@ -80,7 +80,7 @@ impl Node {
     ) -> TestResponse {
         let mut request = Request::builder().method(method).uri(path).header("host", "here");
         for (name, value) in headers {
-            request = request.header(*name, *value);
+            request = request.header(*name, value.as_bytes());
         }
         self.send(request.body(Body::from(body.to_owned())).expect("a request")).await
     }
