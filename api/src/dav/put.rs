@@ -12,6 +12,7 @@ use crate::app::Caller;
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::put_headers::{DescribedUpload, MTIME};
 use crate::request::dav_address::DavArea;
+use crate::request::headers::find;
 use crate::service::content::PutResult;
 use crate::service::paths::user_path::UserPath;
 
@@ -29,9 +30,21 @@ pub(super) async fn put(
             format!("{path}/: a path that ends in a slash names a folder"),
         ));
     }
-    let upload = DescribedUpload::of(&parts.headers)?;
+    let mut upload = DescribedUpload::of(&parts.headers)?;
+    upload.request.recursive = creates_parents(caller, path, parts);
     let put = upload.store(caller, path, body).await?;
     written(caller, path, parts, &put)
+}
+
+/// Returns true if an upload asks for its missing folders, and the policies allow MKCOL for each.
+pub(crate) fn creates_parents(caller: &Caller, path: &UserPath, parts: &Parts) -> bool {
+    let is_set = |name: &str| find(&parts.headers, name).is_some_and(|value| value == "1");
+    let is_allowed =
+        |length| caller.as_if("MKCOL", &format!("/dav/{}", path.prefix(length))).is_ok();
+    // Programs use both spellings.
+    (is_set("x-nc-webdav-auto-mkcol") || is_set("x-nc-webdav-automkcol"))
+        && !caller.identity().link
+        && (2..path.names().len()).all(is_allowed)
 }
 
 /// Builds the response for a file or folder that has been written.

@@ -14,7 +14,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::files::properties::PropertyName;
 
-/// The WebDAV namespace. Responses bind it to the prefix `D`.
+/// The WebDAV namespace.
 pub(super) const DAV: &str = "DAV:";
 const XML: &str = "http://www.w3.org/XML/1998/namespace";
 
@@ -218,22 +218,6 @@ pub(crate) fn escaped(text: &str) -> String {
         }
     }
     safe
-}
-
-/// Wraps `content`, which must already be XML, in an element. The enclosing document must bind `D`
-/// to the WebDAV namespace.
-pub(super) fn element(name: &PropertyName, content: &str) -> String {
-    let PropertyName { namespace, local } = name;
-    let (tag, declared) = if namespace == DAV {
-        (format!("D:{local}"), String::new())
-    } else {
-        (local.clone(), format!(" xmlns=\"{}\"", escaped(namespace)))
-    };
-    if content.is_empty() {
-        format!("<{tag}{declared}/>")
-    } else {
-        format!("<{tag}{declared}>{content}</{tag}>")
-    }
 }
 
 #[cfg(test)]

@@ -9,15 +9,21 @@ pub(crate) enum DavArea {
     Sync,
     /// The unfinished uploads of sync clients.
     Uploads,
+    /// The recycle bins, for Nextcloud's apps.
+    Bin,
+    /// The old versions of files, for those apps.
+    Versions,
     Link,
 }
 
 /// The names with which each area begins. `*` is a login or a link's hash.
-const PREFIXES: [(&[&str], DavArea); 5] = [
+const PREFIXES: [(&[&str], DavArea); 7] = [
     (&["dav"], DavArea::Plain),
     (&["remote.php", "webdav"], DavArea::Sync),
     (&["remote.php", "dav", "files", "*"], DavArea::Sync),
     (&["remote.php", "dav", "uploads", "*"], DavArea::Uploads),
+    (&["remote.php", "dav", "trashbin", "*"], DavArea::Bin),
+    (&["remote.php", "dav", "versions", "*"], DavArea::Versions),
     (&["public", "*", "dav"], DavArea::Link),
 ];
 

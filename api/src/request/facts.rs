@@ -12,6 +12,7 @@ use http::header::{CONTENT_TYPE, HOST, HeaderName, USER_AGENT};
 use percent_encoding::percent_decode_str;
 use skep_metadata::wire::meta::v1::RequestFacts;
 
+use super::app_call::AppCall;
 use super::cookies;
 use super::dav_address::{DavAddress, DavArea, destination_of};
 use crate::limits;
@@ -74,7 +75,11 @@ fn equivalent(request: &Request) -> (&str, Cow<'_, str>) {
         (_, "/index.php/login/v2/poll") => (method, "/a/auth/token/personal".into()),
         (_, "/index.php/apps/oauth2/authorize") => (method, "/oidc/oauth2/auth".into()),
         (_, "/index.php/apps/oauth2/api/v1/token") => (method, "/oidc/oauth2/token".into()),
-        _ => (method, path.into()),
+        (Some(DavAddress { area: DavArea::Plain, .. }), _) => (method, path.into()),
+        _ => {
+            let (method, path) = AppCall::of(method, path).map_or((method, path), |it| it.twin());
+            (method, path.into())
+        }
     }
 }
 

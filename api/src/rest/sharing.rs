@@ -13,7 +13,6 @@ use axum::response::Response;
 use http::HeaderMap;
 use http::header::{ETAG, IF_MATCH};
 use skep_metadata::wire::meta::v1::{ResourcePolicy, WorkspaceScope};
-use skep_placement::ids::RecordId;
 use utoipa::OpenApi;
 
 use super::messages::{DoneResponse, PolicyMessage, SentNode};
@@ -25,7 +24,7 @@ use crate::limits;
 use crate::rest::people::policies_of;
 use crate::service::revision::{check_fixed, check_revision};
 use crate::service::sharing::roots::Selected;
-use crate::service::sharing::{Share, no_share, viewer};
+use crate::service::sharing::{Share, check_texts, reread, viewer};
 
 #[derive(OpenApi)]
 #[openapi(paths(
@@ -121,13 +120,6 @@ fn etag(share: &Share) -> String {
     format!("\"{}\"", share.record.changed_at)
 }
 
-/// Reads a share again after the caller has changed it.
-async fn reread(caller: &Caller, id: RecordId) -> Result<(Caller, Share), Failure> {
-    let caller = caller.refreshed(&caller.context().continued()).await?;
-    let share = Share::read(caller.view(), id)?.ok_or_else(no_share)?;
-    Ok((caller, share))
-}
-
 async fn card_response(caller: &Caller, share: &Share) -> RestResult {
     let mut response = if share.is_link() {
         answer(cards::link(caller, share).await?)
@@ -164,15 +156,4 @@ fn done(message: &str) -> Response {
 
 fn bad(why: impl Into<String>) -> Failure {
     Failure::new(ErrorCode::BadRequest, why)
-}
-
-/// Checks the lengths of a share's label and description.
-fn check_texts(label: &str, description: &str) -> Result<(), Failure> {
-    let (label_max, text_max) = (limits::SHARE_LABEL_BYTES, limits::SHARE_TEXT_BYTES);
-    if label.len() > label_max || description.len() > text_max {
-        return Err(bad(format!(
-            "Label has at most {label_max} bytes, and Description {text_max}"
-        )));
-    }
-    Ok(())
 }

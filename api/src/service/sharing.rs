@@ -44,6 +44,7 @@ use crate::app::Caller;
 use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::{Administer, Authorized, ChangeAccount, Cluster, Subject};
 use crate::error_code::{ErrorCode, Failure};
+use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::people::identity::record_id;
 
@@ -208,6 +209,7 @@ impl Share {
             new.rights & !old.rights != 0
                 || is_raised(old.downloads_max, new.downloads_max)
                 || new.hash != old.hash
+                || (new.shows_documents && !old.shows_documents)
                 || (new.password_phc != old.password_phc && !old.password_phc.is_empty())
                 || (old.only_recipients && !new.only_recipients)
                 || new.recipients.iter().any(|recipient| !old.recipients.contains(recipient))
@@ -350,6 +352,26 @@ fn authorize(caller: &Caller, operation: ShareOperation) -> Result<ShareProof, F
 pub(crate) fn viewer(caller: &Caller) -> Result<Viewer, Failure> {
     let _has_account = caller.own::<ChangeAccount>()?;
     Viewer::asking(caller.view(), caller.who())
+}
+
+/// Reads a share again after the caller has changed it.
+pub(crate) async fn reread(caller: &Caller, id: RecordId) -> Result<(Caller, Share), Failure> {
+    let caller = caller.refreshed(&caller.context().continued()).await?;
+    let share = Share::read(caller.view(), id)?.ok_or_else(no_share)?;
+    Ok((caller, share))
+}
+
+/// Checks the lengths of a share's label and description.
+///
+/// Public: it is a pure function.
+pub(crate) fn check_texts(label: &str, description: &str) -> Result<(), Failure> {
+    let (label_max, text_max) = (limits::SHARE_LABEL_BYTES, limits::SHARE_TEXT_BYTES);
+    if label.len() > label_max || description.len() > text_max {
+        return Err(bad(format!(
+            "Label has at most {label_max} bytes, and Description {text_max}"
+        )));
+    }
+    Ok(())
 }
 
 async fn propose(

@@ -2,18 +2,18 @@
 //! Nextcloud calls them the OCS API and login flow v2.
 
 use axum::Router;
-use axum::extract::{Path, Query, Request, State};
+use axum::extract::{Query, Request, State};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{any, get, post};
-use http::{HeaderMap, Method, StatusCode};
+use axum::routing::{get, post};
+use http::{HeaderMap, StatusCode};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use skep_metadata::wire::meta::v1::TokenKind;
 
+use super::capabilities::{capabilities, status};
 use crate::app::{App, Caller};
 use crate::auth::rights::ReadTree;
 use crate::auth::steps;
-use crate::dav::{self, owncloud};
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::site::Site;
 use crate::exchange::wire::{Context, RestResult, answer};
@@ -33,53 +33,10 @@ pub(super) fn routes() -> Router<App> {
         .route("/index.php/204", get(|| async { StatusCode::NO_CONTENT }))
         .route("/index.php/login/v2", post(begin_sign_in))
         .route("/index.php/login/v2/poll", post(poll))
-        .route("/ocs/{version}/{*call}", any(ocs))
 }
 
-/// Describes the server. Clients choose their features by the version, so it is not Skep's own.
-fn status() -> Value {
-    json!({
-        "installed": true, "maintenance": false, "needsDbUpgrade": false, "edition": "",
-        "version": "28.0.0.0", "versionstring": "28.0.0", "productname": "Skep",
-    })
-}
-
-fn capabilities() -> Value {
-    let checksums = owncloud::CHECKSUM_TYPES;
-    json!({
-        "version": {"major": 28, "minor": 0, "micro": 0, "string": "28.0.0", "edition": ""},
-        "capabilities": {
-            "core": {"status": status(), "webdav-root": "remote.php/webdav"},
-            // A conflict copy that stays on one desktop is lost with it.
-            "uploadConflictFiles": true,
-            "dav": {"chunking": "1.0"},
-            "files": {"bigfilechunking": true},
-            "files_sharing": {"api_enabled": false},
-            "checksums": {"supportedTypes": checksums, "preferredUploadType": checksums[0]},
-        },
-    })
-}
-
-async fn ocs(
-    State(app): State<App>,
-    context: Context,
-    Path((version, call)): Path<(String, String)>,
-    method: Method,
-    headers: HeaderMap,
-) -> Response {
-    match ocs_data(&app, (method.as_str(), call.trim_matches('/')), &headers, &context).await {
-        Ok(data) => {
-            let code = if version == "v1.php" { 100 } else { 200 };
-            // ownCloud's client finds the code only if a comma follows it, and keys are sorted.
-            let meta =
-                json!({"message": "OK", "status": "ok", "statuscode": code, "totalitems": ""});
-            answer(json!({"ocs": {"meta": meta, "data": data}}))
-        }
-        Err(failure) => dav::error_response(&failure, &method),
-    }
-}
-
-async fn ocs_data(
+/// Returns the data for an OCS call, given by its method and path.
+pub(super) async fn serve(
     app: &App,
     call: (&str, &str),
     headers: &HeaderMap,
@@ -87,7 +44,7 @@ async fn ocs_data(
 ) -> Result<Value, Failure> {
     // Clients read the capabilities to learn how to sign in.
     if call == ("GET", "cloud/capabilities") {
-        return Ok(capabilities());
+        return capabilities(app);
     }
     let caller = app.caller(headers, context).await?;
     match call {
@@ -95,6 +52,7 @@ async fn ocs_data(
             let user = steps::account(caller.view(), caller.user())?;
             let name = if user.display_name.is_empty() { &user.login } else { &user.display_name };
             let mut data = json!({"id": user.login, "display-name": name, "displayname": name});
+            data["enabled"] = true.into();
             // Clients sign in with this call, so it must work while the personal files do not.
             if let Ok(Some(quota)) = Box::pin(quota(&caller)).await {
                 data["quota"] = quota;

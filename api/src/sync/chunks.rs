@@ -137,6 +137,7 @@ async fn join(caller: Caller, upload: &Multipart, parts: &Parts) -> Result<Respo
     let DescribedUpload { request, digests, total_length } = DescribedUpload::of(&parts.headers)?;
     let mut request =
         PutRequest { mtime: request.mtime, condition: request.condition, ..PutRequest::default() };
+    request.recursive = put::creates_parents(&caller, &target, parts);
     if !transfer::may_overwrite(&parts.headers)? {
         request.condition.get_or_insert_default().must_not_exist = true;
     }

@@ -7,6 +7,7 @@
 //! through the [`protocols`], tells the [`oracle`] what was acknowledged, and runs the [`checks`].
 //! `docs/developing/testing.md` lists the variables, and says how to add a step.
 
+mod apps;
 mod checks;
 mod generator;
 mod oracle;

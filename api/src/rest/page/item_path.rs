@@ -10,6 +10,7 @@ use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::service::paths::by_id::place_of_text;
 use crate::service::paths::place::Place;
+use crate::service::sync_folder::file_id::FileId;
 
 /// The path of an entry, starting with the slug of a workspace.
 #[derive(Debug, Serialize, ToSchema)]
@@ -23,12 +24,16 @@ pub(crate) struct ItemPath {
 /// Returns the path of an entry that the caller can open.
 #[utoipa::path(
     get, path = "/a/skep/path/{Uuid}", tag = "page",
-    params(("Uuid" = String, Path, description = "the id of a file or folder")),
+    params(("Uuid" = String, Path, description = "the id of a file or folder, or its oc:fileid")),
     responses((status = 200, body = ItemPath), (status = 404, body = RestError))
 )]
 pub(crate) async fn item_path(Path(uuid): Path<String>, request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
-    let place = place_of_text(&caller, &uuid).await?;
+    let place = match uuid.parse::<FileId>().ok().filter(|_| uuid::Uuid::parse_str(&uuid).is_err())
+    {
+        Some(number) => number.find(&caller).await?,
+        None => place_of_text(&caller, &uuid).await?,
+    };
     let datasource_path = datasource_path(&caller, &place).await?;
     Ok(answer(ItemPath { path: place.path().to_string(), datasource_path }))
 }

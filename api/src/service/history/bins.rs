@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use serde::Serialize;
 use skep_metadata::wire::meta::v1::{Entry, LocateAnswer, LocateManyQuery, answer, query};
+use skep_placement::ids::EntryId;
 use utoipa::ToSchema;
 
 use super::recycle::{NOTE, path_of_note};
@@ -16,9 +17,10 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::collected_size::CollectedSize;
 use crate::service::files::listing::ListRequest;
-use crate::service::files::tree::{entry_id, is_folder};
-use crate::service::paths::by_id::readable_roots;
+use crate::service::files::tree::{StatRequest, entry_id, is_folder};
+use crate::service::paths::by_id::{place_of_uuid, readable_roots};
 use crate::service::paths::place::{Place, RECYCLE_BIN};
+use crate::service::paths::user_path::UserPath;
 use crate::service::required;
 
 /// A recycle bin that has items, or that could not be read.
@@ -26,13 +28,15 @@ use crate::service::required;
 #[serde(rename_all = "PascalCase")]
 #[schema(as = skepBin)]
 pub(crate) struct BinContents {
-    path: String,
+    pub(crate) path: String,
     can_edit: bool,
     /// False if the bin has more items than are listed, or its datasource does not answer.
     is_complete: bool,
+    #[serde(skip)]
+    pub(crate) is_offline: bool,
     /// The time after which items are deleted permanently, or 0 for never.
     kept_seconds: u64,
-    items: Vec<BinItem>,
+    pub(crate) items: Vec<BinItem>,
 }
 
 /// A deleted file or folder.
@@ -40,15 +44,15 @@ pub(crate) struct BinContents {
 #[serde(rename_all = "PascalCase")]
 #[schema(as = skepBinItem)]
 pub(crate) struct BinItem {
-    uuid: String,
-    name: String,
-    is_folder: bool,
-    size: u64,
-    etag: String,
+    pub(crate) uuid: String,
+    pub(crate) name: String,
+    pub(crate) is_folder: bool,
+    pub(crate) size: u64,
+    pub(crate) etag: String,
     /// The path to which a restore takes it. Empty if that is not known.
-    deleted_from: String,
+    pub(crate) deleted_from: String,
     /// The time in Unix seconds.
-    deleted_at: u64,
+    pub(crate) deleted_at: u64,
     /// The login. Empty if it is not known.
     deleted_by: String,
 }
@@ -56,12 +60,9 @@ pub(crate) struct BinItem {
 /// Returns the caller's bins. An item that several shares show appears once, where the caller can
 /// restore it.
 pub(crate) async fn bins_of(caller: &Caller) -> Result<Vec<BinContents>, Failure> {
-    let mut roots = readable_roots(caller)?;
-    roots.retain(|root| !root.root_record().is_file);
-    roots.sort_by_cached_key(|root| !caller.may::<WriteTree>(root));
     let (mut bins, mut seen, mut offline) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
     let mut size = caller.service().collected_size();
-    for root in roots {
+    for root in roots_with_bins(caller)? {
         let place = root.with_path(root.path().child(RECYCLE_BIN)?);
         let datasource = caller.view().datasource(place.datasource())?.unwrap_or_default();
         let mut bin = BinContents {
@@ -81,12 +82,56 @@ pub(crate) async fn bins_of(caller: &Caller) -> Result<Vec<BinContents>, Failure
                 Err(failure) => return Err(failure),
             }
         }
+        bin.is_offline = offline.contains(&place.datasource());
         bin.items.retain(|item| seen.insert(item.uuid.clone()));
         if !bin.is_complete || !bin.items.is_empty() {
             bins.push(bin);
         }
     }
     Ok(bins)
+}
+
+/// Returns the roots that can have a bin, with the writable ones first.
+fn roots_with_bins(caller: &Caller) -> Result<Vec<Place>, Failure> {
+    let mut roots = readable_roots(caller)?;
+    roots.retain(|root| !root.root_record().is_file);
+    roots.sort_by_cached_key(|root| !caller.may::<WriteTree>(root));
+    Ok(roots)
+}
+
+/// Finds an item at the path under which [`bins_of`] lists it. An entry that is not directly in a
+/// bin is not found.
+pub(crate) async fn find_item(
+    caller: &Caller,
+    id: EntryId,
+) -> Result<(UserPath, BinItem), Failure> {
+    let missing = || Failure::not_found(&id.to_string());
+    let seen = place_of_uuid(caller, id).await?;
+    let name = seen.name().ok_or_else(missing)?;
+    for root in roots_with_bins(caller)? {
+        if root.datasource() != seen.datasource() {
+            continue;
+        }
+        let bin = root.with_path(root.path().child(RECYCLE_BIN)?);
+        let path = bin.path().child(name)?;
+        let found = entry_at(caller, bin.with_path(path.clone())).await?;
+        if let Some(entry) = found.filter(|entry| entry_id(entry) == id)
+            && entry_at(caller, bin.clone()).await?.is_some_and(|folder| folder.is_bin())
+        {
+            let located = locate(caller, &bin, std::slice::from_ref(&entry)).await?.pop();
+            return Ok((path, item_of(caller, &bin, entry, located.unwrap_or_default())));
+        }
+    }
+    Err(missing())
+}
+
+async fn entry_at(caller: &Caller, place: Place) -> Result<Option<Entry>, Failure> {
+    let mut proof = caller.authorize::<ReadTree, _>(place)?;
+    let wanted = StatRequest { with_meta: true };
+    match caller.service().stat_if_exists(&mut proof, wanted, &caller.context().continued()).await {
+        Err(failure) if is_absent(&failure) => Ok(None),
+        other => other,
+    }
 }
 
 fn is_absent(failure: &Failure) -> bool {

@@ -4,7 +4,7 @@
 use super::places::{Name, Spot, View};
 use super::protocols::Protocol;
 use super::recipes::Recipe;
-use super::steps::{Actor, Bucket, Pause, Step, User};
+use super::steps::{Actor, AppAction, Bucket, Pause, Step, User};
 
 /// A SplitMix64 generator, so that no upgrade of a library changes the meaning of a seed.
 pub(super) struct Dice(pub(super) u64);
@@ -57,7 +57,21 @@ pub(super) fn draw(seed: u64, count: usize) -> Vec<Step> {
             steps.insert(dice.below(steps.len()), Step::Wait { pause: Pause::TwoDays });
         }
     }
+    add_app_steps(&mut dice, &mut steps);
     steps
+}
+
+/// Lets apps act on files that the steps have written. They come last, when files have a history.
+fn add_app_steps(dice: &mut Dice, steps: &mut Vec<Step>) {
+    let mut choices = Vec::new();
+    for step in steps.iter() {
+        if let Step::Write { by, at } | Step::Save { by, at, .. } = *step {
+            choices.extend(AppAction::ALL.map(|action| Step::InApp { user: by.user, at, action }));
+        }
+    }
+    for _ in 0..choices.len().min(steps.len() / 8) {
+        steps.push(dice.pick(&choices));
+    }
 }
 
 struct Episode<'a> {

@@ -3,6 +3,7 @@
 //! The node may refuse a step, which must then change nothing.
 
 mod administration;
+mod apps;
 mod files;
 mod saves;
 
@@ -64,6 +65,7 @@ impl<'a> Player<'a> {
         self.snapshots.push(after);
         self.check_tree()?;
         readers::check(self.world, &self.oracle, &self.snapshots, &self.entrances).await?;
+        self.check_ids().await?;
         Ok(is_acknowledged)
     }
 
@@ -87,6 +89,7 @@ impl<'a> Player<'a> {
             Step::Deny { user, at, whom } => self.deny(&at.place(user), whom).await,
             Step::SetAccess { user, view, is_open } => self.set_access(user, view, is_open).await,
             Step::SetSuspended { user, is_suspended } => self.suspend(user, is_suspended).await,
+            Step::InApp { user, at, action } => self.in_app(user, at, action).await,
             Step::EmptyBins => self.empty_bins().await,
             Step::Prune => self.prune().await,
             Step::Purge => self.purge().await,

@@ -57,6 +57,25 @@ impl Pause {
     }
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum AppAction {
+    Link,
+    RestoreVersion,
+    DeleteVersion,
+    DeleteAndRestore,
+    DeleteForGood,
+}
+
+impl AppAction {
+    pub(super) const ALL: [Self; 5] = [
+        Self::Link,
+        Self::RestoreVersion,
+        Self::DeleteVersion,
+        Self::DeleteAndRestore,
+        Self::DeleteForGood,
+    ];
+}
+
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 #[serde(tag = "step")]
 pub(super) enum Step {
@@ -80,6 +99,8 @@ pub(super) enum Step {
     EmptyBucket { user: User, bucket: Bucket },
     /// Creates a read-only cell with one member, or else a public link.
     Share { user: User, at: Spot, member: Option<User> },
+    /// Acts on a file in one of Nextcloud's apps.
+    InApp { user: User, at: Spot, action: AppAction },
     /// The administrator closes to `whom` what `user` has at a name.
     Deny { user: User, at: Spot, whom: User },
     /// The administrator ends or grants a user's access to a workspace or the cell.

@@ -152,7 +152,7 @@ impl Player<'_> {
     }
 
     /// Records an acknowledged deletion.
-    fn removed(&mut self, place: &Place) {
+    pub(super) fn removed(&mut self, place: &Place) {
         if place.area != Area::Bucket {
             let files = self.oracle.tree().into_iter().filter(|(at, _)| at.is_within(place));
             self.recycled.extend(files.map(|(_, content)| content));
