@@ -20,6 +20,7 @@ pub mod app;
 pub mod auth;
 mod byte_cache;
 mod connectors;
+pub mod converter;
 pub mod dav;
 pub mod error_code;
 mod exchange;

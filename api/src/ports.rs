@@ -41,7 +41,8 @@ use skep_raft::handle::Proposed;
 pub use skep_raft::options::Clock;
 use tokio::time::Instant;
 
-use crate::error_code::Failure;
+use crate::converter::ConverterTask;
+use crate::error_code::{ErrorCode, Failure};
 use crate::ports::peer_requests::{LiveNodes, PeerRequest};
 use crate::ports::protocols::ProtocolMeters;
 pub use backup::{BackupScheduleStatus, BackupStatus, RunningBackupStatus};
@@ -297,6 +298,20 @@ pub trait NodePort: Send + Sync {
         conversion: Conversion,
         source: ByteStream,
     ) -> BoxFuture<'_, Result<Bytes, Failure>>;
+
+    /// Like [`Self::convert`], for any task.
+    ///
+    /// # Errors
+    /// Fails for the same reasons, or if the port does not implement it.
+    fn run_converter(
+        &self,
+        _task: ConverterTask,
+        _source: ByteStream,
+    ) -> BoxFuture<'_, Result<Bytes, Failure>> {
+        Box::pin(async {
+            Err(Failure::new(ErrorCode::Unsupported, "this node cannot convert that"))
+        })
+    }
 
     /// Returns the nodes that are responding.
     fn live_nodes(&self) -> LiveNodes;

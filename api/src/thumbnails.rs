@@ -1,4 +1,4 @@
-//! Makes thumbnails of images on demand, spread over the nodes of the cluster.
+//! Makes thumbnails of files on demand, spread over the nodes of the cluster.
 //!
 //! Each thumbnail belongs to one live node, chosen by rendezvous hashing. That node makes it and
 //! keeps it in memory. If that node fails, the gateway makes the thumbnail itself.
@@ -7,26 +7,30 @@
 //! rights, so the cache never bypasses a check of rights.
 
 mod converters;
+mod source;
 
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
 use bytes::Bytes;
 use skep_admission::Limit;
 use skep_admission::fair_share::PeerCall;
-use skep_convert::Conversion;
-use skep_metadata::wire::meta::v1::ContentQuery;
-use skep_placement::ids::{DatasourceId, RecordId};
+use skep_placement::ids::RecordId;
 use skep_raft::workers::WorkerName;
 use tokio::time::timeout;
 
 use self::converters::Converters;
 use crate::byte_cache::ByteCache;
+use crate::converter::renderer::Renderer;
 use crate::error_code::{ErrorCode, Failure};
 use crate::ports::peer_requests::{LiveNodes, PeerRequest, ThumbnailJob, ThumbnailKey};
 use crate::request::context::RequestContext;
+use crate::search::extension_of;
 use crate::service::Service;
 use crate::service::content::OpenFile;
 use crate::{limits, metrics};
+
+/// The size of the thumbnail that stands in for a picture which browsers cannot show.
+pub(crate) const PREVIEW_PIXELS: u32 = 2_048;
 
 /// An encoded thumbnail.
 #[derive(Clone, Debug)]
@@ -49,6 +53,25 @@ pub(crate) fn etag(file: &OpenFile, pixels: u32) -> String {
     format!("\"{}-{pixels}\"", file.etag())
 }
 
+/// Predicts whether a file has a thumbnail, without reading it.
+pub(crate) fn has_thumbnail(name: &str, size: u64) -> bool {
+    let is_drawn = match extension_of(name).as_str() {
+        "jpg" | "jpeg" | "png" | "gif" | "webp" | "tif" | "tiff" => true,
+        other => Renderer::of_extension(other).is_some_and(|renderer| renderer.program().is_ok()),
+    };
+    is_drawn && size > 0 && !is_too_large(name, size)
+}
+
+/// Returns true for the name of a picture that browsers cannot show.
+pub(crate) fn needs_rendering(name: &str) -> bool {
+    matches!(extension_of(name).as_str(), "tif" | "tiff" | "heic" | "heif")
+}
+
+fn is_too_large(name: &str, size: u64) -> bool {
+    size > limits::THUMBNAIL_SOURCE_BYTES
+        && Renderer::of_extension(&extension_of(name)) != Some(Renderer::Video)
+}
+
 impl Thumbnails {
     pub(crate) fn new(service: Service) -> Self {
         let converters = Converters::default();
@@ -62,15 +85,16 @@ impl Thumbnails {
         pixels: u32,
         context: &RequestContext,
     ) -> Result<Thumbnail, Failure> {
-        let why = "only JPEG, PNG, GIF and WebP images of moderate size have thumbnails";
+        let why = "this file is damaged, too large, or of a kind that the server cannot draw";
         let unsuitable = Failure::new(ErrorCode::BadRequest, why).at(&file.entry.name);
-        if !(1..=limits::THUMBNAIL_SOURCE_BYTES).contains(&file.size()) {
+        if file.size() == 0 || is_too_large(&file.entry.name, file.size()) {
             return Err(unsuitable);
         }
         let datasource = file.place().datasource().0;
         let job = ThumbnailJob {
             key: ThumbnailKey { datasource, content: file.version.content, pixels },
-            source_bytes: file.size(),
+            source_bytes: file.size().min(limits::THUMBNAIL_SOURCE_BYTES),
+            omitted_bytes: file.size().saturating_sub(limits::THUMBNAIL_SOURCE_BYTES),
             requester: crate::request::account::id().0,
         };
         // The timeout also cancels the call to another node, and with it the work there.
@@ -121,17 +145,15 @@ impl Thumbnails {
         worker.admit(1).await;
         drop(queued);
         let _busy = worker.busy();
-        let made = self.scale(job).await.inspect_err(|failure| worker.failed(failure))?;
+        let made = source::scale(&self.service, job).await.inspect_err(|failure| {
+            // A missing program is the administrator's choice, and no fault of the worker.
+            if failure.code != ErrorCode::Conflict {
+                worker.failed(failure);
+            }
+        })?;
         worker.done(1);
         metrics::thumbnail_made();
         self.made.keep(job.key, &made);
         Ok(made)
-    }
-
-    async fn scale(&self, job: &ThumbnailJob) -> Result<Bytes, Failure> {
-        let ThumbnailKey { datasource, content, pixels } = job.key;
-        let wanted = ContentQuery { content, length: job.source_bytes, ..ContentQuery::default() };
-        let source = self.service.read_as_cluster(DatasourceId(datasource), wanted).await?;
-        self.service.node().convert(Conversion::Thumbnail(pixels), source).await
     }
 }

@@ -11,17 +11,17 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::TryStreamExt;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-use skep_api::convert::Conversion;
+use skep_api::converter::ConverterTask;
 use skep_api::error_code::{ErrorCode, Failure};
 use skep_api::ports::ByteStream;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::process::{Child, Command};
 use tokio::time::timeout;
 
-/// The limits of the child: bytes of heap, seconds of CPU time, no core dump, and no new files or
-/// sockets.
-const LIMITS: [(Resource, u64); 4] =
-    [(Resource::Data, 512 << 20), (Resource::Cpu, 20), (Resource::Core, 0), (Resource::Nofile, 0)];
+/// The limits of the child and of a program that it runs: bytes of heap, seconds of CPU time, and
+/// no core dump.
+const LIMITS: [(Resource, u64); 3] =
+    [(Resource::Data, 512 << 20), (Resource::Cpu, 20), (Resource::Core, 0)];
 
 /// The time after which a child is killed, even if it has CPU time left.
 const WAIT_MAX: Duration = Duration::from_secs(120);
@@ -29,23 +29,28 @@ const WAIT_MAX: Duration = Duration::from_secs(120);
 /// The maximum size of a result.
 pub(crate) const RESULT_BYTES_MAX: usize = 8 << 20;
 
-/// Implements [`skep_api::ports::NodePort::convert`].
-pub(crate) async fn convert(conversion: Conversion, source: ByteStream) -> Result<Bytes, Failure> {
-    let child = spawn(conversion).map_err(unavailable)?;
+/// Implements [`skep_api::ports::NodePort::run_converter`].
+pub(crate) async fn convert(task: ConverterTask, source: ByteStream) -> Result<Bytes, Failure> {
+    let child = spawn(&task).map_err(unavailable)?;
     let finished = timeout(WAIT_MAX, exchange(child, source)).await;
     finished.map_err(|elapsed| unavailable(elapsed.into()))?
 }
 
 /// Runs in the child: limits the process, and converts standard input to standard output.
-pub(crate) fn serve(conversion: Conversion) -> io::Result<()> {
+pub(crate) fn serve(task: ConverterTask) -> io::Result<()> {
     for (resource, most) in LIMITS {
-        let most = Some(most.min(getrlimit(resource).maximum.unwrap_or(most)));
-        setrlimit(resource, Rlimit { current: most, maximum: most })?;
+        limit(resource, most)?;
     }
     let mut source = Vec::new();
     io::stdin().read_to_end(&mut source)?;
-    io::stdout().write_all(&conversion.run(source))?;
+    let forbid_files_and_sockets = || limit(Resource::Nofile, 0);
+    io::stdout().write_all(&task.run(source, forbid_files_and_sockets)?)?;
     io::stdout().flush()
+}
+
+fn limit(resource: Resource, most: u64) -> io::Result<()> {
+    let most = Some(most.min(getrlimit(resource).maximum.unwrap_or(most)));
+    Ok(setrlimit(resource, Rlimit { current: most, maximum: most })?)
 }
 
 /// Returns the path with which this process starts a child of its own version.
@@ -56,10 +61,10 @@ pub(crate) fn own_binary() -> io::Result<PathBuf> {
     if running.exists() { Ok(running) } else { std::env::current_exe() }
 }
 
-fn spawn(conversion: Conversion) -> io::Result<Child> {
+fn spawn(task: &ConverterTask) -> io::Result<Child> {
     Command::new(own_binary()?)
         .arg0("skep")
-        .args(["convert", &serde_json::to_string(&conversion)?])
+        .args(["convert", &serde_json::to_string(task)?])
         .env_clear()
         // mimalloc would reserve more than the whole limit on the heap before `serve` sets it.
         .env("MIMALLOC_ARENA_RESERVE", "0")

@@ -8,10 +8,12 @@ use serde::{Deserialize, Serialize};
 use crate::limits::TEXT_BYTES_MAX;
 
 pub mod limits;
+mod number_format;
 mod office;
 mod pdf;
 mod picture;
 pub mod text;
+pub mod workbook;
 
 /// The result to derive from a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
@@ -30,6 +32,9 @@ impl Conversion {
     #[must_use]
     pub fn run(self, source: Vec<u8>) -> Vec<u8> {
         let text = match self {
+            Self::OfficeText if source.starts_with(workbook::COMPOUND_FILE) => {
+                workbook::xls_text(&source)
+            }
             Self::OfficeText => office::text(&source),
             Self::PdfText => pdf::text(source),
             Self::Thumbnail(pixels) => return picture::scale(&source, pixels).unwrap_or_default(),

@@ -4,27 +4,38 @@ use std::io::{self, Cursor, Read, Seek, SeekFrom};
 
 use crate::limits;
 
+mod cells;
 mod markup;
 
 /// The prefixes of the archive members that hold an office document's text. The most telling come
 /// first, because the text is cut off.
-const TEXT_MEMBERS: [&str; 12] = [
+const TEXT_MEMBERS: [&str; 18] = [
     "content.xml",
+    "styles.xml",
     "word/document",
     "word/footnotes",
     "word/endnotes",
     "word/header",
     "word/footer",
     "word/comments",
+    "word/diagrams/data",
+    "xl/workbook.xml",
     "xl/sharedStrings",
+    "xl/styles",
     "xl/worksheets/sheet",
     "xl/comments",
+    "xl/diagrams/data",
     "ppt/slides/slide",
+    "ppt/diagrams/data",
     "ppt/notesSlides/notesSlide",
 ];
 
 pub(super) fn text(bytes: &[u8]) -> Option<String> {
-    Some(markup::without_markup(&office_markup(bytes)?))
+    let markup = office_markup(bytes)?;
+    let markup = String::from_utf8_lossy(&markup);
+    let mut text = markup::without_markup(&markup);
+    cells::push_shown(&markup, &mut text);
+    Some(text)
 }
 
 /// A reader that fails after a number of bytes. The members of a crafted archive can overlap, so

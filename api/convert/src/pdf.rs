@@ -10,12 +10,13 @@ use std::rc::Rc;
 
 use hayro_syntax::Pdf;
 use hayro_syntax::content::UntypedIter;
-use hayro_syntax::object::{Dict, Name, Object};
+use hayro_syntax::object::{Dict, Name, Object, Stream};
 use hayro_syntax::page::Resources;
 use unicode_normalization::UnicodeNormalization;
 
 use crate::limits;
 
+mod annotations;
 mod font;
 
 use font::PdfFont;
@@ -36,7 +37,9 @@ pub(super) fn text(bytes: Vec<u8>) -> Option<String> {
         reader.content_bytes += page.page_stream().map_or(0, <[u8]>::len);
         reader.state = TextState::default();
         reader.read(page.operations(), page.resources(), 0);
+        annotations::read(&mut reader, page);
     }
+    reader.repeat_hyphenated_words();
     // This takes ligatures apart.
     Some(reader.text.nfkc().collect())
 }
@@ -85,6 +88,8 @@ struct TextState {
 #[derive(Default)]
 struct PageReader {
     text: String,
+    /// The offsets in the text at which a hyphen at the end of a line was dropped.
+    hyphens: Vec<usize>,
     /// The size of the pages and forms that have been begun.
     content_bytes: usize,
     state: TextState,
@@ -135,9 +140,15 @@ impl PageReader {
 
     /// Reads a form, which is a reusable piece of a page.
     fn read_form(&mut self, name: &Name<'_>, outer: &Resources<'_>, depth: usize) {
-        if !self.is_exhausted()
-            && let Some(form) = outer.get_x_object(name)
+        if let Some(form) = outer.get_x_object(name)
             && form.dict().get::<Name<'_>>("Subtype").is_some_and(|kind| kind.as_str() == "Form")
+        {
+            self.read_stream(&form, outer, depth);
+        }
+    }
+
+    fn read_stream(&mut self, form: &Stream<'_>, outer: &Resources<'_>, depth: usize) {
+        if !self.is_exhausted()
             && let Ok(content) = form.decoded()
         {
             self.content_bytes += content.len();
@@ -213,8 +224,23 @@ impl PageReader {
         let before_hyphen = self.text.strip_suffix(['-', '\u{ad}', '\u{2010}']);
         if is_new_line && before_hyphen.is_some_and(|text| text.ends_with(char::is_lowercase)) {
             self.text.pop();
+            self.hyphens.push(self.text.len());
         } else if is_new_line || !(-KERNING_MAX..WORD_GAP).contains(&ahead) {
             self.end_word();
+        }
+    }
+
+    /// Adds the other reading of a hyphen at the end of a line, as in "well-known".
+    fn repeat_hyphenated_words(&mut self) {
+        for offset in std::mem::take(&mut self.hyphens) {
+            if !self.is_full()
+                && let Some((before, after)) = self.text.split_at_checked(offset)
+            {
+                let first = before.rsplit(' ').next().unwrap_or_default();
+                let second = after.split(' ').next().unwrap_or_default();
+                let word = format!("{first}-{second} ");
+                self.text.push_str(&word);
+            }
         }
     }
 

@@ -2,7 +2,7 @@
 
 use std::io::Cursor;
 
-use image::{DynamicImage, ImageDecoder, ImageFormat, ImageReader, ImageResult};
+use image::{DynamicImage, GenericImageView, ImageDecoder, ImageFormat, ImageReader, ImageResult};
 
 use crate::limits;
 
@@ -20,7 +20,10 @@ pub(super) fn scale(source: &[u8], pixels: u32) -> ImageResult<Vec<u8>> {
         picture = picture.thumbnail(pixels, pixels);
     }
     picture.apply_orientation(orientation);
-    let (picture, format): (DynamicImage, _) = if picture.color().has_alpha() {
+    // Many scans have an alpha channel that they do not use, and would be huge as PNG.
+    let is_transparent =
+        picture.color().has_alpha() && picture.pixels().any(|(_, _, pixel)| pixel[3] < u8::MAX);
+    let (picture, format): (DynamicImage, _) = if is_transparent {
         (picture.into_rgba8().into(), ImageFormat::Png)
     } else {
         (picture.into_rgb8().into(), ImageFormat::Jpeg)

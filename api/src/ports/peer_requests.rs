@@ -40,6 +40,9 @@ pub struct LiveNodes {
 pub struct ThumbnailJob {
     pub(crate) key: ThumbnailKey,
     pub(crate) source_bytes: u64,
+    /// The number of further bytes in the middle of the file, which are not read.
+    #[serde(default)]
+    pub(crate) omitted_bytes: u64,
     /// The account that the thumbnail is charged to in fair scheduling.
     pub(crate) requester: [u8; 16],
 }

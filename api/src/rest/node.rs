@@ -235,6 +235,8 @@ impl WorkspaceFields {
             if matches!(media_type, "image/jpeg" | "image/png" | "image/gif" | "image/webp") {
                 meta.insert("is_image", "true");
                 meta.insert("ImageThumbnails", THUMBNAILS);
+            } else if crate::thumbnails::has_thumbnail(name, entry.size) {
+                meta.insert("ImageThumbnails", THUMBNAILS);
             }
             if !entry.blake3.is_empty() {
                 meta.insert("skep:blake3", quoted(&hex(&entry.blake3)));

@@ -185,6 +185,7 @@ impl SearchIndex {
             ["extension", "marks"].map(|field| schema.add_text_field(field, STRING));
         let [size, mtime, text_due, account] =
             [SIZE, MTIME, TEXT_DUE, ACCOUNT].map(|field| schema.add_u64_field(field, FAST));
+        schema.add_bytes_field(super::text::TEXT_EDITION, STORED);
         let index = open_or_replace(folder, &schema.build())?;
         if let Some(file) = index.validate_checksum()?.into_iter().min() {
             return Err(TantivyError::InternalError(format!("{} is damaged", file.display())));

@@ -12,15 +12,19 @@ use super::request::extension_of;
 use crate::error_code::{ErrorCode, Failure};
 use crate::service::Service;
 
+/// The name of an empty field of the index. Raise its number when files start to yield other text:
+/// an index with other fields is rebuilt.
+pub(super) const TEXT_EDITION: &str = "text_edition_2";
+
 /// Extensions of source code that are registered for pictures, sound or video.
 const TEXT_EXTENSIONS: &str = "ts mts mod";
 
 /// Extensions of common files that are not worth reading, beside pictures, sound and video.
 const BINARY_EXTENSIONS: &str =
-    "7z bin bz2 class deb dll dmg doc dwg exe gz iso jar o ppt rar rpm so tar tgz xls xz zip zst";
+    "7z bin bz2 class deb dll dmg doc dwg exe gz iso jar o ppt rar rpm so tar tgz xz zip zst";
 
-const OFFICE_EXTENSIONS: &str =
-    "docx docm dotx xlsx xlsm xltx pptx pptm ppsx potx odt ott ods ots odp otp odg";
+const OFFICE_EXTENSIONS: &str = "docx docm dotx dotm xls xlsx xlsm xltx xltm \
+    pptx pptm ppsx ppsm potx potm odt ott ods ots odp otp odg";
 
 /// A version of a file whose text can be indexed.
 #[derive(Debug, PartialEq)]

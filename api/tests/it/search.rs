@@ -16,6 +16,7 @@ mod meaning;
 mod past;
 mod pdf;
 mod rescans;
+mod sheets;
 
 /// Runs `test` while the node keeps its index in `folder`.
 pub(crate) async fn while_indexing(node: &Node, folder: &Path, test: impl Future<Output = ()>) {

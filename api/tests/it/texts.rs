@@ -69,6 +69,12 @@ fn western_code_pages_are_told_apart() {
         ("windows-1252", "Item,Price (£)\nBen’s tea,£2"),
         ("windows-1252", "It’s Zoë’s café—and l’Œuvre"),
         ("windows-1250", "Łukasz z Łodzi, Paweł"),
+        ("windows-1250", "Dźwig i źrebię, Kuźma z Łodzi"),
+        ("windows-1250", "Miloš Kovač, Krško"),
+        ("macintosh", "username,name\njm,Jürgen"),
+        ("macintosh", "Jürgen Kohler"),
+        ("macintosh", "Jon Köhler"),
+        ("macintosh", "Björn Schröder"),
         ("macintosh", "Jürgen Müller aus Köln grüßt"),
         ("macintosh", "Jürgen Müller, René Köhler"),
     ] {

@@ -13,6 +13,9 @@ use skep_raft::workers::WorkerName;
 
 use crate::harness::{FakePort, Node};
 
+#[cfg(target_os = "linux")]
+mod programs;
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_thumbnail_is_small_current_and_private() {
     let node = Node::start().await;

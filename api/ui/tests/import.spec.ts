@@ -1,4 +1,5 @@
 // The import of people from what a spreadsheet saves.
+import { sample } from './support/documents';
 import { button } from './support/files';
 import { checkAccessibility, Client, expect, signIn, test, unique } from './support/fixture';
 import { inspect } from './support/inspect';
@@ -35,5 +36,24 @@ test('all rows are shown and checked before anybody is created', async ({ page, 
   await submit(page, 'Import people');
   expect(await new Client(first, 'long enough').call('GET', '/a/skep/start')).toMatchObject({
     DisplayName: 'Jürgen Müller',
+  });
+});
+
+test('a workbook is imported with the groups that it needs', async ({ page, admin }) => {
+  await signIn(page, admin, '/admin/people');
+  await press(page, 'Import');
+  const dialog = page.getByRole('dialog');
+  await page
+    .getByLabel('Excel or CSV file')
+    .setInputFiles(onDisk('People.xlsx', sample('People.xlsx')));
+  await expect(dialog).toContainText('Only the sheet “Staff” is read');
+  await expect(button(dialog, 'Import people')).toBeDisabled();
+  await page.getByLabel('Create the missing groups').check();
+  await expect(dialog).toContainText('creates 1 account');
+  await inspect(page, 'workbook');
+  await submit(page, 'Import people');
+  expect(await admin.call('GET', '/a/user/jkohler')).toMatchObject({
+    GroupPath: expect.stringContaining('/Apiary/North'),
+    Attributes: { displayName: 'Jon Kohler' },
   });
 });

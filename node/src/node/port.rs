@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use skep_api::convert::Conversion;
+use skep_api::converter::ConverterTask;
 use skep_api::error_code::Failure;
 use skep_api::peer_requests::{LiveNodes, PeerRequest};
 use skep_api::ports::outside::OutsideOutages;
@@ -185,7 +186,15 @@ impl NodePort for Port {
         conversion: Conversion,
         source: ByteStream,
     ) -> BoxFuture<'_, Result<Bytes, Failure>> {
-        Box::pin(crate::converter::convert(conversion, source))
+        self.run_converter(ConverterTask::Convert(conversion), source)
+    }
+
+    fn run_converter(
+        &self,
+        task: ConverterTask,
+        source: ByteStream,
+    ) -> BoxFuture<'_, Result<Bytes, Failure>> {
+        Box::pin(crate::converter::convert(task, source))
     }
 
     fn live_nodes(&self) -> LiveNodes {

@@ -12,7 +12,10 @@ pub(super) fn corrected(guess: &'static Encoding, sample: &[u8]) -> &'static Enc
     // Mac OS Roman has its small accented letters in this range.
     let has_mac_letter = (guessed.windows(3).zip(sample))
         .any(|(around, byte)| (0x87..=0x9f).contains(byte) && breaks_word(around));
-    if has_mac_letter && !characters(MACINTOSH, sample).windows(3).any(breaks_word) {
+    let has_mac_vowel = guessed.split(|sign| !sign.is_alphabetic()).any(lacks_first_vowel);
+    if (has_mac_letter || has_mac_vowel)
+        && !characters(MACINTOSH, sample).windows(3).any(breaks_word)
+    {
         return MACINTOSH;
     }
     let western = characters(WINDOWS_1252, sample);
@@ -39,4 +42,18 @@ fn breaks_word(around: &[char]) -> bool {
     } else {
         !sign.is_lowercase() && !is_punctuation && after.is_lowercase()
     }
+}
+
+/// Recognises words like "Jźrgen" and "Kšhler", in which the ü or ö of Mac OS Roman was taken for a
+/// consonant. Slavic words begin with few such clusters: "dźwig", "Krško", "vštípit", "pštros".
+fn lacks_first_vowel(word: &[char]) -> bool {
+    let is_consonant = |letter: &char| letter.is_ascii() && !"aeiouyAEIOUY".contains(*letter);
+    let (onset, rest) = word.split_at(word.iter().take_while(|it| is_consonant(it)).count());
+    let (Some(before), [sign, after, ..]) = (onset.last(), rest) else { return false };
+    is_consonant(after)
+        && match (before.to_ascii_lowercase(), *sign, *after) {
+            ('d', 'ź', 'w' | 'g') | ('p', 'š', 't') => false,
+            ('l' | 'r' | 'v', 'š', _) => onset.len() > 3,
+            (_, sign, _) => matches!(sign, 'ź' | 'š'),
+        }
 }

@@ -1,4 +1,4 @@
-//! `/a/skep/people/check-import`: reads and checks a CSV file of people.
+//! `/a/skep/people/check-import`: reads and checks a list of people.
 
 use std::collections::BTreeMap;
 
@@ -6,15 +6,16 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
 use skep_convert::text::{TextEncoding, TextExtent};
+use skep_convert::workbook::is_workbook;
 use utoipa::ToSchema;
 
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::rest::page::text::chosen_encoding;
-use crate::service::people::import::{self, ImportedPerson};
+use crate::service::people::import::{self, ImportedPerson, MissingGroups, sheet};
 use crate::service::people::malformed;
 
-/// A CSV file of people.
+/// A list of people, as CSV, XLSX, ODS or XLS.
 #[derive(Default, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default)]
 #[schema(as = skepCheckImportRequest)]
@@ -23,6 +24,8 @@ pub(crate) struct CheckImportRequest {
     file: String,
     /// The encoding, such as `windows-1250`. By default, it is detected.
     encoding: String,
+    /// Checks the rows as if the `MissingGroups` of the answer had been created.
+    accept_missing_groups: bool,
 }
 
 /// The rows of a file, as they were understood.
@@ -30,7 +33,12 @@ pub(crate) struct CheckImportRequest {
 #[serde(rename_all = "PascalCase")]
 #[schema(as = skepCheckedImport)]
 pub(crate) struct CheckedImport {
+    /// The encoding of CSV. It is empty for a workbook.
     encoding: String,
+    /// The name of the sheet that was read. It is empty for CSV.
+    sheet: String,
+    /// The paths of the groups that the rows need and that do not exist, parents first.
+    missing_groups: Vec<String>,
     /// The line that names the columns, from 1. Those above it are ignored.
     header_line: usize,
     /// The headings of the columns that are ignored.
@@ -55,7 +63,7 @@ pub(crate) struct CheckedImportRow {
     attributes: BTreeMap<String, String>,
 }
 
-/// Reads a CSV file of people and checks all of its rows. It changes nothing.
+/// Reads a list of people and checks all of its rows. It changes nothing.
 #[utoipa::path(
     post, path = "/a/skep/people/check-import", tag = "users", request_body = CheckImportRequest,
     responses((status = 200, body = CheckedImport), (status = 400, body = RestError))
@@ -65,12 +73,26 @@ pub(crate) async fn check_import(request: RestRequest) -> RestResult {
     let _is_admin = caller.administer()?;
     let sent: CheckImportRequest = request.json()?;
     let bytes = STANDARD.decode(&sent.file).map_err(|error| malformed(format!("File: {error}")))?;
-    let encoding = chosen_encoding(&sent.encoding)?
-        .or_else(|| TextEncoding::detect(&bytes, TextExtent::Whole))
-        .ok_or_else(|| malformed("this file is not text; save the sheet as CSV"))?;
-    let checked = import::check(&caller, &encoding.decode(&bytes, TextExtent::Whole))?;
+    let mut sheet_name = String::new();
+    let mut encoding_name = "";
+    let text = if is_workbook(&bytes) {
+        let sheet = sheet::read(&caller, bytes.into()).await?;
+        sheet_name = sheet.name;
+        sheet.csv
+    } else {
+        let encoding = chosen_encoding(&sent.encoding)?
+            .or_else(|| TextEncoding::detect(&bytes, TextExtent::Whole))
+            .ok_or_else(|| malformed("this file is not text; save the sheet as CSV"))?;
+        encoding_name = encoding.name();
+        encoding.decode(&bytes, TextExtent::Whole)
+    };
+    let groups =
+        if sent.accept_missing_groups { MissingGroups::Accepted } else { MissingGroups::Refused };
+    let checked = import::check(&caller, &text, groups)?;
     Ok(answer(CheckedImport {
-        encoding: encoding.name().to_owned(),
+        encoding: encoding_name.to_owned(),
+        sheet: sheet_name,
+        missing_groups: checked.missing_groups.into_iter().collect(),
         header_line: checked.header_line,
         skipped_columns: checked.skipped_columns,
         rows: checked.people.into_iter().map(row_of).collect(),

@@ -1,6 +1,6 @@
 //! Reads a list of people, and checks each row as if it were saved. It changes nothing.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use skep_metadata::state::people::is_internal;
 use unicode_normalization::UnicodeNormalization;
@@ -11,10 +11,15 @@ use super::{Viewer, malformed};
 use crate::app::Caller;
 use crate::error_code::Failure;
 use crate::secret::Secret;
+use crate::service::paths::name::check_name;
 
+pub(crate) mod sheet;
 mod table;
 
 use table::{CsvRow, PeopleTable, PersonColumn};
+
+/// The nesting of user groups that the state machine accepts.
+const GROUP_DEPTH_MAX: usize = 16;
 
 /// The changes that a list asks for.
 #[derive(Debug)]
@@ -23,6 +28,16 @@ pub(crate) struct PeopleImport {
     pub(crate) header_line: usize,
     pub(crate) skipped_columns: Vec<String>,
     pub(crate) people: Vec<ImportedPerson>,
+    /// The paths of the groups that the list needs and that do not exist. Parents sort first.
+    pub(crate) missing_groups: BTreeSet<String>,
+}
+
+/// The treatment of a row whose group does not exist.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum MissingGroups {
+    Refused,
+    /// The client will create them before it saves the rows.
+    Accepted,
 }
 
 /// One row of a list.
@@ -35,23 +50,55 @@ pub(crate) struct ImportedPerson {
 }
 
 /// Checks all rows of a CSV text.
-pub(crate) fn check(caller: &Caller, text: &str) -> Result<PeopleImport, Failure> {
+pub(crate) fn check(
+    caller: &Caller,
+    text: &str,
+    groups: MissingGroups,
+) -> Result<PeopleImport, Failure> {
     let _is_admin = caller.administer()?;
     let viewer = Viewer::calling(caller)?;
     let table = PeopleTable::parse(text).map_err(|error| malformed(error.to_string()))?;
     let mut people: Vec<ImportedPerson> = Vec::new();
+    let mut missing_groups = BTreeSet::new();
     for row in &table.rows {
         let mut form = form_of(&table, row);
         let twin = people.iter().find(|other| other.form.login == form.login);
         let twin = twin.map(|twin| format!("line {} has the same username", twin.line));
         let problem = match ambiguity(&table, row, &form).or(twin) {
             Some(why) => Some(malformed(why)),
-            None => fit_to_account(&viewer, &mut form).err(),
+            None => groups_to_create(&viewer, &form)
+                .and_then(|missing| {
+                    let is_promised = groups == MissingGroups::Accepted && !missing.is_empty();
+                    missing_groups.extend(missing);
+                    let promised = form.group_path.take_if(|_| is_promised);
+                    let outcome = fit_to_account(&viewer, &mut form);
+                    form.group_path = form.group_path.take().or(promised);
+                    outcome
+                })
+                .err(),
         };
         people.push(ImportedPerson { line: row.line, form, problem });
     }
     let (header_line, skipped_columns) = (table.header.line, table.skipped_columns());
-    Ok(PeopleImport { header_line, skipped_columns, people })
+    Ok(PeopleImport { header_line, skipped_columns, people, missing_groups })
+}
+
+/// Returns the groups that are missing on the way to a person's group.
+fn groups_to_create(viewer: &Viewer, form: &UserForm) -> Result<Vec<String>, Failure> {
+    let mut missing = Vec::new();
+    let mut path = String::new();
+    let names = form.group_path.as_deref().unwrap_or_default().split('/');
+    for (depth, name) in (1..).zip(names.filter(|name| !name.is_empty())) {
+        if depth > GROUP_DEPTH_MAX {
+            return Err(malformed(format!("user groups nest at most {GROUP_DEPTH_MAX} deep")));
+        }
+        path.extend(["/", name]);
+        if viewer.view.user_group_at(&path)?.is_none() {
+            check_name(name)?;
+            missing.push(path.clone());
+        }
+    }
+    Ok(missing)
 }
 
 fn form_of(table: &PeopleTable, row: &CsvRow) -> UserForm {
@@ -69,6 +116,8 @@ fn form_of(table: &PeopleTable, row: &CsvRow) -> UserForm {
         {
             format!("{first} {name}")
         }
+        // Beside a family name, it often holds only the first name.
+        last if first.is_empty() && !contains_words(&name, &last) => format!("{name} {last}"),
         _ => name,
     };
     let mut attributes = BTreeMap::from([
@@ -88,6 +137,11 @@ fn form_of(table: &PeopleTable, row: &CsvRow) -> UserForm {
         policies: None,
         create_only: true,
     }
+}
+
+fn contains_words(name: &str, part: &str) -> bool {
+    let padded = |text: &str| format!(" {} ", text.to_lowercase().replace(',', " "));
+    padded(name).contains(&padded(part))
 }
 
 /// Names a sign that the row does not mean what it would be taken for.

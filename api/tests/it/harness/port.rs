@@ -9,6 +9,7 @@ use futures_util::TryStreamExt;
 use futures_util::future::BoxFuture;
 use skep_api::app::{App, AppOptions, AppParts};
 use skep_api::convert::Conversion;
+use skep_api::converter::ConverterTask;
 use skep_api::error_code::{ErrorCode, Failure};
 use skep_api::peer_requests::{LiveNodes, PeerRequest};
 use skep_api::ports::outside::OutsideOutages;
@@ -96,10 +97,18 @@ impl NodePort for FakePort {
         conversion: Conversion,
         source: ByteStream,
     ) -> BoxFuture<'_, Result<Bytes, Failure>> {
+        self.run_converter(ConverterTask::Convert(conversion), source)
+    }
+
+    fn run_converter(
+        &self,
+        task: ConverterTask,
+        source: ByteStream,
+    ) -> BoxFuture<'_, Result<Bytes, Failure>> {
         Box::pin(async move {
             let source = source.map_ok(Vec::from).try_concat().await?;
             self.converted.lock().expect("not poisoned").push(source.len());
-            Ok(conversion.run(source).into())
+            Ok(task.run(source, || Ok(())).expect("the program starts").into())
         })
     }
 

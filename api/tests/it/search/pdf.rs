@@ -31,7 +31,7 @@ fn words_with_form(content: &str, form: &str) -> String {
 fn gaps_and_lines_separate_words_but_kerning_does_not() {
     assert_eq!(words("[(ho) 40 (n) -30 (ey) -280 (bee)] TJ"), "honey bee");
     assert_eq!(words("(ho) Tj 10 0 Td (ney) Tj 19 0 Td (bee) Tj"), "honey bee");
-    assert_eq!(words("12 TL (bee) Tj (keep-) ' T* (er) Tj"), "bee keeper");
+    assert_eq!(words("12 TL (bee) Tj (keep-) ' T* (er) Tj"), "bee keeper keep-er");
     assert_eq!(words("0 2 -2 0 0 0 Tm (u) Tj 0 2 -2 0 0 10 Tm (p) Tj"), "up");
 }
 
@@ -53,4 +53,10 @@ fn forms_are_skipped_once_too_much_has_been_drawn() {
     let text = words_with_form("/Form Do (end) Tj", &form);
     assert_eq!(text.matches("form").count(), 32);
     assert!(text.ends_with("end"), "{text}");
+}
+
+#[test]
+fn the_fields_of_a_form_are_read_unless_they_are_concealed() {
+    let text = Conversion::PdfText.run(std::fs::read("ui/tests/documents/Form.pdf").unwrap());
+    assert_eq!(String::from_utf8_lossy(&text).trim(), "Order Linden honey Jürgen Šimek Zoë");
 }

@@ -83,7 +83,7 @@ impl Drop for SmtpServer {
     }
 }
 
-pub(super) fn report_skipped(why: &str) {
+pub(crate) fn report_skipped(why: &str) {
     let log = std::env::var_os("SKEP_SKIPPED_LOG").unwrap_or_else(|| "/dev/stderr".into());
     let line = format!("SKIPPED: {why}\n");
     let file = std::fs::OpenOptions::new().append(true).create(true).open(log);

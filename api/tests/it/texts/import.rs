@@ -26,9 +26,11 @@ async fn every_layout_gives_the_same_person() {
         (3, "sep=;\r\nUsername;Name;\r\nJM;Jürgen Müller;\r\n;;\r\n"),
         (6, "Staff, \"all\n\nRoom\tUser name\tNAME\n\n\t\t\n1\tjm\tJürgen Müller\n"),
         (2, "login,name\njm,\"Jürgen\n Müller\0\""),
+        (2, "Username,Name,Surname\njm,Jürgen,Müller"),
+        (2, "Username,Name,Surname\njm,Jürgen Müller,MÜLLER"),
         (2, "Benutzername|Name|Vorname\rjm|Müller|Jürgen\r"),
     ] {
-        for encoding in ["utf-8", "utf-16le", "latin1"] {
+        for encoding in ["utf-8", "utf-16le", "latin1", "macintosh"] {
             let rows = check(&node, &token, &encoded(file, encoding)).await["Rows"].take();
             let expected = json!([{
                 "Line": line, "Login": "jm", "Attributes": {"displayName": "Jürgen Müller"},
@@ -69,6 +71,33 @@ async fn each_fault_is_named() {
     ] {
         let answer = check(&node, &token, file.as_bytes()).await.to_string();
         assert!(answer.contains(cause), "{file}: {answer}");
+    }
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_workbook_is_read_as_it_looks_and_names_its_missing_groups() {
+    let node = Node::start().await;
+    let token = node.token().await;
+    let mut book = rust_xlsxwriter::Workbook::new();
+    book.add_worksheet();
+    let sheet = book.add_worksheet().set_name("Staff").unwrap();
+    sheet.write_row(2, 1, ["Username", "Name", "Group"]).unwrap();
+    sheet.write_row(3, 1, ["jm", "Müller,\n\"Jürgen\"", "Sales/North"]).unwrap();
+    let padded = rust_xlsxwriter::Format::new().set_num_format("00000");
+    sheet.write_with_format(4, 1, 42, &padded).unwrap();
+    let file = STANDARD.encode(book.save_to_buffer().unwrap());
+    for accepts in [false, true] {
+        let body = json!({"File": file, "AcceptMissingGroups": accepts});
+        let answer = node.rest(&token, "POST", "/a/skep/people/check-import", &body).await.json();
+        assert_eq!(answer["Sheet"], "Staff", "{answer}");
+        assert_eq!(answer["MissingGroups"], json!(["/Sales", "/Sales/North"]));
+        let rows = &answer["Rows"];
+        assert_eq!(rows[0]["Problem"] == "", accepts, "{answer}");
+        assert_eq!(rows[0]["GroupPath"], "/Sales/North");
+        assert_eq!(rows[0]["Attributes"]["displayName"], "Müller, \"Jürgen\"");
+        assert_eq!(rows[1]["Login"], "00042");
+        assert_eq!(rows[1]["Line"], 5);
     }
     node.stop().await;
 }

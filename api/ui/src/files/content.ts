@@ -1,9 +1,14 @@
-import { query, request, saveUrl } from '../core/api';
+import { encodePath, query, request, saveUrl, type RequestOptions } from '../core/api';
 import { currentNode } from '../core/nodes.svelte';
 import type { Schema } from '../core/schema';
+import { downloadShared, fetchShared, readerUrl, sharedFile } from '../visitor/link';
 import { parentOf, pathInTime, type Item } from './item';
+import { needsRendering, PREVIEW_PIXELS } from './pictures';
 
 export const TEXT_BYTES_MAX = 1 << 20;
+
+/** False for the visitor of a link that only shows its files. */
+export const mayDownload = sharedFile?.mayDownload ?? true;
 
 async function sign(item: Item, options: object = {}) {
   const wanted = { Path: pathInTime(item), VersionId: item.version, ...options };
@@ -12,12 +17,14 @@ async function sign(item: Item, options: object = {}) {
 
 /** Returns an address of the item's content that works for some minutes without a header. */
 export async function contentUrl(item: Item, options?: object) {
+  if (sharedFile) return readerUrl(item, { as: 'bytes' });
   const path = await sign(item, options);
   return currentNode() + path;
 }
 
 /** Saves a file, or a zip archive of items from one folder. */
 export async function download(items: Item[]) {
+  if (sharedFile) return downloadShared();
   const [first] = items;
   const url =
     items.length > 1
@@ -29,23 +36,47 @@ export async function download(items: Item[]) {
   saveUrl(await url, '');
 }
 
+const fetchBytes = async (item: Item, options: Pick<RequestOptions, 'headers' | 'signal'>) =>
+  sharedFile
+    ? fetchShared(item, { as: 'bytes' }, options)
+    : request('GET', await sign(item), options);
+
 export async function readBytes(item: Item, bytesMax: number, signal: AbortSignal, from = 0) {
   const headers = item.size > 0 ? { range: `bytes=${from}-${from + bytesMax - 1}` } : undefined;
-  return (await request('GET', await sign(item), { headers, signal })).arrayBuffer();
+  return (await fetchBytes(item, { headers, signal })).arrayBuffer();
 }
 
 export const readStream = async (item: Item, signal: AbortSignal) =>
-  (await request('GET', await sign(item), { signal })).body!;
+  (await fetchBytes(item, { signal })).body!;
+
+export async function readThumbnail(item: Item, pixels: number, signal: AbortSignal) {
+  if (sharedFile) return (await fetchShared(item, { as: 'picture' }, { signal })).blob();
+  const version = item.version ? `versionId=${item.version}` : `v=${item.etag}`;
+  const path = `/a/skep/thumbnail/${encodePath(pathInTime(item))}?size=${pixels}&${version}`;
+  return (await request('GET', path, { signal })).blob();
+}
+
+/** Returns an address of the item in a form that browsers show. It works until the signal aborts. */
+export async function mediaUrl(item: Item, signal: AbortSignal) {
+  if (!needsRendering(item.name)) return contentUrl(item);
+  const url = URL.createObjectURL(await readThumbnail(item, PREVIEW_PIXELS, signal));
+  signal.addEventListener('abort', () => URL.revokeObjectURL(url));
+  return url;
+}
 
 export type FileText = Schema<'skepFileText'>;
 
 /** Has the server decode the beginning of a file. It detects the encoding unless one is given. */
-export const decodeFile = (item: Item, signal?: AbortSignal, Encoding = '') =>
-  query<FileText>(
-    '/a/skep/text',
-    { Path: pathInTime(item), VersionId: item.version, Encoding },
-    { signal },
-  );
+export const decodeFile = async (item: Item, signal?: AbortSignal, Encoding = '') =>
+  sharedFile
+    ? ((
+        await fetchShared(item, { as: 'text', encoding: Encoding }, { signal })
+      ).json() as Promise<FileText>)
+    : query<FileText>(
+        '/a/skep/text',
+        { Path: pathInTime(item), VersionId: item.version, Encoding },
+        { signal },
+      );
 
 /** Returns the beginning of a file, or `null` if it is not text. */
 export async function readText(item: Item, signal: AbortSignal) {

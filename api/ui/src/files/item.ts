@@ -99,7 +99,7 @@ export const splitTags = (text: string) =>
 export const tagsOf = (item: Item) => splitTags(noteOf(item, 'usermeta-tags'));
 
 export const EXTENSIONS = {
-  image: 'jpg jpeg png gif webp avif bmp ico svg',
+  image: 'jpg jpeg png gif webp avif bmp ico svg tif tiff heic heif',
   video: 'mp4 m4v webm mov mkv ogv',
   audio: 'mp3 m4a ogg opus wav flac',
   pdf: 'pdf',

@@ -1,5 +1,6 @@
-// The samples in `tests/documents` were written for these tests. LibreOffice 7.4 saved all but the
-// JPEG 2000 picture. The password of `Locked.pdf` is "beeswax".
+// The samples in `tests/documents` were written for these tests. LibreOffice 7.4 saved `Budget`,
+// `Locked`, `Report` and `Talk`; scripts made the others.
+// The password of `Locked.pdf` is "beeswax".
 import { readFileSync } from 'node:fs';
 import type { Page } from '@playwright/test';
 import { choose, folderWith } from './files';

@@ -8,6 +8,7 @@ use crate::source_text::{code_of, line_of};
 const LAYERS: [&[&str]; 6] = [
     &[
         "byte_cache",
+        "converter",
         "error_code",
         "limits",
         "metrics",

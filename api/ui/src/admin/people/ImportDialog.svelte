@@ -6,8 +6,10 @@
   import { formatList, formatNumber, plural } from '../../core/format';
   import { resource } from '../../core/resource.svelte';
   import type { Schema } from '../../core/schema';
+  import { nameOf, parentOf } from '../../files/item';
   import { t } from '../../language/language';
   import { userPath } from '../../people/contacts';
+  import Checkbox from '../../ui/Checkbox.svelte';
   import CopyBox from '../../ui/CopyBox.svelte';
   import EncodingField from '../../ui/EncodingField.svelte';
   import Field from '../../ui/Field.svelte';
@@ -23,27 +25,43 @@
   let { onclose }: { onclose: () => void } = $props();
   let file = $state.raw<File>();
   let encoding = $state('');
-  /** The number of people that a running import has saved. */
+  let createsGroups = $state(false);
+  /** The number of groups and people that a running import has saved. */
   let saved = $state<number>();
   let isClosed = false;
 
   const plan = resource(async (signal) => {
     if (!file) return;
     if (file.size > BYTES_MAX) throw new Error(t`This file is too large for a list of people`);
-    const body = { Encoding: encoding, File: await base64Of(file) };
+    const body = {
+      Encoding: encoding,
+      AcceptMissingGroups: createsGroups,
+      File: await base64Of(file),
+    };
     return query<Schema<'skepCheckedImport'>>('/a/skep/people/check-import', body, { signal });
   });
   const checked = $derived(plan.error || plan.loading ? undefined : plan.value);
   const rows = $derived(checked?.Rows ?? []);
   const wrong = $derived(rows.filter(({ Problem }) => Problem).length);
   const created = $derived(rows.filter(({ CreateOnly }) => CreateOnly).length);
+  const groups = $derived(plan.error ? [] : (plan.value?.MissingGroups ?? []));
   const calls = $derived(
-    (wrong ? [] : rows).map(({ Login, CreateOnly, GroupPath, Password, Attributes }): Call => [
-      'PUT',
-      userPath(Login),
-      { CreateOnly, GroupPath, Password, Attributes },
-    ]),
+    wrong || !checked ? [] : [...groups.map(groupCall), ...rows.map(personCall)],
   );
+
+  function groupCall(path: string): Call {
+    const GroupLabel = nameOf(path);
+    return [
+      'PUT',
+      userPath(GroupLabel),
+      { IsGroup: true, GroupPath: parentOf(path) || '/', GroupLabel },
+    ];
+  }
+
+  function personCall(row: Schema<'skepCheckedImportRow'>): Call {
+    const { Login, CreateOnly, GroupPath, Password, Attributes } = row;
+    return ['PUT', userPath(Login), { CreateOnly, GroupPath, Password, Attributes }];
+  }
 
   $effect(() => () => (isClosed = true));
 
@@ -55,14 +73,14 @@
     );
 
   async function onsubmit() {
-    const logins = rows.map(({ Login }) => Login);
+    const names = [...groups, ...rows.map(({ Login }) => Login)];
     try {
       for (const [index, [, path, body]] of calls.entries()) {
         if (isClosed) return;
         saved = index;
         await put(path, body).catch((error) => {
           void plan.refresh();
-          throw new Error(t`The import stopped at ${logins[index]}. ${messageOf(error)}`);
+          throw new Error(t`The import stopped at ${names[index]}. ${messageOf(error)}`);
         });
       }
     } finally {
@@ -75,7 +93,7 @@
 <ChangeDialog
   title={t`Import people`}
   action={t`Import people`}
-  text={t`Choose a CSV file with some of these columns. Empty cells change nothing, and existing people keep their passwords.`}
+  text={t`Choose an Excel or CSV file with some of these columns. Empty cells change nothing, and existing people keep their passwords.`}
   wide={!!plan.value}
   disabled={!calls.length}
   {calls}
@@ -83,20 +101,31 @@
   {onclose}
 >
   <CopyBox label={t`Columns`} text={COLUMNS.join()} />
-  <Field label={t`CSV file`}>
+  <Field label={t`Excel or CSV file`}>
     <!-- Without its value, the field also reports a corrected file of the same name. -->
     <input
       class="input"
       type="file"
-      accept=".csv,.tsv,.txt"
+      accept=".csv,.tsv,.txt,.xlsx,.xls,.ods"
       disabled={saved !== undefined}
       onclick={({ currentTarget }) => (currentTarget.value = '')}
       onchange={({ currentTarget }) => ([file, encoding] = [currentTarget.files?.[0], ''])}
     />
   </Field>
-  {#if plan.value}<EncodingField used={plan.value.Encoding} bind:chosen={encoding} />{/if}
+  {#if plan.value?.Encoding}<EncodingField used={plan.value.Encoding} bind:chosen={encoding} />{/if}
   <Problem error={plan.error} />
+  {#if groups.length}
+    <Checkbox
+      label={t`Create the missing groups`}
+      hint={formatList(groups.map((path) => path.slice(1)))}
+      disabled={saved !== undefined}
+      bind:checked={createsGroups}
+    />
+  {/if}
   {#if checked}
+    {#if checked.Sheet}<p class="small soft">
+        {t`Only the sheet “${checked.Sheet}” is read.`}
+      </p>{/if}
     {#if checked.HeaderLine > 1 || checked.SkippedColumns.length}
       <p class="note is-warn">
         {#if checked.HeaderLine > 1}{t`Everything above line ${checked.HeaderLine} is skipped.`}{/if}
@@ -113,7 +142,7 @@
   {/if}
   {#snippet footer()}
     <span class="small soft" role="status">
-      {#if saved !== undefined}{t`${formatNumber(saved)} of ${formatNumber(rows.length)}`}{/if}
+      {#if saved !== undefined}{t`${formatNumber(saved)} of ${formatNumber(calls.length)}`}{/if}
     </span>
   {/snippet}
 </ChangeDialog>

@@ -4,42 +4,50 @@
 </script>
 
 <script lang="ts">
-  import type { Snippet } from 'svelte';
-  import { encodePath, request } from '../../core/api';
-  import { pathInTime, type Item } from '../item';
+  import { untrack, type Snippet } from 'svelte';
+  import { hasCode, messageOf } from '../../core/errors';
+  import { readThumbnail } from '../content';
+  import { kindOf, pathInTime, type Item } from '../item';
+  import { hasThumbnail } from '../pictures';
 
   let { item, children }: { item: Item; children?: Snippet } = $props();
 
-  const isPicture = $derived(!item.isFolder && /\.(jpe?g|png|gif|webp)$/i.test(item.name));
-  const path = $derived(
-    `/a/skep/thumbnail/${encodePath(pathInTime(item))}?size=256&v=${item.etag}`,
+  /** Stays the same when a list is reloaded, unlike the item. */
+  const content = $derived(
+    !item.isFolder && hasThumbnail(item.name) && `${pathInTime(item)} ${item.etag}`,
   );
   let src = $state('');
+  /** What the server lacks to make the thumbnail. */
+  let obstacle = $state('');
 
   $effect(() => {
-    if (!isPicture) return;
-    const [wanted, stopping] = [path, new AbortController()];
+    if (!content) return;
+    const wanted = untrack(() => item);
+    const stopping = new AbortController();
     let url = '';
     async function load() {
-      const response = await request('GET', wanted, { signal: stopping.signal });
-      src = url = URL.createObjectURL(await response.blob());
+      src = url = URL.createObjectURL(await readThumbnail(wanted, 256, stopping.signal));
     }
     // Without a thumbnail, the icon stays.
     lanes.push(
       lanes
         .shift()!
         .then(load)
-        .catch(() => {}),
+        .catch((error) => {
+          if (hasCode(error, 'conflict')) obstacle = messageOf(error);
+        }),
     );
     return () => {
       stopping.abort();
       URL.revokeObjectURL(url);
-      src = '';
+      src = obstacle = '';
     };
   });
 </script>
 
-{#if src}<img {src} alt="" draggable="false" />{:else}{@render children?.()}{/if}
+{#if src}<img {src} alt="" draggable="false" class={{ document: kindOf(item) === 'pdf' }} />
+{:else if children}{@render children()}
+{:else if obstacle}<p class="small soft">{obstacle}</p>{/if}
 
 <style>
   img {
@@ -47,5 +55,8 @@
     aspect-ratio: 4 / 3;
     object-fit: cover;
     border-radius: 9px;
+  }
+  .document {
+    object-position: top;
   }
 </style>

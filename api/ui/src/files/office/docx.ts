@@ -14,6 +14,8 @@ export async function drawDocx(bytes: ArrayBuffer, parts: Parts, into: HTMLEleme
   // Bullets are private characters of fonts that only Windows has.
   for (const style of all(into, 'style'))
     style.textContent = style.textContent.replace(/[\uf020-\uf0ff]/g, '•');
+  // The library draws a non-breaking hyphen as nothing, which joins two words.
+  for (const hyphen of all(into, 'wbr')) hyphen.replaceWith('\u2011');
   for (const image of into.querySelectorAll('img')) image.alt ||= '';
   for (const link of into.querySelectorAll<HTMLAnchorElement>('a[href]:not([href^="#"])')) {
     if (/^(https?|mailto):/i.test(link.getAttribute('href')!)) link.target = '_blank';

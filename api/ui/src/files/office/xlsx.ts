@@ -47,7 +47,7 @@ export async function readXlsx(parts: Parts, locale: string): Promise<Sheet[]> {
 }
 
 const textOf = (string: Element) =>
-  all(string, ':not(rPh) > t')
+  all(string, 't:not(rPh t)')
     .map(({ textContent }) => textContent)
     .join('')
     .replace(/_x([\da-f]{4})_/gi, (_, code: string) => String.fromCharCode(parseInt(code, 16)));

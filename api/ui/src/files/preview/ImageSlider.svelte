@@ -3,13 +3,15 @@
   import { resource } from '../../core/resource.svelte';
   import { isRightToLeft, t } from '../../language/language';
   import Loaded from '../../ui/Loaded.svelte';
-  import { contentUrl } from '../content';
+  import { mediaUrl } from '../content';
   import type { Item } from '../item';
 
   let { old, current }: { old: Item; current: Item } = $props();
 
   let percent = $state(50);
-  const urls = resource(() => Promise.all([contentUrl(old), contentUrl(current)]));
+  const urls = resource((signal) =>
+    Promise.all([mediaUrl(old, signal), mediaUrl(current, signal)]),
+  );
 </script>
 
 <Loaded resource={urls}>

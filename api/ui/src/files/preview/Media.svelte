@@ -1,10 +1,13 @@
 <script lang="ts">
+  import { ApiError, messageOf } from '../../core/errors';
   import { resource } from '../../core/resource.svelte';
   import { t } from '../../language/language';
-  import Empty from '../../ui/Empty.svelte';
   import Loaded from '../../ui/Loaded.svelte';
-  import { contentUrl } from '../content';
+  import { sharedFile } from '../../visitor/link';
+  import { mediaUrl } from '../content';
   import { kindOf, type Item } from '../item';
+  import { needsRendering } from '../pictures';
+  import NoPreview from './NoPreview.svelte';
   import Subtitles from './Subtitles.svelte';
 
   interface Props {
@@ -15,7 +18,10 @@
   }
   let { item, neighbours = [], turns = 0 }: Props = $props();
 
-  const url = resource(() => contentUrl(item));
+  const url = resource((signal) => mediaUrl(item, signal));
+  const isUndrawn = $derived(
+    url.error instanceof ApiError && [400, 409].includes(url.error.status),
+  );
   const kind = $derived(kindOf(item));
   let isZoomed = $state(false);
   let hasFailed = $state(false);
@@ -34,47 +40,53 @@
   }
 </script>
 
-<Loaded resource={url}>
-  {#snippet children(src)}
-    {#if hasFailed}
-      <Empty
-        icon={kind}
-        title={t`Your browser couldn't show this file`}
-        text={t`Download it to open it.`}
-      />
-    {:else if kind === 'image'}
-      <button
-        type="button"
-        class="linkish"
-        title={t`Zoom`}
-        aria-pressed={isZoomed}
-        onclick={() => (isZoomed = !isZoomed)}
-      >
-        <img
+{#if isUndrawn}
+  <NoPreview {item} title={t`This file can't be shown`} text={messageOf(url.error)} />
+{:else}
+  <Loaded resource={url}>
+    {#snippet children(src)}
+      {#if hasFailed}
+        <NoPreview {item} title={t`Your browser couldn't show this file`} />
+      {:else if kind === 'image'}
+        <button
+          type="button"
+          class="linkish"
+          title={t`Zoom`}
+          aria-pressed={isZoomed}
+          onclick={() => (isZoomed = !isZoomed)}
+        >
+          <img
+            {src}
+            alt={item.name}
+            class={{ sideways: turns % 2 }}
+            style:rotate="{turns * 90}deg"
+            {onerror}
+          />
+        </button>
+        {#if needsRendering(item.name)}<p class="small soft">
+            {t`The preview shows the first picture in this file, and reduces a large one.`}
+          </p>{/if}
+      {:else}
+        <svelte:element
+          this={kind as 'video' | 'audio'}
+          class="player"
           {src}
-          alt={item.name}
-          class={{ sideways: turns % 2 }}
-          style:rotate="{turns * 90}deg"
+          controls
+          autoplay={!sharedFile || sharedFile.isLimited}
           {onerror}
-        />
-      </button>
-    {:else}
-      <svelte:element
-        this={kind as 'video' | 'audio'}
-        class="player"
-        {src}
-        controls
-        autoplay
-        {onerror}
-        {onloadedmetadata}
-      >
-        {#if kind === 'video'}<Subtitles video={item} {neighbours} />{/if}
-      </svelte:element>
-    {/if}
-  {/snippet}
-</Loaded>
+          {onloadedmetadata}
+        >
+          {#if kind === 'video'}<Subtitles video={item} {neighbours} />{/if}
+        </svelte:element>
+      {/if}
+    {/snippet}
+  </Loaded>
+{/if}
 
 <style>
+  p {
+    text-align: center;
+  }
   .player {
     margin: auto;
     max-inline-size: 100%;

@@ -4,11 +4,16 @@
   import { t } from '../../language/language';
   import Empty from '../../ui/Empty.svelte';
   import Icon from '../../ui/Icon.svelte';
-  import { download } from '../content';
+  import { download, mayDownload } from '../content';
   import { kindOf, type Item } from '../item';
   import type { Refusal } from '../office/messages';
 
-  let { item, refusal }: { item: Item; refusal?: Refusal } = $props();
+  let {
+    item,
+    refusal,
+    title,
+    text,
+  }: { item: Item; refusal?: Refusal; title?: string; text?: string } = $props();
 
   const TITLES = {
     damaged: t`This document is damaged, or isn't what its name says`,
@@ -19,13 +24,18 @@
 
 <Empty
   icon={kindOf(item)}
-  title={refusal ? TITLES[refusal] : t`There is no preview for this kind of file`}
-  text={t`Download it to open it.`}
+  title={title ?? (refusal ? TITLES[refusal] : t`There is no preview for this kind of file`)}
+  text={text ??
+    (mayDownload
+      ? t`Download it to open it.`
+      : t`This link doesn’t allow downloads. Ask the person who sent it.`)}
 >
-  <button
-    class="btn btn-main"
-    onclick={() => report(t`The download didn't start`, () => download([item]))}
-  >
-    <Icon name="download" />{t`Download the file`}
-  </button>
+  {#if mayDownload}
+    <button
+      class="btn btn-main"
+      onclick={() => report(t`The download didn't start`, () => download([item]))}
+    >
+      <Icon name="download" />{t`Download the file`}
+    </button>
+  {/if}
 </Empty>

@@ -1,0 +1,63 @@
+//! Runs a renderer on a file that exists only in memory.
+
+use std::io;
+use std::path::PathBuf;
+
+use serde::{Deserialize, Serialize};
+
+use super::renderer::Renderer;
+
+/// One call of a program that draws a file.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+pub struct Rendering {
+    pub(crate) renderer: Renderer,
+    pub(crate) program: PathBuf,
+    pub(crate) pixels: u32,
+    /// The number of bytes that are missing between the two halves of the source.
+    pub(crate) omitted_bytes: u64,
+}
+
+#[cfg(target_os = "linux")]
+impl Rendering {
+    /// Returns a PNG image, or nothing if the program fails. It inherits this process's limits.
+    pub(super) fn draw(&self, source: Vec<u8>) -> io::Result<Vec<u8>> {
+        use std::os::unix::fs::FileExt;
+
+        use rustix::fs::{MemfdFlags, memfd_create};
+
+        // The programs seek, so a pipe would not do. The omitted part is a hole and takes no room.
+        let input = std::fs::File::from(memfd_create("source", MemfdFlags::CLOEXEC)?);
+        let (head, tail) = source.split_at(source.len() / 2);
+        input.write_all_at(head, 0)?;
+        input.write_all_at(tail, self.omitted_bytes.saturating_add(head.len() as u64))?;
+        drop(source);
+        let mut command = super::confinement::command(&self.program)?;
+        command.args(self.arguments().split(' ')).stdin(input);
+        let output = command.stderr(std::process::Stdio::null()).output()?;
+        Ok(if output.status.success() { output.stdout } else { Vec::new() })
+    }
+
+    fn arguments(&self) -> String {
+        const INPUT: &str = "/proc/self/fd/0";
+        let pixels = self.pixels;
+        match self.renderer {
+            // libheif scales by dropping pixels, so the last step is left to a better filter.
+            Renderer::Heif => {
+                let larger = pixels.saturating_add(pixels.min(1_024));
+                format!("-p -s {larger} {INPUT} /proc/self/fd/1")
+            }
+            Renderer::Pdf => format!("-png -singlefile -cropbox -scale-to {pixels} {INPUT}"),
+            Renderer::Video => {
+                let moment = if self.omitted_bytes == 0 { "10%" } else { "0%" };
+                format!("-i {INPUT} -o - -c png -s {pixels} -t {moment}")
+            }
+        }
+    }
+}
+
+#[cfg(not(target_os = "linux"))]
+impl Rendering {
+    pub(super) fn draw(&self, _source: Vec<u8>) -> io::Result<Vec<u8>> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+}
