@@ -37,6 +37,8 @@ pub(super) struct Door {
     pub(super) client: Option<&'static str>,
     /// The description of the sync client, if the user signs in for one.
     pub(super) device: Option<String>,
+    /// True if the user has just chosen a password.
+    pub(super) has_new_password: bool,
 }
 
 /// The contents of the form for one step.
@@ -54,6 +56,11 @@ impl Door {
 
     pub(super) fn password(&self, login: &str, failure: Option<Failure>) -> Response {
         let card = html! {
+            @if self.has_new_password {
+                p.note role="status" {
+                    (text("Your password is set")) ". " (text("You can sign in with it now."))
+                }
+            }
             @if let Some(client) = self.client {
                 p.note { (text_with("Sign in to give {0} access to your files.", client)) }
             }

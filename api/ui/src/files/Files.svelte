@@ -38,7 +38,9 @@
       <Empty
         icon="lock"
         title={path ? t`You don't have access to this place` : t`Nothing is shared with you yet`}
-        text={t`Ask its owner or an administrator to give you access.`}
+        text={path
+          ? t`Ask its owner or an administrator to give you access.`
+          : t`What people share with you appears here.`}
       />
     </main>
   {/if}
