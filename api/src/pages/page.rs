@@ -34,6 +34,8 @@ const SCREENS: [&str; 12] = [
     "me",
     "admin",
 ];
+/// The frame in which the page's readers show a file to the visitor of a link.
+pub(super) const VISITOR_FRAME: &str = "/_/visitor";
 const INDEX: &str = "index.html";
 
 // The build script declares `BuiltPage`, because it chooses the folder to embed.
@@ -43,6 +45,7 @@ pub(crate) fn routes() -> Router<App> {
     let assets =
         Router::new().route("/_/a/{name}", get(asset)).route("/service-worker.js", get(asset));
     let assets = assets.route("/_/frame/{script}", get(super::reader_frame::frame));
+    let assets = assets.route(VISITOR_FRAME, get(visitor_frame));
     SCREENS.iter().fold(assets, |router, screen| {
         router
             .route(&format!("/{screen}"), get(index))
@@ -64,11 +67,19 @@ pub(crate) fn is_offered_to(request: &HeaderMap) -> bool {
 
 async fn index(State(app): State<App>) -> Response {
     let Some(file) = read(INDEX) else { return Redirect::to("/web").into_response() };
-    let policy = security_policy(&peers::origins(&app));
+    document(file, &security_policy(&peers::origins(&app), "'none'"))
+}
+
+async fn visitor_frame() -> Response {
+    let Some(file) = read(INDEX) else { return StatusCode::NOT_FOUND.into_response() };
+    document(file, &security_policy(&[], "'self'"))
+}
+
+fn document(file: Cow<'static, [u8]>, policy: &str) -> Response {
     let headers = [
         ("content-type", "text/html; charset=utf-8"),
         ("cache-control", "no-cache"),
-        ("content-security-policy", policy.as_str()),
+        ("content-security-policy", policy),
         ("referrer-policy", "same-origin"),
         ("cross-origin-opener-policy", "same-origin"),
         ("permissions-policy", "camera=(), microphone=(), geolocation=(), payment=(), usb=()"),
@@ -76,14 +87,14 @@ async fn index(State(app): State<App>) -> Response {
     (headers, file).into_response()
 }
 
-fn security_policy(peers: &[String]) -> String {
+fn security_policy(peers: &[String], ancestors: &str) -> String {
     let sockets: Vec<String> = peers.iter().map(|peer| peer.replacen("http", "ws", 1)).collect();
     let (peers, sockets) = (peers.join(" "), sockets.join(" "));
     format!(
         "default-src 'none'; script-src 'self'; style-src 'self'; \
          img-src 'self' blob: data: {peers}; media-src 'self' blob: {peers}; \
          connect-src 'self' {peers} {sockets}; worker-src 'self'; form-action 'self'; \
-         base-uri 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; \
+         base-uri 'none'; frame-ancestors {ancestors}; require-trusted-types-for 'script'; \
          frame-src 'self'; trusted-types svelte-trusted-html dompurify skep-worker"
     )
 }

@@ -11,6 +11,7 @@ mod layout;
 mod link_cookies;
 mod order;
 mod pages;
+mod reading;
 mod scripted;
 
 use axum::Router;
@@ -26,6 +27,7 @@ use skep_metadata::state::rights::bits;
 
 use self::layout::FolderLayout;
 use self::link_cookies::{LinkCookie, LinkCookies};
+use self::reading::ReaderQuery;
 use crate::app::App;
 use crate::app::visit::{Arrival, OpenLink, Visit};
 use crate::auth::credentials::Credentials;
@@ -34,6 +36,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::charged_response::{charged, reserve_page};
 use crate::exchange::form_upload;
 use crate::exchange::media_type::accepts;
+use crate::exchange::wire::RestFailure;
 use crate::request::body::read_whole;
 use crate::request::context::RequestContext;
 use crate::secret::Secret;
@@ -66,6 +69,9 @@ async fn handle(
     let mut response = match Box::pin(serve(&app, address, &parts, body, &context)).await {
         Ok(response) => response,
         Err(failure) if action == "dav" => dav::link::refusal(&failure, &parts.method, hash),
+        Err(failure) if ReaderQuery::of(&parts.uri).is_some() => {
+            RestFailure(failure).into_response()
+        }
         Err(failure) => pages::failure(failure, hash, &context.facts.host),
     };
     let headers = response.headers_mut();
@@ -123,6 +129,12 @@ async fn act(
         return Box::pin(dav::link::serve(visit, parts, body)).await;
     }
     let below: UserPath = address.below.parse()?;
+    if address.action == "view"
+        && parts.method == Method::GET
+        && let Some(query) = ReaderQuery::of(&parts.uri)
+    {
+        return Box::pin(reading::read(visit, &below, query, parts)).await;
+    }
     let to_page =
         |query: &str| Redirect::to(&(pages::href(visit, "browse", &below) + query)).into_response();
     match (address.action, parts.method.as_str()) {

@@ -11,6 +11,7 @@ mod members;
 mod moved;
 mod one_instant;
 mod protections;
+mod readers;
 mod recipients;
 mod spread;
 mod stale_forms;

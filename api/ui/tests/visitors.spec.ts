@@ -50,6 +50,6 @@ test('photos are in order, have pictures, and lead to each other @long', async (
   await page.getByRole('link', { name: 'Next' }).click();
   await page.waitForURL(/10/);
   await page.keyboard.press('ArrowLeft');
-  await expect(page.getByAltText('IMG_2.jpg')).toBeVisible();
+  await expect(page.frameLocator('iframe').getByAltText('IMG_2.jpg')).toBeVisible();
   await inspect(page, 'photo');
 });

@@ -8,6 +8,7 @@ use http::header::{
 use http::request::Parts;
 use skep_convert::limits::ENCODING_SAMPLE_BYTES;
 
+use super::reading;
 use crate::app::refusals::Refused;
 use crate::app::visit::Visit;
 use crate::auth::rights::{ContentAction, PreviewContent, ReadContent, ViewContent, if_allowed};
@@ -58,6 +59,10 @@ pub(super) fn viewable_type(name: &str) -> Option<&'static str> {
     }
 }
 
+pub(super) fn not_viewable() -> Failure {
+    Failure::new(ErrorCode::Forbidden, "this kind of file cannot be shown in the browser")
+}
+
 /// Shows a file in the browser. The media type that its uploader sent is ignored.
 pub(super) async fn view(
     visit: &Visit,
@@ -65,9 +70,7 @@ pub(super) async fn view(
     parts: &Parts,
 ) -> Result<Response, Failure> {
     let file = open::<ViewContent>(visit, below).await?;
-    let kind = viewable_type(&file.entry.name).ok_or_else(|| {
-        Failure::new(ErrorCode::Forbidden, "this kind of file cannot be shown in the browser")
-    })?;
+    let kind = viewable_type(&file.entry.name).ok_or_else(not_viewable)?;
     let mut content_type = HeaderValue::from_static(kind);
     let (sample_bytes, context) = (ENCODING_SAMPLE_BYTES as u64, visit.caller.context());
     if kind.starts_with("text/")
@@ -97,7 +100,7 @@ pub(super) async fn may_preview(visit: &Visit, below: &UserPath) -> Result<bool,
 /// Sends a picture that the server has scaled down, which does not count as a download. A failure
 /// has an icon as its body, because browsers draw a picture whatever its status is.
 pub(super) async fn thumbnail(visit: &Visit, below: &UserPath) -> Response {
-    scaled(visit, below).await.unwrap_or_else(|failure| {
+    try_thumbnail(visit, below).await.unwrap_or_else(|failure| {
         crate::exchange::wire::log(&failure);
         let headers = [(CONTENT_TYPE, "image/svg+xml"), (CACHE_CONTROL, "no-store")];
         let mut response = (failure.code.rest_status(), headers, NO_PICTURE).into_response();
@@ -106,19 +109,39 @@ pub(super) async fn thumbnail(visit: &Visit, below: &UserPath) -> Response {
     })
 }
 
-async fn scaled(visit: &Visit, below: &UserPath) -> Result<Response, Failure> {
-    let (caller, file) = (&visit.caller, open::<PreviewContent>(visit, below).await?);
-    let made = caller.app().thumbnails().of(file, THUMBNAIL_PIXELS, caller.context()).await?;
+async fn try_thumbnail(visit: &Visit, below: &UserPath) -> Result<Response, Failure> {
+    let file = open::<PreviewContent>(visit, below).await?;
+    if !reading::may_scale(&visit.link, &file.entry.name) {
+        return Err(not_viewable());
+    }
+    reading::admit(visit, below, &file.entry.name)?;
+    scaled(visit, file, THUMBNAIL_PIXELS).await
+}
+
+pub(super) async fn scaled(
+    visit: &Visit,
+    file: OpenFile,
+    pixels: u32,
+) -> Result<Response, Failure> {
+    let caller = &visit.caller;
+    let made = caller.app().thumbnails().of(file, pixels, caller.context()).await?;
     let headers = [(CONTENT_TYPE, made.media_type), (CACHE_CONTROL, "private, no-cache")];
     Ok((headers, made.bytes).into_response())
 }
 
-async fn open<A: ContentAction>(visit: &Visit, below: &UserPath) -> Result<OpenFile, Failure> {
+pub(super) async fn open<A: ContentAction>(
+    visit: &Visit,
+    below: &UserPath,
+) -> Result<OpenFile, Failure> {
     let proof = visit.caller.at::<A>(&visit.target(below)?)?;
     visit.caller.service().open_file(proof, OpenRequest::default(), visit.caller.context()).await
 }
 
-async fn send(visit: &Visit, file: OpenFile, parts: &Parts) -> Result<Response, Failure> {
+pub(super) async fn send(
+    visit: &Visit,
+    file: OpenFile,
+    parts: &Parts,
+) -> Result<Response, Failure> {
     let context = visit.caller.context();
     file_response(
         Box::new(file),

@@ -10,11 +10,15 @@ use crate::service::files::tree::is_folder;
 use crate::service::paths::natural_order::sort_key;
 use crate::service::paths::user_path::UserPath;
 
+const NAMESAKES_MAX: usize = 32;
+
 /// The files before and after one file of a folder.
 #[derive(Default)]
 pub(super) struct Neighbours {
     pub(super) previous: Option<UserPath>,
     pub(super) next: Option<UserPath>,
+    /// The names with the same stem, among which a video finds its subtitles.
+    pub(super) namesakes: Vec<String>,
 }
 
 /// Returns one page of a folder's members, and their total. A folder that is too large to sort is
@@ -42,7 +46,10 @@ pub(super) async fn neighbours(visit: &Visit, file: &UserPath) -> Result<Neighbo
     files.retain(|member| !is_folder(member));
     let here = files.iter().position(|member| Some(member.name.as_str()) == file.last());
     let at = |step| folder.child(&files.get(here?.checked_add_signed(step)?)?.name).ok();
-    Ok(Neighbours { previous: at(-1), next: at(1) })
+    let stem = file.last().and_then(|name| name.get(..=name.rfind('.')?));
+    let alike = files.iter().filter(|it| stem.is_some_and(|stem| it.name.starts_with(stem)));
+    let namesakes = alike.take(NAMESAKES_MAX).map(|it| it.name.clone()).collect();
+    Ok(Neighbours { previous: at(-1), next: at(1), namesakes })
 }
 
 async fn sorted(visit: &Visit, folder: &UserPath) -> Result<Option<Vec<Entry>>, Failure> {

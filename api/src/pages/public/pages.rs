@@ -18,6 +18,7 @@ use super::BrowseQuery;
 use super::content::viewable_type;
 use super::layout::{FolderLayout, shows_preview};
 use super::order::Neighbours;
+use super::reading::{may_read, shows_thumbnail};
 use super::scripted::{self, SCRIPT};
 use crate::app::refusals::Refused;
 use crate::app::visit::{Visit, password_needed};
@@ -30,6 +31,7 @@ use crate::service::files::tree::is_folder;
 use crate::service::paths::user_path::UserPath;
 use crate::service::people::identity::record_id;
 use crate::service::sharing::link_ended;
+use crate::thumbnails::needs_rendering;
 
 const STYLE: &str = include_str!("style.css");
 const ICONS: &str = include_str!("icons.svg");
@@ -43,7 +45,7 @@ static POLICY: LazyLock<String> = LazyLock::new(|| {
         "default-src 'none'; style-src 'sha256-{style}'; script-src 'sha256-{script}'; \
          img-src 'self' data:; media-src 'self'; connect-src 'self'; form-action 'self'; \
          base-uri 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; \
-         trusted-types 'none'"
+         frame-src 'self'; trusted-types 'none'"
     )
 });
 
@@ -118,7 +120,9 @@ fn layouts(listing: &Listing) -> Markup {
 }
 
 fn list(visit: &Visit, rows: &[(UserPath, &Entry)]) -> Markup {
-    let pictures: Vec<_> = rows.iter().filter(|row| kind(row.1) == "image").take(TILES).collect();
+    let is_picture =
+        |it: &Entry| kind(it) == "image" && shows_thumbnail(&visit.link, &it.name, it.size);
+    let pictures: Vec<_> = rows.iter().filter(|row| is_picture(row.1)).take(TILES).collect();
     html! {
         @if !pictures.is_empty() {
             ul.tiles aria-label=(text("Pictures")) {
@@ -143,8 +147,9 @@ fn grid(visit: &Visit, rows: &[(UserPath, &Entry)]) -> Markup {
     html! {
         ul.tiles { @for (path, member) in rows {
             li { a.item href=(href(visit, "browse", path)) {
-                @if kind(member) == "image" {
-                    img loading="lazy" src=(href(visit, "thumbnail", path)) alt="";
+                @if !is_folder(member) && shows_thumbnail(&visit.link, &member.name, member.size) {
+                    img class=(kind(member)) loading="lazy" alt=""
+                        src=(href(visit, "thumbnail", path));
                 } @else {
                     span.blank { (icon(kind(member))) }
                 }
@@ -178,54 +183,73 @@ fn row(visit: &Visit, path: &UserPath, member: &Entry) -> Markup {
     }
 }
 
-pub(super) fn file(
-    visit: &Visit,
-    below: &UserPath,
-    ShownFile { entry, neighbours, is_open }: &ShownFile,
-) -> Result<Response, Failure> {
-    let (view, media_type) = (href(visit, "view", below), viewable_type(&entry.name));
-    let is = |family: &str| media_type.is_some_and(|kind| kind.starts_with(family));
+pub(super) fn file(visit: &Visit, below: &UserPath, file: &ShownFile) -> Result<Response, Failure> {
+    let entry = &file.entry;
     let facts = html! {
-        div.name {
+        div.name.facts {
             (icon(kind(entry)))
-            bdi.grow { (entry.name) }
-            span.soft { (bytes(entry.size)) " · " (date(entry.mtime)) }
+            p.grow {
+                bdi { (entry.name) } " "
+                span.soft.small { (bytes(entry.size)) " · " (date(entry.mtime)) }
+            }
+            (steps(visit, &file.neighbours))
         }
     };
-    if !is_open {
+    if !file.is_open {
         let why = html! { p.soft { (text("This file can’t be opened through this link.")) } };
-        return shared(
-            visit,
-            below,
-            &html! {},
-            &html! { (facts) (steps(visit, neighbours)) (why) },
-        );
+        return shared(visit, below, &html! {}, &html! { (facts) (why) });
     }
-    let preview = html! {
-        @if is("video/") {
-            video controls preload="none" src=(view) {}
-        } @else if is("audio/") {
-            audio controls preload="none" src=(view) {}
-        } @else if media_type.is_some() {
-            @if is("image/") { img src=(href(visit, "thumbnail", below)) alt=(entry.name); }
-            (counted(visit, &view, "name", &html! { u { (text("View in the browser")) } }))
-        } @else {
-            p.soft { (text("This kind of file has no preview.")) }
-        }
-        @if media_type.is_some() && visit.link.is_limited() {
-            p.soft.small { (text("Viewing or playing this file counts as a download.")) }
-        }
-    };
     let main = html! {
-        (facts) (steps(visit, neighbours)) @if shows_preview(&visit.link) { (preview) }
+        (facts)
+        @if shows_preview(&visit.link) {
+            div.basic { (basic_preview(visit, below, entry)) }
+            @if may_read(&visit.link, &entry.name) && crate::pages::page::is_built() {
+                (scripted::reader(&visit.link, below, file))
+            }
+        }
     };
     shared(visit, below, &download_button(visit, below, text("Download"), entry.size), &main)
 }
 
-fn steps(visit: &Visit, Neighbours { previous, next }: &Neighbours) -> Markup {
+/// Renders what a browser can show of a file without the readers.
+fn basic_preview(visit: &Visit, below: &UserPath, entry: &Entry) -> Markup {
+    let view = href(visit, "view", below);
+    let media_type = viewable_type(&entry.name);
+    let is = |family: &str| media_type.is_some_and(|kind| kind.starts_with(family));
+    let has_picture = shows_thumbnail(&visit.link, &entry.name, entry.size);
+    html! {
+        @if is("video/") {
+            video controls preload="none" src=(view) {}
+        } @else if is("audio/") {
+            audio controls preload="none" src=(view) {}
+        } @else {
+            @if has_picture {
+                img loading="lazy" src=(href(visit, "thumbnail", below)) alt=(entry.name);
+            }
+            @if media_type.is_some() {
+                (counted(visit, &view, "name", &html! { u { (text("View in the browser")) } }))
+            } @else if !may_read(&visit.link, &entry.name) {
+                p.soft {
+                    (text("This link doesn’t show this kind of file. Ask the person who sent it."))
+                }
+            } @else if !has_picture {
+                p.soft { (text("This kind of file has no preview.")) }
+            }
+        }
+        @if media_type.is_some() && visit.link.is_limited() {
+            p.soft.small { (text("Viewing or playing this file counts as a download.")) }
+        }
+    }
+}
+
+fn steps(visit: &Visit, Neighbours { previous, next, .. }: &Neighbours) -> Markup {
     let step = |path: &Option<UserPath>, relation: &str, label: &str| {
         html! { @if let Some(path) = path {
-            a.btn.plain rel=(relation) href=(href(visit, "browse", path)) { (label) }
+            a.btn-icon rel=(relation) href=(href(visit, "browse", path)) aria-label=(label) {
+                (icon(relation))
+            }
+        } @else {
+            span.btn-icon { (icon(relation)) }
         } }
     };
     html! { @if previous.is_some() || next.is_some() {
@@ -425,6 +449,7 @@ fn kind(entry: &Entry) -> &'static str {
         _ if is_folder(entry) => "folder",
         Some("application/pdf") => "pdf",
         Some(kind) if kind.starts_with("image/") => "image",
+        _ if needs_rendering(&entry.name) => "image",
         _ => "file",
     }
 }

@@ -1,10 +1,11 @@
-// Adds the upload tray and keyboard shortcuts to the page of a public link.
+// Adds the readers, the upload tray and keyboard shortcuts to the page of a public link.
 //
 // Invariants:
 // - A file is sent again only if the visitor asks, because each copy is stored.
 // - The script never leaves the page by itself, because a file can be dropped at any moment.
 
 const RUNNING_MAX = 3;
+const READER_WAIT_MS = 2000;
 
 const find = (selector, within = document) => within.querySelector(selector);
 const [form, tray, keys] = [find('.upload'), find('.tray'), find('.keys')];
@@ -158,6 +159,19 @@ function takeOverForm() {
   };
 }
 
+/** Loads the readers. The basic preview stands in if they are slow, or never start. */
+function startReader(frame) {
+  const basic = find('.basic');
+  basic.hidden = true;
+  document.body.classList.add('reading');
+  setTimeout(() => (basic.hidden = false), READER_WAIT_MS);
+  frame.addEventListener('ready', () => {
+    basic.remove();
+    frame.hidden = false;
+  });
+  frame.contentWindow.location.replace(frame.dataset.src);
+}
+
 /** Returns the action that moves the focus, if the key is meant for the listing. */
 function move(key) {
   const items = [...document.querySelectorAll('a.item')];
@@ -196,3 +210,4 @@ document.onkeydown = (event) => {
 
 keys.hidden = false;
 if (form) takeOverForm();
+document.querySelectorAll('.reader').forEach(startReader);

@@ -5,11 +5,14 @@
 //! The script is part of the page, so that the two always come from the same release.
 
 use maud::{Markup, PreEscaped, html};
+use serde_json::json;
 use skep_metadata::state::rights::bits;
 
-use super::pages::icon;
+use super::pages::{ShownFile, icon};
 use crate::app::visit::OpenLink;
 use crate::pages::language::text;
+use crate::pages::page::VISITOR_FRAME;
+use crate::service::paths::user_path::UserPath;
 
 pub(super) const SCRIPT: &str = include_str!("script.js");
 
@@ -30,6 +33,23 @@ pub(super) fn shortcuts(link: &OpenLink) -> Markup {
             } } }
         }
         script type="module" { (PreEscaped(SCRIPT)) }
+    }
+}
+
+/// Renders the empty frame of the web page's readers, with what they must know about the file.
+pub(super) fn reader(link: &OpenLink, below: &UserPath, file: &ShownFile) -> Markup {
+    let shared = json!({
+        "address": link.address,
+        "path": below.names().join("/"),
+        "name": file.entry.name,
+        "size": file.entry.size,
+        "namesakes": file.neighbours.namesakes,
+        "mayDownload": link.allows(bits::DOWNLOAD),
+        "isLimited": link.is_limited(),
+    });
+    html! {
+        iframe.reader hidden allow="fullscreen" title=(file.entry.name) data-src=(VISITOR_FRAME)
+            data-file=(shared.to_string()) {}
     }
 }
 

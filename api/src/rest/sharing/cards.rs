@@ -75,6 +75,7 @@ pub(super) async fn link(caller: &Caller, share: &Share) -> Result<LinkMessage, 
         view_template_name: link.template,
         target_users,
         restrict_to_target_users: link.only_recipients,
+        shows_documents: link.shows_documents,
         user_login: card.uuid.clone(),
         user_uuid: card.uuid.clone(),
         ended: (1..=now).contains(&record.access_end)

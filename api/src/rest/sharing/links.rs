@@ -188,6 +188,7 @@ fn request_of(sent: PutLinkRequest) -> Result<LinkRequest, Failure> {
         password,
         recipients: link.target_users.map(|users| users.into_keys().collect()),
         only_recipients: link.restrict_to_target_users,
+        shows_documents: link.shows_documents,
     })
 }
 

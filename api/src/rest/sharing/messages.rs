@@ -295,6 +295,9 @@ pub(crate) struct SentLink {
     pub target_users: Option<BTreeMap<String, serde_json::Value>>,
     /// True if only the addresses of the recipients open the link. If absent, it is kept.
     pub restrict_to_target_users: Option<bool>,
+    /// True if `Preview` alone also sends office documents to the page's readers. If absent, it is
+    /// kept, and true for a new link.
+    pub shows_documents: Option<bool>,
 }
 
 /// The card of a public link.
@@ -328,6 +331,8 @@ pub(crate) struct LinkMessage {
     pub target_users: Option<BTreeMap<String, RecipientMessage>>,
     /// True if only the addresses of the recipients open the link.
     pub restrict_to_target_users: bool,
+    /// True if `Preview` alone also sends office documents to the page's readers.
+    pub shows_documents: bool,
     /// The link's id, because a link has no user.
     pub user_login: String,
     /// The link's id, too.

@@ -1,5 +1,6 @@
 //! Creates and changes public links, within the cluster's sharing rules.
 
+use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{LinkRecord, SharingRules, WorkspaceRecord, WorkspaceScope};
 use skep_placement::ids::RecordId;
 
@@ -35,6 +36,8 @@ pub(crate) struct LinkRequest {
     pub(crate) recipients: Option<Vec<String>>,
     /// If `None`, the setting is kept.
     pub(crate) only_recipients: Option<bool>,
+    /// If `None`, a new link shows documents, and another keeps its setting.
+    pub(crate) shows_documents: Option<bool>,
 }
 
 /// The wanted password of a link.
@@ -111,6 +114,8 @@ pub(crate) async fn put(
     link.rights = request.rights;
     link.downloads_max = request.downloads_max.unwrap_or(link.downloads_max);
     link.template = request.template;
+    let shows_documents = request.shows_documents.unwrap_or(was.is_none() || link.shows_documents);
+    link.shows_documents = shows_documents && caller.service().metadata().level() >= Level::THREE;
 
     let (rules, now) = (caller.view().sharing_rules()?, caller.facts().now_micros);
     let record = &mut share.record;

@@ -47,6 +47,7 @@
   const formOf = (link?: Link) => ({
     label: link?.Label ?? '',
     permissions: link?.Permissions ?? ['Preview', 'Download'],
+    showsDocuments: link?.ShowsDocuments ?? true,
     hasPassword: link?.PasswordRequired ?? false,
     starts: dayOf(link?.AccessStart),
     expires: dayOf(link?.AccessEnd),
@@ -107,6 +108,7 @@
         ...(latest?.share ?? { RootNodes: [{ Uuid: item!.id, Path: item!.path }] }),
         Label: wanted.label,
         Permissions: wanted.permissions,
+        ShowsDocuments: wanted.showsDocuments,
         AccessStart: startOfDay(wanted.starts, latest?.share.AccessStart),
         AccessEnd: endOfDay(wanted.expires, latest?.share.AccessEnd),
         MaxDownloads: wanted.downloadsMax ?? 0,
@@ -147,6 +149,13 @@
   {#each link?.BrokenRules ?? [] as rule}<p class="note is-warn">{messageOf(rule)}</p>{/each}
   {#if canEdit}
     <Checkboxes label={t`Anyone with the link can`} options={VERBS} bind:value={form.permissions} />
+    {#if form.permissions.includes('Preview') && !form.permissions.includes('Download')}
+      <Checkbox
+        label={t`Show office documents too`}
+        hint={t`The visitor’s browser gets the whole file, with any comments and hidden sheets.`}
+        bind:checked={form.showsDocuments}
+      />
+    {/if}
     <div class="two">
       <TextField
         label={t`Expires`}

@@ -128,6 +128,9 @@ impl Statements {
         if let Some(link) = &record.link {
             let with = if link.password_phc.is_empty() { "without" } else { "with" };
             self.0.insert(format!("visitors may {} {with} a password", verbs(link.rights)));
+            if link.shows_documents && link.rights & bits::READING == bits::READ {
+                self.0.insert("visitors may view office documents".to_owned());
+            }
         }
         let grants = read::rows::<GrantByWorkspaceKey>(state, &[&workspace], Direction::Forward);
         grants.take(RECORDS_MAX).try_for_each(|row| self.add_grant(state, &row?.0.user.0, id))

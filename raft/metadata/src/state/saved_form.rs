@@ -51,6 +51,7 @@ impl SavedForm {
         if let Some(link) = link {
             form.add_rights("visitors", link.rights);
             form.add_limit("downloads", link.downloads_max);
+            form.ranks.insert("documents".to_owned(), link.shows_documents.into());
             form.ranks.insert("no password".to_owned(), link.password_phc.is_empty().into());
             form.ranks.insert("any visitor".to_owned(), (!link.only_recipients).into());
             form.ranks

@@ -59,12 +59,22 @@ pub(in crate::across_protocols) async fn check(
         let Attempt { reader, path, selector } = attempt;
         let contents = match *reader {
             Reader::User(user) => world.client(Actor { user, via }).read(path, selector).await,
-            Reader::Visitor(_) => visit(world, &format!("{path}{}", selector.query())).await,
+            Reader::Visitor(_) => visit(world, &visitor_url(path, selector, via)).await,
         };
         let are_given = contents.iter().all(|content| oracle.may_read(*reader, *content));
         Property::Readers.require(are_given, || format!("{attempt:?} yields {contents:?}"))?;
     }
     Ok(())
+}
+
+/// Returns the URL of a visitor's attempt. The page's readers take the turns of other protocols.
+fn visitor_url(path: &str, selector: &Selector, via: Protocol) -> String {
+    if via.is_webdav() || !path.contains("/dav/") {
+        return format!("{path}{}", selector.query());
+    }
+    let form = if via == Protocol::Rest { "text" } else { "bytes" };
+    let more = selector.query().replace('?', "&");
+    format!("{}?as={form}{more}", path.replacen("/dav/", "/view/", 1))
 }
 
 /// Returns the contents that a stranger gets at a URL.

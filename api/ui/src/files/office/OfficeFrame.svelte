@@ -3,6 +3,7 @@
   import { t } from '../../language/language';
   import Skeleton from '../../ui/Skeleton.svelte';
   import Tabs from '../../ui/Tabs.svelte';
+  import { mayDownload } from '../content';
   import type { Item } from '../item';
   import NoPreview from '../preview/NoPreview.svelte';
   // Vite builds a worker as one classic script, which a frame without an origin can load too.
@@ -62,7 +63,7 @@
   {#if omissions.size}
     <p class="note is-warn" role="status">
       {[...omissions].map((kind) => OMISSIONS[kind]).join(' ')}
-      {t`Download the file to see all of it.`}
+      {#if mayDownload}{t`Download the file to see all of it.`}{/if}
     </p>
   {/if}
   <iframe

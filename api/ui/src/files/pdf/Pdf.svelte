@@ -4,7 +4,7 @@
   import Problem from '../../ui/Problem.svelte';
   import Skeleton from '../../ui/Skeleton.svelte';
   import TextField from '../../ui/TextField.svelte';
-  import { readBytes } from '../content';
+  import { mayDownload, readBytes } from '../content';
   import type { Item } from '../item';
   import NoPreview from '../preview/NoPreview.svelte';
   import './pages.css';
@@ -48,7 +48,7 @@
   {#if reader.hasSkipped}
     <p class="note is-warn" role="status">
       {t`Parts of this document couldn't be drawn.`}
-      {t`Download the file to see all of it.`}
+      {#if mayDownload}{t`Download the file to see all of it.`}{/if}
     </p>
   {/if}
 {:else}<Skeleton />{/if}

@@ -2,12 +2,12 @@
   import { formatBytes } from '../../core/format';
   import { resource } from '../../core/resource.svelte';
   import { t } from '../../language/language';
-  import Empty from '../../ui/Empty.svelte';
   import Loaded from '../../ui/Loaded.svelte';
   import Pager from '../../ui/Pager.svelte';
   import Table from '../../ui/Table.svelte';
   import { readBytes, readStream } from '../content';
   import { extensionOf, type Item } from '../item';
+  import NoPreview from './NoPreview.svelte';
   import { tarMembers } from './tar';
   import { zipMembers } from './zip';
 
@@ -47,10 +47,6 @@
           </td>{/snippet}
       </Table>
       <Pager bind:offset size={PAGE_SIZE} total={rows.length} />
-    {:else}<Empty
-        icon="archive"
-        title={t`This archive can’t be listed`}
-        text={t`Download it to open it.`}
-      />{/if}
+    {:else}<NoPreview {item} title={t`This archive can’t be listed`} />{/if}
   {/snippet}
 </Loaded>

@@ -6,16 +6,12 @@
   import Icon from '../../ui/Icon.svelte';
   import IconButton from '../../ui/IconButton.svelte';
   import { modal } from '../../ui/modal';
-  import Problem from '../../ui/Problem.svelte';
   import { download } from '../content';
   import { edit, isEditable } from '../editor/commands';
-  import { extensionOf, kindOf, type Item } from '../item';
+  import { kindOf, type Item } from '../item';
   import FileName from '../list/FileName.svelte';
-  import Archive from './Archive.svelte';
   import { closeOnBack } from './back';
-  import CameraFacts from './CameraFacts.svelte';
-  import Media from './Media.svelte';
-  import Text from './Text.svelte';
+  import Reader from './Reader.svelte';
 
   interface Props {
     item: Item;
@@ -25,7 +21,6 @@
   }
   let { item, neighbours, onstep, onclose }: Props = $props();
 
-  const OFFICE = /^((do[ct]|xl[st]|pp[st]|pot)[xm]|o[dt][tsp]|[ct]sv)$/;
   const kind = $derived(kindOf(item));
   let stage: HTMLElement;
   let turns = $state(0);
@@ -88,22 +83,7 @@
   <!-- svelte-ignore a11y_no_noninteractive_tabindex (it scrolls) -->
   <div class="stage" tabindex="0" bind:this={stage}>
     {#key item}
-      {#if ['image', 'video', 'audio'].includes(kind)}<Media {item} {neighbours} {turns} />
-      {:else if kind === 'pdf'}
-        {#await import('../pdf/Pdf.svelte') then { default: Pdf }}<Pdf
-            {item}
-          />{:catch error}<Problem {error} />{/await}
-      {:else if OFFICE.test(extensionOf(item))}
-        {#await import('../office/Office.svelte') then { default: Office }}<Office
-            {item}
-            {onclose}
-            bind:encoding
-          />{:catch error}<Problem {error} />{/await}
-      {:else if /\.(zip|tar|tar\.gz|tgz)$/i.test(item.name)}<Archive {item} />
-      {:else}<Text {item} bind:encoding />{/if}
-      {#if ['jpg', 'jpeg', 'png', 'webp', 'avif'].includes(extensionOf(item))}<CameraFacts
-          {item}
-        />{/if}
+      <Reader {item} {neighbours} {turns} {onclose} bind:encoding />
     {/key}
   </div>
 </dialog>

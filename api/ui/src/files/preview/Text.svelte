@@ -3,7 +3,7 @@
   import { t } from '../../language/language';
   import EncodingField from '../../ui/EncodingField.svelte';
   import Loaded from '../../ui/Loaded.svelte';
-  import { decodeFile } from '../content';
+  import { decodeFile, mayDownload } from '../content';
   import type { Item } from '../item';
   import NoPreview from './NoPreview.svelte';
   import Rendered from './Rendered.svelte';
@@ -17,7 +17,8 @@
   {#snippet children({ IsText, Text, Complete, Encoding })}
     {#if IsText}
       {#if !Complete}<p class="note is-warn">
-          {t`This is only the beginning. Download the file to see all of it.`}
+          {t`This is only the beginning.`}
+          {#if mayDownload}{t`Download the file to see all of it.`}{/if}
         </p>{/if}
       <EncodingField used={Encoding} bind:chosen={encoding} />
       <Rendered {item} text={Text} />

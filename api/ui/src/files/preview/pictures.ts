@@ -2,6 +2,7 @@
 
 import { encodePath } from '../../core/api';
 import { t } from '../../language/language';
+import { linkUrl, sharedFile } from '../../visitor/link';
 import { contentUrl } from '../content';
 import type { Item } from '../item';
 
@@ -23,12 +24,11 @@ async function load(address: string, file: Item) {
   const { protocol, host, pathname } = new URL(address, `file:///${encodePath(below.join('/'))}`);
   if (address.startsWith('data:image/')) image.src = address;
   else if (protocol !== 'file:' || host) return;
-  else
-    image.src = await contentUrl({
-      ...file,
-      path: slug + decodeURIComponent(pathname),
-      version: undefined,
-    });
+  else {
+    const picture = { ...file, path: slug + decodeURIComponent(pathname), version: undefined };
+    // Each original would take one of a link's downloads.
+    image.src = sharedFile?.isLimited ? linkUrl(picture, 'thumbnail') : await contentUrl(picture);
+  }
   await image.decode();
   return image;
 }
