@@ -4,9 +4,9 @@ mod audit_log;
 mod calls;
 mod conditions;
 mod files;
-mod rest_downloads;
 mod item_events;
 mod merges;
+mod rest_downloads;
 mod strangers;
 
 use std::net::SocketAddr;

@@ -83,7 +83,7 @@ pub(super) fn without_markup(markup: &str) -> String {
         match tag.name {
             // The number formats among these contain text.
             "styles" | "automatic-styles" => {
-                is_style = !tag.is_closing() && !tag.inside.ends_with('/')
+                is_style = !tag.is_closing() && !tag.inside.ends_with('/');
             }
             _ if is_style => {}
             "c" => is_shared_string = tag.attribute("t") == "s",

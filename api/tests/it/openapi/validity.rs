@@ -37,7 +37,8 @@ pub(super) fn assert_describes(document: &Value, call: &Value, answer: &TestResp
     let status = answer.status;
     let listed = call["responses"].get(status.as_str());
     assert!(listed.is_some() || status.as_u16() >= 400, "{id} does not describe {status}");
-    let content = &resolved(document, listed.unwrap_or(&call["responses"]["default"]))["content"];
+    let content =
+        &resolved(document, listed.unwrap_or_else(|| &call["responses"]["default"]))["content"];
     if !answer.body.is_empty() && content.get("*/*").is_none() {
         let sent = answer.header("content-type").split(';').next().unwrap_or_default();
         assert!(content.get(sent).is_some(), "{id} does not describe {status} as {sent}");

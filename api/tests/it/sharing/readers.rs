@@ -26,7 +26,7 @@ impl Office {
         let request = http::Request::put(format!("/dav/{PLANS}/scan.tiff"))
             .header("authorization", format!("Bearer {}", self.ana.token))
             .body(scan.into_inner().into());
-        assert_eq!(self.node.send(request.expect("a request")).await.status, 201);
+        assert_eq!(self.node.send(request.expect("a request")).await.status, 201, "the upload");
         self
     }
 

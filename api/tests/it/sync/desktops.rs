@@ -280,7 +280,11 @@ async fn end_access(top: &str) {
     let before = desktop.list("").await;
     let cell_url = format!("/a/share/cell/{}", cells[0].uuid);
     node.call_as(&admin, "DELETE", &cell_url, Value::Null).await;
-    assert_eq!(node.dav("DELETE", "/dav/personal-files/emptied", &[], "").await.status, 204);
+    assert_eq!(
+        node.dav("DELETE", "/dav/personal-files/emptied", &[], "").await.status,
+        204,
+        "{top}"
+    );
     node.call_as(&admin, "DELETE", "/a/workspace/deleted", Value::Null).await;
     grant(&node, "revoked", "").await;
     grant(&node, "returned", "").await;
@@ -292,24 +296,25 @@ async fn end_access(top: &str) {
         for method in ["PUT", "MKCOL", "DELETE", "GET"] {
             refusals.push(desktop.send(&format!("{method} {slug}/f")).await.text());
         }
-        assert!(!desktop.rclone().has("", slug).await);
+        assert!(!desktop.rclone().has("", slug).await, "{top}");
     }
     refusals.dedup();
     assert_eq!(refusals.len(), 1, "{refusals:?}");
-    let recorded = || node.metadata.system_stale().desktop_workspaces(ana.id.parse().unwrap());
-    let first = recorded().unwrap();
+    let recorded =
+        || node.metadata.system_stale().desktop_workspaces(ana.id.parse().expect("an id"));
+    let first = recorded().expect("a row");
     grant(&node, "returned", "rw").await;
-    assert_eq!(desktop.list("").await["returned"], before["returned"]);
-    let second = recorded().unwrap();
-    assert_ne!(first, second);
+    assert_eq!(desktop.list("").await["returned"], before["returned"], "{top}");
+    let second = recorded().expect("a row");
+    assert_ne!(first, second, "{top}");
 
     node.skip_seconds(29 * DAY_SECONDS).await;
     desktop.expect_stub("", "revoked", &before["revoked"]).await;
-    assert_eq!(recorded().unwrap(), second, "a listing without news writes nothing");
+    assert_eq!(recorded().expect("a row"), second, "a listing without news writes nothing");
     node.skip_seconds(2 * DAY_SECONDS).await;
     let mut left = desktop.list("").await;
-    assert_eq!(left.remove("personal-files").is_some(), top == "workspaces");
-    assert_eq!(Vec::from_iter(left.into_keys()), ["", "common-files", "returned"]);
+    assert_eq!(left.remove("personal-files").is_some(), top == "workspaces", "{top}");
+    assert_eq!(Vec::from_iter(left.into_keys()), ["", "common-files", "returned"], "{top}");
     desktop.expect(404, &["PROPFIND revoked"]).await;
     node.stop().await;
 }
@@ -348,7 +353,7 @@ async fn move_between_workspaces(top: &str) {
     desktop.expect(201, &["MKCOL personal-files/d"]).await;
     let put = desktop.send("PUT personal-files/d/f").await;
     let before = desktop.list("personal-files/d").await;
-    assert_eq!(put.header("oc-fileid"), before["f"].id);
+    assert_eq!(put.header("oc-fileid"), before["f"].id, "{top}");
     for (from, to) in [("personal-files", "common-files"), ("common-files", "team")] {
         desktop.expect(201, &[&format!("MOVE {from}/d {to}/d")]).await;
         let after = desktop.list(&format!("{to}/d")).await;
@@ -360,8 +365,8 @@ async fn move_between_workspaces(top: &str) {
     node.call_as(&admin, "PUT", "/a/workspace/inner", inner).await;
     grant(&node, "inner", "rw").await;
     desktop.list("").await;
-    assert_eq!(desktop.list("team/d").await["f"].id, before["f"].id);
-    assert_ne!(desktop.list("inner").await["f"].id, before["f"].id);
+    assert_eq!(desktop.list("team/d").await["f"].id, before["f"].id, "{top}");
+    assert_ne!(desktop.list("inner").await["f"].id, before["f"].id, "{top}");
     worker.stop().await;
     node.stop().await;
 }
