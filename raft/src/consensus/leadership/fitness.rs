@@ -10,6 +10,7 @@ mod disk_probe;
 pub(crate) mod exchange;
 pub(crate) mod monitor;
 mod node_fault;
+mod slow_link;
 pub(crate) mod view;
 
 use std::collections::BTreeMap;
@@ -19,6 +20,7 @@ use std::time::Duration;
 use skep_placement::ids::NodeId;
 use tokio::time::Instant;
 
+use self::slow_link::{RoundTrips, lower_median};
 use self::view::{FitnessView, PeerView};
 use crate::consensus::replica::config;
 use crate::options::MetadataOptions;
@@ -42,6 +44,7 @@ pub(crate) struct Fitness {
 struct Contact {
     answers: Streak,
     calls: Streak,
+    round_trips: RoundTrips,
     report: Option<FitnessReport>,
     /// The time at which the peer last answered a padded call.
     took_padding_at: Option<Instant>,
@@ -115,6 +118,13 @@ impl Fitness {
         let view = Arc::new(FitnessView { own, peers, ..*self.view() }.with_own_links());
         *self.view.lock().unwrap_or_else(PoisonError::into_inner) = Arc::clone(&view);
         view
+    }
+
+    /// Returns the time within which half of the peers that answer usually do so.
+    fn round_trip(&self) -> Duration {
+        let now = Instant::now();
+        let answers = |contact: &&Contact| contact.answers.flow(now, self.patience) != Flow::Silent;
+        lower_median(self.peers().values().filter(answers).map(|it| it.round_trips.usual()))
     }
 
     fn peers(&self) -> MutexGuard<'_, BTreeMap<NodeId, Contact>> {

@@ -56,7 +56,7 @@ impl fmt::Display for Shortcoming {
             Self::Clock => "this node's clock is off",
             Self::DiskFull => "this node's data folder is nearly full",
             Self::SlowDisk => "this node's log syncs far more slowly than the others'",
-            Self::Unreachable => "calls between this node and the others go only one way",
+            Self::Unreachable => "this node's calls are slow or go only one way",
             Self::FewerLinks => "this node cannot talk to all running nodes",
         })
     }

@@ -57,6 +57,7 @@ async fn call(context: &Context, node: NodeId) -> NodeId {
         report: Some(fitness.view().own.clone()),
         padding: if is_padded { Bytes::from_static(&PADDING) } else { Bytes::new() },
     };
+    let began = Instant::now();
     let reply = timeout(fitness.patience, context.lines.fitness(node, request)).await;
     let mut peers = fitness.peers();
     let contact = peers.entry(node).or_default();
@@ -69,6 +70,7 @@ async fn call(context: &Context, node: NodeId) -> NodeId {
     if is_padded {
         contact.took_padding_at = Some(Instant::now());
     }
+    contact.round_trips.record(began.elapsed());
     contact.answers.extend(Instant::now(), fitness.patience);
     node
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use skep_placement::ids::NodeId;
 use tokio::time::Instant;
 
+use super::slow_link::SlowLink;
 use super::view::{FitnessView, fault_of};
 use super::{disk_probe, exchange};
 use crate::consensus::context::Context;
@@ -36,6 +37,7 @@ struct Monitor {
     is_slow: SteadyFlag,
     is_nearly_slow: SteadyFlag,
     lacks_links: SteadyFlag,
+    slow_link: SlowLink,
     resignations: Resignations,
 }
 
@@ -73,6 +75,12 @@ impl Monitor {
                  the disk of its data folder, or raise `election_ms_max` on all nodes"
             );
             context.warnings.raise(WarningTopic::SlowSyncs, text, STEADY_AFTER);
+        }
+        own.round_trip_ms = context.fitness.round_trip().as_millis().try_into().unwrap_or(u64::MAX);
+        own.has_slow_link = self.slow_link.update(before.calls_slowly(), Instant::now());
+        if own.has_slow_link && !before.own.has_slow_link {
+            let milliseconds = own.round_trip_ms;
+            tracing::warn!(milliseconds, "this node's calls are slow, so it lets others lead");
         }
         let view = context.fitness.conclude(own);
         match fault_of(view.node.0, &view.own) {

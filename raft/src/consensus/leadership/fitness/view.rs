@@ -14,6 +14,8 @@ const SLOWER_FACTOR: u64 = 3;
 /// A sync this long counts at once. Until then, peers whose disks have slowed down at the same
 /// moment may not have reported it.
 const STALL_MS: u64 = 3_000;
+/// A leader whose calls take this long makes each request last seconds.
+const SLOW_CALL_MS: u64 = 250;
 
 /// One node's knowledge of all nodes at one moment.
 #[derive(Debug)]
@@ -40,6 +42,10 @@ impl PeerView {
 
     fn fault(&self) -> FaultKind {
         self.report.as_ref().map(FitnessReport::fault).unwrap_or_default()
+    }
+
+    fn has_slow_link(&self) -> bool {
+        self.report.as_ref().is_some_and(|report| report.has_slow_link)
     }
 
     fn sync_ms(&self) -> u64 {
@@ -108,7 +114,11 @@ impl FitnessView {
         let has_lasted = self.own.fault() == FaultKind::SlowLog || self.own.sync_ms >= STALL_MS;
         let is_faster =
             |peer: &PeerView| has_lasted && self.is_slower(self.own.sync_ms, peer.sync_ms());
-        if is_one_way(self.own.fault()) && most(sound().map(|peer| peer.is_some())) {
+        let is_better_linked = |peer: &PeerView| {
+            let is_quick = !peer.has_slow_link() && peer.fault() == FaultKind::Unspecified;
+            is_one_way(self.own.fault()) || (self.own.has_slow_link && is_quick)
+        };
+        if most(sound().map(|peer| peer.is_some_and(is_better_linked))) {
             Some(ElectionReason::Unreachable)
         } else {
             most(sound().map(|peer| peer.is_some_and(is_faster)))
@@ -116,11 +126,19 @@ impl FitnessView {
         }
     }
 
+    /// Returns true if this node's calls take far longer than those of most peers.
+    pub(super) fn calls_slowly(&self) -> bool {
+        let own_ms = self.own.round_trip_ms;
+        let reports = self.peers.values().filter_map(|peer| peer.report.as_ref());
+        own_ms >= SLOW_CALL_MS && most(reports.map(|it| own_ms / SLOWER_FACTOR >= it.round_trip_ms))
+    }
+
     /// Returns true unless a peer is known to be a worse leader than this node.
     pub(crate) fn may_lead(&self, node: NodeId) -> bool {
         self.peers.get(&node).is_none_or(|peer| {
             peer.answers != Flow::Silent
                 && !is_one_way(peer.fault())
+                && (!peer.has_slow_link() || self.own.fault() != FaultKind::Unspecified)
                 && !self.is_slower(peer.sync_ms(), self.own.sync_ms)
         })
     }
