@@ -318,6 +318,9 @@ fn other_profile(status: &Value, random: &mut StdRng) -> &'static str {
     let pool = &named(status, "datasources", DATASOURCE)["pool"];
     let is_used =
         |code| rows(status, "pools").iter().any(|row| row["id"] == *pool && row["code"] == code);
-    let others: Vec<&str> = PROFILES.into_iter().filter(|code| !is_used(*code)).collect();
+    // With 1+2, an upload needs three nodes, so a cluster of three could spare none.
+    let fits = |code: &str| code != "1+2" || rows(status, "nodes").len() > 3;
+    let others: Vec<&str> =
+        PROFILES.into_iter().filter(|code| !is_used(*code) && fits(code)).collect();
     others.choose(random).expect("only one profile is in use")
 }

@@ -29,10 +29,6 @@ pub(super) fn add_to(status: &mut ClusterStatus, replicas: &[ReplicaStatus]) {
         // A chunk with a smaller code may have a single parity shard.
         now = now.min(Some(1));
     }
-    let used = status.pools.iter().filter(|pool| pools.iter().any(|it| it.pool == pool.id));
-    if let Some(spare) = used.filter_map(|pool| spare_for_uploads(status, pool)).min() {
-        now = now.min(Some(spare));
-    }
     for group in &status.groups {
         let nodes = group.voters.iter().copied();
         let voters = Voters::of_group(group.id, nodes, replicas, STEADY_LAG_MS_MAX);
@@ -56,22 +52,37 @@ pub(super) fn add_to(status: &mut ClusterStatus, replicas: &[ReplicaStatus]) {
         );
     }
     status.can_fail = FailureMargin { domain: domain.to_owned(), now, healthy };
+    for pool in status.pools.clone() {
+        if pools.iter().any(|used| used.pool == pool.id) {
+            allow_for_uploads(status, &pool);
+        }
+    }
 }
 
-/// Returns how many failure domains with room a pool can lose, or `None` if no domain is full.
-/// Full devices can still be read, so they never take the margin below 0.
-fn spare_for_uploads(status: &ClusterStatus, pool: &PoolStatus) -> Option<usize> {
+/// Lowers the margin to the number of failure domains that uploads to a pool can do without.
+/// Files can still be read beyond it, so this never reports that too much has failed.
+fn allow_for_uploads(status: &mut ClusterStatus, pool: &PoolStatus) {
+    let Ok(profile) = pool.code.parse::<Profile>() else { return };
+    let needed = usize::from(profile.code.domains_min());
     let domain_of = |device: &DeviceStatus| match pool.domain.as_str() {
         "device" => Some(device.id.to_string()),
         "zone" => status.nodes.iter().find(|it| it.id == device.node).map(|it| it.zone.clone()),
         _ => Some(device.node.to_string()),
     };
-    let domains_with = |state: &str| -> BTreeSet<String> {
-        status.devices.iter().filter(|it| it.state == state).filter_map(domain_of).collect()
-    };
-    let with_room = domains_with("active");
-    let needed = usize::from(pool.code.parse::<Profile>().ok()?.code.domains_min());
-    (!domains_with("full").is_subset(&with_room)).then(|| with_room.len().saturating_sub(needed))
+    let all: BTreeSet<String> = status.devices.iter().filter_map(domain_of).collect();
+    let active = status.devices.iter().filter(|device| device.state == "active");
+    let with_room: BTreeSet<String> = active.filter_map(domain_of).collect();
+    let margin = &mut status.can_fail;
+    margin.now = margin.now.min(Some(with_room.len().saturating_sub(needed)));
+    let spare = all.len().saturating_sub(needed);
+    if spare < margin.healthy {
+        margin.healthy = spare;
+        let PoolStatus { id, code, domain, .. } = pool;
+        status.advice.push(format!(
+            "pool {id} ({code}) takes uploads only while {needed} {domain}s work, although its \
+             files survive more failures; add a {domain}"
+        ));
+    }
 }
 
 /// Returns how many failure domains a group can lose, or `None` if it has no quorum.
@@ -107,6 +118,10 @@ mod tests {
 
     use super::*;
 
+    fn device(id: u64, node: u64) -> DeviceStatus {
+        DeviceStatus { id, node, state: "active".into(), ..DeviceStatus::default() }
+    }
+
     /// Returns a cluster with two parity shards, a node for each letter of `zones`, and one group
     /// whose voters are the first nodes.
     fn cluster(domain: &str, zones: &str, voters: u64) -> (ClusterStatus, Vec<ReplicaStatus>) {
@@ -119,7 +134,7 @@ mod tests {
         };
         for (id, zone) in (1..).zip(zones.chars()) {
             status.nodes.push(NodeStatus { id, zone: zone.into(), ..NodeStatus::default() });
-            status.devices.push(DeviceStatus { id, node: id, ..DeviceStatus::default() });
+            status.devices.push(device(id, id));
         }
         let replica = |node| ReplicaStatus { node, ..ReplicaStatus::default() };
         (status, (1..=voters).map(replica).collect())
@@ -131,9 +146,10 @@ mod tests {
             ("node", "aaaaaa", 3, 1),
             ("node", "aaaaaa", 5, 2),
             ("node", "aaaaaaa", 7, 2),
-            ("zone", "abcabc", 5, 1),
+            ("node", "aaa", 3, 0),
+            ("zone", "abcdab", 5, 1),
             ("zone", "abcde", 5, 2),
-            ("device", "aaa", 3, 2),
+            ("device", "aaaaa", 3, 2),
         ] {
             let (mut status, replicas) = cluster(domain, zones, voters);
             add_to(&mut status, &replicas);
@@ -145,7 +161,7 @@ mod tests {
     #[test]
     fn a_single_node_that_survives_a_device_warns_of_its_data_folder() {
         let (mut status, replicas) = cluster("device", "a", 1);
-        status.devices.extend([2, 3].map(|id| DeviceStatus { id, node: 1, ..Default::default() }));
+        status.devices.extend([2, 3, 4, 5].map(|id| device(id, 1)));
         add_to(&mut status, &replicas);
         assert_eq!(status.can_fail.now, Some(2));
         assert!(status.warnings.concat().contains("the disk of the data folder"));
@@ -153,7 +169,8 @@ mod tests {
 
     #[test]
     fn full_devices_are_neither_counted_on_nor_lost() {
-        for (zones, full, now) in [("aaa", 0, 1), ("aaa", 1, 0), ("aaa", 3, 0), ("aaaaa", 1, 1)] {
+        for (zones, full, now) in [("aaaa", 0, 1), ("aaaa", 1, 0), ("aaaa", 4, 0), ("aaaaa", 1, 1)]
+        {
             let (mut status, replicas) = cluster("node", zones, 3);
             for device in &mut status.devices {
                 device.state = if device.id <= full { "full" } else { "active" }.to_owned();

@@ -34,7 +34,7 @@ pub(super) struct ScheduleArguments {
     /// Copies at most this much per second on average, such as 20MiB.
     #[arg(long, value_name = "SIZE", value_parser = amount::size, requires = "target")]
     limit: Option<u64>,
-    /// Removes the schedule. A run that has begun goes on.
+    /// Removes the schedule, and stops its run.
     #[arg(long, conflicts_with = "target")]
     off: bool,
     #[command(flatten)]

@@ -91,7 +91,10 @@ fn critical_faults(status: &Value, now_seconds: u64) -> Vec<String> {
     if status["unreadable_chunks"].as_u64() > Some(0) {
         faults.push("some files are unreadable; `skep unreadable` lists them".to_owned());
     } else if status.pointer("/can_fail/now").is_some_and(Value::is_null) {
-        faults.push("more nodes or devices have failed than the cluster survives".to_owned());
+        faults.push(format!(
+            "as node {} sees it, more nodes or devices have failed than the cluster survives",
+            status["answered_by"]
+        ));
     }
     let is_usable = |device: &Value| device["state"] == "active" && !is_nearly_full(device);
     if !rows(status, "devices").iter().any(is_usable) {
