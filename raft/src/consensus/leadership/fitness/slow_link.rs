@@ -26,7 +26,7 @@ impl RoundTrips {
     }
 }
 
-/// Of two times, it returns the shorter, so that one slow peer is not held against this node.
+/// Returns the shorter of two times, so that one slow peer is not held against this node.
 pub(super) fn lower_median(times: impl IntoIterator<Item = Duration>) -> Duration {
     let mut times = Vec::from_iter(times);
     times.sort_unstable();
