@@ -240,7 +240,8 @@ mod tests {
     #[test]
     fn destination_must_be_on_this_server() {
         let to = |host: &str, url: &str| {
-            let request = Request::builder().header("host", host).header("destination", url);
+            let request =
+                Request::builder().header("host", host).header("destination", url.as_bytes());
             let parts = request.body(()).expect("a request").into_parts().0;
             destination(&parts).map(|path| path.to_string()).map_err(|failure| failure.code)
         };

@@ -145,7 +145,7 @@ pub(crate) fn attachment(name: &str) -> String {
 
 /// Sets a header, or omits it if the value is invalid, as a client-supplied media type can be.
 fn insert(headers: &mut HeaderMap, name: HeaderName, value: &str) {
-    match HeaderValue::from_str(value) {
+    match HeaderValue::from_bytes(value.as_bytes()) {
         Ok(value) => {
             headers.insert(name, value);
         }
