@@ -502,7 +502,7 @@ impl Node {
             .header("authorization", format!("Basic {basic}"))
             .header("host", "here");
         for (name, value) in headers {
-            request = request.header(*name, *value);
+            request = request.header(*name, value.as_bytes());
         }
         self.send(request.body(body.into()).expect("a request")).await
     }
