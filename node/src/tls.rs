@@ -75,3 +75,11 @@ pub enum TlsError {
 pub(crate) fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
+
+/// Generates the key of a node or of the authority.
+///
+/// `rcgen` defaults to P-384, which `ring` computes so much more slowly that the handshakes with a
+/// returning node can stall a busy one.
+fn generate_key() -> Result<rcgen::KeyPair, rcgen::Error> {
+    rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)
+}

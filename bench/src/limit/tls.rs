@@ -19,7 +19,7 @@ fn wrong(error: impl std::fmt::Display) -> io::Error {
 
 /// Writes a certificate and its key into a folder.
 pub(super) fn make(folder: &Path) -> io::Result<()> {
-    let key = KeyPair::generate().map_err(wrong)?;
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).map_err(wrong)?;
     let certificate = CertificateParams::new(vec![NAME.to_owned()])
         .and_then(|params| params.self_signed(&key))
         .map_err(wrong)?;

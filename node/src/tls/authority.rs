@@ -43,7 +43,7 @@ impl Authority {
     /// # Errors
     /// [`TlsError::Make`] if the system's random number generator fails.
     pub fn create(cluster: ClusterId, now: OffsetDateTime) -> Result<Self, TlsError> {
-        let key = KeyPair::generate()?;
+        let key = super::generate_key()?;
         let mut params = CertificateParams::default();
         params.distinguished_name = rcgen::DistinguishedName::new();
         params.distinguished_name.push(DnType::CommonName, format!("skep cluster {cluster}"));

@@ -90,7 +90,7 @@ pub fn load_or_create_key(data_folder: &Path) -> Result<KeyPair, TlsError> {
     if let Some(key) = durable_file::read(&path, FILE_BYTES_MAX)?.map(Zeroizing::new) {
         return parse_key(&key);
     }
-    let key = KeyPair::generate()?;
+    let key = super::generate_key()?;
     store_key(data_folder, &Zeroizing::new(key.serialize_der()))?;
     Ok(key)
 }

@@ -195,3 +195,12 @@ fn the_authority_survives_being_stored_and_signs_requests() {
     std::fs::remove_file(folder.path().join("tls/node.der")).unwrap();
     assert!(NodeCredentials::load(folder.path()).unwrap_err().to_string().contains("node.der"));
 }
+
+#[test]
+fn new_keys_use_the_fast_curve() {
+    let folder = tempfile::tempdir().unwrap();
+    let of_node = load_or_create_key(folder.path()).unwrap();
+    let of_authority = rcgen::KeyPair::try_from(authority().key_pkcs8().as_slice()).unwrap();
+    assert_eq!(of_node.algorithm(), &rcgen::PKCS_ECDSA_P256_SHA256);
+    assert_eq!(of_authority.algorithm(), &rcgen::PKCS_ECDSA_P256_SHA256);
+}
