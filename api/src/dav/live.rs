@@ -155,7 +155,7 @@ impl LiveProperty {
             LiveProperty::QuotaUsed => around.usage.filter(|_| is_folder)?.used.to_string(),
             LiveProperty::UnixModified => seconds(entry.mtime).to_string(),
             LiveProperty::Id => access?.id(path, entry),
-            LiveProperty::NumericId => access?.number(path, entry).to_string(),
+            LiveProperty::NumericId => access?.number(shown.mount.area, path, entry).to_string(),
             LiveProperty::Permissions => {
                 sharing.map_or("", |_| "R").to_owned() + &access?.permissions(path, entry)
             }

@@ -12,6 +12,7 @@ use crate::auth::rights::{ReadTree, WriteTree, if_allowed};
 use crate::error_code::Failure;
 use crate::exchange::conditions::RIGHTS_SUFFIX;
 use crate::exchange::digest::hex;
+use crate::request::dav_address::DavArea;
 use crate::service::desktops::is_desktop;
 use crate::service::desktops::workspaces::shares_ids;
 use crate::service::files::tree::is_folder;
@@ -29,6 +30,7 @@ pub(crate) const CHECKSUM_TYPES: [&str; 3] = ["SHA1", "SHA256", "MD5"];
 pub(super) struct WorkspaceAccess {
     ids: FileIds,
     is_desktop: bool,
+    shows_file_ids: bool,
     writable_roots: Vec<UserPath>,
     /// A hash of everything besides the tree that decides what a listing shows.
     digest: String,
@@ -46,14 +48,21 @@ impl WorkspaceAccess {
         let fingerprint =
             newest.unwrap_or_default().wrapping_add(caller.sync_folder().switched_at());
         let is_desktop = is_desktop(caller);
-        Ok(Self { is_desktop, fingerprint, digest: fingerprint.to_string(), ..Self::default() })
+        let shows_file_ids = FileId::is_shown(caller, caller.sync_folder());
+        Ok(Self {
+            is_desktop,
+            shows_file_ids,
+            fingerprint,
+            digest: fingerprint.to_string(),
+            ..Self::default()
+        })
     }
 
     /// Returns the access to the stub of the workspace with this id.
     pub(super) fn of_stub(caller: &Caller, workspace: Bytes) -> Self {
         let ids =
             FileIds { workspace, are_shared: false, has_home: caller.sync_folder().has_home() };
-        Self { ids, is_desktop: true, ..Self::default() }
+        Self { ids, is_desktop: true, shows_file_ids: true, ..Self::default() }
     }
 
     /// Returns the access to the workspace that a path is in.
@@ -90,9 +99,15 @@ impl WorkspaceAccess {
         self.ids.of_entry(if path.below().is_empty() { &[] } else { &entry.entry[..] })
     }
 
-    /// Returns the number by which an entry can be looked up.
-    pub(super) fn number(&self, path: &UserPath, entry: &Entry) -> FileId {
-        self.ids.number(if path.below().is_empty() { &[] } else { &entry.entry[..] })
+    /// Returns an entry's `oc:fileid`: a [`FileId`], or else a hash that cannot be looked up.
+    pub(super) fn number(&self, area: DavArea, path: &UserPath, entry: &Entry) -> u64 {
+        let id: &[u8] = if path.below().is_empty() { &[] } else { &entry.entry[..] };
+        if area == DavArea::Sync && self.shows_file_ids {
+            return self.ids.number(id).number();
+        }
+        let hashed = hash(&[&self.ids.workspace[..], id].concat());
+        // 52 bits fit into a number of JavaScript.
+        u64::from_be_bytes(hashed.first_chunk().copied().unwrap_or_default()) >> 12
     }
 
     /// Returns the caller's rights as letters: G read, W write, C add files, K add folders,
@@ -138,6 +153,9 @@ impl FileIds {
     }
 
     fn number(&self, entry: &[u8]) -> FileId {
+        if self.workspace.is_empty() {
+            return FileId::WORKSPACES;
+        }
         let is_top = entry.is_empty() || entry == EntryId::ROOT.0;
         FileId::of(if is_top { &self.workspace[..] } else { entry })
     }

@@ -5,13 +5,14 @@ use http::header::{CACHE_CONTROL, CONTENT_TYPE, ETAG, IF_NONE_MATCH};
 use http::{HeaderMap, StatusCode};
 
 use crate::app::Caller;
-use crate::auth::rights::PreviewContent;
+use crate::auth::rights::{PreviewContent, ViewContent};
 use crate::error_code::Failure;
 use crate::service::content::OpenRequest;
 use crate::service::paths::user_path::UserPath;
 use crate::thumbnails::etag;
 
-/// Answers with a thumbnail whose longer side has at most `pixels`.
+/// Answers with a thumbnail whose longer side has at most `pixels`. Naming a version needs the
+/// right to download it.
 pub(crate) async fn thumbnail_response(
     caller: &Caller,
     path: &UserPath,
@@ -19,7 +20,11 @@ pub(crate) async fn thumbnail_response(
     pixels: u32,
     headers: &HeaderMap,
 ) -> Result<Response, Failure> {
-    let proof = caller.at::<PreviewContent>(path)?;
+    let proof = if request.version.is_some() {
+        caller.at::<ViewContent>(path)?.into_reading()
+    } else {
+        caller.at::<PreviewContent>(path)?
+    };
     let file = caller.service().open_file(proof, request, caller.context()).await?;
     let etag = etag(&file, pixels);
     // A browser may keep the thumbnail, but must ask again, so that lost rights take effect.

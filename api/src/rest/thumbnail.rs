@@ -4,7 +4,6 @@ use axum::extract::{Path, RawQuery, State};
 use http::HeaderMap;
 
 use crate::app::App;
-use crate::auth::rights::ReadContent;
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::conditions::version_id;
 use crate::exchange::rest_error::RestError;
@@ -50,9 +49,6 @@ pub(crate) async fn thumbnail(
     };
     let path = path.parse()?;
     let version = parameter("versionId=").map(version_id).transpose()?;
-    if version.is_some() {
-        let _may_download = caller.at::<ReadContent>(&path)?;
-    }
     let request = OpenRequest { version, ..OpenRequest::default() };
     Ok(thumbnail_response(&caller, &path, request, pixels, &headers).await?)
 }

@@ -3,6 +3,7 @@
 use axum::extract::{Path, State};
 use http::HeaderMap;
 use serde::{Deserialize, Serialize};
+use skep_metadata::state::rights::bits;
 use skep_metadata::wire::meta::v1::VersionRecord;
 use skep_placement::ids::VersionId;
 use utoipa::ToSchema;
@@ -19,7 +20,8 @@ use crate::exchange::route_table::{self, RouteTable, post};
 use crate::exchange::wire::{Context, RestRequest, RestResult, answer, seconds};
 use crate::limits;
 use crate::service::history::forecast::removals;
-use crate::service::paths::by_id::place_of_text;
+use crate::service::paths::by_id::preference::Preference;
+use crate::service::paths::by_id::preferred_place;
 use crate::service::paths::place::Place;
 use crate::service::required;
 
@@ -118,7 +120,7 @@ pub(crate) async fn list(
 ) -> RestResult {
     let message: VersionsRequest = request.json()?;
     let caller = request.caller().await?;
-    let place = place_of_text(&caller, &uuid).await?;
+    let place = preferred_place(&caller, &uuid, Preference::History { right: bits::READ }).await?;
     let mut window = VersionWindow {
         offset: message.offset.into(),
         limit: message.limit.into(),
@@ -168,7 +170,8 @@ pub(crate) async fn promote(
     request: RestRequest,
 ) -> RestResult {
     let caller = request.caller().await?;
-    let place = place_of_text(&caller, &uuid).await?;
+    let place =
+        preferred_place(&caller, &uuid, Preference::History { right: bits::CHANGE }).await?;
     let proof = caller.authorize::<WriteContent, _>(place.clone())?;
     let condition = crate::exchange::conditions::for_change(&request.headers)?;
     let done = caller
@@ -207,7 +210,8 @@ pub(crate) async fn describe(
 ) -> RestResult {
     let message: DescribeRequest = request.json()?;
     let caller = request.caller().await?;
-    let place = place_of_text(&caller, &uuid).await?;
+    let place =
+        preferred_place(&caller, &uuid, Preference::History { right: bits::CHANGE }).await?;
     let proof = caller.authorize::<WriteContent, _>(place.clone())?;
     let version = version_id(&version)?;
     let done = caller
@@ -246,7 +250,8 @@ pub(crate) async fn delete(
     Path((uuid, version)): Path<(String, String)>,
 ) -> RestResult {
     let caller = app.caller(&headers, &context).await?;
-    let place = place_of_text(&caller, &uuid).await?;
+    let place =
+        preferred_place(&caller, &uuid, Preference::History { right: bits::CHANGE }).await?;
     let proof = caller.authorize::<WriteContent, _>(place.clone())?;
     let done = caller
         .service()

@@ -29,22 +29,24 @@ async fn handle(
 ) -> Response {
     let (parts, body) = request.into_parts();
     let method = parts.method.as_str();
+    let call = call.trim_matches('/');
+    let format = Format::of(&parts, &version, call);
     let served = match AppCall::of(method, parts.uri.path()) {
         Some(AppCall::Links(call)) => {
             Box::pin(links::serve(&app, call, &parts, body, &context)).await
         }
-        _ => account::serve(&app, (method, call.trim_matches('/')), &parts.headers, &context).await,
+        _ => account::serve(&app, (method, call), &parts.headers, &context).await,
     };
     match served {
         Ok(data) => {
             let meta = meta("ok", if version == "v1.php" { 100 } else { 200 }, "OK");
-            filled(Response::default(), &parts, meta, data)
+            filled(Response::default(), format, meta, data)
         }
         // Even version 1 gets the status in HTTP too, because libraries take any 200 for success.
         Err(failure) => {
             let response = dav::error_response(&failure, &parts.method);
             let meta = meta("failure", response.status().as_u16(), &failure.detail);
-            filled(response, &parts, meta, json!([]))
+            filled(response, format, meta, json!([]))
         }
     }
 }
@@ -54,8 +56,8 @@ fn meta(status: &str, code: u16, message: &str) -> Value {
     json!({"message": message, "status": status, "statuscode": code, "totalitems": ""})
 }
 
-fn filled(mut response: Response, parts: &Parts, meta: Value, data: Value) -> Response {
-    let (media_type, text) = if wants_xml(parts) {
+fn filled(mut response: Response, format: Format, meta: Value, data: Value) -> Response {
+    let (media_type, text) = if format == Format::Xml {
         let mut text = "<?xml version=\"1.0\" encoding=\"utf-8\"?>\n<ocs>".to_owned();
         write_xml(&mut text, "meta", &meta);
         write_xml(&mut text, "data", &data);
@@ -69,15 +71,31 @@ fn filled(mut response: Response, parts: &Parts, meta: Value, data: Value) -> Re
     response
 }
 
-/// Returns true if the client asks for XML, or marks itself as one of OCS, whose default that is.
-fn wants_xml(parts: &Parts) -> bool {
-    let mut query = parts.uri.query().unwrap_or_default().split('&');
-    match query.find_map(|pair| pair.strip_prefix("format=")) {
-        Some(format) => format == "xml",
-        None => {
-            parts.headers.contains_key("ocs-apirequest")
-                && !accepts(&parts.headers, ACCEPT, "application/json")
-        }
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Format {
+    Json,
+    Xml,
+}
+
+impl Format {
+    /// Returns the format that a request asks for, or else the default of its call.
+    fn of(parts: &Parts, version: &str, call: &str) -> Self {
+        let is_accepted = |media_type| accepts(&parts.headers, ACCEPT, media_type);
+        // Programs for 0.1 expect JSON from its calls.
+        let defaults_to_json = match call {
+            "cloud/user" | "core/apppassword" => true,
+            // pyocclient signs in with version 1 of this call, and reads only XML.
+            "cloud/capabilities" => version != "v1.php",
+            _ => false,
+        };
+        let mut query = parts.uri.query().unwrap_or_default().split('&');
+        let is_xml = match query.find_map(|pair| pair.strip_prefix("format=")) {
+            Some(format) => format == "xml",
+            None if is_accepted("application/json") => false,
+            None if is_accepted("application/xml") || is_accepted("text/xml") => true,
+            None => !defaults_to_json && parts.headers.contains_key("ocs-apirequest"),
+        };
+        if is_xml { Self::Xml } else { Self::Json }
     }
 }
 

@@ -13,6 +13,7 @@ use crate::exchange::thumbnail::thumbnail_response;
 use crate::exchange::wire::{Context, RestResult};
 use crate::request::app_call::{PREVIEWS, THUMBNAILS};
 use crate::service::content::OpenRequest;
+use crate::service::paths::by_id::preference::Preference;
 use crate::service::sync_folder::SyncFolder;
 use crate::thumbnails::PREVIEW_PIXELS;
 
@@ -49,7 +50,7 @@ async fn by_query(
 ) -> RestResult {
     let caller = app.caller(&headers, &context).await?;
     let path = match &wanted.file_id {
-        Some(id) => by_id::find(&caller, id).await?,
+        Some(id) => by_id::find(&caller, id, Preference::Writable).await?,
         None => SyncFolder::of(&caller).await?.resolve(&wanted.file.parse()?)?,
     };
     let caller = caller.admitted_as("GET", &format!("/a/skep/thumbnail/{path}"))?;

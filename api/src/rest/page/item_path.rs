@@ -9,6 +9,7 @@ use crate::error_code::Failure;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::service::paths::by_id::place_of_text;
+use crate::service::paths::by_id::preference::Preference;
 use crate::service::paths::place::Place;
 use crate::service::sync_folder::file_id::FileId;
 
@@ -31,7 +32,7 @@ pub(crate) async fn item_path(Path(uuid): Path<String>, request: RestRequest) ->
     let caller = request.caller().await?;
     let place = match uuid.parse::<FileId>().ok().filter(|_| uuid::Uuid::parse_str(&uuid).is_err())
     {
-        Some(number) => number.find(&caller).await?,
+        Some(number) => number.find(&caller, Preference::Writable).await?,
         None => place_of_text(&caller, &uuid).await?,
     };
     let datasource_path = datasource_path(&caller, &place).await?;

@@ -5,16 +5,17 @@
 
 pub(crate) mod by_prefix;
 pub(crate) mod entry_finder;
+pub(crate) mod preference;
 
 use std::collections::BTreeMap;
 
 use futures_util::{StreamExt, stream};
 use skep_admission::out_of_line;
-use skep_metadata::state::rights::bits;
 use skep_placement::ids::{DatasourceId, EntryId};
 
+use self::preference::{Preference, Rank};
 use crate::app::Caller;
-use crate::auth::rights::{Authorized, ReadTree, WriteTree, if_allowed};
+use crate::auth::rights::{Authorized, ReadTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::paths::place::Place;
@@ -32,10 +33,14 @@ struct VisibleRoot {
 /// [`ErrorCode::NotFound`] if none of the caller's workspaces contains it;
 /// [`ErrorCode::Unavailable`] if a datasource that might contain it does not respond.
 pub(crate) async fn place_of_uuid(caller: &Caller, uuid: EntryId) -> Result<Place, Failure> {
-    out_of_line::boxed(|| search_workspaces(caller, uuid)).await
+    out_of_line::boxed(|| search_workspaces(caller, uuid, Preference::Writable)).await
 }
 
-async fn search_workspaces(caller: &Caller, uuid: EntryId) -> Result<Place, Failure> {
+async fn search_workspaces(
+    caller: &Caller,
+    uuid: EntryId,
+    preference: Preference<'_>,
+) -> Result<Place, Failure> {
     skep_admission::fair_share::pause().await;
     let caller = &caller.charged();
     let roots = roots(caller)?;
@@ -59,7 +64,8 @@ async fn search_workspaces(caller: &Caller, uuid: EntryId) -> Result<Place, Fail
     while let Some((located, roots)) = answers.next().await {
         match located {
             Ok(Some((names, ancestors))) => {
-                if let Some(place) = best(caller, &roots, uuid, &names, &ancestors).await? {
+                let found = best(caller, &roots, uuid, &names, &ancestors, preference).await?;
+                if let Some(place) = found {
                     return Ok(place);
                 }
             }
@@ -70,15 +76,24 @@ async fn search_workspaces(caller: &Caller, uuid: EntryId) -> Result<Place, Fail
     Err(silent.unwrap_or_else(|| Failure::not_found(&uuid.to_string())))
 }
 
-/// Parses a UUID and calls [`place_of_uuid`].
+/// Like [`place_of_uuid`], for a UUID as text.
 ///
 /// # Errors
 /// As [`place_of_uuid`], and [`ErrorCode::BadRequest`] for a malformed UUID.
 pub(crate) async fn place_of_text(caller: &Caller, uuid: &str) -> Result<Place, Failure> {
+    preferred_place(caller, uuid, Preference::Writable).await
+}
+
+/// Like [`place_of_text`], with any preference.
+pub(crate) async fn preferred_place(
+    caller: &Caller,
+    uuid: &str,
+    preference: Preference<'_>,
+) -> Result<Place, Failure> {
     let id = uuid::Uuid::parse_str(uuid).map_err(|_not_one| {
         Failure::new(ErrorCode::BadRequest, format!("{uuid:?} is not a UUID"))
     })?;
-    place_of_uuid(caller, EntryId(id.into_bytes())).await
+    out_of_line::boxed(|| search_workspaces(caller, EntryId(id.into_bytes()), preference)).await
 }
 
 /// Returns the roots of all workspaces that the caller may read.
@@ -100,40 +115,35 @@ fn roots(caller: &Caller) -> Result<Vec<VisibleRoot>, Failure> {
     Ok(roots)
 }
 
-/// Returns the entry's place under the first writable root that contains it, or else under the
-/// first readable one.
+/// Returns the first of the entry's readable places that has the best rank.
 async fn best(
     caller: &Caller,
     roots: &[VisibleRoot],
     entry: EntryId,
     names: &[String],
     ancestors: &[EntryId],
+    preference: Preference<'_>,
 ) -> Result<Option<Place>, Failure> {
-    let mut found = None;
+    let mut found: Option<(Rank, Place)> = None;
     for root in roots {
         let Some(below) = below_root(&root.place, root.base, entry, names, ancestors) else {
             continue;
         };
         let path = root.place.path().descendant(below)?;
         let place = root.place.with_path(path);
-        let is_no_better = found.is_some() && !caller.may::<WriteTree>(&place);
+        let is_no_better = found.is_some() && !preference.may_suit(caller, &place);
         if is_no_better {
             continue;
         }
-        let mut proof = caller.authorize::<ReadTree, _>(place.clone())?;
-        let is_writable = if proof.reach().is_some() {
-            let rights = caller.service().rights_on(&mut proof, caller.context()).await;
-            let Some(rights) = if_allowed(rights)? else { continue };
-            rights & bits::WRITING != 0
-        } else {
-            caller.may::<WriteTree>(&place)
-        };
-        if is_writable {
+        let Some(rank) = preference.rank(caller, &place).await? else { continue };
+        if rank == Rank::default() {
             return Ok(Some(place));
         }
-        found = found.or(Some(place));
+        if found.as_ref().is_none_or(|(known, _)| rank < *known) {
+            found = Some((rank, place));
+        }
     }
-    Ok(found)
+    Ok(found.map(|(_, place)| place))
 }
 
 /// Returns an entry's path relative to a workspace root, or `None` if it is outside the workspace.

@@ -7,16 +7,33 @@ use std::str::FromStr;
 
 use skep_metadata::level::Level;
 
+use super::SyncFolder;
 use crate::app::Caller;
 use crate::error_code::Failure;
+use crate::service::desktops::is_desktop;
 use crate::service::paths::by_id::by_prefix::place_of_prefix;
+use crate::service::paths::by_id::preference::Preference;
 use crate::service::paths::place::Place;
+
+/// The words in the user agents of Nextcloud's and ownCloud's apps for phones.
+const PHONE_APPS: [&str; 5] =
+    ["Nextcloud-android", "Nextcloud-iOS", "ownCloud-android", "ownCloud-iOS", "ownCloudApp/"];
 
 /// The first 48 bits of an id, which fit into a number of JavaScript.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct FileId([u8; 6]);
 
 impl FileId {
+    /// The id of the list of workspaces. It is not 0, which could pass for a missing id.
+    pub(crate) const WORKSPACES: Self = Self([0, 0, 0, 0, 0, 1]);
+
+    /// Returns true if a sync folder shows these ids to the caller. Other programs may have stored
+    /// the hashed numbers of 0.1, and so they keep them. The apps know a file by its `oc:id`.
+    pub(crate) fn is_shown(caller: &Caller, folder: &SyncFolder) -> bool {
+        let agent = &caller.context().facts.user_agent;
+        folder.has_home() || is_desktop(caller) || PHONE_APPS.iter().any(|it| agent.contains(*it))
+    }
+
     /// Takes the id of an entry or, for the top of a workspace, that of the workspace.
     pub(crate) fn of(id: &[u8]) -> Self {
         Self(id.first_chunk().copied().unwrap_or_default())
@@ -27,10 +44,14 @@ impl FileId {
     }
 
     /// Finds the entry. One that the caller may not read is not found, and below level 3 none is.
-    pub(crate) async fn find(self, caller: &Caller) -> Result<Place, Failure> {
+    pub(crate) async fn find(
+        self,
+        caller: &Caller,
+        preference: Preference<'_>,
+    ) -> Result<Place, Failure> {
         let mut found = None;
         if caller.service().metadata().level() >= Level::THREE {
-            found = Box::pin(place_of_prefix(caller, &self.0)).await?;
+            found = Box::pin(place_of_prefix(caller, &self.0, preference)).await?;
         }
         found.ok_or_else(|| Failure::not_found(&format!("the file {self}")))
     }

@@ -2,6 +2,7 @@
 
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
+use skep_metadata::state::rights::bits;
 use skep_placement::ids::{EntryId, VersionId};
 
 use super::HistoryRequest;
@@ -13,6 +14,7 @@ use crate::exchange::wire::seconds;
 use crate::limits;
 use crate::request::app_call::HistoryCall;
 use crate::service::files::tree::entry_id;
+use crate::service::paths::by_id::preference::Preference;
 use crate::service::paths::user_path::UserPath;
 use crate::service::required;
 use crate::sync::by_id;
@@ -39,7 +41,12 @@ pub(super) async fn serve(
         (Some("versions"), [file, name]) => (file, Some(name.as_str())),
         _ => return Err(request.missing()),
     };
-    let path = &by_id::find(&request.caller, file).await?;
+    let right = match call {
+        HistoryCall::List => bits::READ,
+        HistoryCall::Download => bits::DOWNLOAD,
+        HistoryCall::Restore | HistoryCall::Delete => bits::CHANGE,
+    };
+    let path = &by_id::find(&request.caller, file, Preference::History { right }).await?;
     let method = if call == HistoryCall::Restore { "PUT" } else { request.parts.method.as_str() };
     let caller = request.caller_at(method, path)?;
     let history = History::read(&caller, path).await?;

@@ -4,6 +4,7 @@ use serde_json::json;
 
 use super::{Office, now};
 use crate::jobs::run;
+use crate::sync::apps::store_picture;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_file_is_not_copied_from_a_time_when_its_folder_was_under_a_ban() {
@@ -33,5 +34,26 @@ async fn a_restore_lifts_no_ban_on_a_path_that_has_been_renamed() {
     assert_eq!(task["ErrorCode"], "forbidden", "{task}");
     office.play(bob, "GET ~/open/f/pay.txt 404").await;
     office.restore(&cell, &then, "Finished").await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_ban_on_some_downloads_covers_the_thumbnails_of_old_versions() {
+    let office = Office::with(&["common-files/hr", "common-files/open"]).await;
+    let node = &office.node;
+    office.rule("download", "NodeMetaPath", "/hr/").await;
+    for (path, status) in [("common-files/hr/a.png", 403), ("common-files/open/a.png", 200)] {
+        store_picture(node, path).await;
+        let old = office.dav(&office.ana, "GET", path, "").await.header("etag").replace('"', "");
+        store_picture(node, path).await;
+        for (query, status) in [(String::new(), 200), (format!("?versionId={old}"), status)] {
+            let url = format!("/a/skep/thumbnail/{path}{query}");
+            assert_eq!(
+                node.status_as(&office.bob, "GET", &url, json!(null)).await,
+                status,
+                "{url}"
+            );
+        }
+    }
     office.node.stop().await;
 }

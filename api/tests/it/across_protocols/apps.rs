@@ -40,16 +40,21 @@ impl Client<'_> {
             return Content::all_in(&text.unwrap_or_default());
         }
         let mut contents = Content::all_in(&self.in_bin("GET", file).await.unwrap_or_default());
-        // A text has no thumbnail, but "not modified" shows that the version was opened for one.
         let number = number_of(file).to_string();
-        let request = self.request("GET", &format!("/index.php/core/preview?fileId={number}"));
-        let request = request.header("if-none-match", format!("\"{}-256\"", version.id));
-        let is_opened = self.send(request, "").await.status == 304;
+        let url = format!("/index.php/core/preview?fileId={number}");
+        let is_opened = self.opens_thumbnail(&url, &version.id).await;
         let search = search_for(&self.account.person.login, &number);
         let found = self.send(self.request("SEARCH", "/remote.php/dav"), &search).await;
         contents
             .extend(version.content.filter(|_| is_opened || found.text().contains(&version.id)));
         contents
+    }
+
+    /// A text has no thumbnail, but "not modified" shows that the version was opened for one.
+    pub(super) async fn opens_thumbnail(&self, url: &str, version: &str) -> bool {
+        let request =
+            self.request("GET", url).header("if-none-match", format!("\"{version}-256\""));
+        self.send(request, "").await.status == 304
     }
 
     /// Creates a public link, and returns the path of its URL.

@@ -1,6 +1,7 @@
 //! Tests the calls of Nextcloud's apps, with requests like those of their libraries.
 
 mod history;
+pub(super) mod ids;
 mod links;
 mod twins;
 
@@ -17,9 +18,9 @@ const FILES: &str = "/remote.php/webdav";
 const SHARES: &str = "/ocs/v2.php/apps/files_sharing/api/v1/shares";
 
 /// One person's app.
-struct Phone<'a> {
-    node: &'a Node,
-    person: Person,
+pub(super) struct Phone<'a> {
+    pub(super) node: &'a Node,
+    pub(super) person: Person,
 }
 
 impl<'a> Phone<'a> {
@@ -80,7 +81,7 @@ pub(crate) fn search_for(login: &str, id: &str) -> String {
     )
 }
 
-async fn store_picture(node: &Node, path: &str) {
+pub(crate) async fn store_picture(node: &Node, path: &str) {
     let mut png = Cursor::new(Vec::new());
     RgbImage::new(512, 8).write_to(&mut png, ImageFormat::Png).expect("it encodes");
     let stored = node.dav("PUT", &format!("/dav/{path}"), &[], png.into_inner()).await;
@@ -123,6 +124,17 @@ async fn answers_have_the_form_that_the_libraries_parse() {
     ] {
         let line = format!("GET /ocs/v1.php/cloud/capabilities{query}");
         assert!(ana.send(&line, &headers, "").await.text().contains(part), "{part}");
+    }
+    for (call, header, format) in [
+        ("GET /ocs/v1.php/cloud/user", marked, "json"),
+        ("GET /ocs/v1.php/cloud/user?format=xml", marked, "xml"),
+        ("GET /ocs/v2.php/cloud/user", ("accept", "application/xml"), "xml"),
+        ("GET /ocs/v2.php/cloud/capabilities", marked, "json"),
+        (format!("GET {SHARES}").as_str(), marked, "xml"),
+        ("DELETE /ocs/v2.php/core/apppassword", marked, "json"),
+    ] {
+        let answer = ana.send(call, &[header], "").await;
+        assert!(answer.status == 200 && answer.header("content-type").contains(format), "{call}");
     }
     node.stop().await;
 }

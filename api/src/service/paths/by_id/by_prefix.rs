@@ -9,7 +9,7 @@ use futures_util::future::join_all;
 use skep_metadata::wire::meta::v1::{LocateAnswer, answer, query};
 use skep_placement::ids::{DatasourceId, EntryId};
 
-use super::{VisibleRoot, best, roots};
+use super::{Preference, VisibleRoot, best, roots};
 use crate::app::Caller;
 use crate::error_code::Failure;
 use crate::limits;
@@ -28,6 +28,7 @@ struct Matches {
 pub(crate) async fn place_of_prefix(
     caller: &Caller,
     prefix: &[u8],
+    preference: Preference<'_>,
 ) -> Result<Option<Place>, Failure> {
     let caller = &caller.charged();
     let mut by_datasource: BTreeMap<DatasourceId, Vec<VisibleRoot>> = BTreeMap::new();
@@ -49,7 +50,7 @@ pub(crate) async fn place_of_prefix(
         for (answered, (_, roots)) in join_all(questions).await.into_iter().zip(some) {
             match answered.map(|it| it.what) {
                 Ok(Some(answer::What::LocateMany(all))) => {
-                    matches.add(&caller.continued(), roots, all.found).await?;
+                    matches.add(&caller.continued(), roots, all.found, preference).await?;
                 }
                 Ok(_) => {}
                 Err(failure) => silent = Some(failure),
@@ -69,13 +70,13 @@ impl Matches {
         caller: &Caller,
         roots: &[VisibleRoot],
         found: Vec<LocateAnswer>,
+        preference: Preference<'_>,
     ) -> Result<(), Failure> {
         for located in found {
             let Some(id) = located.entry.as_ref().map(|it| id_of(&it.entry)) else { continue };
             let ancestors: Vec<EntryId> = located.ancestors.iter().map(id_of).collect();
-            let Some(place) = best(caller, roots, id, &located.names, &ancestors).await? else {
-                continue;
-            };
+            let place = best(caller, roots, id, &located.names, &ancestors, preference).await?;
+            let Some(place) = place else { continue };
             if located.is_of_bin() {
                 self.recycled.insert(located.recycled_at, place);
             } else {

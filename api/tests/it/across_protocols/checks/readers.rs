@@ -63,6 +63,14 @@ pub(in crate::across_protocols) async fn check(
         };
         let are_given = contents.iter().all(|content| oracle.may_read(*reader, *content));
         Property::Readers.require(are_given, || format!("{attempt:?} yields {contents:?}"))?;
+        if let (Reader::User(user), Selector::Version(id)) = (*reader, selector)
+            && via == Protocol::Rest
+            && contents.is_empty()
+        {
+            let url = format!("/a/skep/thumbnail/{path}{}", selector.query());
+            let is_opened = world.client(Actor { user, via }).opens_thumbnail(&url, id).await;
+            Property::Readers.require(!is_opened, || format!("{attempt:?} has a thumbnail"))?;
+        }
     }
     Ok(())
 }

@@ -12,6 +12,8 @@ use crate::access::COMMON;
 use crate::everyday_requests::property;
 use crate::harness::{Node, now_micros};
 use crate::people_fixtures::{Person, text_of};
+use crate::sync::apps::Phone;
+use crate::sync::apps::ids::file_id;
 
 impl Client<'_> {
     async fn names(self, folder: &str) -> Vec<String> {
@@ -277,8 +279,8 @@ async fn a_file_id_is_found_after_moves_and_only_by_readers() {
         set_top(&node, top, top).await;
         let desktop = Client::desktop(&node, &person);
         let put = desktop.send("PUT personal-files/f").await;
-        let url = format!("{TOP}personal-files/f");
-        let number = property(&node, &person.token, &url, "oc:fileid").await;
+        let phone = Phone { node: &node, person: person.clone() };
+        let number = file_id(&phone, desktop.agent, "~/personal-files/f").await;
         assert_eq!(put.header("oc-fileid").starts_with(&format!("{number:0>8}s")), top == "home");
         let look_up = async |who: &Person, number: &str| {
             let url = format!("/a/skep/path/{number}");
@@ -290,7 +292,8 @@ async fn a_file_id_is_found_after_moves_and_only_by_readers() {
         desktop.expect(201, &[&format!("MOVE personal-files/f common-files/{top}")]).await;
         let url = format!("{TOP}common-files/{top}");
         for who in [&person, &bob] {
-            assert_eq!(property(&node, &who.token, &url, "oc:fileid").await, number);
+            let phone = Phone { node: &node, person: who.clone() };
+            assert_eq!(file_id(&phone, desktop.agent, &url).await, number);
             let found = look_up(who, &number).await;
             assert!(found.text().contains(&format!("common-files/{top}")), "{}", found.text());
         }
