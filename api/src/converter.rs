@@ -42,7 +42,9 @@ impl ConverterTask {
             Self::FirstSheet => {
                 skep_convert::workbook::first_sheet(&source).unwrap_or_default().into_bytes()
             }
-            Self::Render(rendering) => Conversion::Thumbnail(rendering.pixels).run(source),
+            Self::Render(rendering) => {
+                skep_convert::thumbnail_of_upright(&source, rendering.pixels)
+            }
             Self::Convert(conversion) => conversion.run(source),
         })
     }

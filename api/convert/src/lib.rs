@@ -3,6 +3,7 @@
 //! A crafted file can make a parser panic, loop or exhaust memory. A node therefore runs a
 //! [`Conversion`] only in a child process, through `NodePort::convert`.
 
+use image::metadata::Orientation;
 use serde::{Deserialize, Serialize};
 
 use crate::limits::TEXT_BYTES_MAX;
@@ -37,10 +38,19 @@ impl Conversion {
             }
             Self::OfficeText => office::text(&source),
             Self::PdfText => pdf::text(source),
-            Self::Thumbnail(pixels) => return picture::scale(&source, pixels).unwrap_or_default(),
+            Self::Thumbnail(pixels) => {
+                return picture::scale(&source, pixels, None).unwrap_or_default();
+            }
         };
         let mut text = text.unwrap_or_default();
         text.truncate(text.floor_char_boundary(TEXT_BYTES_MAX));
         text.into_bytes()
     }
+}
+
+/// Like [`Conversion::Thumbnail`], for a picture that a program has drawn. Programs turn it
+/// upright, but may still copy the original's orientation tag.
+#[must_use]
+pub fn thumbnail_of_upright(source: &[u8], pixels: u32) -> Vec<u8> {
+    picture::scale(source, pixels, Some(Orientation::NoTransforms)).unwrap_or_default()
 }

@@ -2,22 +2,42 @@
 
 use std::io::Cursor;
 
+use image::imageops::FilterType;
+use image::metadata::Orientation;
 use image::{DynamicImage, GenericImageView, ImageDecoder, ImageFormat, ImageReader, ImageResult};
 
+use self::tiff::TiffFile;
 use crate::limits;
 
+#[cfg(test)]
+mod tests;
+mod tiff;
+
 /// Fits an image into a square. The result is a PNG if it has transparency, and otherwise a JPEG.
-pub(super) fn scale(source: &[u8], pixels: u32) -> ImageResult<Vec<u8>> {
+/// An `orientation` overrides that of the file.
+pub(super) fn scale(
+    source: &[u8],
+    pixels: u32,
+    orientation: Option<Orientation>,
+) -> ImageResult<Vec<u8>> {
     let mut allowed = image::Limits::default();
     allowed.max_alloc = Some(limits::THUMBNAIL_DECODED_BYTES);
-    let mut reader = ImageReader::new(Cursor::new(source)).with_guessed_format()?;
+    let tiff = TiffFile::of(source);
+    let reordered = tiff.as_ref().and_then(TiffFile::reordered);
+    let stored_as = if tiff.is_some() { ImageFormat::Tiff } else { image::guess_format(source)? };
+    let mut reader =
+        ImageReader::with_format(Cursor::new(reordered.as_deref().unwrap_or(source)), stored_as);
     reader.limits(allowed.clone());
     let mut decoder = reader.into_decoder()?;
     allowed.reserve(decoder.total_bytes())?;
-    let orientation = decoder.orientation()?;
+    let orientation = orientation.map_or_else(|| decoder.orientation(), Ok)?;
     let mut picture = DynamicImage::from_decoder(decoder)?;
+    let stretched = tiff.and_then(|tiff| tiff.stretched(picture.width(), picture.height(), pixels));
     if picture.width().max(picture.height()) > pixels {
         picture = picture.thumbnail(pixels, pixels);
+    }
+    if let Some([width, height]) = stretched {
+        picture = picture.resize_exact(width, height, FilterType::Triangle);
     }
     picture.apply_orientation(orientation);
     // Many scans have an alpha channel that they do not use, and would be huge as PNG.

@@ -2,7 +2,7 @@
 
 use std::io::Cursor;
 
-use calamine::{Data, Reader, SheetVisible, Xls, open_workbook_auto_from_rs};
+use calamine::{Data, Dimensions, Reader, SheetVisible, Sheets, Xls, open_workbook_auto_from_rs};
 
 use crate::number_format::{self, Epoch};
 
@@ -17,7 +17,8 @@ pub fn is_workbook(bytes: &[u8]) -> bool {
 
 /// Returns the name of the first visible sheet with content in one line, and then its CSV.
 ///
-/// Lines are numbered like the rows, because a line break in a cell becomes NUL and a space.
+/// Lines are numbered like the rows, because a line break in a cell becomes NUL and a space. A
+/// merged cell is repeated in each of its rows that has other content.
 #[must_use]
 pub fn first_sheet(bytes: &[u8]) -> Option<String> {
     let mut book = open_workbook_auto_from_rs(Cursor::new(bytes)).ok()?;
@@ -27,11 +28,19 @@ pub fn first_sheet(bytes: &[u8]) -> Option<String> {
         let cells = book.worksheet_range(&sheet.name).ok()?;
         let Some((top, left)) = cells.start() else { continue };
         let styles = book.worksheet_style(&sheet.name).ok();
+        let merged = merged_cells(&mut book, &sheet.name);
         let mut csv = sheet.name.replace('\n', " ") + &"\n".repeat(top as usize + 1);
         for (row, values) in (top..).zip(cells.rows()) {
             csv += &",".repeat(left as usize);
+            let is_filled = values.iter().any(|value| *value != Data::Empty);
+            let reaches_row =
+                |area: &&Dimensions| is_filled && area.start.0 < row && row <= area.end.0;
+            let from_above: Vec<_> = merged.iter().filter(reaches_row).collect();
             for (column, value) in (left..).zip(values) {
-                let style = styles.as_ref().and_then(|styles| styles.get((row, column)));
+                let area = from_above.iter().find(|area| area.start.1 == column);
+                let place = area.map_or((row, column), |area| area.start);
+                let value = cells.get_value(place).unwrap_or(value);
+                let style = styles.as_ref().and_then(|styles| styles.get(place));
                 let format = style.and_then(|style| style.number_format.as_ref());
                 let text = match (value, format) {
                     // A staff number can owe its leading zeros to its format.
@@ -47,6 +56,14 @@ pub fn first_sheet(bytes: &[u8]) -> Option<String> {
         return Some(csv);
     }
     None
+}
+
+fn merged_cells(book: &mut Sheets<Cursor<&[u8]>>, sheet: &str) -> Vec<Dimensions> {
+    match book {
+        Sheets::Xlsx(book) => book.merge_cells_by_sheet_name(sheet).unwrap_or_default(),
+        Sheets::Xls(book) => book.merge_cells_by_sheet_name(sheet).unwrap_or_default(),
+        _ => Vec::new(),
+    }
 }
 
 /// Returns the text of all sheets of an XLS file.

@@ -42,8 +42,8 @@ pub(crate) struct Arrival<'a> {
     /// The token of an earlier visit. Empty if there is none.
     pub(crate) token: &'a str,
     pub(crate) password: Option<&'a Secret>,
-    /// True if file content is requested. Such a request may be resuming the link's last allowed
-    /// download.
+    /// True if a file's content or page may be requested. Such a request may be repeating the
+    /// link's last allowed download, so its handler must check the limit.
     pub(crate) wants_content: bool,
     /// True for a client that is not expected to keep cookies.
     pub(crate) is_webdav: bool,

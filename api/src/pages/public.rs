@@ -13,6 +13,7 @@ mod order;
 mod pages;
 mod reading;
 mod scripted;
+mod used_up;
 
 use axum::Router;
 use axum::body::Body;
@@ -28,6 +29,7 @@ use skep_metadata::state::rights::bits;
 use self::layout::FolderLayout;
 use self::link_cookies::{LinkCookie, LinkCookies};
 use self::reading::ReaderQuery;
+use self::used_up::LinkExtent;
 use crate::app::App;
 use crate::app::visit::{Arrival, OpenLink, Visit};
 use crate::auth::credentials::Credentials;
@@ -104,7 +106,7 @@ async fn serve(
         hash: address.hash,
         token: &token,
         password: password.as_ref(),
-        wants_content: matches!(address.action, "download" | "view")
+        wants_content: matches!(address.action, "download" | "view" | "" | "browse" | "thumbnail")
             || (is_webdav && parts.method == Method::GET),
         is_webdav,
         is_embedded: same_site::is_embedded(&parts.headers),
@@ -143,7 +145,10 @@ async fn act(
         ("download" | "view", "GET") if !content::is_deliberate(visit, parts) => Ok(to_page("")),
         ("download", "GET" | "HEAD" | "POST") => content::download(visit, &below, parts).await,
         ("view", "GET" | "HEAD" | "POST") => content::view(visit, &below, parts).await,
-        ("thumbnail", "GET" | "HEAD") => Ok(content::thumbnail(visit, &below).await),
+        ("thumbnail", "GET" | "HEAD") => {
+            used_up::admit(visit, &below).await?;
+            Ok(content::thumbnail(visit, &below).await)
+        }
         ("upload", "POST") => {
             let (folder, form) = (visit.path(&below)?, Request::from_parts(parts.clone(), body));
             let stored = form_upload::store_files(&visit.caller, &folder, form, None).await?;
@@ -199,6 +204,7 @@ struct BrowseQuery {
 }
 
 async fn browse(visit: &Visit, below: &UserPath, parts: &Parts) -> Result<Response, Failure> {
+    let extent = used_up::admit(visit, below).await?;
     let Query(query) = Query::<BrowseQuery>::try_from_uri(&parts.uri)
         .map_err(|rejection| Failure::new(ErrorCode::BadRequest, rejection.body_text()))?;
     if !visit.link.allows(bits::READ) {
@@ -209,7 +215,10 @@ async fn browse(visit: &Visit, below: &UserPath, parts: &Parts) -> Result<Respon
     let entry = service.stat(caller.at(&path)?, StatRequest::default(), context).await?;
     if !is_folder(&entry) {
         let size = reserve_page(caller, below, &[])?;
-        let neighbours = order::neighbours(visit, below).await?;
+        let neighbours = match extent {
+            LinkExtent::Whole => order::neighbours(visit, below).await?,
+            LinkExtent::CountedFile => order::Neighbours::default(),
+        };
         let is_open = content::may_preview(visit, below).await?;
         let file = pages::ShownFile { entry, neighbours, is_open };
         return Ok(charged(pages::file(visit, below, &file)?, size));

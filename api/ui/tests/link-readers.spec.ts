@@ -58,9 +58,21 @@ test('reading takes the password, a click, and one download', async ({ page, adm
   await expect(documentOf(page).getByText('more honey')).toBeVisible();
   await inspect(page, 'word');
   expect((await request.get(LinkUrl)).status()).toBe(404);
+  await page.reload();
   const saved = page.waitForEvent('download');
   await page.getByRole('button', { name: 'Download' }).click();
   expect((await saved).suggestedFilename()).toBe('Report.docx');
+});
+
+test('a link in Markdown leads to its file, whose reader may be slow', async ({ page, admin }) => {
+  const folder = await folderWith(admin, { 'In/a.md': '[other](../B%20c.docx)', 'B c.docx': 'x' });
+  const { LinkUrl } = await createLink(admin, folder, ['Download']);
+  await page.goto(`${LinkUrl}/browse/In/a.md`);
+  const address = await readerOf(page).getByRole('link', { name: 'other' }).getAttribute('href');
+  expect(address).toBe(`${LinkUrl}/browse/B%20c.docx`);
+  await page.route('**/_/visitor', () => {});
+  await page.goto(address!, { waitUntil: 'commit' });
+  await expect(page.getByText('Loading the preview…')).toBeVisible();
 });
 
 test('every other kind is shown, or offered for download @long', async ({ page, admin }) => {

@@ -52,6 +52,32 @@ test('a dragged folder is merged, with a choice for each file', async ({ page, a
   await expect(names(page)).toHaveText(['skip']);
 });
 
+test('a restore keeps a folder whole, and asks about each namesake', async ({ page, admin }) => {
+  const ana = await admin.createUser('Ana');
+  const top = 'personal-files';
+  for (const name of ['Z', 'Z/A'])
+    await ana.call('POST', '/a/tree/create', {
+      Nodes: [{ Path: `${top}/${name}`, Type: 'COLLECTION' }],
+    });
+  for (const name of ['Z/A/1', 'Z/2', 'b']) await ana.put(`${top}/${name}`, 'old');
+  for (const name of ['Z/A', 'Z', 'b', 'b']) {
+    await ana.call('POST', '/a/tree/delete', { Nodes: [{ Path: `${top}/${name}` }] });
+    await ana.put(`${top}/b`, 'new');
+  }
+  await signIn(page, ana, `/f/${top}/recycle_bin`);
+  await row(page, 'A').click();
+  await page.keyboard.press('Control+a');
+  await press(page, 'Restore');
+  const forAll = question(page).getByLabel('For all 2 files');
+  await expect(forAll).toHaveValue('both');
+  await inspect(page, 'namesakes');
+  await forAll.selectOption('skip');
+  await answer(page, {});
+  await expect(page.getByText('2 items restored')).toBeVisible();
+  await expect(names(page)).toHaveCount(2);
+  await expectFiles(ana, top, { 'Z/A/1': 'old', 'Z/2': 'old', b: 'new' });
+});
+
 test('the dialog, a paste, an undo and a restore ask too @long', async ({ page, admin }) => {
   const folder = await folderWith(admin, { a: 'new', 'To/a': 'old' });
   await signIn(page, admin, `/f/${folder}`);

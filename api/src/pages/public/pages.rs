@@ -233,7 +233,9 @@ fn basic_preview(visit: &Visit, below: &UserPath, entry: &Entry) -> Markup {
                     (text("This link doesn’t show this kind of file. Ask the person who sent it."))
                 }
             } @else if !has_picture {
-                p.soft { (text("This kind of file has no preview.")) }
+                p.soft data-loading=(text("Loading the preview…")) {
+                    (text("This kind of file has no preview."))
+                }
             }
         }
         @if media_type.is_some() && visit.link.is_limited() {

@@ -6,6 +6,7 @@
 
 const RUNNING_MAX = 3;
 const READER_WAIT_MS = 2000;
+const READER_GIVE_UP_MS = 60_000;
 
 const find = (selector, within = document) => within.querySelector(selector);
 const [form, tray, keys] = [find('.upload'), find('.tray'), find('.keys')];
@@ -165,6 +166,12 @@ function startReader(frame) {
   basic.hidden = true;
   document.body.classList.add('reading');
   setTimeout(() => (basic.hidden = false), READER_WAIT_MS);
+  const note = find('[data-loading]', basic);
+  if (note) {
+    const withoutReader = note.textContent;
+    note.textContent = note.dataset.loading;
+    setTimeout(() => (note.textContent = withoutReader), READER_GIVE_UP_MS);
+  }
   frame.addEventListener('ready', () => {
     basic.remove();
     frame.hidden = false;

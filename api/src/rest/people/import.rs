@@ -88,7 +88,12 @@ pub(crate) async fn check_import(request: RestRequest) -> RestResult {
     };
     let groups =
         if sent.accept_missing_groups { MissingGroups::Accepted } else { MissingGroups::Refused };
-    let checked = import::check(&caller, &text, groups)?;
+    let checked = import::check(&caller, &text, groups).map_err(|mut failure| {
+        if !sheet_name.is_empty() {
+            failure.detail = format!("only the sheet {sheet_name} was read: {}", failure.detail);
+        }
+        failure
+    })?;
     Ok(answer(CheckedImport {
         encoding: encoding_name.to_owned(),
         sheet: sheet_name,

@@ -6,6 +6,7 @@ use skep_metadata::state::people::is_internal;
 use unicode_normalization::UnicodeNormalization;
 
 use super::attributes::{DISPLAY_NAME, EMAIL};
+use super::identity::record_id;
 use super::users::{self, UserForm};
 use super::{Viewer, malformed};
 use crate::app::Caller;
@@ -60,13 +61,21 @@ pub(crate) fn check(
     let table = PeopleTable::parse(text).map_err(|error| malformed(error.to_string()))?;
     let mut people: Vec<ImportedPerson> = Vec::new();
     let mut missing_groups = BTreeSet::new();
+    let mut spellings = group_spellings(&viewer)?;
     for row in &table.rows {
         let mut form = form_of(&table, row);
+        if let Some(path) = &mut form.group_path
+            && viewer.view.user_group_at(path)?.is_none()
+        {
+            let names: Vec<_> =
+                path.split('/').map(str::trim).filter(|name| !name.is_empty()).collect();
+            *path = format!("/{}", names.join("/"));
+        }
         let twin = people.iter().find(|other| other.form.login == form.login);
         let twin = twin.map(|twin| format!("line {} has the same username", twin.line));
         let problem = match ambiguity(&table, row, &form).or(twin) {
             Some(why) => Some(malformed(why)),
-            None => groups_to_create(&viewer, &form)
+            None => groups_to_create(&viewer, &form, &mut spellings)
                 .and_then(|missing| {
                     let is_promised = groups == MissingGroups::Accepted && !missing.is_empty();
                     missing_groups.extend(missing);
@@ -83,8 +92,22 @@ pub(crate) fn check(
     Ok(PeopleImport { header_line, skipped_columns, people, missing_groups })
 }
 
-/// Returns the groups that are missing on the way to a person's group.
-fn groups_to_create(viewer: &Viewer, form: &UserForm) -> Result<Vec<String>, Failure> {
+/// Returns the paths of all groups, by their lower case.
+fn group_spellings(viewer: &Viewer) -> Result<BTreeMap<String, String>, Failure> {
+    let mut spellings = BTreeMap::new();
+    for group in viewer.view.user_groups()? {
+        let path = viewer.view.group_path(record_id(&group.id))?;
+        spellings.insert(path.to_lowercase(), path);
+    }
+    Ok(spellings)
+}
+
+/// Returns the groups that are missing on the way to a person's group, and notes their spellings.
+fn groups_to_create(
+    viewer: &Viewer,
+    form: &UserForm,
+    spellings: &mut BTreeMap<String, String>,
+) -> Result<Vec<String>, Failure> {
     let mut missing = Vec::new();
     let mut path = String::new();
     let names = form.group_path.as_deref().unwrap_or_default().split('/');
@@ -95,6 +118,13 @@ fn groups_to_create(viewer: &Viewer, form: &UserForm) -> Result<Vec<String>, Fai
         path.extend(["/", name]);
         if viewer.view.user_group_at(&path)?.is_none() {
             check_name(name)?;
+            // A group gives rights, so the similar one is not chosen on a guess.
+            let known = spellings.entry(path.to_lowercase()).or_insert_with(|| path.clone());
+            if *known != path {
+                return Err(malformed(format!(
+                    "the group {path} is also spelled {known}; use one spelling"
+                )));
+            }
             missing.push(path.clone());
         }
     }
@@ -146,6 +176,10 @@ fn contains_words(name: &str, part: &str) -> bool {
 
 /// Names a sign that the row does not mean what it would be taken for.
 fn ambiguity(table: &PeopleTable, row: &CsvRow, form: &UserForm) -> Option<String> {
+    if let Some(error) = table.formula_error(row) {
+        return Some(format!("a cell shows the error {error}; correct its formula"));
+    }
+    let login = table.cell(row, PersonColumn::Login);
     let is_alone = row.cells.iter().filter(|cell| !cell.is_empty()).count() == 1;
     let why = if row.width() > table.header.width() {
         "this row has more cells than there are columns; put quotation marks around a cell that \
@@ -155,6 +189,7 @@ fn ambiguity(table: &PeopleTable, row: &CsvRow, form: &UserForm) -> Option<Strin
     } else if form.login.is_empty() {
         "this row has no username"
     } else if !form.login.starts_with(|first: char| first.is_alphanumeric() || first == '_')
+        || login == table.cell(&table.header, PersonColumn::Login)
         || (is_alone && form.login.contains([' ', ',', ';', '|']))
     {
         "this row looks like a note, or has another separator; remove or correct it"

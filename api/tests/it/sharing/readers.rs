@@ -119,3 +119,28 @@ async fn passwords_and_policies_bind_the_readers() {
     }
     office.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_last_download_leaves_only_its_own_page_to_its_own_visitor() {
+    let office = Office::open().await.with_documents().await;
+    let link = office.link(PLANS, json!({"MaxDownloads": 1})).await;
+    let first = office.stranger("GET", &link, "").await;
+    let second = office.stranger("GET", &link, "").await;
+    for (visitor, below, status) in [
+        (&first, READS[0], 200),
+        (&first, "/browse/a.docx", 200),
+        (&second, "/browse/a.docx", 404),
+        (&first, "", 404),
+        (&first, "/browse/NOTES", 404),
+        (&first, "/browse/missing", 404),
+        (&first, "/thumbnail/scan.tiff", 404),
+    ] {
+        let path = format!("{}{below}", link.url);
+        let answer = office.node.visit("GET", &path, &[cookie(visitor)], "").await;
+        assert_eq!(answer.status, status, "{below}");
+        assert_eq!(answer.text().contains("has ended"), status == 404, "{below}");
+        assert!(!answer.text().contains("b.zip"), "{below}");
+    }
+    assert_eq!(office.downloads(&link).await, "1");
+    office.close().await;
+}

@@ -65,6 +65,9 @@ async fn each_fault_is_named() {
         ("login,group\nrb,Sales", "the user group /Sales"),
         ("login,name\njm,J\u{81}rgen", "unreadable characters"),
         ("login,name\nrk,Ren‚", "unreadable characters"),
+        ("login,group\na,Sales\nb,sales/North", "also spelled /Sales"),
+        ("login,group\nrb,#N/A", "the error #N/A"),
+        ("login,name\nlogin,first", "like a note"),
         ("login\n---", "like a note"),
         ("login\nr:b", "colon"),
         ("PK\u{3}\u{4}\0\0", "save the sheet as CSV"),
@@ -83,7 +86,8 @@ async fn a_workbook_is_read_as_it_looks_and_names_its_missing_groups() {
     book.add_worksheet();
     let sheet = book.add_worksheet().set_name("Staff").unwrap();
     sheet.write_row(2, 1, ["Username", "Name", "Group"]).unwrap();
-    sheet.write_row(3, 1, ["jm", "Müller,\n\"Jürgen\"", "Sales/North"]).unwrap();
+    sheet.write_row(3, 1, ["jm", "Müller,\n\"Jürgen\""]).unwrap();
+    sheet.merge_range(3, 3, 5, 3, "Sales / North", &rust_xlsxwriter::Format::new()).unwrap();
     let padded = rust_xlsxwriter::Format::new().set_num_format("00000");
     sheet.write_with_format(4, 1, 42, &padded).unwrap();
     let file = STANDARD.encode(book.save_to_buffer().unwrap());
@@ -98,6 +102,12 @@ async fn a_workbook_is_read_as_it_looks_and_names_its_missing_groups() {
         assert_eq!(rows[0]["Attributes"]["displayName"], "Müller, \"Jürgen\"");
         assert_eq!(rows[1]["Login"], "00042");
         assert_eq!(rows[1]["Line"], 5);
+        assert_eq!(rows[1]["GroupPath"], "/Sales/North");
+        assert_eq!(rows[2], Value::Null);
     }
+    let mut covered = rust_xlsxwriter::Workbook::new();
+    covered.add_worksheet().set_name("Cover").unwrap().write(0, 0, "Our staff").unwrap();
+    let answer = check(&node, &token, &covered.save_to_buffer().unwrap()).await.to_string();
+    assert!(answer.contains("only the sheet Cover was read"), "{answer}");
     node.stop().await;
 }

@@ -91,11 +91,22 @@ async function findClashes(arrivals: Arrival[], plan: Plan) {
       const { item, path, within } = arrival;
       const existing = there.get(path.normalize());
       const label = within ? `${within}/${item.name}` : nameOf(path);
-      // The results of a search can have the same name.
-      if (claimed.has(path.normalize())) plan.numbered.push(arrival);
+      // Deleted items and the results of a search can have the same name.
+      const isSecond = claimed.has(path.normalize());
       // The server numbers a copy beside its original.
-      else if (!existing || (item.path === path && !item.at)) plan.free.push(arrival);
-      else clashes.push({ ...arrival, existing, label, obstacle: obstacleOf(item, existing) });
+      if (!existing || (item.path === path && !item.at))
+        (isSecond ? plan.numbered : plan.free).push(arrival);
+      else {
+        const crowded = isSecond
+          ? t`Of several items with one name, only the first can be combined.`
+          : undefined;
+        clashes.push({
+          ...arrival,
+          existing,
+          label,
+          obstacle: obstacleOf(item, existing) ?? crowded,
+        });
+      }
       claimed.add(path.normalize());
     }
   }

@@ -25,7 +25,15 @@ const restore = (items: Item[]) =>
     post('/a/tree/restore', { Nodes: some.map(({ id, path }) => ({ Path: path, Uuid: id })) }),
   );
 
-export async function restoreRecycled(items: Item[]) {
+/** Sorts by bin. A folder precedes what was deleted from it, which would recreate it. */
+function inRestoreOrder(items: Item[]) {
+  const depthOf = (item: Item) => deletedFrom(item).split('/').length;
+  const sorted = items.toSorted((one, other) => depthOf(one) - depthOf(other));
+  return [...Map.groupBy(sorted, ({ deletion }) => deletion?.root).values()].flat();
+}
+
+export async function restoreRecycled(chosen: Item[]) {
+  const items = inRestoreOrder(chosen);
   const taken: Item[] = [];
   await restore(items).catch(async (error) => {
     if (!hasCode(error, 'already-exists')) throw error;

@@ -4,6 +4,10 @@ use crate::limits;
 
 const SEPARATORS: [u8; 4] = *b",;\t|";
 
+/// The texts that spreadsheets show for a failed formula, in the languages of the web page.
+const FORMULA_ERRORS: &str = "#N/A #REF! #VALUE! #NAME? #DIV/0! #NUM! #NULL! #DATA! #SPILL! #CALC! \
+    #NV #BEZUG! #WERT! #ZAHL!";
+
 /// The meaning of a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum PersonColumn {
@@ -89,6 +93,13 @@ impl PeopleTable {
     pub(super) fn cell<'a>(&self, row: &'a CsvRow, column: PersonColumn) -> &'a str {
         let place = self.columns.iter().position(|known| *known == Some(column));
         place.and_then(|place| row.cells.get(place)).unwrap_or_default()
+    }
+
+    /// Returns a cell that would be imported although its formula has failed.
+    pub(super) fn formula_error<'a>(&self, row: &'a CsvRow) -> Option<&'a str> {
+        let mut used =
+            row.cells.iter().zip(&self.columns).filter_map(|(cell, column)| column.map(|_| cell));
+        used.find(|cell| FORMULA_ERRORS.split(' ').any(|error| error == *cell))
     }
 
     /// Returns the headings that mean nothing here. A filled column without one gets its number.

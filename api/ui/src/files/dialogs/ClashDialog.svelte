@@ -24,13 +24,14 @@
   let { clashes, subtitle, onchoose, onclose }: Props = $props();
 
   const SHOWN_MAX = 100;
-  let common = $state<Choice>('version');
+  let chosenForAll = $state<Choice>();
   let choices = $state<Record<number, Choice>>({});
   const hasFolders = $derived(clashes.some(({ item }) => item.isFolder));
   const all = $derived(
     hasFolders ? plural(clashes.length, 'item') : plural(clashes.length, 'file'),
   );
   const open = $derived(clashes.filter(({ obstacle }) => !obstacle));
+  const common = $derived(chosenForAll ?? (open.length > 0 ? 'version' : 'both'));
 
   function choiceFor(index: number) {
     const choice = choices[index] ?? common;
@@ -62,8 +63,12 @@
   {#if clashes.length > 1}
     <label class="line">
       <span class="grow">{t`For all ${all}`}</span>
-      <select class="select" bind:value={common} onchange={() => (choices = {})}>
-        {@render options(hasFolders ? t`Merge or new version` : t`New version`)}
+      <select
+        class="select"
+        bind:value={() => common, (choice) => (chosenForAll = choice)}
+        onchange={() => (choices = {})}
+      >
+        {@render options(hasFolders ? t`Merge or new version` : t`New version`, open.length === 0)}
       </select>
     </label>
   {/if}

@@ -3,6 +3,7 @@
   import { resource } from '../../core/resource.svelte';
   import Loaded from '../../ui/Loaded.svelte';
   import { extensionOf, type Item } from '../item';
+  import { resolveLinks } from './addresses';
   import { showPictures } from './pictures';
 
   let { item, text }: { item: Item; text: string } = $props();
@@ -10,6 +11,7 @@
   const content = resource(async () => {
     const [source, file] = [text, item];
     const rendered = await (await import('./markup')).render(source, extensionOf(file));
+    resolveLinks(rendered, file);
     void showPictures(rendered, file);
     return rendered;
   });

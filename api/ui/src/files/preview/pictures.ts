@@ -1,10 +1,10 @@
 // Loads the pictures of a Markdown text from Skep. Other servers must not learn who reads it.
 
-import { encodePath } from '../../core/api';
 import { t } from '../../language/language';
 import { linkUrl, sharedFile } from '../../visitor/link';
 import { contentUrl } from '../content';
 import type { Item } from '../item';
+import { pathAt } from './addresses';
 
 const PICTURES_MAX = 100;
 
@@ -19,13 +19,11 @@ export async function showPictures(text: HTMLElement, file: Item) {
 
 async function load(address: string, file: Item) {
   const image = new Image();
-  // A leading slash means the top of the workspace, and no address leads out of it.
-  const [slug, ...below] = file.path.split('/');
-  const { protocol, host, pathname } = new URL(address, `file:///${encodePath(below.join('/'))}`);
+  const path = pathAt(address, file);
   if (address.startsWith('data:image/')) image.src = address;
-  else if (protocol !== 'file:' || host) return;
+  else if (!path) return;
   else {
-    const picture = { ...file, path: slug + decodeURIComponent(pathname), version: undefined };
+    const picture = { ...file, path, version: undefined };
     // Each original would take one of a link's downloads.
     image.src = sharedFile?.isLimited ? linkUrl(picture, 'thumbnail') : await contentUrl(picture);
   }
