@@ -155,7 +155,7 @@ pub(crate) async fn serve(caller: Caller, parts: Parts, body: Body) -> Result<Re
     // The large futures are boxed, so that a download does not pay for their size.
     match parts.method.as_str() {
         "GET" | "HEAD" => entry::get(&caller, &path, &parts).await,
-        "PUT" => boxed(|| put::put(&caller, &path, &parts, body)).await,
+        "PUT" => boxed(|| put::put(&caller, &path, &parts, body, Vec::new())).await,
         "DELETE" => Box::pin(transfer::delete(&caller, &path, &parts.headers)).await,
         "COPY" => Box::pin(transfer::copy(&caller, &path, &parts)).await,
         "MOVE" => Box::pin(transfer::rename(&caller, &path, &parts)).await,

@@ -12,6 +12,7 @@ mod address;
 mod body;
 mod buckets;
 mod call;
+mod cec_retries;
 mod checksum;
 mod chunked;
 mod conditions;
@@ -33,6 +34,8 @@ mod thumbnail;
 mod versions;
 mod xml;
 
+use std::sync::Arc;
+
 use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
 use http::header::{
@@ -49,6 +52,8 @@ use skep_metadata::level::Level;
 pub(crate) use self::address::Address;
 use self::body::RequestBody;
 use self::call::{Call, Parameters, set_header};
+use self::cec_retries::CecAttempt;
+pub(crate) use self::cec_retries::CecRetries;
 use self::failure::{S3Result, refuse};
 use self::sign_in::Authenticated;
 use crate::app::App;
@@ -99,6 +104,9 @@ async fn answer(
     let Authenticated { caller, credential, signer } =
         sign_in::sign_in(app, &mut parts, &parameters, &address, context).await?;
     body.signer = signer;
+    if let Some(attempt) = parts.extensions.get::<Arc<CecAttempt>>() {
+        attempt.admit(caller.identity().user)?;
+    }
     let Parts { method, uri, headers, extensions, .. } = parts;
     let is_https = app.is_https(extensions.get::<Transport>().is_some_and(|it| it.secure));
     let call = Call { caller, credential, method, uri, is_https, headers, parameters, address };

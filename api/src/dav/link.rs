@@ -4,16 +4,20 @@
 
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
+use bytes::Bytes;
 use http::header::{ALLOW, WWW_AUTHENTICATE};
 use http::request::Parts;
 use http::{HeaderValue, Method};
+use skep_metadata::level::Level;
 
 use super::{absent, entry, error_response, folder, path, propfind, put};
 use crate::app::visit::Visit;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::body::read_whole;
+use crate::request::context::hash;
 use crate::request::dav_address::DavAddress;
+use crate::service::paths::user_path::UserPath;
 
 const ALLOWED: &str = "OPTIONS, GET, HEAD, PUT, MKCOL, PROPFIND";
 
@@ -29,7 +33,7 @@ pub(crate) async fn serve(visit: &Visit, parts: &Parts, body: Body) -> Result<Re
     let (caller, path) = (&visit.caller, visit.path(&below)?);
     match parts.method.as_str() {
         "GET" | "HEAD" => entry::get(caller, &path, parts).await,
-        "PUT" => put::put(caller, &path, parts, body).await,
+        "PUT" => put::put(caller, &path, parts, body, visitor_marks(visit, &path)).await,
         "MKCOL" => folder::create(caller, &path, parts, body).await,
         "PROPFIND" => {
             let xml = read_whole(body, limits::XML_BODY_BYTES).await?;
@@ -40,6 +44,26 @@ pub(crate) async fn serve(visit: &Visit, parts: &Parts, body: Body) -> Result<Re
             format!("{other} is not possible on this link"),
         )),
     }
+}
+
+/// Returns the marks by which a visitor claims an empty file, as Windows sends one before the
+/// content. The first is for this request, and any may be that of the next.
+///
+/// Only a visitor who has sent no cookie is known by their address and program.
+fn visitor_marks(visit: &Visit, path: &UserPath) -> Vec<Bytes> {
+    if visit.caller.service().metadata().level() < Level::THREE {
+        return Vec::new();
+    }
+    let file = format!("{} {path}", visit.link.address);
+    let mark =
+        |who: &[u8], detail: &[u8]| Bytes::copy_from_slice(&hash(&[file.as_bytes(), who, detail]));
+    // Sessions from one address can have the same visitor's id, but not the same end.
+    let session = mark(&visit.session.visitor, &visit.session.expires_at.to_be_bytes());
+    if visit.has_returned {
+        return vec![session];
+    }
+    let context = visit.caller.context();
+    vec![mark(context.remote.to_string().as_bytes(), context.facts.user_agent.as_bytes()), session]
 }
 
 /// Renders a failure. Each link has its own realm, so clients do not send one link's password to

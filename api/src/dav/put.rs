@@ -2,6 +2,7 @@
 
 use axum::body::Body;
 use axum::response::{AppendHeaders, IntoResponse, Response};
+use bytes::Bytes;
 use http::StatusCode;
 use http::request::Parts;
 
@@ -22,6 +23,7 @@ pub(super) async fn put(
     path: &UserPath,
     parts: &Parts,
     body: Body,
+    visitor_marks: Vec<Bytes>,
 ) -> Result<Response, Failure> {
     refuse_root(path)?;
     if parts.uri.path().ends_with('/') {
@@ -32,6 +34,7 @@ pub(super) async fn put(
     }
     let mut upload = DescribedUpload::of(&parts.headers)?;
     upload.request.recursive = creates_parents(caller, path, parts);
+    upload.visitor_marks = visitor_marks;
     let put = upload.store(caller, path, body).await?;
     written(caller, path, parts, &put)
 }

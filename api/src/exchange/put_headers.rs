@@ -3,6 +3,7 @@
 //! Invariant: each of these headers is obeyed, or its request is refused before anything changes.
 
 use axum::body::Body;
+use bytes::Bytes;
 use http::HeaderMap;
 
 use super::digest::Digests;
@@ -69,6 +70,8 @@ pub(crate) struct DescribedUpload {
     /// The digests, with which the route must verify the body.
     pub(crate) digests: Digests,
     pub(crate) total_length: Option<u64>,
+    /// See [`PutExtras::visitor_marks`].
+    pub(crate) visitor_marks: Vec<Bytes>,
 }
 
 impl DescribedUpload {
@@ -151,7 +154,7 @@ impl DescribedUpload {
         path: &UserPath,
         body: Body,
     ) -> Result<PutResult, Failure> {
-        let Self { mut request, mut digests, total_length } = self;
+        let Self { mut request, mut digests, total_length, visitor_marks } = self;
         if total_length.is_some_and(|total| *request.expected_length.get_or_insert(total) != total)
         {
             let why = "OC-Total-Length: the body has another length";
@@ -164,6 +167,7 @@ impl DescribedUpload {
             want_md5: checksum.starts_with("SHA1:"),
             ..PutExtras::with_checksum(checksum)
         });
+        let extras = PutExtras { visitor_marks, ..extras };
         let (buffers, remote) = (caller.app().upload_buffers(), caller.context().remote);
         let (body, leftover) = buffers.open(body, remote, limits::UPLOAD_BUFFER_BYTES).await?;
         let (body, context) = (digests.verify(body), caller.context().continued());

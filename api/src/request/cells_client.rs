@@ -7,7 +7,7 @@ pub(crate) const MOBILE_CLIENT: &str = "cells-mobile";
 
 /// Returns true for `cec`, the command line client.
 pub(crate) fn is_cec(facts: &RequestFacts) -> bool {
-    facts.user_agent.contains("pydio/cells-client")
+    facts.user_agent.contains("cells-client")
 }
 
 /// Returns true for the Android app, and for other programs that are built on Cells' Java SDK.

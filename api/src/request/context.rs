@@ -167,7 +167,7 @@ impl IdempotentRequest {
 }
 
 /// Hashes `parts` with length prefixes, so that the boundaries between them are unambiguous.
-fn hash(parts: &[&[u8]]) -> [u8; 32] {
+pub(crate) fn hash(parts: &[&[u8]]) -> [u8; 32] {
     let mut hasher = FileHasher::new();
     for part in parts {
         hasher.update(&u64::try_from(part.len()).unwrap_or(u64::MAX).to_be_bytes());

@@ -1,4 +1,4 @@
-//! Removes Skep's own fields from the answers to Cells' Java SDK, which fails on an unknown field.
+//! Adapts answers to Cells' Java SDK, which fails on an unknown field, and on some notes of a node.
 //!
 //! The tables list what Cells 4 has, so a field that Skep gains later is left out by itself.
 
@@ -6,11 +6,15 @@ use axum::body::{Body, to_bytes};
 use axum::response::{IntoResponse, Response};
 use http::header::CONTENT_LENGTH;
 use http::{Method, StatusCode};
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use crate::app::App;
 use crate::request::cells_client::{MOBILE_CLIENT, is_java_sdk};
 use crate::request::context::RequestContext;
+
+/// Cells' numbers for the scopes of a cell and of a link.
+const ROOM_SCOPE: u8 = 2;
+const LINK_SCOPE: u8 = 3;
 
 /// The fields of a message.
 pub(crate) struct Shape {
@@ -42,6 +46,9 @@ const USER: Shape = Shape {
 };
 const USERS: Shape = Shape { plain: "Total", nested: &[("Groups", &USER), ("Users", &USER)] };
 const NODE: Shape = plain("AppearsIn Etag MTime MetaStore Mode Path Size Type Uuid");
+pub(crate) const STAT: Shape = Shape { plain: "", nested: &[("Node", &NODE)] };
+const CREATED: Shape = Shape { plain: "", nested: &[("Children", &NODE)] };
+const DELETED: Shape = plain("Success");
 const PAGE: Shape = plain("CurrentOffset CurrentPage Limit NextOffset PrevOffset Total TotalPages");
 const LISTING: Shape = Shape { plain: "", nested: &[("Nodes", &NODE), ("Pagination", &PAGE)] };
 const SEARCH: Shape = Shape { plain: "Facets Total", nested: &[("Results", &NODE)] };
@@ -66,10 +73,11 @@ const SHARE: Shape =
 const SHARES: Shape = Shape { plain: "Limit Offset Total", nested: &[("Resources", &SHARE)] };
 
 impl Shape {
-    /// Returns the answer of a call below `/a`, if Skep adds fields to it.
+    /// Returns the answer of a call below `/a`, if the SDK needs it in another form.
     pub(crate) fn of(method: &Method, path: &str) -> Option<&'static Self> {
         let mut names = path.strip_prefix('/')?.split('/');
         match (names.next()?, names.next()) {
+            ("share", _) if method == Method::DELETE => Some(&DELETED),
             _ if method == Method::DELETE => None,
             ("frontend", Some("session")) => Some(&SESSION),
             ("user", None) => Some(&USERS),
@@ -77,6 +85,9 @@ impl Shape {
             ("tree", Some("stats")) | ("meta", Some("bulk")) | ("user-meta", Some("bookmarks")) => {
                 Some(&LISTING)
             }
+            ("tree", Some("stat")) => Some(&STAT),
+            ("tree", Some("create")) => Some(&CREATED),
+            ("meta", Some("get" | "set" | "delete")) => Some(&NODE),
             ("search", Some("nodes")) => Some(&SEARCH),
             ("share", Some("link")) => Some(&LINK),
             ("share", Some("cell")) => Some(&CELL),
@@ -89,6 +100,9 @@ impl Shape {
         match value {
             Value::Array(items) => items.iter_mut().for_each(|item| self.trim(item)),
             Value::Object(fields) => fields.retain(|name, field| {
+                if let ("MetaStore", Some(notes)) = (name.as_str(), field.as_object_mut()) {
+                    adapt_notes(notes);
+                }
                 let nested =
                     self.nested.iter().find(|(known, _)| [name.as_str(), "*"].contains(known));
                 nested.inspect(|(_, shape)| shape.trim(field)).is_some()
@@ -96,6 +110,24 @@ impl Shape {
             }),
             _ => {}
         }
+    }
+}
+
+/// Rewrites the notes of a node, whose values are JSON in a string.
+fn adapt_notes(notes: &mut Map<String, Value>) {
+    // The SDK drops a picture without a size from its listing.
+    if notes.contains_key("is_image") {
+        for side in ["image_width", "image_height"] {
+            notes.entry(side).or_insert_with(|| "0".into());
+        }
+    }
+    if let Some(Value::String(text)) = notes.get_mut("workspaces_shares")
+        && let Ok(mut shares) = serde_json::from_str::<Vec<Value>>(text)
+    {
+        for scope in shares.iter_mut().filter_map(|share| share.get_mut("Scope")) {
+            *scope = Value::from(if *scope == "LINK" { LINK_SCOPE } else { ROOM_SCOPE });
+        }
+        *text = Value::from(shares).to_string();
     }
 }
 
@@ -122,7 +154,8 @@ pub(crate) async fn trim_answer(
     Response::from_parts(parts, Body::from(message.to_string()))
 }
 
-fn is_strict(app: &App, context: &RequestContext) -> bool {
+/// Returns true if a request, once it is authenticated, comes from the SDK.
+pub(super) fn is_strict(app: &App, context: &RequestContext) -> bool {
     let token =
         |hash: [u8; 32]| app.service().metadata().system_stale().token_by_hash(&hash).ok()?;
     is_java_sdk(&context.facts)

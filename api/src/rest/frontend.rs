@@ -12,6 +12,7 @@ use http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use serde::Serialize;
 use utoipa::ToSchema;
 
+use super::cells_fields::is_strict;
 use crate::app::{App, Caller};
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::site::url_of;
@@ -124,7 +125,12 @@ pub(crate) async fn state(
 
 fn user_element(caller: &Caller) -> Result<String, Failure> {
     let workspaces = caller.seen_workspaces()?;
-    Ok(user_xml(caller.login(), caller.is_admin(), &workspaces))
+    let xml = user_xml(caller.login(), caller.is_admin(), &workspaces);
+    if is_strict(caller.app(), caller.context()) {
+        // The Java SDK fails on an element without text.
+        return Ok(xml.replace("<description></description>", ""));
+    }
+    Ok(xml)
 }
 
 /// Renders the `user` element. `id` must be its first attribute, because clients read it by

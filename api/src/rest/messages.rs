@@ -38,7 +38,7 @@ pub(crate) use user_meta::{
 pub(crate) struct SentNode {
     /// The path, as `slug/dir/file`.
     pub path: String,
-    /// LEAF or COLLECTION.
+    /// LEAF or COLLECTION. A new node without a type or contents is a folder.
     #[serde(rename = "Type")]
     pub kind: Option<String>,
     /// The node id. It cannot be used in place of the path. If it is set, a deletion or a restore

@@ -67,6 +67,11 @@ pub(crate) struct NodeSearchQuery {
     extension: String,
     /// The folders to search. By default, everything that the caller may read.
     path_prefix: Vec<String>,
+    /// Must be empty. Cells' Java SDK always sends it.
+    paths: Vec<String>,
+    /// Must be empty, like `Paths`.
+    #[serde(rename = "UUIDs")]
+    uuids: Vec<String>,
     /// LEAF for files only, or COLLECTION for folders only.
     #[serde(rename = "Type")]
     kind: String,
@@ -212,6 +217,9 @@ fn silent_datasources(
 impl NodeSearchQuery {
     fn terms(&self, caller: &Caller) -> Result<SearchTerms, Failure> {
         let bad = |why: String| Err(Failure::new(ErrorCode::BadRequest, why));
+        if !self.paths.is_empty() || !self.uuids.is_empty() {
+            return bad("Query: Paths and UUIDs must be empty; use PathPrefix".to_owned());
+        }
         let fields = [
             &self.file_name,
             &self.tags,

@@ -149,7 +149,7 @@ pub(crate) async fn create(State(_app): State<App>, request: RestRequest) -> Res
         let context = caller.context().continued();
         let context = if item == 0 { context } else { context.for_item(item) };
         let recursive = message.recursive;
-        let node = match sent.kind.as_deref() {
+        let node = match kind_of(sent) {
             Some("COLLECTION") => {
                 Box::pin(create_folder(&caller, &path, sent, recursive, &context)).await?
             }
@@ -183,7 +183,7 @@ async fn create_in_one_batch(
     let (mut folders, mut files) = (caller.proofs::<WriteTree>(), caller.proofs::<WriteContent>());
     for sent in &message.nodes {
         let path: UserPath = sent.path.parse()?;
-        let (step, place) = match sent.kind.as_deref() {
+        let (step, place) = match kind_of(sent) {
             Some("COLLECTION") => {
                 let at = folders.at(&path)?;
                 let place = at.subject().clone();
@@ -235,6 +235,16 @@ async fn create_in_one_batch(
             }
         })?;
     Ok(Some(entry_nodes(entries.iter().zip(&places), true)))
+}
+
+/// Returns the type of a new node. `cec mkdir` sends none before version 4.3.1.
+fn kind_of(sent: &SentNode) -> Option<&str> {
+    match sent.kind.as_deref() {
+        None | Some("" | "UNKNOWN") if !sent.meta_store.contains_key("Contents") => {
+            Some("COLLECTION")
+        }
+        kind => kind,
+    }
 }
 
 /// Returns the text of a new file. It should be a JSON string, but some clients send it unquoted.

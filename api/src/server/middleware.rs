@@ -52,6 +52,7 @@ pub(super) struct Middleware {
     routes: Routes,
     allowance: LogAllowance,
     random: RandomStock,
+    cec_retries: Arc<s3::CecRetries>,
 }
 
 impl Responder for Middleware {
@@ -67,7 +68,13 @@ impl Responder for Middleware {
 impl Middleware {
     pub(super) fn new(app: App) -> Arc<Self> {
         let (routes, random) = (Routes::new(app.clone()), RandomStock::new(app.clone()));
-        Arc::new(Self { app, routes, allowance: LogAllowance::default(), random })
+        Arc::new(Self {
+            app,
+            routes,
+            allowance: LogAllowance::default(),
+            random,
+            cec_retries: Arc::default(),
+        })
     }
 
     async fn around_request(self: Arc<Self>, request: Request, source: RequestSource) -> Response {
@@ -90,6 +97,7 @@ impl Middleware {
             Err(failure) => return RestFailure(failure).into_response(),
         };
         context.connection = source.connection;
+        let cec_attempt = self.cec_retries.begin(app, s3_address.as_ref(), &mut request, &context);
         context.has_early_body = early_body::receive(&mut request).await;
         let target = destination(&request).to_vec();
         let fields = Arc::new(SpanFields {
@@ -119,6 +127,9 @@ impl Middleware {
             response
         };
         let mut response = Arc::clone(&fields).around(answer).await;
+        if let Some(attempt) = cec_attempt {
+            attempt.answered(&response);
+        }
         if let Some(Refused(failure)) = response.extensions_mut().remove() {
             let subject = subject_of(&fields.method, &fields.uri, &target);
             app.refusals().note(&failure, &context, subject);

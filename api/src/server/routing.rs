@@ -21,7 +21,7 @@ use super::health;
 use crate::app::App;
 use crate::pages::{self, web};
 use crate::request::context::RequestContext;
-use crate::rest::cells_fields::{Shape, trim_answer};
+use crate::rest::cells_fields::{STAT, Shape, trim_answer};
 use crate::rest::{self, openapi, ws};
 use crate::{dav, s3, sync};
 
@@ -147,7 +147,8 @@ fn path_to_stat(request: &Request) -> Option<String> {
 }
 
 async fn stat(app: &App, context: &RequestContext, headers: HeaderMap, path: String) -> Response {
-    rest::tree::answer_stat(app, context, &headers, &path, "").await.into_response()
+    let response = rest::tree::answer_stat(app, context, &headers, &path, "").await.into_response();
+    trim_answer(app, context, &STAT, response).await
 }
 
 fn is_below(uri: &Uri, prefix: &str) -> bool {

@@ -148,7 +148,9 @@ impl Service {
         if let Some(fault) = self.checksum_fault(&request, &written) {
             return Err(fault);
         }
+        let took = u64::try_from(begun.elapsed().as_micros()).unwrap_or(0);
         let put = PutFile {
+            upload_micros: if extras.visitor_marks.is_empty() { 0 } else { took },
             size: written.size,
             blake3: Bytes::copy_from_slice(&written.blake3),
             md5: md5_bytes(&written),
@@ -158,7 +160,8 @@ impl Service {
         let proposed = self.commit_content(Arc::clone(&proof), put, written, &context).await;
         let place = proof.subject();
         let proposed = proposed.map_err(|failure| failure.at(&place.path().to_string()))?;
-        let created = proposed.done.created;
+        // A visitor must not learn whether their empty file was still there.
+        let created = proposed.done.created || place.workspace().link.is_some();
         let mut entry = crate::service::files::tree::entry_of(proposed, place)?;
         if place.workspace().link.is_some() {
             Box::pin(self.after_visitor_upload(place, &mut entry)).await;
@@ -241,6 +244,7 @@ impl Service {
             version: id_bytes(self.draw_version().0),
             description: request.description.clone(),
             implicit_parents: extras.implicit_parents,
+            visitor_marks: extras.visitor_marks.clone(),
             properties: extras.into_properties(self.metadata().level()),
             mtime: request.mtime,
             media_type: request.media_type.clone(),

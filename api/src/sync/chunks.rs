@@ -134,7 +134,8 @@ async fn join(caller: Caller, upload: &Multipart, parts: &Parts) -> Result<Respo
     let target = path::destination(parts)?;
     let _may_write = caller.at::<WriteContent>(&target)?;
     let caller = if_header::attach_to_caller(caller, &target, parts)?;
-    let DescribedUpload { request, digests, total_length } = DescribedUpload::of(&parts.headers)?;
+    let DescribedUpload { request, digests, total_length, .. } =
+        DescribedUpload::of(&parts.headers)?;
     let mut request =
         PutRequest { mtime: request.mtime, condition: request.condition, ..PutRequest::default() };
     request.recursive = put::creates_parents(&caller, &target, parts);

@@ -1,5 +1,7 @@
 //! Replays requests of `cec` and of Cells' Android app. The clients themselves are not run.
 
+mod retries;
+
 use axum::body::Body;
 use http::Request;
 use serde_json::{Value, json};
@@ -8,6 +10,7 @@ use crate::harness::{Node, PASSWORD};
 use crate::people_fixtures::{column, text_of};
 
 const CEC: &str = "linux/amd64 go1.23 github.com/pydio/cells-client@v4.4.0";
+const OLD_CEC: &str = "cells-client/4.0.1";
 const ANDROID: &str = "Android/Pydio-3.1/200/com.pydio.android.Client";
 
 async fn send(node: &Node, agent: &str, call: &str, body: Value) -> (u16, Value) {
@@ -117,5 +120,57 @@ async fn the_clients_find_the_s3_gateway() {
     assert!(text_of(&discovery["Endpoints"]["s3"]).ends_with("/io"), "{discovery}");
     let boot = ok(&node, ANDROID, "GET /a/frontend/bootconf", Value::Null).await;
     assert_eq!(boot["ENDPOINT_S3_GATEWAY"], "/io");
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_without_a_type_or_contents_is_a_folder() {
+    let node = Node::start().await;
+    let create = "POST /a/tree/create";
+    for names in [&["a"][..], &["a"], &["b", "b/c"]] {
+        let nodes: Vec<_> =
+            names.iter().map(|name| json!({"Path": format!("common-files/{name}")})).collect();
+        let made = ok(&node, OLD_CEC, create, json!({"Nodes": nodes})).await;
+        assert_eq!(column(&made["Children"], "/Type"), vec!["COLLECTION"; names.len()]);
+    }
+    let text = json!({"Nodes": [{"Path": "common-files/t", "MetaStore": {"Contents": "text"}}]});
+    for bad in [text, new_node("t", "FILE")] {
+        assert_eq!(send(&node, OLD_CEC, create, bad).await.0, 400);
+    }
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_the_java_sdk_gets_workspaces_pictures_and_shares_in_its_own_form() {
+    let node = Node::start().await;
+    let bearer = format!("Bearer {}", node.admin().await.token);
+    let file = ok(&node, CEC, "POST /a/tree/create", new_node("a.png", "LEAF")).await;
+    let root = json!({"Uuid": file["Children"][0]["Uuid"]});
+    let link = json!({"ShareLink": {"RootNodes": [root], "Permissions": ["Preview", "Download"]}});
+    for (agent, side, scope) in [(ANDROID, json!("0"), json!(3)), (CEC, Value::Null, json!("LINK"))]
+    {
+        let headers = [("authorization", bearer.as_str()), ("user-agent", agent)];
+        let state = node.visit("GET", "/a/frontend/state", &headers, "").await.text();
+        assert_eq!(state.contains("<description></"), agent == CEC, "{state}");
+        let id = text_of(&ok(&node, agent, "PUT /a/share/link", link.clone()).await["Uuid"]);
+        let listing = json!({"NodePaths": ["common-files/a.png"], "AllMetaProviders": true});
+        for (call, body, pointer) in [
+            ("POST /a/tree/stats", listing, "/Nodes/0/MetaStore"),
+            ("GET /a/tree/stat/common-files/a.png", Value::Null, "/Node/MetaStore"),
+        ] {
+            let answer = ok(&node, agent, call, body).await;
+            let notes = answer.pointer(pointer).expect("notes");
+            assert_eq!([&notes["image_width"], &notes["image_height"]], [&side; 2], "{call}");
+            let shares: Value =
+                serde_json::from_str(&text_of(&notes["workspaces_shares"])).expect("JSON");
+            assert_eq!(shares[0]["Scope"], scope, "{call}");
+        }
+        let deleted = ok(&node, agent, &format!("DELETE /a/share/link/{id}"), Value::Null).await;
+        assert_eq!(deleted == json!({"Success": true}), agent == ANDROID, "{deleted}");
+    }
+    for (ids, status) in [(json!([]), 200), (json!([root["Uuid"]]), 400)] {
+        let search = json!({"Query": {"FileName": "a", "Paths": [], "UUIDs": ids}});
+        assert_eq!(send(&node, ANDROID, "POST /a/search/nodes", search).await.0, status);
+    }
     node.stop().await;
 }

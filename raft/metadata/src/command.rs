@@ -79,6 +79,7 @@ mod upload;
 mod user;
 mod user_group;
 mod version;
+mod visitor_file;
 mod workspace;
 
 pub(crate) use carried_origin::origin_of;

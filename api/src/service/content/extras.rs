@@ -2,6 +2,7 @@
 
 use std::sync::{Arc, OnceLock};
 
+use bytes::Bytes;
 use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::VersionProperties;
 
@@ -16,6 +17,8 @@ pub(crate) struct PutExtras {
     pub(crate) want_md5: bool,
     /// Marks the parents that the write creates as implicit.
     pub(crate) implicit_parents: bool,
+    /// The marks by which a link's visitor may fill their own empty file. They need level 3.
+    pub(crate) visitor_marks: Vec<Bytes>,
 }
 
 /// Public: these are plain values.

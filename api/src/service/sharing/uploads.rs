@@ -1,6 +1,7 @@
 //! The rules for files that link visitors upload, through any protocol.
 //!
-//! Invariant: a visitor never replaces a file, and an upload does not tell which names are taken.
+//! Invariant: a visitor replaces no file but their own empty one, and an upload does not tell which
+//! names are taken.
 
 use ring::digest::{SHA256, digest};
 use skep_metadata::state::rights::bits;

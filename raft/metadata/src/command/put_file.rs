@@ -2,7 +2,7 @@
 
 use skep_placement::ids::{EntryId, VersionId};
 
-use super::{prune, save};
+use super::{prune, save, visitor_file};
 use crate::keys::{ByIdKey, CurrentKey, Descending, VersionByIdKey, VersionKey};
 use crate::state::feed::{self, TreeChange};
 use crate::state::path::Located;
@@ -21,21 +21,9 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutFile) -> Resul
     check_form(command)?;
     let parents = Parents { recursive: command.recursive, ids: &command.parents };
     let mut target = tree::target(transaction, command.path.as_ref(), parents)?;
-    if command.keep_both && target.existing.take().is_some() {
-        let folder = target.folder.entry;
-        target.name = super::recycle::free_name(transaction, folder, &target.name, false)?;
+    if !visitor_file::reclaim(transaction, &mut target, command)? {
+        prepare_target(transaction, &mut target, command)?;
     }
-    target.check_visible(transaction)?;
-    if target.existing.as_ref().is_some_and(Located::is_folder) {
-        return Err(refuse(RejectionCode::IsAFolder, format!("{:?} is a folder", target.name)));
-    }
-    precondition::check(
-        transaction,
-        command.condition.as_ref(),
-        target.existing.as_ref(),
-        Some(&target.folder),
-    )?;
-    target.check_locks(transaction)?;
     if let Some(carried) = &command.carried {
         return super::carried_version::put(transaction, &target, command, carried);
     }
@@ -59,6 +47,7 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutFile) -> Resul
         is_placeholder: false,
         hidden_at: 0,
         is_draft: false,
+        visitor_marks: Vec::new(),
     };
     let created = target.existing.is_none();
     let located = match &target.existing {
@@ -67,12 +56,36 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutFile) -> Resul
             save::create_file(transaction, &target, id(&command.entry, "entry id")?, &mut version)?
         }
     };
+    visitor_file::mark(transaction, &located, command)?;
     if command.implicit_parents {
         implicit::check_listed(transaction.state(), command.path.as_ref(), &located)?;
         implicit::mark_new(transaction, &located.chain, &command.parents)?;
     }
     let shown = entry::show(transaction.state(), &located, false)?;
     Ok(Done { entry: Some(shown), created, ..Done::default() })
+}
+
+/// Numbers the name if the command asks for that, and checks that it may be written.
+fn prepare_target(
+    transaction: &mut Transaction<'_>,
+    target: &mut Target,
+    command: &PutFile,
+) -> Result<(), Stop> {
+    if command.keep_both && target.existing.take().is_some() {
+        let folder = target.folder.entry;
+        target.name = super::recycle::free_name(transaction, folder, &target.name, false)?;
+    }
+    target.check_visible(transaction)?;
+    if target.existing.as_ref().is_some_and(Located::is_folder) {
+        return Err(refuse(RejectionCode::IsAFolder, format!("{:?} is a folder", target.name)));
+    }
+    precondition::check(
+        transaction,
+        command.condition.as_ref(),
+        target.existing.as_ref(),
+        Some(&target.folder),
+    )?;
+    target.check_locks(transaction)
 }
 
 fn check_form(command: &PutFile) -> Result<(), Stop> {
@@ -187,6 +200,7 @@ fn write_version(
     record.last_version += 1;
     (record.freed, version.is_placeholder) = (None, false);
     version.is_draft = false;
+    version.visitor_marks.clear();
     record.rights_index = transaction.rights_index();
     version.number = record.last_version;
     if record.last_version > 1 {

@@ -331,8 +331,16 @@ pub(super) fn free_name(
         return Ok(name.to_owned());
     }
     let numbered = |number: u64| numbered(name, number, is_folder);
+    Ok(numbered(free_number(name, |number| is_free(&numbered(number)))?))
+}
+
+/// Returns a number for a name that is taken. It is one of those that `is_free` was asked about.
+pub(super) fn free_number(
+    name: &str,
+    mut is_free: impl FnMut(u64) -> Result<bool, StateError>,
+) -> Result<u64, Stop> {
     let (mut taken, mut free) = (1_u64, 2_u64);
-    while !is_free(&numbered(free))? {
+    while !is_free(free)? {
         taken = free;
         free = free.checked_mul(2).ok_or_else(|| {
             let detail = format!("too many entries are named like {name:?}; rename it first");
@@ -341,17 +349,17 @@ pub(super) fn free_name(
     }
     while taken + 1 < free {
         let middle = taken + (free - taken) / 2;
-        if is_free(&numbered(middle))? {
+        if is_free(middle)? {
             free = middle;
         } else {
             taken = middle;
         }
     }
-    Ok(numbered(free))
+    Ok(free)
 }
 
 /// Inserts a number before the file extension, truncating the stem to fit the name length limit.
-fn numbered(name: &str, number: u64, is_folder: bool) -> String {
+pub(super) fn numbered(name: &str, number: u64, is_folder: bool) -> String {
     let (stem, ending) = match name.rfind('.') {
         Some(at) if !is_folder && at > 0 && name.len() - at <= 32 => name.split_at(at),
         Some(_) | None => (name, ""),
