@@ -7,9 +7,9 @@
 //! Invariant: an archive that cannot be finished is aborted before its central directory, so it
 //! never looks complete. Its names and versions are those of one instant in each datasource.
 
+mod encoder;
+
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::io::{self, Write};
-use std::sync::{Arc, Mutex, PoisonError};
 
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
@@ -20,10 +20,8 @@ use skep_metadata::query::path_bytes;
 use skep_metadata::wire::meta::v1::Entry;
 use skep_placement::chunk::FileHasher;
 use skep_placement::ids::{EntryId, VersionId};
-use time::OffsetDateTime;
-use zip::write::{SimpleFileOptions, StreamWriter};
-use zip::{CompressionMethod, DateTime, ZipWriter};
 
+use self::encoder::{ZipEncoder, ZipEntry, ZipError};
 use crate::app::Caller;
 use crate::auth::rights::{Authorized, ReadContent};
 use crate::error_code::{ErrorCode, Failure};
@@ -133,7 +131,7 @@ impl Archive {
         Ok(archive)
     }
 
-    /// Refuses names that [`name_in_archive`] makes equal, which the writer would notice too late.
+    /// Refuses names that [`name_in_archive`] makes equal, since one would overwrite the other.
     fn check_names_differ(&self) -> Result<(), Failure> {
         let mut hashes = BTreeSet::new();
         for entry in &self.entries {
@@ -196,9 +194,8 @@ impl Archive {
             self.service.take_download(proof, &self.versions.hash(), &self.context).await?;
         }
         self.memory.lend_to(self.context.connection.as_ref());
-        let output = PendingBytes::default();
-        let writer = Some(ZipWriter::new_stream(output.clone()));
-        let zip = ZipStream { archive: self, writer, output, file: None, rest: Bytes::new() };
+        let encoder = Some(ZipEncoder::default());
+        let zip = ZipStream { archive: self, encoder, file: None, rest: Bytes::new() };
         let pieces = stream::try_unfold(zip, |mut zip| async move {
             match zip.next_piece().await {
                 Ok(piece) => Ok(piece.map(|piece| (piece, zip))),
@@ -252,9 +249,8 @@ fn proofs_at(caller: &Caller, path: &UserPath) -> Result<Vec<DownloadProof>, Fai
 /// An archive that is being sent.
 struct ZipStream {
     archive: Archive,
-    /// The writer, or `None` after the central directory.
-    writer: Option<ZipWriter<StreamWriter<PendingBytes>>>,
-    output: PendingBytes,
+    /// The encoder, or `None` after the central directory.
+    encoder: Option<ZipEncoder>,
     /// The rest of the current file.
     file: Option<ByteStream>,
     /// The bytes that were read from `file` but not written yet.
@@ -269,29 +265,29 @@ impl ZipStream {
             Some(file) => file.try_next().await?,
             None => None,
         };
-        let Some(writer) = &mut self.writer else { return Ok(None) };
+        let Some(encoder) = &mut self.encoder else { return Ok(None) };
         if let Some(mut piece) = piece {
             if piece.len() > PIECE_BYTES {
                 self.rest = piece.split_off(PIECE_BYTES);
             }
-            writer.write_all(&piece).map_err(zip_failure)?;
-            return Ok(Some(self.output.drain()));
+            return Ok(Some(encoder.write(&piece).map_err(zip_failure)?.into()));
         }
         self.file = None;
         let Some(entry) = self.archive.entries.pop_front() else {
-            self.writer.take().map(ZipWriter::finish).transpose().map_err(zip_failure)?;
-            return Ok(Some(self.output.drain()));
+            let end = encoder.finish().map_err(zip_failure)?;
+            self.encoder = None;
+            return Ok(Some(end.into()));
         };
         let name = name_in_archive(&self.archive.selected[entry.selected].1, &entry.below);
+        let mut next = ZipEntry { name, size: 0, mtime_seconds: entry.mtime / 1_000_000 };
         if entry.is_folder {
-            writer.add_directory(name, options(entry.mtime)).map_err(zip_failure)?;
+            next.name.push('/');
         } else {
             let (size, bytes) = self.archive.open(&entry).await?;
-            let options = options(entry.mtime).large_file(size >= zip::ZIP64_BYTES_THR);
-            writer.start_file(name, options).map_err(zip_failure)?;
+            next.size = size;
             self.file = Some(bytes);
         }
-        Ok(Some(self.output.drain()))
+        Ok(Some(encoder.start(next).map_err(zip_failure)?.into()))
     }
 }
 
@@ -307,38 +303,6 @@ fn name_in_archive(top: &str, below: &[String]) -> String {
     names.join("/").chars().map(safe).collect()
 }
 
-fn options(mtime: u64) -> SimpleFileOptions {
-    let time = OffsetDateTime::from_unix_timestamp_nanos(i128::from(mtime) * 1_000).ok();
-    let time = time.and_then(|time| {
-        let (year, (hour, minute, second)) = (time.year().try_into().ok()?, time.to_hms());
-        DateTime::from_date_and_time(year, time.month().into(), time.day(), hour, minute, second)
-            .ok()
-    });
-    SimpleFileOptions::default()
-        .compression_method(CompressionMethod::Stored)
-        .last_modified_time(time.unwrap_or_default())
-}
-
-fn zip_failure(error: impl std::fmt::Display) -> Failure {
+fn zip_failure(error: ZipError) -> Failure {
     Failure::new(ErrorCode::Internal, format!("the archive could not be written: {error}"))
-}
-
-/// The bytes that the zip writer has produced and that have not been sent yet.
-#[derive(Clone, Default)]
-struct PendingBytes(Arc<Mutex<Vec<u8>>>);
-
-impl PendingBytes {
-    fn drain(&self) -> Bytes {
-        std::mem::take(&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner)).into()
-    }
-}
-
-impl Write for PendingBytes {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).write(bytes)
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
-    }
 }

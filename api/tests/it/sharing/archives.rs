@@ -1,5 +1,7 @@
 //! Zip archives, for users and for visitors.
 
+mod programs;
+
 use std::io::{Cursor, read_to_string};
 
 use axum::body::{Body, to_bytes};
