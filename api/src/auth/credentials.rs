@@ -38,7 +38,7 @@ impl Credentials {
         }
     }
 
-    /// Reads the `Authorization` header. Source: RFC 6750, RFC 7617 (with UTF-8).
+    /// Reads the `Authorization` header. Source: RFC 6750, RFC 7617 (with UTF-8, or else Latin-1).
     ///
     /// # Errors
     /// [`ErrorCode::Unauthorized`] for a header that is malformed or of another scheme.
@@ -105,7 +105,17 @@ fn basic(encoded: &str) -> Option<Credentials> {
         return None;
     }
     let decoded = zeroize::Zeroizing::new(STANDARD.decode(encoded).ok()?);
-    let text = std::str::from_utf8(&decoded).ok()?;
+    // Some clients, such as Python's `requests`, send Latin-1 whatever the challenge asks for.
+    let mut latin_1 = zeroize::Zeroizing::new(String::new());
+    let text = match str::from_utf8(&decoded) {
+        Ok(text) => text,
+        Err(_not_utf_8) => {
+            // A string that grows would leave copies of the password behind.
+            latin_1.reserve(2 * decoded.len());
+            latin_1.extend(decoded.iter().copied().map(char::from));
+            latin_1.as_str()
+        }
+    };
     let (login, password) = text.split_once(':')?;
     let fits = password.len() <= limits::PASSWORD_BYTES
         && !login.is_empty()

@@ -4,14 +4,15 @@
 //! with the configured URL, never with a `Host` header that an attacker could have chosen.
 
 mod access_token;
+mod address;
 mod delivery;
 mod refusal;
 mod session;
 pub(crate) mod share_mail;
 
+use lettre::Message;
 use lettre::message::Mailbox;
 use lettre::message::header::ContentType;
-use lettre::{Address, Message};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::sign_in_command::What;
 use skep_metadata::wire::meta::v1::{
@@ -132,7 +133,8 @@ impl Service {
 
     /// Encodes and seals a mail. Returns `None` if its address is invalid.
     pub(super) fn compose(&self, settings: &MailSettings, mail: &Mail) -> Option<MailRecord> {
-        let (from, to): (Mailbox, Address) = (settings.from.parse().ok()?, mail.to.parse().ok()?);
+        let from = address::sender(&settings.from).ok()?;
+        let to = address::recipient(&mail.to).ok()?;
         let id = RecordId(self.draw_id());
         let subject = mail.subject.chars().filter(|letter| !letter.is_control());
         let mut text = mail.text.clone();
@@ -196,7 +198,7 @@ fn check(settings: &MailSettings) -> Result<(), Failure> {
         (oauth.is_some_and(|oauth| oauth.client_id.is_empty()), "ClientId: OAuth needs it"),
         (oauth.is_some() && settings.user.is_empty(), "User: OAuth needs the mailbox's name"),
         (!pem.is_empty() && !is_certificate(), "Authority: send certificates in the PEM format"),
-        (settings.from.parse::<Mailbox>().is_err(), "From: this is not an email address"),
+        (address::sender(&settings.from).is_err(), "From: this is not an email address"),
         (!is_site, "SiteUrl: give the URL at which people reach Skep, starting with https://"),
         (is_exposed && !settings.user.is_empty(), "Security: a password needs tls or starttls"),
     ];

@@ -460,16 +460,17 @@ fn files(count: u64) -> String {
     if count == 1 { text("1 file").to_owned() } else { text_with("{0} files", count) }
 }
 
-/// Formats the day of a time in UTC, because the visitor's time zone is not known.
+/// Formats a time in UTC, and says so. A day alone would be wrong in the visitor's unknown zone.
 fn date(micros: u64) -> String {
     let time = OffsetDateTime::from_unix_timestamp_nanos(i128::from(micros) * 1_000);
     time.map(|time| {
         let month = time.month().to_string();
-        match language::current() {
+        let day = match language::current() {
             "en" => format!("{} {month:.3} {}", time.day(), time.year()),
             // The ISO 8601 format has no month names to translate.
             _ => time.date().to_string(),
-        }
+        };
+        format!("{day}, {:02}:{:02} UTC", time.hour(), time.minute())
     })
     .unwrap_or_default()
 }

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use lettre::address::{AddressError, Envelope};
-use lettre::message::Mailbox;
 use lettre::transport::smtp;
+use lettre::transport::smtp::extension::Extension;
 use skep_admission::out_of_line;
 use skep_metadata::wire::meta::v1::sign_in_command::What;
 use skep_metadata::wire::meta::v1::{MailRecord, MailSettings, QueuedMail};
@@ -18,7 +18,7 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
 use super::access_token::{MailTokenError, MailTokenRequest};
-use super::{MESSAGE_PURPOSE, PASSWORD_PURPOSE, REFRESH_TOKEN_PURPOSE, refusal, session};
+use super::{MESSAGE_PURPOSE, PASSWORD_PURPOSE, REFRESH_TOKEN_PURPOSE, address, refusal, session};
 use crate::error_code::Failure;
 use crate::limits;
 use crate::ports::outside::{ExchangeFault, OutsideServer, contain, error_line};
@@ -34,6 +34,8 @@ pub(super) enum DeliveryError {
     Lookup(#[from] std::io::Error),
     #[error(transparent)]
     Address(#[from] AddressError),
+    #[error("the server lacks SMTPUTF8, which the part of this address before the @ needs")]
+    RecipientNotAscii,
     #[error(transparent)]
     Sealed(#[from] Failure),
     #[error(transparent)]
@@ -51,7 +53,7 @@ impl DeliveryError {
 
     /// Returns true if the server refuses this mail for good.
     fn is_final(&self) -> bool {
-        let Self::Smtp(error) = self else { return false };
+        let Self::Smtp(error) = self else { return matches!(self, Self::RecipientNotAscii) };
         error.status().is_some_and(|code| refusal::is_final(&code.to_string(), &error.to_string()))
     }
 }
@@ -174,15 +176,19 @@ impl Service {
         mail: &MailRecord,
         accept_wait: Duration,
     ) -> Result<(), DeliveryError> {
-        let from = settings.from.parse::<Mailbox>()?.email;
-        let envelope =
-            Envelope::new(Some(from), vec![mail.to.parse()?]).expect("there is a recipient");
+        let from = address::sender(&settings.from)?.email;
+        let to = address::recipient(&mail.to)?;
+        let needs_utf_8 = !to.user().is_ascii();
+        let envelope = Envelope::new(Some(from), vec![to]).expect("there is a recipient");
         let message = self.unseal_stored(MESSAGE_PURPOSE, &mail.message_sealed)?;
         let open = async {
             let secret = self.smtp_secret(settings).await?;
             session::open(settings, secret).await
         };
         let mut session = contain(limits::SMTP_WAIT, Box::pin(open)).await??;
+        if needs_utf_8 && !session.server_info().supports_feature(Extension::SmtpUtfEight) {
+            return Err(DeliveryError::RecipientNotAscii);
+        }
         contain(accept_wait, Box::pin(session.send(&envelope, &message))).await??;
         let _accepted_anyway = contain(limits::SMTP_QUIT_WAIT, Box::pin(session.abort())).await;
         Ok(())

@@ -3,7 +3,6 @@
 //! Invariant: the server writes the subject and the link. A sender adds only a short note, which is
 //! marked as a quotation.
 
-use lettre::Address;
 use skep_metadata::state::rights::member_rights;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::sign_in_command::What;
@@ -111,7 +110,7 @@ fn address_of(
         let why = format!("To: {name} is not a member of this cell");
         return Err(Failure::new(ErrorCode::Forbidden, why));
     }
-    match address.parse::<Address>() {
+    match super::address::recipient(&address) {
         Ok(_) => Ok(address),
         Err(_invalid) => Err(bad_request(format!("To: {name} has no valid email address"))),
     }

@@ -7,13 +7,18 @@ use tokio::net::TcpStream;
 use super::Stage;
 use crate::sign_in::mail::{forgot, queued, with_mailbox};
 
-async fn with_queued_mail() -> Stage {
+async fn sending_as(from: &str) -> Stage {
     let stage = Stage::start().await;
     let settings = json!({
         "Host": "127.0.0.1", "Port": stage.server.local_addr().expect("an address").port(),
-        "Security": "none", "From": "files@example.org", "SiteUrl": "https://files.example.org",
+        "Security": "none", "From": from, "SiteUrl": "https://files.example.org",
     });
     stage.put("/a/skep/mail", settings).await;
+    stage
+}
+
+async fn with_queued_mail() -> Stage {
+    let stage = sending_as("files@example.org").await;
     with_mailbox(&stage.node, "ana").await;
     forgot(&stage.node, "ana").await;
     stage
@@ -22,6 +27,11 @@ async fn with_queued_mail() -> Stage {
 /// Reads a mail, and does not accept it yet. The answer to `EHLO` has a line of spaces.
 async fn read_mail(stage: &Stage) -> BufReader<TcpStream> {
     let mut socket = BufReader::new(stage.accept().await);
+    transcript(&mut socket).await;
+    socket
+}
+
+async fn transcript(socket: &mut BufReader<TcpStream>) -> String {
     let mut text = String::new();
     for answer in ["220 here", "250-here\r\n250-  \r\n250 8BITMIME", "250", "250", "354"] {
         socket.write_all(format!("{answer}\r\n").as_bytes()).await.expect("the node listens");
@@ -30,7 +40,7 @@ async fn read_mail(stage: &Stage) -> BufReader<TcpStream> {
     while !text.ends_with("\r\n.\r\n") {
         assert!(socket.read_line(&mut text).await.expect("a line") > 0, "{text}");
     }
-    socket
+    text
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -77,6 +87,46 @@ async fn a_faulty_server_is_in_the_status_until_it_takes_the_mail() {
     }
     let server = async { read_mail(&stage).await.write_all(b"250 ok\r\n").await.unwrap() };
     assert_eq!(tokio::join!(service.deliver_next_mail(), server).0, Ok(true));
+    assert_eq!((queued(&stage.node), stage.warnings()), (0, String::new()));
+    stage.node.stop().await;
+}
+
+async fn with_invitation_to(email: &str) -> Stage {
+    let stage = sending_as("Büro <files@bücher.example>").await;
+    stage.put("/a/user/ana", json!({"Attributes": {"email": email}})).await;
+    let admin = stage.node.admin().await;
+    stage.node.call_as(&admin, "POST", "/a/skep/user/ana/invite", json!({})).await;
+    stage
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn international_domains_need_no_smtputf8() {
+    let stage = with_invitation_to("info@Müller.example").await;
+    let server = async {
+        let mut socket = BufReader::new(stage.accept().await);
+        let text = transcript(&mut socket).await;
+        socket.write_all(b"250 ok\r\n").await.unwrap();
+        text
+    };
+    let text = tokio::join!(stage.node.app.service().deliver_next_mail(), server).1;
+    for address in ["files@xn--bcher-kva.example", "info@xn--mller-kva.example"] {
+        assert_eq!(text.matches(address).count(), 2, "in the envelope and the header: {text}");
+    }
+    assert!(text.is_ascii() && queued(&stage.node) == 0, "{text}");
+    stage.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_mailbox_that_needs_smtputf8_is_refused_and_is_no_outage() {
+    let stage = with_invitation_to("jörg@example.org").await;
+    let server = async {
+        let mut socket = BufReader::new(stage.accept().await);
+        for answer in [b"220 here\r\n", b"250 here\r\n"] {
+            socket.write_all(answer).await.unwrap();
+            socket.read_line(&mut String::new()).await.unwrap();
+        }
+    };
+    assert_eq!(tokio::join!(stage.node.app.service().deliver_next_mail(), server).0, Ok(true));
     assert_eq!((queued(&stage.node), stage.warnings()), (0, String::new()));
     stage.node.stop().await;
 }
