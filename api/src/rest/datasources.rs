@@ -19,6 +19,7 @@ use crate::exchange::wire::{Context, RestRequest, RestResult, answer, seconds};
 use crate::service::cluster::datasources::DatasourceChange;
 use crate::service::history::policies::uuid_of_policy;
 use crate::service::lookup::datasource_named;
+use crate::service::revision::check_fixed;
 
 const QUOTA_BYTES: &str = "skep:quota_bytes";
 const QUOTA_ENTRIES: &str = "skep:quota_entries";
@@ -66,6 +67,16 @@ pub(crate) struct DatasourcesResponse {
 #[serde(rename_all = "PascalCase", default)]
 #[schema(as = skepChangeDataSourceRequest)]
 pub(crate) struct ChangeRequest {
+    /// The name, which cannot change.
+    pub name: Option<String>,
+    /// The kind of storage, which cannot change.
+    #[schema(value_type = Option<String>)]
+    pub storage_type: serde_json::Value,
+    /// The kind of encryption, which cannot change.
+    #[schema(value_type = Option<String>)]
+    pub encryption_mode: serde_json::Value,
+    /// Refused if true.
+    pub disabled: Option<bool>,
     /// The Uuid of a versioning policy. An empty string removes the policy, so that only the
     /// current version of each file is kept.
     pub versioning_policy_name: Option<String>,
@@ -143,6 +154,7 @@ pub(crate) async fn change(
         );
         return Err(Failure::new(ErrorCode::NotFound, why).into());
     }
+    check_fixed_fields(&message(view, &datasource_named(view, &name)?)?, &sent)?;
     let mut change = parse_change(&sent)?;
     // Responses show the default history as 0, and a client may send that value back unchanged. In
     // any other case, 0 is refused.
@@ -154,6 +166,18 @@ pub(crate) async fn change(
     let view =
         caller.service().metadata().system(context.deadline()).await.map_err(Failure::from)?;
     Ok(answer(message(&view, &datasource_named(&view, &name)?)?))
+}
+
+fn check_fixed_fields(stored: &DatasourceMessage, sent: &ChangeRequest) -> Result<(), Failure> {
+    let name = sent.name.as_deref().unwrap_or_default();
+    check_fixed("Name", (&stored.name, name), "a datasource keeps its name")?;
+    let storage = sent.storage_type.as_str().unwrap_or_default();
+    check_fixed("StorageType", (stored.storage_type, storage), "files stay on the nodes' devices")?;
+    // Generated clients send `CLEAR` for a mode that was not set.
+    let mode = sent.encryption_mode.as_str().filter(|mode| *mode != "CLEAR").unwrap_or_default();
+    check_fixed("EncryptionMode", (stored.encryption_mode, mode), "a datasource keeps its mode")?;
+    let disabled = sent.disabled.unwrap_or_default().to_string();
+    check_fixed("Disabled", ("false", &disabled), "`skep datasource freeze` makes it read-only")
 }
 
 fn parse_change(sent: &ChangeRequest) -> Result<DatasourceChange, Failure> {

@@ -20,6 +20,7 @@ mod cluster;
 mod dav;
 mod everyday_requests;
 mod fair_shares;
+mod fixed_fields;
 mod folder_facts;
 mod freeze;
 mod full_disk;

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use axum::extract::Path;
 use serde::{Deserialize, Serialize};
+use skep_metadata::state::name::folded_login;
 use skep_placement::ids::RecordId;
 use utoipa::ToSchema;
 
@@ -19,6 +20,7 @@ use crate::service::people::groups::{self, GroupForm};
 use crate::service::people::identity::by_login;
 use crate::service::people::users::{self, UserForm};
 use crate::service::people::{Viewer, attributes, malformed, roles};
+use crate::service::revision::check_fixed;
 
 /// The fields to set on a user or user group. Those that are absent stay unchanged.
 #[derive(Default, Deserialize, ToSchema)]
@@ -26,6 +28,8 @@ use crate::service::people::{Viewer, attributes, malformed, roles};
 pub(crate) struct PutUserRequest {
     /// The id. Only administrators choose the id of something new.
     uuid: String,
+    /// The login, which cannot change.
+    login: Option<String>,
     /// The path of the user group that contains it.
     group_path: String,
     /// Creates or renames a user group.
@@ -94,6 +98,9 @@ pub(crate) async fn put_user(Path(login): Path<String>, request: RestRequest) ->
         let (viewer, group) = groups::save(&caller, &form).await?;
         return Ok(answer(UserMessage::of_group(&viewer, &group)?));
     }
+    if let Some(user) = Viewer::calling(&caller)?.user_by_login(&login)? {
+        check_login(&user.login, sent.login.as_deref())?;
+    }
     let form = UserForm {
         login,
         id,
@@ -121,6 +128,7 @@ pub(crate) async fn put_user_roles(Path(name): Path<String>, request: RestReques
     let caller = request.caller().await?;
     let sent: PutUserRequest = request.json()?;
     let login = Viewer::calling(&caller)?.user_named(&name)?.login;
+    check_login(&login, sent.login.as_deref())?;
     let listed = sent.roles.ok_or_else(|| malformed("Roles: send a list, which may be empty"))?;
     let form = roles::RolesForm {
         roles: role_ids(&listed)?,
@@ -129,6 +137,11 @@ pub(crate) async fn put_user_roles(Path(name): Path<String>, request: RestReques
     };
     let viewer = roles::replace(&caller, &name, &form).await?;
     Ok(answer(UserMessage::of_user(&viewer, &by_login(&viewer.view, &login)?)?))
+}
+
+fn check_login(stored: &str, sent: Option<&str>) -> Result<(), Failure> {
+    let sent = folded_login(sent.unwrap_or_default());
+    check_fixed("Login", (&folded_login(stored), &sent), "an account keeps its login")
 }
 
 fn role_ids(sent: &[RoleReference]) -> Result<Vec<RecordId>, Failure> {

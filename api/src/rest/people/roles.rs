@@ -15,11 +15,14 @@ use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::rest::messages::PolicyMessage;
 use crate::service::people::roles::{self, RoleForm, TeamChange};
 use crate::service::people::{Viewer, malformed};
+use crate::service::revision::check_fixed;
 
 /// The fields to set on a role or team. Those that are absent stay unchanged.
 #[derive(Default, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default)]
 pub(crate) struct PutRoleRequest {
+    /// The id, which cannot change.
+    uuid: Option<String>,
     /// The revision that was read. If it is outdated, the change is refused.
     revision: String,
     /// The name.
@@ -66,8 +69,14 @@ pub(crate) async fn get_role(Path(uuid): Path<String>, request: RestRequest) -> 
 pub(crate) async fn put_role(Path(uuid): Path<String>, request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let sent: PutRoleRequest = request.json()?;
+    let id = role_id(&uuid)?;
+    if let Some(other) = sent.uuid.filter(|sent| role_id(sent).ok() != Some(id))
+        && Viewer::calling(&caller)?.holder(id)?.is_some()
+    {
+        check_fixed("Uuid", (&uuid, &other), "a role keeps its id")?;
+    }
     let form = RoleForm {
-        id: role_id(&uuid)?,
+        id,
         revision: sent.revision,
         label: sent.label,
         is_team: sent.is_team,

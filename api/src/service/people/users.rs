@@ -135,6 +135,13 @@ impl UserPlan<'_> {
         if !is_new && self.form.id.is_some_and(|id| id != record_id(&was.id)) {
             return Err(Failure::new(ErrorCode::Conflict, "Uuid: another user has this login"));
         }
+        if let Some(id) = self.form.id.filter(|_| is_new)
+            && (viewer.is_admin() || id == record_id(&viewer.user.id))
+            && viewer.view.user(id)?.is_some_and(|user| user.login != was.login)
+        {
+            let why = "Uuid: an account has this id, and it keeps its login";
+            return Err(Failure::new(ErrorCode::Conflict, why));
+        }
         let is_confirmed = viewer.user.id == was.id && self.confirmed == Some(was.revision);
         let edit = AttributeEdit { viewer, was: &was, is_confirmed };
         let mut user = edit.apply(&self.form.attributes)?;
