@@ -56,6 +56,11 @@ impl CliError {
         self.is_not_found
     }
 
+    /// Returns false if the usage is invalid or the node is unreachable.
+    pub(super) fn is_failed_operation(&self) -> bool {
+        self.exit_code == FAILED
+    }
+
     pub(super) fn exit_code(&self) -> u8 {
         self.exit_code
     }

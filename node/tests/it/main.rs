@@ -5,6 +5,7 @@
 
 mod admin_parts;
 mod installing;
+mod moving_in;
 mod page_build;
 mod reference;
 

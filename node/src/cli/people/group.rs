@@ -56,10 +56,7 @@ pub(in crate::cli) fn run(arguments: &GroupArguments) -> Result<(), CliError> {
             target.change(&call, &group, &format!("created group {path}"))?;
         }
         GroupCommand::Members(NamedGroup { target, path }) => {
-            id_of(target, path)?;
-            let query = json!({"GroupPath": path, "Recursive": true, "NodeType": "USER"});
-            let users = target.search("/a/user", json!({"Queries": [query]}), "Users")?;
-            target.list(&users, &USER_COLUMNS, "no member");
+            target.list(&members(target, path)?, &USER_COLUMNS, "no member");
         }
         GroupCommand::Delete(NamedGroup { target, path }) => {
             let names: Vec<_> = path.split('/').map(encoded).collect();
@@ -68,6 +65,15 @@ pub(in crate::cli) fn run(arguments: &GroupArguments) -> Result<(), CliError> {
         }
     }
     Ok(())
+}
+
+/// Returns the users in and below the group at a path.
+pub(super) fn members(target: &RestTarget, path: &str) -> Result<Vec<Value>, CliError> {
+    if path != "/" {
+        id_of(target, path)?;
+    }
+    let query = json!({"GroupPath": path, "Recursive": true, "NodeType": "USER"});
+    target.search("/a/user", json!({"Queries": [query]}), "Users")
 }
 
 /// Returns the id of the user group at a path.
