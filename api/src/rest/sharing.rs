@@ -6,6 +6,7 @@ mod cells;
 pub(crate) mod hand_over;
 pub(crate) mod links;
 mod messages;
+pub(crate) mod ownerless_homes;
 mod resources;
 mod rules;
 
@@ -43,6 +44,8 @@ use crate::service::sharing::{Share, check_texts, reread, viewer};
     rules::get_sharing_rules,
     rules::put_sharing_rules,
     hand_over::hand_over,
+    hand_over::preview_hand_over,
+    ownerless_homes::list_ownerless_homes,
     archive::get_archive,
 ))]
 pub(crate) struct SharingApi;
@@ -60,7 +63,11 @@ pub(crate) fn routes() -> RouteTable {
         .route("/skep/share/link/{uuid}/qr", get(links::link_qr_code))
         .route("/skep/share/try", post(cells::try_cell))
         .route("/skep/share/rules", get(rules::get_sharing_rules).put(rules::put_sharing_rules))
-        .route("/skep/user/{login}/hand-over", post(hand_over::hand_over))
+        .route(
+            "/skep/user/{login}/hand-over",
+            get(hand_over::preview_hand_over).post(hand_over::hand_over),
+        )
+        .route("/skep/ownerless-homes", get(ownerless_homes::list_ownerless_homes))
         .route("/skep/archive", get(archive::get_archive))
 }
 

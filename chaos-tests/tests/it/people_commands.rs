@@ -108,6 +108,7 @@ async fn links(operator: &Operator, visitor: &Client) {
     assert_eq!(status, Ok(StatusCode::NOT_FOUND), "the link was deleted");
     let download = format!("{}/download", text(&operator.json(create)["LinkUrl"]));
     operator.create_user("carla");
+    operator.shows("user hand-over ana --heir carla --dry-run", &["stops working", "a.txt"]);
     for (line, status) in [
         ("user hand-over ana --heir carla --keep-links", StatusCode::OK),
         ("user hand-over carla --heir bob", StatusCode::NOT_FOUND),

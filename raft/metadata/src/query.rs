@@ -7,6 +7,7 @@
 
 mod attachments;
 mod audit_search;
+mod contained;
 mod content;
 mod deleted;
 mod diff;
@@ -131,6 +132,7 @@ fn find(sight: &Sight<'_>, query: &Query) -> Result<Found, StateError> {
         Some(What::Prune(query)) => prune::preview(state, query),
         Some(What::Attachments(query)) => attachments::page(state, query).map(Found::Attachments),
         Some(What::Receipt(key)) => receipt(state, key),
+        Some(What::Contained(query)) => contained::find(state, query).map(Found::Contained),
         Some(What::Allowance(_)) => allowance::answer(state).map(Found::Allowance),
         Some(What::Meta(query)) => meta::meta(sight, query),
         Some(What::Locks(query)) => locks::locks(sight, query),

@@ -1,19 +1,21 @@
 //! The choice that an administrator makes about the shares of a user who leaves.
 
+pub(crate) mod report;
+
 use axum::extract::{Path, Query};
 use http::Uri;
 use serde::Deserialize;
 use skep_metadata::keys::OwnedKind;
 
+use self::report::HandOverResponse;
+use super::bad;
 use super::messages::HandOverRequest;
-use super::{bad, done};
 use crate::app::Caller;
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult};
-use crate::rest::messages::DoneResponse;
 use crate::service::people::identity::record_id;
-use crate::service::sharing::hand_over::{Heir, run};
+use crate::service::sharing::hand_over::{HandedOver, Heir, ownerless, preview, run};
 
 /// Disables a user, and hands over or ends the user's shares. It is safe to repeat.
 #[utoipa::path(
@@ -21,8 +23,8 @@ use crate::service::sharing::hand_over::{Heir, run};
     path = "/a/skep/user/{Login}/hand-over",
     tag = "sharing",
     request_body = HandOverRequest,
-    params(("Login" = String, Path, description = "the user who leaves")),
-    responses((status = 200, body = DoneResponse), (status = "4XX", body = RestError))
+    params(("Login" = String, Path, description = "the user who leaves, or a deleted one's id")),
+    responses((status = 200, body = inline(HandOverResponse)), (status = "4XX", body = RestError))
 )]
 pub(crate) async fn hand_over(Path(login): Path<String>, request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
@@ -31,36 +33,79 @@ pub(crate) async fn hand_over(Path(login): Path<String>, request: RestRequest) -
     if sent.heir.is_empty() != sent.end {
         return Err(bad("send either Heir or End").into());
     }
+    if let Some(id) = ownerless::deleted_user(caller.view(), &login)? {
+        if sent.end {
+            return Err(bad("a deleted user has no shares to end; name an heir").into());
+        }
+        let ended = Box::pin(ownerless::run(&caller, id, &sent.heir)).await?;
+        return Ok(report::answer_with(&format!("{} has the files of {id}", sent.heir), &ended));
+    }
     let heir = Heir { login: &sent.heir, keeps_links: sent.keep_links };
-    run(&caller, &login, (!sent.end).then_some(heir)).await?;
-    Ok(done("the account is disabled and owns no shares"))
+    let handed = run(&caller, &login, (!sent.end).then_some(heir)).await?;
+    Ok(report::answer_with("the account is disabled and owns no shares", &handed.shares))
 }
 
+/// Tells what a hand-over would do to the shares, or why it would be refused. It changes nothing.
+#[utoipa::path(
+    get,
+    path = "/a/skep/user/{Login}/hand-over",
+    tag = "sharing",
+    params(
+        ("Login" = String, Path, description = "the user who leaves"),
+        ("heir" = Option<String>, Query, description = "the login of the heir"),
+        ("keep_links" = Option<bool>, Query, description = "public links stay open"),
+        ("shares" = Option<String>, Query, description = "`end`, instead of an heir"),
+    ),
+    responses((status = 200, body = HandOverResponse), (status = "4XX", body = RestError))
+)]
+pub(crate) async fn preview_hand_over(
+    Path(login): Path<String>,
+    uri: Uri,
+    request: RestRequest,
+) -> RestResult {
+    let caller = request.caller().await?;
+    let _is_administrator = caller.administer()?;
+    let choice = Choice::of(&uri)?;
+    let shares = preview(&caller, &login, choice.heir()?).await?;
+    Ok(report::answer_with("the hand-over is possible; nothing was changed", &shares))
+}
+
+/// The query of a deletion or a preview.
 #[derive(Deserialize)]
-struct DeletionQuery {
+struct Choice {
     heir: Option<String>,
     shares: Option<String>,
     #[serde(default)]
     keep_links: bool,
 }
 
+impl Choice {
+    fn of(uri: &Uri) -> Result<Self, Failure> {
+        Ok(Query::<Self>::try_from_uri(uri).map_err(|rejection| bad(rejection.body_text()))?.0)
+    }
+
+    /// Returns the heir, or `None` if the shares are to end.
+    fn heir(&self) -> Result<Option<Heir<'_>>, Failure> {
+        match (self.heir.as_deref(), self.shares.as_deref()) {
+            (Some(login), None) => Ok(Some(Heir { login, keeps_links: self.keep_links })),
+            (None, Some("end")) => Ok(None),
+            _ => Err(bad("send either ?heir=<login> or ?shares=end")),
+        }
+    }
+}
+
 /// Carries out `?heir=` or `?shares=end` before a user is deleted. Without either, refuses the
-/// deletion of a user who owns shares. Returns the revision that the user must still have.
+/// deletion of a user who owns shares. The user must still have the revision of the result.
 pub(crate) async fn before_deletion(
     caller: &Caller,
     login: &str,
     uri: &Uri,
-) -> Result<Option<u64>, Failure> {
-    let Query(query) = Query::<DeletionQuery>::try_from_uri(uri)
-        .map_err(|rejection| bad(rejection.body_text()))?;
-    let heir = query.heir.as_deref().map(|login| Heir { login, keeps_links: query.keep_links });
-    match (heir, query.shares.as_deref()) {
-        (heir @ Some(_), None) | (heir @ None, Some("end")) => {
-            run(caller, login, heir).await.map(Some)
-        }
-        (None, None) => refuse_owner(caller, login).map(|()| None),
-        _ => Err(bad("send either ?heir=<login> or ?shares=end")),
+) -> Result<Option<HandedOver>, Failure> {
+    let choice = Choice::of(uri)?;
+    if choice.heir.is_none() && choice.shares.is_none() {
+        return refuse_owner(caller, login).map(|()| None);
     }
+    run(caller, login, choice.heir()?).await.map(Some)
 }
 
 fn refuse_owner(caller: &Caller, login: &str) -> Result<(), Failure> {

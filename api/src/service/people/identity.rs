@@ -59,7 +59,11 @@ pub struct UserChange {
 impl UserChange {
     /// Refuses to replace the heir of a disabled user. The earlier hand-over may have moved the
     /// files, or may still be running, and the new one would then report success without them.
-    fn check_heir(&self, view: &SystemView, was: &UserRecord) -> Result<(), Failure> {
+    pub(in crate::service) fn check_heir(
+        &self,
+        view: &SystemView,
+        was: &UserRecord,
+    ) -> Result<(), Failure> {
         let is_other = self.heir.is_some_and(|heir| was.heir != heir.0.as_slice());
         if !is_other || !was.disabled || was.heir.is_empty() {
             return Ok(());

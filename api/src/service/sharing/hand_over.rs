@@ -9,21 +9,25 @@
 //! left knows where they went.
 
 pub(in crate::service) mod after_job;
+pub(crate) mod fates;
+mod locks;
+pub(crate) mod ownerless;
 
 use bytes::Bytes;
 use futures_util::FutureExt;
 use skep_metadata::keys::OwnedKind;
 use skep_metadata::state::limits::PAGE_MAX;
 use skep_metadata::state::people::is_internal;
-use skep_metadata::state::{lineage, rights};
+use skep_metadata::state::rights;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
-    Command, CreateFolder, EntryPath, HandOver, HeirHome, LocateQuery, MoveEntry, StatQuery,
-    TreeCommand, UserRecord, WorkspaceCommand, WorkspaceRecord, WorkspaceRoot, answer, command,
-    query, tree_command, workspace_command,
+    Command, CreateFolder, EntryPath, HandOver, HeirHome, MoveEntry, StatQuery, TreeCommand,
+    UserRecord, WorkspaceCommand, WorkspaceRecord, WorkspaceRoot, answer, command, query,
+    tree_command, workspace_command,
 };
 use skep_placement::ids::{DatasourceId, GroupId};
 
+use self::fates::{Ending, Fate, Judged, Parties};
 use super::{bad, forbidden};
 use crate::app::Caller;
 use crate::error_code::{ErrorCode, Failure};
@@ -44,72 +48,189 @@ pub(crate) struct Heir<'a> {
     pub(crate) keeps_links: bool,
 }
 
+/// The result of a hand-over.
+pub(crate) struct HandedOver {
+    /// The revision that the user had after being disabled.
+    pub(crate) revision: u64,
+    pub(crate) shares: Vec<Judged>,
+}
+
+/// Returns what [`run`] would do to the shares, or why it would be refused. It changes nothing.
+pub(crate) async fn preview(
+    caller: &Caller,
+    login: &str,
+    heir: Option<Heir<'_>>,
+) -> Result<Vec<Judged>, Failure> {
+    let keeps_links = heir.is_some_and(|heir| heir.keeps_links);
+    let (user, heir) = checked_people(caller, login, heir).await?;
+    foresee(caller, &user, heir.as_ref(), keeps_links).await
+}
+
 /// Disables a user and gives everything to `heir`. Without an heir, ends the user's shares.
-/// Returns the revision that the user had after being disabled.
 pub(crate) async fn run(
     caller: &Caller,
     login: &str,
     heir: Option<Heir<'_>>,
-) -> Result<u64, Failure> {
-    let proof = caller.administer()?;
-    let user = by_login(caller.view(), login)?;
+) -> Result<HandedOver, Failure> {
     let keeps_links = heir.is_some_and(|heir| heir.keeps_links);
-    let heir = heir.map(|heir| by_login(caller.view(), heir.login)).transpose()?;
-    if record_id(&user.id) == caller.user() {
-        return Err(forbidden("you cannot give up the account you are signed in with"));
-    }
-    if heir.iter().any(|heir| heir.id == user.id || heir.disabled || !is_internal(heir)) {
-        return Err(bad(NO_HEIR));
-    }
-    if let Some(heir) = &heir {
-        refuse_frozen_homes(caller)?;
-        check_heir_has_homes(caller, &user, heir).await?;
-    }
+    let (user, heir) = checked_people(caller, login, heir).await?;
     // Drop the idempotency key. With it, later commands would be mistaken for retries of the first
     // one and never applied.
-    let (service, context) = (caller.service(), caller.context().aside().once());
-    let named = heir.as_ref().map(|heir| record_id(&heir.id));
-    let disable = UserChange { disabled: Some(true), heir: named, ..UserChange::default() };
-    service.change_user(proof, login, disable, &context).await?;
+    let context = caller.context().aside().once();
+    let disable = disabling(heir.as_ref());
+    caller.service().change_user(caller.administer()?, login, disable, &context).await?;
     // The user could still change shares until now, so an older view must not judge them.
     let caller = &caller.refreshed(caller.context()).await?;
-    let disabled = caller.view().user(record_id(&user.id))?.filter(|user| user.disabled);
-    let disabled = disabled.ok_or_else(overtaken)?;
-    if heir.is_none() {
-        check_none_is_unfinished(caller, &disabled).await?;
-    }
-    let mut step = HandOver {
-        revision_was: disabled.revision,
+    let user = caller.view().user(record_id(&user.id))?.filter(|user| user.disabled);
+    let user = user.ok_or_else(overtaken)?;
+    let mut shares = Box::pin(foresee(caller, &user, heir.as_ref(), keeps_links)).await?;
+    let step = HandOver {
+        revision_was: user.revision,
         user: user.id.clone(),
+        heir: heir.as_ref().map(|heir| heir.id.clone()).unwrap_or_default(),
         limit: limits::PAGE_ENTRIES,
         keeps_links,
         ..HandOver::default()
     };
-    if let Some(heir) = &heir {
-        step.heir.clone_from(&heir.id);
-        let kept = rights::shares_that_keep_their_limits(caller.view(), &user, heir)?;
-        step.kept_shares = kept.into_iter().map(|share| id_bytes(share.0)).collect();
-        if !keeps_links {
-            close_links(caller, &step).await?;
-        }
-        for workspace in caller.view().admin_workspaces()? {
-            for root in workspace.roots.iter().filter(|root| root.folder_per_user) {
-                let (from, to) =
-                    (in_part(caller.view(), root, &user)?, in_part(caller.view(), root, heir)?);
-                close_heir_strayed(caller, &from, &step).await?;
-                step.homes.push(HeirHome {
-                    workspace: workspace.id.clone(),
-                    datasource: to.datasource,
-                    from_root: move_home(caller, [&from, &to], &user.login, &step).await?,
-                });
-            }
-        }
-        // Shares that have followed the files to another part have new roots.
-        let moved = caller.refreshed(&caller.context().continued()).await?;
-        step.strayed = strayed_shares(service, moved.view(), &step).await?;
+    let done = match &heir {
+        Some(heir) => Box::pin(give(caller, [&user, heir], step, &mut shares)).await,
+        None => propose_all_steps(caller, &step).await,
+    };
+    done.map_err(|failure| naming_ended(failure, &shares))?;
+    Ok(HandedOver { revision: user.revision, shares })
+}
+
+fn disabling(heir: Option<&UserRecord>) -> UserChange {
+    let heir = heir.map(|heir| record_id(&heir.id));
+    UserChange { disabled: Some(true), heir, ..UserChange::default() }
+}
+
+/// Looks up the user and the heir, and refuses a hand-over that could not be completed.
+async fn checked_people(
+    caller: &Caller,
+    login: &str,
+    heir: Option<Heir<'_>>,
+) -> Result<(UserRecord, Option<UserRecord>), Failure> {
+    let _is_administrator = caller.administer()?;
+    let user = by_login(caller.view(), login)?;
+    let heir = heir.map(|heir| by_login(caller.view(), heir.login)).transpose()?;
+    if record_id(&user.id) == caller.user() {
+        return Err(forbidden("you cannot give up the account you are signed in with"));
     }
+    if let Some(heir) = &heir {
+        if heir.id == user.id || heir.disabled || !is_internal(heir) {
+            return Err(bad(NO_HEIR));
+        }
+        refuse_frozen_homes(caller)?;
+        check_heir_has_homes(caller, &user, heir).await?;
+        disabling(Some(heir)).check_heir(caller.view(), &user)?;
+        for homes in roots_of_homes(caller.view(), &user)? {
+            locks::abandoned(caller, &homes, &user.id).await?;
+        }
+    }
+    Ok((user, heir))
+}
+
+/// Judges all shares that the hand-over concerns, as they are now.
+async fn foresee(
+    caller: &Caller,
+    user: &UserRecord,
+    heir: Option<&UserRecord>,
+    keeps_links: bool,
+) -> Result<Vec<Judged>, Failure> {
+    let service = caller.service();
+    let view = caller.view();
+    let Some(heir) = heir else {
+        check_none_is_unfinished(caller, user).await?;
+        let fate = Fate::Closed(Ending::NoHeir);
+        let ended = |share| Judged { share, owner: user.login.clone(), fate };
+        return Ok(fates::shares_of(view, &user.id)?.into_iter().map(ended).collect());
+    };
+    let mut shares = Parties { service, view, user, heir, keeps_links }.judge().await?;
+    for homes in roots_of_homes(view, user)? {
+        for strayed in fates::strayed_of_heir(service, view, &homes, [&user.id, &heir.id]).await? {
+            record(&mut shares, strayed);
+        }
+    }
+    Ok(shares)
+}
+
+/// Moves the homes and then the shares, and corrects the foreseen fates in `shares`.
+async fn give(
+    caller: &Caller,
+    [user, heir]: [&UserRecord; 2],
+    mut step: HandOver,
+    shares: &mut Vec<Judged>,
+) -> Result<(), Failure> {
+    let keeps_links = step.keeps_links;
+    if !keeps_links {
+        close_links(caller, &step).await?;
+    }
+    for mut workspace in caller.view().admin_workspaces()? {
+        workspace.roots.retain(|root| root.folder_per_user);
+        for root in &workspace.roots {
+            let from = in_part(caller.view(), root, user)?;
+            let to = in_part(caller.view(), root, heir)?;
+            for strayed in close_heir_strayed(caller, &from, &step).await? {
+                record(shares, strayed);
+            }
+            step.homes.push(HeirHome {
+                workspace: workspace.id.clone(),
+                datasource: to.datasource,
+                from_root: move_home(caller, [&from, &to], &user.login, &step).await?,
+            });
+        }
+    }
+    // Rights may have changed, and shares that have followed files to another part have new roots.
+    let moved = caller.refreshed(&caller.context().continued()).await?;
+    let view = moved.view();
+    let user = &view.user(record_id(&user.id))?.ok_or_else(overtaken)?;
+    let heir = &view.user(record_id(&heir.id))?.ok_or_else(|| bad(NO_HEIR))?;
+    for foreseen in shares.iter_mut().filter(|it| it.share.owner == user.id) {
+        let share = view.workspace(record_id(&foreseen.share.id))?;
+        if let Some(given) = share.filter(|share| share.owner == heir.id) {
+            foreseen.correct_by(&given);
+        }
+    }
+    let parties = Parties { service: caller.service(), view, user, heir, keeps_links };
+    let judged = parties.judge().await?;
+    step.kept_shares = fates::left_open(&judged);
+    propose_all_steps(caller, &step).await?;
+    parties.tell_heir(&judged).await;
+    for share in judged {
+        record(shares, share);
+    }
+    Ok(())
+}
+
+/// Adds a share, or replaces an earlier judgement of it.
+fn record(shares: &mut Vec<Judged>, judged: Judged) {
+    match shares.iter_mut().find(|it| it.share.id == judged.share.id) {
+        Some(earlier) => *earlier = judged,
+        None => shares.push(judged),
+    }
+}
+
+/// Adds the shares that stop working to a failure. Some may have been handed over already, or a job
+/// may go on to do so, and the answer to a repeated request then no longer has them.
+fn naming_ended(mut failure: Failure, shares: &[Judged]) -> Failure {
+    let named = |it: &Judged| Some(format!("{:?} ({})", it.share.label, it.fate.ending()?));
+    let ended: Vec<String> = shares.iter().filter_map(named).collect();
+    if !ended.is_empty() {
+        failure.detail = format!("{}. The hand-over stops: {}", failure.detail, ended.join(", "));
+    }
+    failure
+}
+
+async fn propose_all_steps(caller: &Caller, step: &HandOver) -> Result<(), Failure> {
     while propose_step(caller, step.clone()).await? > 0 {}
-    Ok(step.revision_was)
+    Ok(())
+}
+
+/// Returns each root with a folder for each user, in the part that holds one user's folder.
+fn roots_of_homes(view: &SystemView, user: &UserRecord) -> Result<Vec<WorkspaceRoot>, Failure> {
+    let roots = view.admin_workspaces()?.into_iter().flat_map(|workspace| workspace.roots);
+    roots.filter(|root| root.folder_per_user).map(|root| in_part(view, &root, user)).collect()
 }
 
 /// Returns a root with a folder for each user, as it is in the part that holds one user's folder.
@@ -211,70 +332,22 @@ async fn close_links(caller: &Caller, step: &HandOver) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Closes the heir's own shares of entries that have since been moved into the user's home folder
-/// below `homes`. They would work again as soon as that folder is inside the heir's.
+/// Closes and returns the shares of [`fates::strayed_of_heir`].
 async fn close_heir_strayed(
     caller: &Caller,
     homes: &WorkspaceRoot,
     step: &HandOver,
-) -> Result<(), Failure> {
-    let Some(home) = home_of(caller.service(), homes, &step.user).await? else { return Ok(()) };
-    let owned = |kind| caller.view().owned(record_id(&step.heir), kind);
-    for id in [owned(OwnedKind::Link)?, owned(OwnedKind::Cell)?].concat() {
-        let Some(share) = caller.view().workspace(id)? else { continue };
-        for root in share.roots.iter().filter(|root| root.datasource == homes.datasource) {
-            let above = ancestors(caller.service(), root).await?.unwrap_or_default();
-            if above.contains(&home) && is_outside(root, &above) {
-                let ended_first = vec![share.id.clone()];
-                propose_step(caller, HandOver { ended_first, ..step.clone() }).await?;
-                break;
-            }
-        }
-    }
-    Ok(())
-}
-
-/// Returns the shares that would stay open although one of their roots was moved out of the user's
-/// home folder. If that root is now in the heir's home folder, the hand-over would make the share
-/// work again and expose it.
-async fn strayed_shares(
-    service: &Service,
-    view: &SystemView,
-    step: &HandOver,
-) -> Result<Vec<Bytes>, Failure> {
-    let mut strayed = Vec::new();
-    for id in &step.kept_shares {
-        let Some(share) = view.workspace(record_id(id))? else { continue };
-        if share.link.is_some() && !step.keeps_links {
-            continue;
-        }
-        for root in &share.roots {
-            let is_personal = step.homes.iter().any(|home| home.workspace == root.from_workspace);
-            if is_personal
-                && ancestors(service, root).await?.is_some_and(|it| is_outside(root, &it))
-            {
-                strayed.push(share.id.clone());
-                break;
-            }
-        }
+) -> Result<Vec<Judged>, Failure> {
+    let people = [&step.user, &step.heir];
+    let strayed = fates::strayed_of_heir(caller.service(), caller.view(), homes, people).await?;
+    for some in strayed.chunks(PAGE_MAX) {
+        let ended_first = some.iter().map(|it| it.share.id.clone()).collect();
+        // The step must name an existing user, and closes only the heir's shares.
+        let is_deleted = caller.view().user(record_id(&step.user))?.is_none();
+        let user = if is_deleted { step.heir.clone() } else { step.user.clone() };
+        propose_step(caller, HandOver { user, ended_first, ..step.clone() }).await?;
     }
     Ok(strayed)
-}
-
-/// Returns true if the root of a share is outside the folder from which it was shared.
-fn is_outside(root: &WorkspaceRoot, ancestors: &[Bytes]) -> bool {
-    // A home that has moved to another part has a new id.
-    root.entry != root.from_root
-        && !ancestors.iter().any(|it| lineage::are_related(it, &root.from_root))
-}
-
-/// Returns the ids of the folders above a root, or `None` if it no longer exists.
-async fn ancestors(service: &Service, root: &WorkspaceRoot) -> Result<Option<Vec<Bytes>>, Failure> {
-    let locate = query::What::Locate(LocateQuery { entry: root.entry.clone() });
-    let Some(answer::What::Locate(located)) = ask(service, root, locate).await? else {
-        return Ok(None);
-    };
-    Ok(Some(located.ancestors))
 }
 
 /// Queries the datasource of a root as an administrator.
@@ -288,6 +361,10 @@ async fn ask(
 
 fn home_path(homes: &WorkspaceRoot, user: &[u8]) -> EntryPath {
     EntryPath { base: homes.entry.clone(), names: vec![home_name(record_id(user))] }
+}
+
+fn folder_name(login: &str) -> String {
+    format!("Files of {login:.50}")
 }
 
 /// Moves a user's home folder, if there is one, into the heir's home folder. Returns the id of the
@@ -306,7 +383,8 @@ async fn move_home(
         ..CreateFolder::default()
     };
     let home = change_tree(caller, root, step, tree_command::What::CreateFolder(create)).await?;
-    let stem = format!("Files of {login:.50}");
+    locks::release(caller, from, step).await?;
+    let stem = folder_name(login);
     for number in 1..=limits::NUMBERED_FOLDERS {
         let name = if number == 1 { stem.clone() } else { format!("{stem} ({number})") };
         let moved = if from.datasource == root.datasource {
@@ -351,8 +429,8 @@ async fn change_tree(
     let has_heir = |view: &SystemView, command: &mut Command| {
         // An operator's commands would otherwise be exempt from the revision.
         command.rights_revision = view.rights_revision()?;
-        if !view.user(record_id(&step.user))?.is_some_and(|it| it.disabled && it.heir == step.heir)
-        {
+        // The home of a deleted user can go to any heir.
+        if !view.user(record_id(&step.user))?.is_none_or(|it| it.disabled && it.heir == step.heir) {
             return Err(overtaken());
         }
         match view.user(record_id(&step.heir))? {

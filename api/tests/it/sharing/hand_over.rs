@@ -1,5 +1,8 @@
 //! The shares of an owner who is disabled or deleted.
 
+mod fates;
+mod locks;
+
 use serde_json::{Value, json};
 
 use super::{Office, PLAN, card_path};
@@ -161,13 +164,8 @@ async fn a_link_that_its_heir_reopens_keeps_its_start() {
 async fn links_end_before_the_files_move() {
     let office = Office::open().await;
     let (admin, link) = (office.node.admin().await, office.link(PLAN, json!({})).await);
-    let lock = "<lockinfo xmlns='DAV:'><lockscope><exclusive/></lockscope>\
-                <locktype><write/></locktype></lockinfo>";
-    let request = http::Request::builder()
-        .method("LOCK")
-        .uri(format!("/dav/{PLAN}"))
-        .header("authorization", format!("Bearer {}", office.ana.token));
-    assert_eq!(office.node.send(request.body(lock.into()).expect("a request")).await.status, 200);
+    let cell = office.cell(&[(&admin.id, "rw")]).await;
+    locks::lock(&office, &admin, &format!("{}/plan.txt", cell.slug)).await;
     let path = "/a/skep/user/ana/hand-over";
     assert_eq!(office.node.status_as(&admin, "POST", path, json!({"Heir": "bob"})).await, 423);
     office.administer("PUT", "/a/user/ana", json!({"Attributes": {"locks": "[]"}})).await;

@@ -3,6 +3,7 @@
 use clap::{Args, Subcommand};
 use serde_json::json;
 
+use super::hand_over::{self, HandOverChoice};
 use super::rest::{RestTarget, encoded, items};
 use super::table::{self, Column, each, moment, text};
 use crate::cli::errors::CliError;
@@ -49,8 +50,6 @@ pub(in crate::cli) enum AccountCommand {
         #[arg(value_parser = ["admin", "standard", "shared"])]
         profile: String,
     },
-    /// Mails a link for choosing a password to a user who has never signed in, or whose owner left.
-    Invite(NamedUser),
     /// Lists a user's open sessions.
     Sessions(NamedUser),
     /// Ends all sessions of a user; personal tokens stay.
@@ -70,26 +69,18 @@ pub(in crate::cli) enum AccountCommand {
     HandOver {
         #[command(flatten)]
         user: NamedUser,
-        /// The new owner of the user's shares and personal files.
-        #[arg(long, value_name = "LOGIN", required_unless_present = "end")]
-        heir: Option<String>,
-        /// Keeps public links open, with the heir's rights.
-        #[arg(long, requires = "heir")]
-        keep_links: bool,
-        /// Ends the shares instead.
-        #[arg(long, conflicts_with = "heir")]
-        end: bool,
+        #[command(flatten)]
+        choice: HandOverChoice,
     },
 }
 
 pub(in crate::cli) fn run(command: &AccountCommand) -> Result<(), CliError> {
     use AccountCommand::{
-        HandOver, Invite, Move, Profile, RemoveFactors, Sessions, Show, SignOut, SyncLayout,
+        HandOver, Move, Profile, RemoveFactors, Sessions, Show, SignOut, SyncLayout,
     };
     let (Show(user)
     | Move { user, .. }
     | Profile { user, .. }
-    | Invite(user)
     | Sessions(user)
     | SignOut(user)
     | RemoveFactors(user)
@@ -97,8 +88,9 @@ pub(in crate::cli) fn run(command: &AccountCommand) -> Result<(), CliError> {
     | HandOver { user, .. }) = command;
     let (target, name) = (&user.target, encoded(&user.login));
     // Fetch the user first. This fails for a mistyped login, for which the PUT below would create a
-    // new user.
-    let record = target.get(&format!("/a/user/{name}"))?;
+    // new user. A hand-over also accepts the id of a deleted one.
+    let needs_user = !matches!(command, HandOver { .. });
+    let record = if needs_user { target.get(&format!("/a/user/{name}"))? } else { json!({}) };
     let put = format!("PUT /a/user/{name}");
     let (call, body, done) = match command {
         Show(_) if target.json => {
@@ -126,21 +118,12 @@ pub(in crate::cli) fn run(command: &AccountCommand) -> Result<(), CliError> {
         }
         Move { group, .. } => (put, json!({"GroupPath": group}), "moved"),
         Profile { profile, .. } => (put, json!({"Attributes": {"profile": profile}}), "updated"),
-        Invite(_) => (format!("POST /a/skep/user/{name}/invite"), json!({}), "invited"),
         SignOut(_) => (format!("DELETE /a/skep/sessions?user={name}"), json!({}), "signed out"),
         RemoveFactors(_) => {
             let call = format!("POST /a/skep/factors/remove?user={name}");
             (call, json!({}), "removed the second factors of")
         }
-        HandOver { heir, end, keep_links, .. } => {
-            let call = format!("POST /a/skep/user/{name}/hand-over");
-            if *end {
-                (call, json!({"End": true}), "ended the shares of, and disabled,")
-            } else {
-                let body = json!({"Heir": heir, "KeepLinks": keep_links});
-                (call, body, "handed over the shares of, and disabled,")
-            }
-        }
+        HandOver { choice, .. } => return hand_over::run(target, &user.login, choice),
     };
     target.change(&call, &body, &format!("{done} user {}", user.login))
 }

@@ -122,7 +122,7 @@ fn give(
     share.owner.clone_from(&command.heir);
     // End a public link by default: the former owner knows its URL, and the link would now use the
     // heir's rights, which may reveal more files.
-    // Any share ends unless the gateway has found that nothing restricts its former owner.
+    // Any share ends unless the gateway has found that nobody gains a right through it.
     let is_kept =
         (share.link.is_none() || command.keeps_links) && command.kept_shares.contains(&share.id);
     if !is_kept || command.strayed.contains(&share.id) {

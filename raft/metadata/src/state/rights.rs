@@ -32,7 +32,7 @@ pub use files::{
     Target, confidential_entries, granted_entries, has_rules_on_paths, is_denied, member_rights,
     opens_any, restrictions, restricts_alike, restricts_any, rights_in, rights_on, workspaces_of,
 };
-pub use heir::shares_that_keep_their_limits;
+pub use heir::{Obstacle, Prospect, Succession, Surroundings, shares_that_keep_their_limits};
 pub use who_may::{Holder, HolderLine, Holders, who_may};
 
 pub use crate::state::people::ROOT_GROUP;

@@ -87,9 +87,28 @@ impl Rules {
         tests.filter(|test| passes_without_note(test)).cloned().collect()
     }
 
-    /// Returns true if a rule that can deny access to files names `one`, but not `other`.
-    pub(crate) fn restrict_only(&self, one: &Person, other: &Person) -> bool {
-        self.files.iter().any(|rule| !rule.allows && rule.names(one) && !rule.names(other))
+    /// Returns true if a rule could stop denying one of `rights` when files pass from `owner` to
+    /// `heir`. `moves` is true if their paths change, and `is_near` selects the folders that count.
+    pub(crate) fn may_lapse(
+        &self,
+        [owner, heir]: [&Person; 2],
+        moves: bool,
+        rights: u32,
+        is_near: impl Fn(EntryId) -> bool,
+    ) -> bool {
+        self.files.iter().filter(|rule| !rule.allows).any(|rule| {
+            let tests_path = rule.entry_tests.iter().any(|it| it.property() == EntryProperty::Path);
+            let spares_heir = rule.names(owner) && !rule.names(heir);
+            (spares_heir || (moves && tests_path))
+                && FileRule::of(rule, None).denied & rights != 0
+                && (rule.covers("acl") || rule.folders.iter().any(|folder| is_near(*folder)))
+        })
+    }
+
+    /// Returns true if the group that a grant names has a rule for only one of two people.
+    pub(crate) fn tell_apart(&self, group: &str, one: &Person, other: &Person) -> bool {
+        let mut rules = self.files.iter().filter(|rule| rule.group == group && !rule.names_grants);
+        rules.any(|rule| rule.names(one) != rule.names(other))
     }
 
     /// Returns true if a rule has a condition on the paths of files.

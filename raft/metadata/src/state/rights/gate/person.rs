@@ -5,7 +5,6 @@ use std::sync::Arc;
 use skep_placement::ids::RecordId;
 
 use super::Rules;
-use crate::state::rights::ROOT_GROUP;
 use crate::state::{people, read};
 use crate::store::{ReadState, StateError};
 use crate::system_view::SystemView;
@@ -91,16 +90,6 @@ impl Person {
     pub fn anonymous() -> Self {
         let subjects = vec!["profile:anon".to_owned()];
         Self { subjects, profile: UserProfile::Anon, has_account: false, owner: None }
-    }
-
-    /// Describes a user who has this one's profile, but no role that others lack.
-    pub(crate) fn anybody_of_profile(&self) -> Self {
-        let everybody = format!("role:{}", people::role_text(ROOT_GROUP));
-        Self {
-            subjects: vec![format!("profile:{}", self.profile()), everybody],
-            owner: None,
-            ..*self
-        }
     }
 
     /// Returns the name of the profile.

@@ -1,0 +1,82 @@
+//! The answer to a hand-over and to its preview.
+
+use axum::response::Response;
+use serde::Serialize;
+use utoipa::ToSchema;
+
+use crate::exchange::wire::answer;
+use crate::rest::messages::DoneResponse;
+use crate::service::people::identity::record_id;
+use crate::service::sharing::hand_over::fates::{Ending, Judged};
+
+/// The result of a hand-over.
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "PascalCase")]
+#[schema(as = skepHandOverResponse)]
+pub(crate) struct HandOverResponse {
+    #[serde(flatten)]
+    done: DoneResponse,
+    /// The shares that go on working for the heir.
+    kept: Vec<ReportedShare>,
+    /// The shares that do not work afterwards.
+    ended: Vec<ReportedShare>,
+}
+
+/// The shares that a hand-over concerns.
+#[derive(Default)]
+pub(crate) struct SharesReport {
+    /// The shares that go on working for the heir.
+    pub(crate) kept: Vec<ReportedShare>,
+    /// The shares that do not work afterwards.
+    pub(crate) ended: Vec<ReportedShare>,
+}
+
+/// A cell or link in a hand-over.
+#[derive(Debug, Serialize, ToSchema)]
+#[serde(rename_all = "PascalCase")]
+#[schema(as = skepReportedShare)]
+pub(crate) struct ReportedShare {
+    uuid: String,
+    kind: ShareKind,
+    label: String,
+    /// The login of its owner before the hand-over.
+    owner: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    reason: Option<Ending>,
+    /// The reason in English.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    why: Option<String>,
+}
+
+#[derive(Debug, Serialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+#[schema(as = skepReportedShareKind)]
+enum ShareKind {
+    Cell,
+    Link,
+}
+
+impl SharesReport {
+    pub(crate) fn of(shares: &[Judged]) -> Self {
+        let (kept, ended) = shares.iter().map(reported).partition(|it| it.reason.is_none());
+        Self { kept, ended }
+    }
+}
+
+pub(crate) fn answer_with(message: &str, shares: &[Judged]) -> Response {
+    let SharesReport { kept, ended } = SharesReport::of(shares);
+    let done = DoneResponse { success: true, message: message.to_owned() };
+    answer(HandOverResponse { done, kept, ended })
+}
+
+fn reported(Judged { share, owner, fate }: &Judged) -> ReportedShare {
+    let reason = fate.ending();
+    ReportedShare {
+        uuid: record_id(&share.id).to_string(),
+        kind: if share.link.is_some() { ShareKind::Link } else { ShareKind::Cell },
+        label: share.label.clone(),
+        owner: owner.clone(),
+        reason,
+        why: reason.as_ref().map(Ending::to_string),
+    }
+}
