@@ -342,7 +342,7 @@ impl<A: Action> Authorized<A, Place> {
         })
     }
 
-    /// Creates a proof for the job that moves a home to its heir. The user's record authorizes it.
+    /// Creates a proof on a leaver's home, for a hand-over's job or for the operator's restore.
     pub(crate) fn for_hand_over(view: &SystemView, place: Place) -> Result<Self, Failure> {
         Self::of_operator(view, place)
     }

@@ -35,6 +35,7 @@ mod claimed_job;
 mod duplicates;
 mod endpoints;
 mod home_move;
+pub(in crate::service) mod home_past;
 mod leases;
 mod leftovers;
 mod move_across;
@@ -237,6 +238,7 @@ impl Service {
             node: path,
             at,
             into_shares,
+            home_of: None,
             submitted: StoredConditions::of(&context.conditions),
         };
         let json = parameters.to_json();

@@ -1,5 +1,6 @@
 //! Resolves what a client names (a path, an id or an instant) to a place in a datasource.
 
+pub(crate) mod all_homes;
 pub(crate) mod by_id;
 pub(super) mod home;
 pub mod instant;

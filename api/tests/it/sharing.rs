@@ -3,11 +3,14 @@
 mod archives;
 mod cells;
 mod cookies;
+mod countries;
 mod delegation;
 mod folder_uploads;
 mod hand_over;
+pub(crate) mod leavers_past;
 mod links;
 mod members;
+mod mounted;
 mod moved;
 mod one_instant;
 mod protections;

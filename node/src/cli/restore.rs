@@ -19,6 +19,9 @@ the recycle bin. No data is copied. To undo a restore, restore to a time just be
 If more than 10,000 entries differ, the cluster restores them in steps, as a job. This
 requires --as. The command then shows the job's progress; interrupting it does not stop the job.
 
+With --as, personal files are followed through a hand-over, and restored in the heir's folder.
+If they have moved to another part of a spread datasource, their past is copied beside it.
+
 Examples:
   skep restore common-files/plans --at 2026-11-20T08:00:00Z --dry-run --config /etc/skep/skep.toml
   skep restore common-files/plans --at 2026-11-20T08:00:00Z --config /etc/skep/skep.toml
@@ -45,7 +48,7 @@ pub(super) struct RestoreArguments {
     #[arg(long, value_name = "TIME")]
     at: String,
     /// Acts with this user's permissions and personal folders. If omitted, acts as the operator,
-    /// who has full access.
+    /// who has full access. The user may be disabled; name a deleted one by id.
     #[arg(long = "as", default_value = "", value_name = "LOGIN", hide_default_value = true)]
     login: String,
     /// Shows what would change without changing anything.
@@ -78,19 +81,28 @@ pub(super) fn run(arguments: &RestoreArguments) -> Result<(), CliError> {
         Ok((done, text))
     };
     let (done, text) = arguments.target.with_admin(ask)?;
-    if let Some(text) = text {
-        output::line(if arguments.json {
+    let mut answer = match &text {
+        Some(text) => {
             let job = uuid(&done.job);
             serde_json::json!({"at": done.at, "done": true, "job": job, "message": text})
-                .to_string()
-        } else {
-            format!("{} was restored to {}: {text}", arguments.path, done.at)
-        });
-    } else if arguments.json {
-        output::line(json(&done, arguments.dry_run).to_string());
-    } else {
-        output::line(message(&arguments.path, &done, arguments.dry_run));
+        }
+        None => json(&done, arguments.dry_run),
+    };
+    let mut path = arguments.path.clone();
+    if !done.destination.is_empty() {
+        let user = &done.destination_user;
+        path = format!("{:?} of {user}", done.destination);
+        answer["destination"] =
+            serde_json::json!({"user": user, "path": done.destination, "copy": done.is_copy});
     }
+    let past = format!("the state of {} at {}", arguments.path, done.at);
+    output::line(match text {
+        _ if arguments.json => answer.to_string(),
+        Some(text) if done.is_copy => format!("{past} was copied to {path}: {text}"),
+        None if done.is_copy => format!("{past} would be copied to {path}"),
+        Some(text) => format!("{path} was restored to {}: {text}", done.at),
+        None => message(&path, &done, arguments.dry_run),
+    });
     Ok(())
 }
 

@@ -9,11 +9,12 @@ use zeroize::Zeroizing;
 use super::errors::CliError;
 use super::init::read_secret;
 use super::people::account::{self, AccountCommand};
+use super::people::deletion;
+use super::people::invite::{self, InviteArguments};
 use super::people::rest::RestTarget;
 use super::{amount, output};
 use crate::admin_rpc::wire::{
-    ChangeUserRequest, CreateUserRequest, DeleteUserRequest, ListUsersRequest, SetPasswordRequest,
-    User,
+    ChangeUserRequest, CreateUserRequest, ListUsersRequest, SetPasswordRequest, User,
 };
 
 const AFTER_HELP: &str = "\
@@ -106,6 +107,13 @@ enum UserCommand {
         /// The user's login.
         login: String,
     },
+    /// Lists the personal files that deleted users have left; `hand-over` takes their ids.
+    OwnerlessHomes {
+        #[command(flatten)]
+        target: RestTarget,
+    },
+    /// Mails a link for choosing a password to users who have never signed in, or whose owner left.
+    Invite(InviteArguments),
     #[command(flatten)]
     Account(AccountCommand),
 }
@@ -113,6 +121,7 @@ enum UserCommand {
 pub(super) fn run(arguments: &UserArguments) -> Result<(), CliError> {
     match &arguments.command {
         UserCommand::Account(command) => account::run(command),
+        UserCommand::Invite(arguments) => invite::run(arguments),
         UserCommand::List { target } => list(target),
         UserCommand::Create { target, login, password_file, admin, display_name, email } => {
             let password = Password::of(password_file)?;
@@ -169,17 +178,8 @@ pub(super) fn run(arguments: &UserArguments) -> Result<(), CliError> {
             target.report(&json!({"Success": true}), &format!("updated user {login}"));
             Ok(())
         }
-        UserCommand::Delete { target, login } => {
-            let request = DeleteUserRequest { login: login.clone() };
-            target.node.with_admin(async |admin| {
-                admin.ask(async |calls| calls.delete_user(request).await).await
-            })?;
-            target.report(
-                &json!({"Success": true}),
-                &format!("deleted user {login}; their files were kept"),
-            );
-            Ok(())
-        }
+        UserCommand::Delete { target, login } => deletion::delete(target, login),
+        UserCommand::OwnerlessHomes { target } => deletion::list_homes(target),
     }
 }
 

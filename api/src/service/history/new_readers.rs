@@ -152,7 +152,9 @@ impl Service {
         source: &Place,
         target: &Authorized<WriteTree, Place>,
     ) -> Result<KeptLineages, Failure> {
-        if !returns_to_folder(source, target.subject()) {
+        // The operator copies the past only in place of a restore.
+        let is_restore = target.who().is_operator() && source.instant() != 0;
+        if !is_restore && !returns_to_folder(source, target.subject()) {
             return Ok(KeptLineages::default());
         }
         // This view is at least as recent as the one that authorized the copy.

@@ -10,7 +10,10 @@
 //! - If the subtree changes after a step was planned, the step is rejected and planned again.
 
 mod consent;
+pub(in crate::service) mod former_home;
+mod leavers_locks;
 mod level1;
+pub mod operator;
 mod plan;
 
 use skep_metadata::level::Level;
@@ -65,6 +68,9 @@ pub(in crate::service) struct RestoreSettings {
     /// The stamp of the newest share that the restore is known to fill, or `at` if that is later.
     shared_at: u64,
     dry_run: bool,
+    /// The place as it is named now, if the proof names a home by its id. Its root bounds the
+    /// restore, and has the recycle bin.
+    present: Option<Box<Place>>,
     /// The latest plan, without its steps.
     pub(in crate::service) plan: RestorePlan,
     /// The stamp at which a restore in several steps began, or 0. Later changes are kept.
@@ -88,6 +94,7 @@ impl RestoreSettings {
             into_shares,
             shared_at: at,
             dry_run: false,
+            present: None,
             plan: RestorePlan::default(),
             began_at: 0,
             in_steps: false,
@@ -209,7 +216,7 @@ impl Service {
             let planned = &*settings;
             let check = |view: &SystemView, command: &mut Command| {
                 consent::check(view, &place, planned)?;
-                confine_notes(view, &place, command)
+                confine_notes(view, planned.present.as_deref().unwrap_or(&place), command)
             };
             let proposed = self.propose_jointly(proof, what, &context, &check).await;
             match proposed {

@@ -39,6 +39,8 @@ pub(super) async fn carry(
         let shared =
             MetaQuery { entries: ids.clone(), tested: tested.clone(), ..MetaQuery::default() };
         let mut found = ask(running, endpoints, shared).await?;
+        // All entries of a former home have left their workspace.
+        found.retain(|note| !endpoints.is_former_home() || tested.contains(&note.namespace));
         if endpoints.removal.is_none() && !tested.is_empty() {
             check_notes_fit(running, endpoints, &ids).await?;
         }
@@ -114,7 +116,8 @@ async fn ask(
 ) -> Result<Vec<FoundMeta>, Failure> {
     // Since the snapshot, an entry may have left the user's workspace and been given notes that the
     // user must not see.
-    let question = MetaQuery { within: Some(endpoints.source.subject().root()), ..question };
+    let within = (!endpoints.is_former_home()).then(|| endpoints.source.subject().root());
+    let question = MetaQuery { within, ..question };
     let question = endpoints.source.query(query::What::Meta(question));
     let group = endpoints.source.subject().group();
     match running

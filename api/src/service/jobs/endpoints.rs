@@ -56,17 +56,19 @@ impl TransferEndpoints {
     ) -> Result<Self, Failure> {
         let view = running.service().metadata().system(running.context().deadline()).await?;
         if let Some(home) = parameters.home_move {
+            let source = home.authorize(&view, home.from, node.parse()?)?;
             return Ok(Self {
-                source: home.authorize(&view, home.from, node.parse()?)?,
                 removal: Some(home.authorize(&view, home.from, node.parse()?)?),
-                target: home.authorize(&view, home.to, target.clone())?,
-                overwrite: false,
-                condition: None,
-                target_condition: None,
-                target_folder: None,
-                parents: CheckedParents::default(),
                 home_move: Some(home),
+                ..Self::plain_copy(source, home.authorize(&view, home.to, target.clone())?)
             });
+        }
+        if let Some(homes) = parameters.home_copy {
+            let source = homes.source(&view, node.parse()?)?;
+            let target = homes.target(&view, target.clone())?;
+            // The operator has no revision by which to notice that a hand-over has moved the home.
+            running.service().forget_home(target.subject().home().unwrap_or_default());
+            return Ok(Self::plain_copy(source, target));
         }
         let who = Arc::new(SignedIn::of_job(&view, &running.job)?);
         let from = Place::find(&view, &who, node.parse()?)?;
@@ -94,6 +96,23 @@ impl TransferEndpoints {
             parents: CheckedParents::default(),
             home_move: None,
         })
+    }
+
+    fn plain_copy(
+        source: Authorized<ReadContent, Place>,
+        target: Authorized<WriteTree, Place>,
+    ) -> Self {
+        Self {
+            source,
+            removal: None,
+            target,
+            overwrite: false,
+            condition: None,
+            target_condition: None,
+            target_folder: None,
+            parents: CheckedParents::default(),
+            home_move: None,
+        }
     }
 
     /// Extends a precondition on the target, so that it also requires the target's parent folder to
@@ -161,6 +180,11 @@ impl TransferEndpoints {
             .service()
             .restore_as_copy(&mut self.target, settings, &running.commit_context())
             .await
+    }
+
+    /// Returns true if the operator copies the past of a home that is no longer in its place.
+    pub(super) fn is_former_home(&self) -> bool {
+        self.source.who().is_operator() && self.source.subject().instant() != 0
     }
 
     /// Returns true if the source and target are in different datasources.

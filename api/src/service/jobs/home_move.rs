@@ -3,7 +3,8 @@
 //! This is an ordinary move job, except that it runs in the cluster's name and takes the recycle
 //! bins along.
 //!
-//! Invariant: the job goes on only while the user is disabled and has this heir, who is enabled.
+//! Invariant: the job goes on only while the heir is enabled, and the user is either deleted, or
+//! disabled with this heir.
 
 use std::time::Duration;
 
@@ -102,13 +103,11 @@ impl HomeMove {
     /// Fails if the hand-over has been called off.
     pub(super) fn check(self, view: &SystemView) -> Result<(), Failure> {
         let (user, heir) = (view.user(RecordId(self.user))?, view.user(RecordId(self.heir))?);
-        if user
-            .zip(heir)
-            .is_some_and(|(user, heir)| user.disabled && user.heir == heir.id && !heir.disabled)
-        {
+        let is_leaving = user.is_none_or(|it| it.disabled && it.heir == self.heir.as_slice());
+        if is_leaving && heir.is_some_and(|heir| !heir.disabled) {
             return Ok(());
         }
-        let why = "the user has meanwhile been enabled or deleted, or the heir has been disabled";
+        let why = "the user has meanwhile been enabled, or the heir has been disabled";
         Err(Failure::new(ErrorCode::Conflict, why))
     }
 

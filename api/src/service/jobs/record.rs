@@ -106,6 +106,9 @@ pub struct TransferParameters {
     /// Set if the job moves a home to its heir. Only a hand-over sets it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) home_move: Option<super::HomeMove>,
+    /// Set if the job copies the past of a home. Only the operator's restore sets it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) home_copy: Option<super::home_past::HomeCopy>,
     /// The lock tokens and state conditions of the original request.
     #[serde(default, skip_serializing_if = "StoredConditions::is_nothing")]
     pub(crate) submitted: StoredConditions,
@@ -140,6 +143,9 @@ pub struct RestoreParameters {
     /// Allows contents to enter cells and links that were created after `at`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub into_shares: bool,
+    /// The user in whose home `node` was at that time. Only the operator's restore sets it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) home_of: Option<[u8; 16]>,
     /// The lock tokens and state conditions of the original request.
     #[serde(default, skip_serializing_if = "StoredConditions::is_nothing")]
     pub(crate) submitted: StoredConditions,

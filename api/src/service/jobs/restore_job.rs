@@ -12,6 +12,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use skep_placement::ids::RecordId;
+
 use super::claimed_job::ClaimedJob;
 use super::position::JobPosition;
 use super::record::RestoreParameters;
@@ -19,21 +21,33 @@ use crate::auth::authenticator::SignedIn;
 use crate::auth::rights::{Authorized, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
+use crate::service::history::restore::former_home::{HomeFinder, PreparedRestore};
 use crate::service::history::restore::{
     RestorePoint, RestoreSettings, Restored, unknown_outcome, unrestored,
 };
 use crate::service::paths::place::Place;
 
-/// Runs the restore with the rights of the job's user.
-pub(super) async fn run(running: &ClaimedJob) -> Result<(), Failure> {
-    let parameters = RestoreParameters::from_json(&running.job.parameters_json)?;
+/// Authorizes the restore with the rights of the job's user, or as the operator's.
+async fn prepare(running: &ClaimedJob) -> Result<PreparedRestore, Failure> {
+    let RestoreParameters { node, at, into_shares, home_of, .. } =
+        RestoreParameters::from_json(&running.job.parameters_json)?;
+    let point = RestorePoint { at, into_shares };
     let view = running.service().metadata().system(running.context().deadline()).await?;
+    if let Some(user) = home_of {
+        let former = Place::of_user(&view, RecordId(user), node.parse()?)?;
+        let finder = HomeFinder { service: running.service(), view: &view, point };
+        let moved = || Failure::new(ErrorCode::Conflict, "the home has moved; restore it again");
+        return finder.prepare(&former).await?.ok_or_else(moved);
+    }
     let who = Arc::new(SignedIn::of_job(&view, &running.job)?);
-    let place = Place::find(&view, &who, parameters.node.parse()?)?;
-    let mut proof = Authorized::decide(&view, who, place)?;
-    drop(view);
-    let RestoreParameters { at, into_shares, .. } = parameters;
-    let mut settings = RestoreSettings::new(RestorePoint { at, into_shares });
+    let place = Place::find(&view, &who, node.parse()?)?;
+    let proof = Authorized::decide(&view, who, place)?;
+    Ok(PreparedRestore { proof, settings: RestoreSettings::new(point) })
+}
+
+/// Runs or resumes the restore.
+pub(super) async fn run(running: &ClaimedJob) -> Result<(), Failure> {
+    let PreparedRestore { mut proof, mut settings } = Box::pin(prepare(running)).await?;
     // An earlier owner may have taken the last step. Only a last step can find that out.
     settings.in_steps = !running.position().linked;
     settings.began_at = running.position().at;

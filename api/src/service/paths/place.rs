@@ -4,6 +4,7 @@
 //! If a workspace's only root is a folder, `slug/…` is the path below it. Otherwise the roots have
 //! names: `slug` is the top level that lists them, and `slug/name/…` is the path below one.
 
+mod of_others;
 mod routing;
 
 use std::sync::Arc;

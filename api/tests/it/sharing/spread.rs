@@ -15,7 +15,7 @@ use crate::harness::Node;
 use crate::people_fixtures::{Person, column};
 
 impl Office {
-    async fn spread() -> Self {
+    pub(super) async fn spread() -> Self {
         let node = Node::start_unspread(AppOptions::default()).await;
         node.spread().await;
         let office = Self::on(node).await;

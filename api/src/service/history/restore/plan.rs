@@ -61,11 +61,16 @@ impl Service {
             looked_at: plan.looked_at,
             ..Restored::default()
         };
+        let present = settings.present.as_deref().unwrap_or(place);
         for step in std::mem::take(&mut plan.steps) {
-            steps.push(self.batch_step_of(place, step, planned_at, &mut restored));
+            steps.push(self.batch_step_of(present, step, planned_at, &mut restored));
         }
         if left != 0 && settings.began_at == 0 {
             settings.began_at = planned_at;
+        }
+        if settings.present.is_some() {
+            // The folder of all homes is the root of a workspace, but that shows it to nobody.
+            plan.entered.retain(|folder| *folder != place.root_record().entry);
         }
         settings.plan = plan;
         consent::check(&self.metadata().system_stale(), place, settings)?;
@@ -86,7 +91,7 @@ impl Service {
             path: Some(place.entry()),
             at: settings.at,
             limit: u32::try_from(settings.step_size.min(fitting)).unwrap_or(u32::MAX),
-            root: Some(place.root()),
+            root: Some(settings.present.as_deref().unwrap_or(place).root()),
             began_at: settings.began_at,
             checks_rights: proof.reach().is_some(),
             with_hidden: self.shows_hidden(proof),

@@ -172,6 +172,9 @@ impl StagedCopy<'_> {
         if let Some(home) = self.endpoints.home_move {
             return home.authorize(&view, home.to, self.endpoints.target.subject().path().clone());
         }
+        if self.endpoints.is_former_home() {
+            return Authorized::for_hand_over(&view, self.endpoints.target.subject().clone());
+        }
         let who = SignedIn::of_job(&view, &self.running.job)?;
         let who = Arc::new(who);
         let _still_readable: Authorized<ReadContent, Place> =

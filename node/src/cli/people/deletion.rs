@@ -1,0 +1,46 @@
+//! `skep user delete`, and the list of the homes that deletions have left behind.
+
+use serde_json::{Value, json};
+
+use super::rest::{RestTarget, encoded, items};
+use super::table::{Column, text};
+use crate::admin_rpc::wire::DeleteUserRequest;
+use crate::cli::errors::CliError;
+use crate::cli::output;
+
+const HOMES: &str = "/a/skep/ownerless-homes";
+const COLUMNS: [Column; 5] = [
+    ("id", "/Uuid", text),
+    ("workspace", "/Workspace", text),
+    ("files", "/Files", text),
+    ("folders", "/Folders", text),
+    ("size", "/Bytes", |bytes| output::bytes(bytes.as_u64().unwrap_or(0))),
+];
+
+pub(in crate::cli) fn delete(target: &RestTarget, login: &str) -> Result<(), CliError> {
+    // The two reads only serve the report, so the deletion succeeds without them.
+    let user = target.get(&format!("/a/user/{}", encoded(login))).unwrap_or_default();
+    let id = text(&user["Uuid"]);
+    let request = DeleteUserRequest { login: login.to_owned() };
+    target.node.with_admin(async |admin| {
+        admin.ask(async |calls| calls.delete_user(request).await).await
+    })?;
+    let mut answer = target.get(&format!("{HOMES}?user={id}")).unwrap_or_else(|_unread| json!({}));
+    let rest = match answer.get("Homes").map(items) {
+        Some([]) => format!("no personal files remain under their id {id}"),
+        Some(_) => format!(
+            "their files were kept\nto reach them, run `skep user hand-over {id} --heir LOGIN`"
+        ),
+        None => "their files were kept\nto find them, run `skep user ownerless-homes`".to_owned(),
+    };
+    answer["Success"] = Value::Bool(true);
+    answer["Uuid"] = Value::String(id);
+    target.report(&answer, &format!("deleted user {login}; {rest}"));
+    Ok(())
+}
+
+pub(in crate::cli) fn list_homes(target: &RestTarget) -> Result<(), CliError> {
+    let answer = target.get(HOMES)?;
+    target.list(items(&answer["Homes"]), &COLUMNS, "no deleted user has left files behind");
+    Ok(())
+}
