@@ -14,6 +14,9 @@ export const dayOf = (seconds: number | string = 0) =>
 export const startOfDay = (day: string, stored = '0') => timeOn(day, '00:00:00', stored);
 export const endOfDay = (day: string, stored = '0') => timeOn(day, '23:59:59', stored);
 
+/** Returns the last local day that is over by a time. Not every day has 24 hours. */
+export const lastDayBy = (seconds: number) => dayOf(startOfDay(dayOf(seconds)) - 1);
+
 function timeOn(day: string, time: string, stored: string) {
   if (day === dayOf(stored)) return Number(stored);
   return day ? new Date(`${day}T${time}`).getTime() / 1000 : 0;

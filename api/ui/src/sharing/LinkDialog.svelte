@@ -6,6 +6,7 @@
   import {
     dayOf,
     endOfDay,
+    lastDayBy,
     mergedFields,
     mergedList,
     nowSeconds,
@@ -67,7 +68,7 @@
   const rules = resource(async (signal) => {
     const rules = await get<Schema<'skepSharingRules'>>('/a/skep/share/rules', { signal });
     const days = rules.LinkDaysDefault || rules.LinkDaysMax;
-    if (!link && days) form.expires ||= lastDay(days);
+    if (!link && days) form.expires ||= lastDayBy(inDays(days));
     if (rules.ForcePassword && canEdit) requirePassword(true);
     return rules;
   });
@@ -79,7 +80,14 @@
       .filter((key) => form.permissions.includes(key))
       .map((key) => VERBS[key].toLowerCase()),
   );
-  const lastDay = (days: number) => dayOf(nowSeconds() + (days - 1) * DAY_SECONDS);
+  const inDays = (days: number) => nowSeconds() + days * DAY_SECONDS;
+
+  /** A stored end keeps its time of day, so it can be on a day that the limit covers in part. */
+  function lastDayWithin(days: number) {
+    const limit = inDays(days);
+    const end = Number(link?.AccessEnd);
+    return end <= limit && dayOf(end) === dayOf(limit) ? dayOf(end) : lastDayBy(limit);
+  }
 
   function requirePassword(isRequired: boolean) {
     form.hasPassword = isRequired;
@@ -160,7 +168,7 @@
       <TextField
         label={t`Expires`}
         type="date"
-        max={rules.value?.LinkDaysMax ? lastDay(rules.value.LinkDaysMax + 1) : undefined}
+        max={rules.value?.LinkDaysMax ? lastDayWithin(rules.value.LinkDaysMax) : undefined}
         bind:value={form.expires}
       />
       <TextField
