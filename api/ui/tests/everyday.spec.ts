@@ -1,6 +1,6 @@
 import { folderWith, names } from './support/files';
 import { checkAccessibility, expect, signIn, test, unique } from './support/fixture';
-import { chooseAction, goTo, pick, press, say } from './support/steps';
+import { goTo, pick, press, say } from './support/steps';
 
 const tagged = (tags: string) => ({
   Metadatas: [{ Namespace: 'usermeta-tags', JsonMeta: JSON.stringify(tags) }],
@@ -154,14 +154,4 @@ test('settings show storage by kind and items watched for reads @long', async ({
   await checkAccessibility(page);
   await page.getByRole('link', { name: 'Pictures' }).click();
   await expect(names(page)).toHaveText(['b.PNG', 'a.jpg']);
-});
-
-test('deleting a person says which of their cells expire @long', async ({ page, admin }) => {
-  const [ana, ben] = [await admin.createUser('Ana'), await admin.createUser('Ben')];
-  await signIn(page, admin, '/admin/people');
-  await page.getByLabel('Filter people').fill(ana.login);
-  await chooseAction(page, ana.name, 'Delete account');
-  await pick(page, ben.name);
-  await expect(page.getByRole('dialog')).toContainText(`if ${ana.name} had less than full access`);
-  await checkAccessibility(page);
 });

@@ -315,6 +315,10 @@ export interface components {
             reclaimable_bytes: number;
             total_bytes: number;
         };
+        DoneResponse: {
+            Message: string;
+            Success: boolean;
+        };
         DrainEstimate: {
             paused: boolean;
             seconds?: number | null;
@@ -935,6 +939,10 @@ export interface components {
             IsComplete: boolean;
             Recycled: components["schemas"]["skepFileSums"];
         };
+        skepHandOverResponse: components["schemas"]["DoneResponse"] & {
+            Ended: components["schemas"]["skepReportedShare"][];
+            Kept: components["schemas"]["skepReportedShare"][];
+        };
         skepLock: {
             Deep: boolean;
             ExpiresAt: string;
@@ -956,6 +964,16 @@ export interface components {
         skepOrganisation: {
             Logo: string | null;
             Name: string | null;
+        };
+        skepOwnerlessHome: {
+            Bytes: number;
+            Files: number;
+            Folders: number;
+            Uuid: string;
+            Workspace: string;
+        };
+        skepOwnerlessHomes: {
+            Homes: components["schemas"]["skepOwnerlessHome"][];
         };
         skepPreviewPolicyResponse: {
             Bytes: string;
@@ -983,6 +1001,15 @@ export interface components {
             Reason: string;
             RoleId: string;
         };
+        skepReportedShare: {
+            Kind: components["schemas"]["skepReportedShareKind"];
+            Label: string;
+            Owner: string;
+            Reason?: components["schemas"]["skepShareEnding"] | null;
+            Uuid: string;
+            Why?: string | null;
+        };
+        skepReportedShareKind: "cell" | "link";
         skepRights: {
             Allowed: boolean;
             Rights: string[];
@@ -1040,6 +1067,7 @@ export interface components {
             Slug: string;
             Uuid: string;
         };
+        skepShareEnding: "no_heir" | "link" | "expired" | "external_owner" | "owner_no_access" | "heir_no_access" | "restricted" | "policy" | "strayed" | "heir_strayed";
         skepSharePerson: {
             Label: string;
             Left?: boolean | null;

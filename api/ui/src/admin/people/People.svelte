@@ -1,8 +1,11 @@
 <script lang="ts">
+  import { get } from '../../core/api';
   import { liveResource } from '../../core/changes.svelte';
   import { debounced } from '../../core/forms';
   import { openDialog } from '../../core/overlays.svelte';
+  import { resource } from '../../core/resource.svelte';
   import { navigate } from '../../core/router.svelte';
+  import type { Schema } from '../../core/schema';
   import { session } from '../../core/session.svelte';
   import { t } from '../../language/language';
   import { partyOf, PROFILES, type User, type UserPage } from '../../people/contacts';
@@ -18,8 +21,9 @@
   import { linkEntries } from '../sign-in/linking';
   import State from '../State.svelte';
   import { DISABLED, lastSignInOf, locksOf } from './accounts';
-  import DeletePersonDialog from './DeletePersonDialog.svelte';
   import ImportDialog from './ImportDialog.svelte';
+  import LeaverDialog from './LeaverDialog.svelte';
+  import OwnerlessHomes from './OwnerlessHomes.svelte';
   import PersonDialog from './PersonDialog.svelte';
   import PersonPanel from './PersonPanel.svelte';
 
@@ -37,6 +41,10 @@
     return debounced<UserPage>('/a/user', { Queries, Offset: offset, Limit: PAGE_SIZE }, signal);
   });
   const connectors = liveResource(listConnectors);
+  // The server reads all homes for this, so it does not follow every change of an account.
+  const ownerless = resource((signal) =>
+    get<Schema<'skepOwnerlessHomes'>>('/a/skep/ownerless-homes', { signal }),
+  );
   const chosen = $derived(people.value?.Users.find(({ Uuid }) => Uuid === chosenId));
 
   function menu(user: User) {
@@ -73,10 +81,16 @@
           }),
         ...(isOther ? linkEntries(user, connectors.value?.Connectors) : []),
         isOther && {
+          label: t`Hand over`,
+          icon: 'move',
+          danger: true,
+          run: () => openDialog(LeaverDialog, { user, deletes: false }),
+        },
+        isOther && {
           label: t`Delete account`,
           icon: 'bin',
           danger: true,
-          run: () => openDialog(DeletePersonDialog, { user }),
+          run: () => openDialog(LeaverDialog, { user, deletes: true }, ownerless.refresh),
         },
       ],
     };
@@ -133,6 +147,7 @@
       <Pager bind:offset size={PAGE_SIZE} total={Total} />
     {/snippet}
   </Loaded>
+  <OwnerlessHomes homes={ownerless} />
 </Screen>
 {#if chosen}{#key chosenId}<PersonPanel
       user={chosen}
