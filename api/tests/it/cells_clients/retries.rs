@@ -39,7 +39,7 @@ impl Uploader<'_> {
         for rest in [length - 1, 0, 0] {
             assert_eq!(self.put(rest).await, 400, "{rest}");
         }
-        assert_eq!(self.put(length).await, 200);
+        assert_eq!(self.put(length).await, 200, "an upload of {length} bytes");
         assert_eq!(self.put(1).await, 200, "a success ends the failure");
     }
 }

@@ -20,7 +20,7 @@ use crate::store::StateError;
 use crate::system_view::SystemView;
 use crate::wire::meta::v1::{Layer, UserRecord, WorkspaceRecord, WorkspaceRoot, WorkspaceScope};
 
-/// What is known about the place of a share's root. The default is nothing.
+/// The known facts about the place of a share's root. The default is nothing.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Surroundings {
