@@ -10,6 +10,7 @@
 mod apps;
 mod checks;
 mod generator;
+mod leavers;
 mod oracle;
 mod places;
 mod player;

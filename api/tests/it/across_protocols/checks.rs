@@ -21,6 +21,10 @@ pub(super) enum Property {
     Save,
     /// A desktop client is shown a stub of a workspace that its user has lost.
     Stub,
+    /// When its owner leaves, a share goes on if it can, and is named in the answer otherwise.
+    Shares,
+    /// A leaver's files and versions reach the heir, or are listed as a home without an owner.
+    Inheritance,
     /// Each snapshot can be read at its instant.
     Past,
     /// Each snapshot can be restored.

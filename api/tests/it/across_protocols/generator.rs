@@ -1,6 +1,8 @@
 //! Draws steps. Independent steps rarely meet, so they come in *episodes*: one user creates a file,
 //! perhaps shares or restricts it, and then works on it for a few steps. Unrelated steps interrupt.
 
+mod departure;
+
 use super::places::{Name, Spot, View};
 use super::protocols::Protocol;
 use super::recipes::Recipe;
@@ -30,10 +32,15 @@ impl Dice {
     }
 }
 
-/// Returns at least `count` steps.
+/// Above this seed, every third run ends with a departure.
+const DEPARTURES_ABOVE: u64 = 100;
+
+/// Returns about `count` steps, or more.
 pub(super) fn draw(seed: u64, count: usize) -> Vec<Step> {
     let mut dice = Dice(seed);
     let mut steps = Vec::new();
+    let has_departure = seed > DEPARTURES_ABOVE && seed.is_multiple_of(3);
+    let count = if has_departure { count / 2 } else { count };
     while steps.len() < count {
         let mut episode = Episode::new(&mut dice);
         match episode.dice.below(12) {
@@ -58,6 +65,9 @@ pub(super) fn draw(seed: u64, count: usize) -> Vec<Step> {
         }
     }
     add_app_steps(&mut dice, &mut steps);
+    if has_departure {
+        steps.extend(departure::draw(&mut dice));
+    }
     steps
 }
 
@@ -237,7 +247,7 @@ impl<'a> Episode<'a> {
 
     fn share_or_deny(&mut self, at: Spot) -> Step {
         let is_shared = match at.view {
-            View::Home => true,
+            View::Home | View::Inherited(_) => true,
             View::Cell => false,
             View::Common | View::Bucket | View::CellFolder => self.dice.one_in(2),
         };

@@ -7,6 +7,8 @@
 //! - A share gives only the contents that were current in it.
 //! - What was given stays given, except while the user is suspended or lacks that workspace.
 
+mod leaving;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::places::{Place, View};
@@ -19,7 +21,7 @@ pub(super) type Tree = BTreeMap<Place, Content>;
 pub(super) type ShareId = usize;
 
 /// The cell that exists from the start.
-const CELL: ShareId = 0;
+pub(super) const CELL: ShareId = 0;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Reader {
@@ -55,6 +57,8 @@ struct Share {
     members: Vec<User>,
     /// The contents that have been current in the share.
     shown: BTreeSet<Content>,
+    /// The contents that only a hand-over has brought within the reach of its owner.
+    withheld: BTreeSet<Content>,
 }
 
 /// The target of an upload, as its sender found it when they opened it.
@@ -76,9 +80,13 @@ impl Opening {
 #[derive(Default)]
 pub(super) struct Oracle {
     items: BTreeMap<Place, Item>,
+    /// The item that was last deleted at each place.
+    deleted: BTreeMap<Place, Item>,
+    heirs: BTreeMap<User, User>,
     shares: Vec<Share>,
     ended: BTreeSet<Access>,
     suspended: BTreeSet<User>,
+    ever_denied: BTreeSet<User>,
     /// These sets only grow.
     permits: BTreeMap<Content, BTreeSet<Permit>>,
 }
@@ -133,7 +141,7 @@ impl Oracle {
 
     /// Forgets documents, so that neither a bin nor the past gives them to anybody new.
     pub(super) fn delete(&mut self, at: &Place) {
-        self.items.retain(|place, _| !place.is_within(at));
+        self.deleted.extend(self.items.extract_if(.., |place, _| place.is_within(at)));
     }
 
     /// Renames a document. Its denials also bind the one that is about to take its name.
@@ -165,13 +173,19 @@ impl Oracle {
 
     pub(super) fn share(&mut self, at: &Place, owner: User, members: Vec<User>) -> ShareId {
         let id = self.shares.len();
-        self.shares.push(Share { owner, members, shown: BTreeSet::new() });
+        self.shares.push(Share {
+            owner,
+            members,
+            shown: BTreeSet::new(),
+            withheld: BTreeSet::new(),
+        });
         self.item(at).shares.insert(id);
         id
     }
 
     pub(super) fn deny(&mut self, at: &Place, user: User) {
         self.item(at).denied.insert(user);
+        self.ever_denied.insert(user);
     }
 
     pub(super) fn set_access(&mut self, user: User, view: View, is_open: bool) {
@@ -187,7 +201,7 @@ impl Oracle {
         for (at, current) in self.tree() {
             let denied = self.denied(&at);
             for user in User::ALL.into_iter().filter(|it| !denied.contains(it)) {
-                let Some(view) = at.area.view_of(user) else { continue };
+                let Some(view) = self.view_of(at.area, user) else { continue };
                 self.permit(&self.contents(&at), Reader::User(user), Access { user, view });
             }
             let shares = Vec::from_iter(self.above(&at).flat_map(|it| it.shares.iter().copied()));
@@ -200,13 +214,13 @@ impl Oracle {
     fn give_through(&mut self, id: ShareId, at: &Place, current: Content) {
         let denied = self.denied(at);
         let mut contents = self.contents(at);
+        let owner = self.owner(id);
+        let Some(view) = self.view_of(at.area, owner) else { return };
         let share = &mut self.shares[id];
-        let owner = share.owner;
-        let Some(view) = at.area.view_of(owner) else { return };
         share.shown.insert(current);
-        contents.retain(|it| share.shown.contains(it));
+        contents.retain(|it| share.shown.contains(it) && !share.withheld.contains(it));
         let members = share.members.clone();
-        if denied.contains(&owner) {
+        if denied.contains(&owner) || share.withheld.contains(&current) {
             return;
         }
         if members.is_empty() {

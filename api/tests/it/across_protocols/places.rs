@@ -9,8 +9,10 @@ use super::steps::User;
 /// The folder of the cell, in Ana's home.
 pub(super) const CELL_FOLDER: &str = "team";
 pub(super) const BIN: &str = "recycle_bin";
+/// The start of the name of a home inside that of its heir.
+pub(super) const INHERITED: &str = "Files of ";
 
-/// The root of a workspace. No two areas overlap.
+/// The root of a workspace. No two areas overlap: a home excludes those that it has inherited.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Area {
     Common,
@@ -112,6 +114,8 @@ pub(super) enum View {
     Cell,
     /// A folder in the user's home. For Ana it is the one that the cell shares.
     CellFolder,
+    /// The home of this user, as the heir sees it.
+    Inherited(User),
 }
 
 impl View {
@@ -124,6 +128,7 @@ impl View {
             Self::Home => Place::new(Area::Home(user), ""),
             Self::Cell => Place::new(Area::Home(User::Ana), CELL_FOLDER),
             Self::CellFolder => Place::new(Area::Home(user), CELL_FOLDER),
+            Self::Inherited(leaver) => Place::new(Area::Home(leaver), ""),
         }
     }
 }

@@ -5,9 +5,11 @@
 mod administration;
 mod apps;
 mod files;
+mod handed_shares;
+mod leaving;
 mod saves;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::checks::readers::{self, Entrance};
 use super::checks::{Fault, Property, difference, history};
@@ -15,7 +17,7 @@ use super::oracle::Oracle;
 use super::places::{Area, Place};
 use super::retention::Retention;
 use super::snapshot::Snapshot;
-use super::steps::{Content, Step};
+use super::steps::{Content, Step, User};
 use super::world::World;
 
 /// True if a step was acknowledged, and false if it was refused or had nothing to act on.
@@ -28,6 +30,10 @@ pub(super) struct Player<'a> {
     /// One from the start, and one after each step.
     snapshots: Vec<Snapshot>,
     entrances: Vec<Entrance>,
+    watched: Vec<handed_shares::Watched>,
+    /// The ids of the entries that were ever denied to each user.
+    denials: BTreeMap<User, BTreeSet<String>>,
+    roles: BTreeMap<User, Vec<String>>,
     uploads: Vec<files::OpenUpload>,
     /// The last contents of the files that must be in a recycle bin.
     recycled: BTreeSet<Content>,
@@ -44,6 +50,9 @@ impl<'a> Player<'a> {
             retention: Retention::default(),
             snapshots: vec![Snapshot::default()],
             entrances: Vec::new(),
+            watched: handed_shares::Watched::first_cell(world),
+            denials: BTreeMap::new(),
+            roles: BTreeMap::new(),
             uploads: Vec::new(),
             recycled: BTreeSet::new(),
             deleted: BTreeSet::new(),
@@ -71,7 +80,7 @@ impl<'a> Player<'a> {
 
     pub(super) async fn finish(self) -> Result<(), Fault> {
         self.check_past().await?;
-        history::check_restores(self.world, &self.snapshots, &self.retention).await
+        history::check_restores(self.world, &self.oracle, &self.snapshots, &self.retention).await
     }
 
     async fn act(&mut self, step: Step) -> Played {
@@ -87,9 +96,13 @@ impl<'a> Player<'a> {
             Step::EmptyBucket { user, bucket } => self.empty_bucket(user, bucket).await,
             Step::Share { user, at, member } => self.share(user, at, member).await,
             Step::Deny { user, at, whom } => self.deny(&at.place(user), whom).await,
+            Step::DenyRole { user, at, members } => self.deny_role(&at.place(user), members).await,
             Step::SetAccess { user, view, is_open } => self.set_access(user, view, is_open).await,
             Step::SetSuspended { user, is_suspended } => self.suspend(user, is_suspended).await,
             Step::InApp { user, at, action } => self.in_app(user, at, action).await,
+            Step::Leave(departure) => self.leave(departure).await,
+            Step::RestoreAsHeir { leaver } => self.restore_as_heir(leaver).await,
+            Step::Recover { user, at, as_heir } => self.recover(user, at, as_heir).await,
             Step::EmptyBins => self.empty_bins().await,
             Step::Prune => self.prune().await,
             Step::Purge => self.purge().await,

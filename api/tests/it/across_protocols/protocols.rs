@@ -109,7 +109,7 @@ impl<'a> Client<'a> {
         if direct == archived { direct } else { [direct, archived].concat().repeat(2) }
     }
 
-    async fn archive(&self, path: &str) -> TestResponse {
+    pub(super) async fn archive(&self, path: &str) -> TestResponse {
         self.send(self.request("GET", &format!("/a/skep/archive?path={path}")), "").await
     }
 
@@ -150,7 +150,7 @@ impl<'a> Client<'a> {
             (Protocol::S3, Transfer::Copy) => self.presigned("PUT", to, Some(from)),
             _ => self
                 .request(method, &self.dav_url(from))
-                .header("destination", self.dav_url(to))
+                .header("destination", escaped(&self.dav_url(to)))
                 .header("overwrite", if overwrites { "T" } else { "F" }),
         };
         let answer = self.send(request, "").await;
@@ -255,8 +255,8 @@ impl<'a> Client<'a> {
         let mut request = Request::builder().method(method);
         let expires = (now_micros() / 1_000_000 + 600).to_string();
         let mut headers = String::new();
-        if let Some(source) = source {
-            request = request.header("x-amz-copy-source", source);
+        if let Some(source) = source.map(escaped) {
+            request = request.header("x-amz-copy-source", &source);
             headers = format!("x-amz-copy-source:{source}\n");
         }
         let slash = if address.contains('/') { "" } else { "/" };

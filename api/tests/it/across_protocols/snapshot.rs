@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use skep_api::service::instant;
 
 use super::oracle::Tree;
-use super::places::{Area, Place};
+use super::places::{Area, INHERITED, Place};
 use super::protocols::{Protocol, Selector};
 use super::steps::Content;
 use super::world::World;
@@ -81,7 +81,7 @@ pub(super) async fn list(world: &World, areas: &[Area], at: Option<u64>) -> Vec<
             let path = text_of(&node["Path"]);
             if node["Type"] == "LEAF" {
                 files.push(Place::parse(&path));
-            } else {
+            } else if !path.contains(INHERITED) {
                 folders.push(format!("{path}/*"));
             }
         }

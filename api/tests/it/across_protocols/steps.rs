@@ -77,6 +77,15 @@ impl AppAction {
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(super) struct Departure {
+    pub(super) user: User,
+    /// Without one, the shares end and the home stays where it is.
+    pub(super) heir: Option<User>,
+    pub(super) keeps_links: bool,
+    pub(super) is_deleted: bool,
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 #[serde(tag = "step")]
 pub(super) enum Step {
     /// Uploads the next content of the document at a name, or a new document if the name is free.
@@ -103,10 +112,18 @@ pub(super) enum Step {
     InApp { user: User, at: Spot, action: AppAction },
     /// The administrator closes to `whom` what `user` has at a name.
     Deny { user: User, at: Spot, whom: User },
+    /// The administrator closes it to a new role with two members.
+    DenyRole { user: User, at: Spot, members: [User; 2] },
     /// The administrator ends or grants a user's access to a workspace or the cell.
     SetAccess { user: User, view: View, is_open: bool },
     /// The administrator disables or enables an account.
     SetSuspended { user: User, is_suspended: bool },
+    /// The administrator hands over or deletes an account, or hands over a deleted one's home.
+    Leave(Departure),
+    /// The heir tries to bring back what the leaver deleted, which must do nothing.
+    RestoreAsHeir { leaver: User },
+    /// The operator brings back a personal file that `user` deleted, by their path or the heir's.
+    Recover { user: User, at: Spot, as_heir: bool },
     /// The administrator empties all recycle bins.
     EmptyBins,
     /// The administrator gives the homes and the common files a policy that keeps only one day.

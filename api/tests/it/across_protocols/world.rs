@@ -1,6 +1,6 @@
 //! The node of one run, with its users and workspaces.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::time::{Duration, Instant};
@@ -14,6 +14,7 @@ use skep_metadata::wire::meta::v1::{
 };
 use skep_placement::ids::GroupId;
 
+use super::leavers::Leavers;
 use super::places::{Area, CELL_FOLDER, Place, Spot, View};
 use super::protocols::{Client, Protocol};
 use super::settings::Settings;
@@ -46,8 +47,11 @@ pub(super) struct World {
     pub(super) node: Node,
     admin: Account,
     users: RefCell<BTreeMap<User, Account>>,
-    cell: TestShare,
+    pub(super) leavers: RefCell<Leavers>,
+    pub(super) cell: TestShare,
     worker: RunningWorker,
+    /// True once the administrator's sync folder may have a stub under the slug of a home.
+    has_stub: Cell<bool>,
     /// The start of the trace, if there is one.
     traced_since: Option<Instant>,
 }
@@ -71,7 +75,10 @@ impl World {
         let owner = &users[&User::Ana].person.token;
         let cell = node.create_cell(owner, "Team", &[&folder], &members).await;
         let worker = node.start_worker();
-        let world = Self { node, admin, users: RefCell::new(users), cell, worker, traced_since };
+        let users = RefCell::new(users);
+        let leavers = RefCell::default();
+        let has_stub = Cell::new(false);
+        let world = Self { node, admin, users, leavers, cell, worker, has_stub, traced_since };
         world.create_workspaces().await;
         world
     }
@@ -84,12 +91,25 @@ impl World {
             self.set_access(user, View::Bucket, true).await;
         }
         for user in User::ALL {
-            let slug = Area::Home(user).slug();
-            let root = json!({"Path": format!("personal/{}", self.id(user))});
-            let workspace = json!({"RootNodes": {"home": root}, "AllowOverlap": true});
-            self.administer("PUT", &format!("/a/workspace/{slug}"), workspace).await;
-            self.grant("admin", &slug, "rw").await;
+            self.watch_home(user, user).await;
         }
+    }
+
+    /// Gives the administrator a workspace on a home, which is that of `holder` or lies in it.
+    pub(super) async fn watch_home(&self, user: User, holder: User) {
+        let slug = Area::Home(user).slug();
+        let way = self.leavers.borrow().way_to(user).map(|way| format!("/{way}"));
+        let path = format!("personal/{}{}", self.id(holder), way.unwrap_or_default());
+        let workspace = json!({"RootNodes": {"home": {"Path": path}}, "AllowOverlap": true});
+        self.administer("PUT", &format!("/a/workspace/{slug}"), workspace).await;
+        self.grant("admin", &slug, "rw").await;
+    }
+
+    /// Deletes that workspace, which would keep the home from moving.
+    pub(super) async fn unwatch_home(&self, user: User) {
+        let url = format!("/a/workspace/{}", Area::Home(user).slug());
+        self.administer("DELETE", &url, json!({})).await;
+        self.has_stub.set(true);
     }
 
     pub(super) async fn stop(self) {
@@ -102,6 +122,7 @@ impl World {
     }
 
     pub(super) fn admin(&self, via: Protocol) -> Client<'_> {
+        let via = if via.is_webdav() && self.has_stub.get() { Protocol::Dav } else { via };
         Client::new(self, self.admin.clone(), via)
     }
 
@@ -117,6 +138,10 @@ impl World {
             View::Home => "personal-files".to_owned(),
             View::Cell => self.cell.slug.clone(),
             View::CellFolder => format!("personal-files/{CELL_FOLDER}"),
+            View::Inherited(leaver) => match self.leavers.borrow().way_to(leaver) {
+                Some(way) => format!("personal-files/{way}"),
+                None => "not-inherited".to_owned(),
+            },
         }
     }
 

@@ -1,16 +1,20 @@
 //! Every acknowledged state comes back within the history.
 
+use std::cmp::Reverse;
+
 use serde_json::json;
 use skep_api::service::instant;
 use skep_metadata::state::limits::HISTORY_SECONDS;
 
 use super::{Fault, Property, difference};
 use crate::across_protocols::generator::Dice;
-use crate::across_protocols::oracle::Tree;
+use crate::across_protocols::leavers::OperatorPath;
+use crate::across_protocols::oracle::{Oracle, Tree};
 use crate::across_protocols::places::{Area, Place};
 use crate::across_protocols::protocols::{Protocol, Selector};
 use crate::across_protocols::retention::Retention;
 use crate::across_protocols::snapshot::{self, Snapshot};
+use crate::across_protocols::steps::User;
 use crate::across_protocols::world::World;
 
 /// The files of one area after a step.
@@ -80,21 +84,63 @@ fn is_set_aside(report: &str, file: &Place) -> bool {
     })
 }
 
+/// Returns the users as whom the operator can restore all of a leaver's home to an instant. An
+/// heir's denials bind a restore as the heir.
+fn logins_for(world: &World, oracle: &Oracle, owner: User, instant: u64) -> Vec<User> {
+    let as_owner = world.leavers.borrow().had_home_at(owner, instant).then_some(owner);
+    as_owner.into_iter().chain(oracle.unrestricted_holder(owner)).collect()
+}
+
+/// Restores a state, and returns the report. The operator does it for those who have left.
+async fn restore(world: &World, oracle: &Oracle, state: &State) -> Result<String, String> {
+    let State { step, instant, area, .. } = *state;
+    world.trace(format_args!("restoring {area:?} to step {step}"));
+    if let Area::Home(owner) = area
+        && oracle.is_suspended(owner)
+    {
+        let logins = logins_for(world, oracle, owner, instant);
+        let through = logins[step % logins.len()];
+        return OperatorPath::new(world, owner, through, &[]).restore(world, instant).await;
+    }
+    let wanted = json!({"node": area.slug(), "at": instant::show(instant), "intoShares": true});
+    let task = world.admin(Protocol::Rest).job("restore-instant", &wanted).await;
+    let report = task.get("StatusMessage").unwrap_or(&task).to_string();
+    if task["Status"] == "Finished" { Ok(report) } else { Err(report) }
+}
+
 /// Restores each state, in a shuffled order. The oracle does not follow, so this ends a run.
 pub(in crate::across_protocols) async fn check_restores(
     world: &World,
+    oracle: &Oracle,
     snapshots: &[Snapshot],
     retention: &Retention,
 ) -> Result<(), Fault> {
     let mut states = states(world, snapshots);
+    states.retain(|state| match state.area {
+        Area::Home(owner) => !logins_for(world, oracle, owner, state.instant).is_empty(),
+        Area::Common | Area::Bucket => true,
+    });
     let mut dice = Dice(0);
-    let mut now = Snapshot::default();
+    let mut shuffled = Vec::new();
     while !states.is_empty() {
-        let State { step, instant, area, tree } = states.swap_remove(dice.below(states.len()));
-        world.trace(format_args!("restoring {area:?} to step {step}"));
-        let wanted = json!({"node": area.slug(), "at": instant::show(instant), "intoShares": true});
-        let task = world.admin(Protocol::Rest).job("restore-instant", &wanted).await;
-        let report = task.get("StatusMessage").unwrap_or(&task).to_string();
+        shuffled.push(states.swap_remove(dice.below(states.len())));
+    }
+    // Inner homes come first, because an heir's earlier states do not have them.
+    let depth = |area: Area| match area {
+        Area::Home(owner) => oracle.depth(owner),
+        Area::Common | Area::Bucket => 0,
+    };
+    shuffled.sort_by_key(|state| Reverse(depth(state.area)));
+    let mut watched = Vec::from(User::ALL);
+    let mut now = Snapshot::default();
+    for state in shuffled {
+        for owner in watched.extract_if(.., |it| oracle.depth(*it) > depth(state.area)) {
+            world.unwatch_home(owner).await;
+        }
+        let said = restore(world, oracle, &state).await;
+        let is_finished = said.is_ok();
+        let (Ok(report) | Err(report)) = said;
+        let State { step, area, tree, .. } = state;
         now = Snapshot::take(world, &[area], &now).await;
         let missing = difference(&tree, &now.tree());
         let extra = difference(&now.tree(), &tree);
@@ -107,7 +153,7 @@ pub(in crate::across_protocols) async fn check_restores(
         // A skipped file may stay where it is, and so may whatever has its name now.
         let strays =
             extra.keys().filter(|at| !is_named(&report, at) && !is_set_aside(&report, at)).count();
-        let holds = task["Status"] == "Finished" && are_excused && strays <= missing.len();
+        let holds = is_finished && are_excused && strays <= missing.len();
         Property::Restore.require(holds, || {
             format!("the restore to step {step} lacks {missing:?}, leaves {extra:?}, says {report}")
         })?;

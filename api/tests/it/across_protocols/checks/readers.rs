@@ -9,13 +9,14 @@ use http::Request;
 
 use super::{Fault, Property};
 use crate::across_protocols::oracle::{Oracle, Reader};
-use crate::across_protocols::places::{Place, View};
-use crate::across_protocols::protocols::{Protocol, Selector, escaped};
+use crate::across_protocols::places::{Area, Place, View};
+use crate::across_protocols::protocols::{Client, Protocol, Selector, escaped};
 use crate::across_protocols::snapshot::Snapshot;
 use crate::across_protocols::steps::{Actor, Content, User};
 use crate::across_protocols::world::World;
 
 /// A share that a step has created. It holds one file, or a folder without subfolders.
+#[derive(Clone)]
 pub(in crate::across_protocols) struct Entrance {
     pub(in crate::across_protocols) reader: Reader,
     /// The slug of a cell, or the URL of a link.
@@ -44,7 +45,7 @@ pub(in crate::across_protocols) async fn check(
 ) -> Result<(), Fault> {
     let mut attempts = BTreeSet::new();
     for Address { place, selector, content } in addresses(snapshots) {
-        for (reader, path) in paths_to(world, entrances, place) {
+        for (reader, path) in paths_to(world, oracle, entrances, place) {
             if !oracle.may_read(reader, content) {
                 attempts.insert(Attempt { reader, path, selector: selector.clone() });
             }
@@ -73,6 +74,28 @@ pub(in crate::across_protocols) async fn check(
         }
     }
     Ok(())
+}
+
+/// Returns all that a user gets from a cell, by any path, version or instant.
+pub(in crate::across_protocols) async fn served(
+    client: &Client<'_>,
+    snapshots: &[Snapshot],
+    slug: &str,
+) -> BTreeSet<Content> {
+    let first_cell = View::Cell.root(User::Ana);
+    let mut tried = BTreeSet::new();
+    for Address { place, selector, .. } in addresses(snapshots) {
+        if slug != client.world.top(View::Cell) {
+            tried.insert((place.name().to_owned(), selector));
+        } else if place.is_within(&first_cell) {
+            tried.insert((place.names[first_cell.names.len()..].join("/"), selector));
+        }
+    }
+    let mut contents = BTreeSet::new();
+    for (below, selector) in tried {
+        contents.extend(client.read(&format!("{slug}/{below}"), &selector).await);
+    }
+    contents
 }
 
 /// Returns the URL of a visitor's attempt. The page's readers take the turns of other protocols.
@@ -113,7 +136,12 @@ fn addresses(snapshots: &[Snapshot]) -> Vec<Address<'_>> {
 
 /// Returns the paths that could lead somebody to a place. A share could have followed a wrong file,
 /// so each is tried for every name.
-fn paths_to(world: &World, entrances: &[Entrance], place: &Place) -> Vec<(Reader, String)> {
+fn paths_to(
+    world: &World,
+    oracle: &Oracle,
+    entrances: &[Entrance],
+    place: &Place,
+) -> Vec<(Reader, String)> {
     let mut paths = Vec::new();
     for user in User::ALL {
         for view in View::WORKSPACES {
@@ -123,6 +151,12 @@ fn paths_to(world: &World, entrances: &[Entrance], place: &Place) -> Vec<(Reader
                 paths.push((Reader::User(user), format!("{}/{below}", world.top(view))));
             }
         }
+    }
+    if let Area::Home(owner) = place.area
+        && oracle.holder(owner) != owner
+    {
+        let path = format!("{}/{}", world.top(View::Inherited(owner)), place.names.join("/"));
+        paths.push((Reader::User(oracle.holder(owner)), path));
     }
     for Entrance { reader, top } in entrances {
         let path = match reader {

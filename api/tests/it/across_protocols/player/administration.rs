@@ -1,7 +1,10 @@
 //! The steps that change rights, free space or move the clock.
 
+use std::collections::BTreeSet;
+
 use serde_json::json;
 
+use super::handed_shares::Watched;
 use super::{Played, Player};
 use crate::across_protocols::checks::Property;
 use crate::across_protocols::checks::readers::Entrance;
@@ -9,7 +12,7 @@ use crate::across_protocols::oracle::Reader;
 use crate::across_protocols::places::{Area, BIN, Place, Spot, View};
 use crate::across_protocols::protocols::{Protocol, elements};
 use crate::across_protocols::steps::{Actor, Pause, User};
-use crate::people_fixtures::text_of;
+use crate::people_fixtures::{new_uuid, text_of};
 use crate::shares::{TestShare, cell_request, link_request};
 
 impl Player<'_> {
@@ -28,24 +31,51 @@ impl Player<'_> {
         }
         let share = TestShare::of(&answer);
         let id = self.oracle.share(&at.place(user), user, Vec::from_iter(member));
-        self.entrances.push(match member {
+        let entrance = match member {
             Some(member) => Entrance { reader: Reader::User(member), top: share.slug },
             None => Entrance { reader: Reader::Visitor(id), top: share.url },
-        });
+        };
+        self.entrances.push(entrance.clone());
+        self.watched.push(Watched { id, uuid: share.uuid, entrance, is_file: at.name.is_file() });
         Ok(true)
     }
 
     pub(super) async fn deny(&mut self, place: &Place, whom: User) -> Played {
+        let role = self.world.id(whom);
+        self.add_denial(place, &role, &[whom]).await
+    }
+
+    pub(super) async fn deny_role(&mut self, place: &Place, members: [User; 2]) -> Played {
+        let role = new_uuid();
+        self.world.administer("PUT", &format!("/a/role/{role}"), json!({"Label": role})).await;
+        for user in members {
+            let roles = self.roles.entry(user).or_default();
+            roles.push(role.clone());
+            let roles = Vec::from_iter(roles.iter().map(|id| json!({"Uuid": id})));
+            let url = format!("/a/user/roles/{}", user.login());
+            self.world.administer("PUT", &url, json!({"Roles": roles})).await;
+        }
+        self.add_denial(place, &role, &members).await
+    }
+
+    pub(super) fn denials_of(&self, user: User) -> BTreeSet<String> {
+        self.denials.get(&user).cloned().unwrap_or_default()
+    }
+
+    async fn add_denial(&mut self, place: &Place, role: &str, members: &[User]) -> Played {
         let Some(uuid) = self.world.uuid(place).await else { return Ok(false) };
         let row = json!({
-            "RoleID": self.world.id(whom),
+            "RoleID": role,
             "NodeID": uuid,
             "Action": {"Name": "deny", "Value": "1"},
         });
         self.world.administer("PUT", "/a/acl", row).await;
-        self.oracle.deny(place, whom);
-        for upload in &mut self.uploads {
-            upload.opening.deny(place, whom);
+        for &whom in members {
+            self.denials.entry(whom).or_default().insert(uuid.clone());
+            self.oracle.deny(place, whom);
+            for upload in &mut self.uploads {
+                upload.opening.deny(place, whom);
+            }
         }
         Ok(true)
     }
