@@ -103,7 +103,25 @@ pub(super) fn run(arguments: &RestoreArguments) -> Result<(), CliError> {
         Some(text) => format!("{path} was restored to {}: {text}", done.at),
         None => message(&path, &done, arguments.dry_run),
     });
+    advise(&arguments.login, &done);
     Ok(())
+}
+
+/// Says what is left to do after a restore for the user `login`.
+fn advise(login: &str, done: &RestoreReply) {
+    let holder = if done.destination.is_empty() { login } else { done.destination_user.as_str() };
+    if holder.parse::<RecordId>().is_ok() {
+        output::note(&format!(
+            "nobody can open the home of a deleted account; after the restore, pass it on with \
+             `skep user hand-over {holder} --heir LOGIN`, even if you have done that before"
+        ));
+    }
+    if done.removed > 0 && !login.is_empty() {
+        output::note(
+            "all that arrived after that time is removed, including folders inherited in a \
+             hand-over; to undo a restore, restore to a time just before it",
+        );
+    }
 }
 
 /// Shows a progress bar until the job is done, and returns the job's final message. The job does

@@ -17,6 +17,8 @@ use crate::exchange::wire::{RestRequest, RestResult};
 use crate::service::people::identity::record_id;
 use crate::service::sharing::hand_over::{HandedOver, Heir, ownerless, preview, run};
 
+const NOTHING_TO_END: &str = "a deleted user has no shares to end; name an heir";
+
 /// Disables a user, and hands over or ends the user's shares. It is safe to repeat.
 #[utoipa::path(
     post,
@@ -35,7 +37,7 @@ pub(crate) async fn hand_over(Path(login): Path<String>, request: RestRequest) -
     }
     if let Some(id) = ownerless::deleted_user(caller.view(), &login)? {
         if sent.end {
-            return Err(bad("a deleted user has no shares to end; name an heir").into());
+            return Err(bad(NOTHING_TO_END).into());
         }
         let ended = Box::pin(ownerless::run(&caller, id, &sent.heir)).await?;
         return Ok(report::answer_with(&format!("{} has the files of {id}", sent.heir), &ended));
@@ -66,7 +68,13 @@ pub(crate) async fn preview_hand_over(
     let caller = request.caller().await?;
     let _is_administrator = caller.administer()?;
     let choice = Choice::of(&uri)?;
-    let shares = preview(&caller, &login, choice.heir()?).await?;
+    let shares = match ownerless::deleted_user(caller.view(), &login)? {
+        Some(id) => {
+            let heir = choice.heir()?.ok_or_else(|| bad(NOTHING_TO_END))?;
+            Box::pin(ownerless::preview(&caller, id, heir.login)).await?
+        }
+        None => preview(&caller, &login, choice.heir()?).await?,
+    };
     Ok(report::answer_with("the hand-over is possible; nothing was changed", &shares))
 }
 

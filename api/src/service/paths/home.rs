@@ -8,6 +8,7 @@ use std::pin::pin;
 
 use skep_admission::out_of_line;
 use skep_metadata::level::Level;
+use skep_metadata::state::rights::Identity;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     Answer, Command, CreateFolder, EntryPath, FolderSums, Query, StatQuery, UserRecord,
@@ -73,13 +74,11 @@ impl Service {
         proof: &mut Authorized<A, Place>,
         context: &RequestContext,
     ) -> Result<(), Failure> {
-        let revision = proof.who().identity().revision;
-        match proof.subject().home() {
-            Some(home) if !self.home_is_known(home, revision) => {
-                out_of_line::boxed(|| self.create_home(proof, context)).await
-            }
-            _ => Ok(()),
+        let Some(home) = proof.subject().home() else { return Ok(()) };
+        if self.home_is_known(home, self.account_revision(proof.who().identity())?) {
+            return Ok(());
         }
+        out_of_line::boxed(|| self.create_home(proof, context)).await
     }
 
     /// Returns the size of a user's home folder in each workspace that gives users one.
@@ -115,6 +114,7 @@ impl Service {
         proof: &Authorized<A, Place>,
         context: &RequestContext,
     ) -> Result<(), Failure> {
+        let revision = self.account_revision(proof.who().identity())?;
         let command = CreateFolder {
             path: Some(proof.subject().root()),
             entry: id_bytes(self.draw_entry().0),
@@ -131,9 +131,18 @@ impl Service {
         let what = tree_command::What::CreateFolder(command);
         self.propose_jointly(proof, what, &context.aside(), &unrestricted).await?;
         if let Some(home) = proof.subject().home() {
-            self.remember_home(home, proof.who().identity().revision);
+            self.remember_home(home, revision);
         }
         Ok(())
+    }
+
+    /// Returns the user's revision, which a hand-over raises before it takes the home away.
+    fn account_revision(&self, who: &Identity) -> Result<u64, Failure> {
+        if who.revision != 0 {
+            return Ok(who.revision);
+        }
+        // The identity of a personal token is not bound to a revision.
+        Ok(self.metadata().system_stale().user(who.user)?.map_or(0, |user| user.revision))
     }
 
     fn home_is_known(&self, home: (RecordId, RecordId), revision: u64) -> bool {

@@ -83,7 +83,7 @@ impl Office {
         let bearer = format!("Bearer {}", who.token);
         let target = dav(to);
         let headers = [("authorization", bearer.as_str()), ("destination", target.as_str())];
-        assert_eq!(self.node.visit("MOVE", &dav(from), &headers, "").await.status, 201);
+        assert_eq!(self.node.visit("MOVE", &dav(from), &headers, "").await.status, 201, "{from}");
     }
 }
 
@@ -220,11 +220,26 @@ async fn the_past_in_another_part_is_copied_with_its_denials() {
     assert!(copy.is_copy && copy.path.ends_with(" Files of ana"), "{copy:?}");
     assert!(office.has_plan(&office.bob, &format!("{}/plans/plan.txt", copy.path)).await);
     assert!(!office.has_plan(&office.bob, &format!("{}/plans/secret/plan.txt", copy.path)).await);
-    assert!(restore(&office.node, HOME, "ana", point).await.is_err(), "the copy was replaced");
+    let second = restore(&office.node, HOME, "ana", point).await.unwrap().destination.unwrap();
+    assert!(second.path.ends_with(" (2) Files of ana"), "{second:?}");
+    assert!(office.has_plan(&office.bob, &format!("{}/plans/plan.txt", second.path)).await);
     let refused = restore(&office.node, secret, "ana", point).await.unwrap_err();
     assert_eq!(refused.code, ErrorCode::IntoShares);
     let file = restore(&office.node, PLAN, "ana", point).await.unwrap().destination.unwrap();
     assert!(office.has_plan(&office.bob, &file.path).await);
     worker.stop().await;
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_returning_leaver_gets_a_new_home_with_the_first_upload() {
+    let office = Office::unspread().await;
+    assert_eq!(office.bequeath("ana", "bob").await, 200);
+    office.set_locks_of_ana("[]").await;
+    let wanted = json!({"UserLogin": "ana", "Label": "back"});
+    let made = office.administer("POST", "/a/auth/token/personal", wanted).await;
+    let token = made["AccessToken"].as_str().unwrap();
+    let sent = office.node.rest(token, "PUT", "/dav/personal-files/fresh", &Value::Null).await;
+    assert_eq!(sent.status, 201);
     office.close().await;
 }

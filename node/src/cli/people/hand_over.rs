@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use super::rest::{RestTarget, encoded, items};
 use super::table::text;
 use crate::cli::errors::CliError;
+use crate::cli::output;
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct HandOverChoice {
@@ -31,16 +32,23 @@ pub(super) fn run(
     let HandOverChoice { heir, keep_links, end, dry_run } = choice;
     let heir = heir.as_deref().unwrap_or_default();
     let path = format!("/a/skep/user/{}/hand-over", encoded(login));
-    let answer = match (dry_run, end) {
-        (true, true) => target.get(&format!("{path}?shares=end")),
-        (true, false) => {
-            target.get(&format!("{path}?heir={}&keep_links={keep_links}", encoded(heir)))
+    let preview = target.get(&if *end {
+        format!("{path}?shares=end")
+    } else {
+        format!("{path}?heir={}&keep_links={keep_links}", encoded(heir))
+    });
+    let answer = if *dry_run {
+        preview?
+    } else {
+        // The answer may be lost, and that of a repeat lacks the shares that have passed already.
+        // An older node has no preview, and the call itself gives any refusal again.
+        let foreseen = preview.unwrap_or_default();
+        for share in items(&foreseen["Ended"]) {
+            output::note(&format!("expected to stop working: {}", with_reason(share)));
         }
-        (false, _) => {
-            let body = json!({"Heir": heir, "KeepLinks": keep_links, "End": end});
-            target.call(&format!("POST {path}"), &body)
-        }
-    }?;
+        let body = json!({"Heir": heir, "KeepLinks": keep_links, "End": end});
+        target.call(&format!("POST {path}"), &body)?
+    };
     let is_id = login.parse::<skep_placement::ids::RecordId>().is_ok();
     let mut lines = vec![if *dry_run || is_id {
         text(&answer["Message"])
@@ -48,13 +56,16 @@ pub(super) fn run(
         let done = if *end { "ended" } else { "handed over" };
         format!("{done} the shares of, and disabled, user {login}")
     }];
-    lines.extend(
-        items(&answer["Kept"]).iter().map(|share| format!("keeps working: {}", named(share))),
-    );
-    let ended = |share: &Value| format!("stops working: {}: {}", named(share), text(&share["Why"]));
+    lines
+        .extend(items(&answer["Kept"]).iter().map(|share| format!("stays open: {}", named(share))));
+    let ended = |share: &Value| format!("stops working: {}", with_reason(share));
     lines.extend(items(&answer["Ended"]).iter().map(ended));
     target.report(&answer, &lines.join("\n"));
     Ok(())
+}
+
+fn with_reason(share: &Value) -> String {
+    format!("{}: {}", named(share), text(&share["Why"]))
 }
 
 fn named(share: &Value) -> String {

@@ -76,6 +76,11 @@ impl HomeFinder<'_> {
         Ok(then.is_some() && then != id_in(self.stat(place, place.root(), 0).await?))
     }
 
+    /// Returns true if something is at `place` now.
+    pub(super) async fn is_taken(self, place: &Place) -> Result<bool, Failure> {
+        Ok(id_in(self.stat(place, place.entry(), 0).await?).is_some())
+    }
+
     /// Prepares the restore of a former place, wherever its home is now. Returns `None` if that is
     /// no longer among the homes of its part.
     ///

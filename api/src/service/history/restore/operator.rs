@@ -8,6 +8,7 @@ use super::former_home::{FormerPlace, HomeFinder, PreparedRestore};
 use super::{RestorePoint, RestoreSettings, Restored, leavers_locks, unrestored};
 use crate::auth::rights::{Administer, Authorized, Cluster, Subject, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
+use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::Service;
 use crate::service::cluster::freeze::refuse_frozen;
@@ -210,12 +211,7 @@ impl RestoreCall<'_> {
             Some(name) => name.clone(),
             None => format!("Files of {}", self.destination(former)?.user),
         };
-        let time = instant::show(at).replace('T', " ").replace(':', ".");
-        let top = named.root_path();
-        let path = top
-            .child(&format!("Restored {time:.19} {name}"))
-            .or_else(|_too_long| top.child(&format!("Restored {time:.19} {name:.50}")))?;
-        let target = Place::of_user(self.view, self.receiver(named.home_user())?, path)?;
+        let target = self.free_place(named, &name).await?;
         self.finder().check_copy(former, &target).await?;
         let destination = Some(RestoreDestination { is_copy: true, ..self.destination(&target)? });
         let mut outcome = RestoreOutcome { destination, ..RestoreOutcome::default() };
@@ -226,6 +222,26 @@ impl RestoreCall<'_> {
             outcome.job = Some(queued.await?);
         }
         Ok(outcome)
+    }
+
+    /// Returns an unused place for a copy. A number goes before `name`, to keep its extension.
+    async fn free_place(&self, named: &Place, name: &str) -> Result<Place, Failure> {
+        let time = instant::show(self.wanted.point.at).replace('T', " ").replace(':', ".");
+        let stem = format!("Restored {time:.19}");
+        let top = named.root_path();
+        let receiver = self.receiver(named.home_user())?;
+        for number in 1..=limits::NUMBERED_FOLDERS {
+            let prefix = if number == 1 { stem.clone() } else { format!("{stem} ({number})") };
+            let path = top
+                .child(&format!("{prefix} {name}"))
+                .or_else(|_too_long| top.child(&format!("{prefix} {name:.50}")))?;
+            let place = Place::of_user(self.view, receiver, path)?;
+            if !self.finder().is_taken(&place).await? {
+                return Ok(place);
+            }
+        }
+        let why = format!("there are too many restored copies of {name:?}; move some away");
+        Err(Failure::new(ErrorCode::AlreadyExists, why))
     }
 
     /// Returns the heir of a disabled user if that heir is enabled, and otherwise the user.

@@ -10,10 +10,10 @@ use skep_metadata::wire::meta::v1::{
 };
 use skep_placement::ids::RecordId;
 
-use super::fates::Judged;
+use super::fates::{Judged, strayed_of_heir};
 use super::{
     NO_HEIR, ask, bad, check_heir_has_homes, close_heir_strayed, folder_name, home_of, home_path,
-    move_home, refuse_frozen_homes, roots_of_homes,
+    locks, move_home, refuse_frozen_homes, roots_of_homes,
 };
 use crate::app::Caller;
 use crate::error_code::{ErrorCode, Failure};
@@ -30,14 +30,7 @@ pub(crate) fn deleted_user(view: &SystemView, name: &str) -> Result<Option<Recor
 
 /// Moves the homes into those of `heir`. Returns the heir's own shares that had to end.
 pub(crate) async fn run(caller: &Caller, id: RecordId, heir: &str) -> Result<Vec<Judged>, Failure> {
-    let _is_administrator = caller.administer()?;
-    let user = UserRecord { id: id_bytes(id.0), login: id.to_string(), ..UserRecord::default() };
-    let heir = by_login(caller.view(), heir)?;
-    if heir.disabled || !is_internal(&heir) {
-        return Err(bad(NO_HEIR));
-    }
-    refuse_frozen_homes(caller)?;
-    check_heir_has_homes(caller, &user, &heir).await?;
+    let [user, heir] = checked_people(caller, id, heir).await?;
     let step = HandOver { user: user.id.clone(), heir: heir.id.clone(), ..HandOver::default() };
     let mut ended = Vec::new();
     let mut has_inherited = false;
@@ -50,10 +43,52 @@ pub(crate) async fn run(caller: &Caller, id: RecordId, heir: &str) -> Result<Vec
         has_inherited |= has_folder(caller, &to, &heir, folder_name(&user.login)).await?;
     }
     if !has_inherited {
-        let why = format!("no home has the id {id}; it may have been handed over already");
-        return Err(Failure::new(ErrorCode::NotFound, why));
+        return Err(no_home(id));
     }
     Ok(ended)
+}
+
+/// Returns what [`run`] would, or why it would be refused. It changes nothing.
+pub(crate) async fn preview(
+    caller: &Caller,
+    id: RecordId,
+    heir: &str,
+) -> Result<Vec<Judged>, Failure> {
+    let [user, heir] = checked_people(caller, id, heir).await?;
+    let mut ended = Vec::new();
+    let mut is_found = false;
+    for from in roots_of_homes(caller.view(), &user)? {
+        is_found |= home_of(caller.service(), &from, &user.id).await?.is_some();
+        locks::abandoned(caller, &from, &user.id).await?;
+        let people = [&user.id, &heir.id];
+        ended.extend(strayed_of_heir(caller.service(), caller.view(), &from, people).await?);
+    }
+    for to in roots_of_homes(caller.view(), &heir)? {
+        is_found |= has_folder(caller, &to, &heir, folder_name(&user.login)).await?;
+    }
+    if is_found { Ok(ended) } else { Err(no_home(id)) }
+}
+
+/// Returns a stand-in for the deleted user, and the heir. Refuses an unsuitable heir.
+async fn checked_people(
+    caller: &Caller,
+    id: RecordId,
+    heir: &str,
+) -> Result<[UserRecord; 2], Failure> {
+    let _is_administrator = caller.administer()?;
+    let user = UserRecord { id: id_bytes(id.0), login: id.to_string(), ..UserRecord::default() };
+    let heir = by_login(caller.view(), heir)?;
+    if heir.disabled || !is_internal(&heir) {
+        return Err(bad(NO_HEIR));
+    }
+    refuse_frozen_homes(caller)?;
+    check_heir_has_homes(caller, &user, &heir).await?;
+    Ok([user, heir])
+}
+
+fn no_home(id: RecordId) -> Failure {
+    let why = format!("no home has the id {id}; it may have been handed over already");
+    Failure::new(ErrorCode::NotFound, why)
 }
 
 async fn has_folder(

@@ -16,6 +16,8 @@ async fn a_deletion_names_the_home_and_a_hand_over_takes_its_id() {
         let deleted = office.administer("DELETE", "/a/user/ana", Value::Null).await;
         let homes = json!([{"Uuid": id, "Workspace": HOME, "Files": 1, "Folders": 1, "Bytes": 8}]);
         assert_eq!(deleted["Homes"], homes);
+        let preview = format!("/a/skep/user/{id}/hand-over?heir=bob");
+        assert_eq!(office.administer("GET", &preview, Value::Null).await["Success"], true);
         assert_eq!(office.administer("GET", HOMES, Value::Null).await["Homes"], homes);
         for _ in 0..2 {
             assert_eq!(office.bequeath(id, "bob").await, 200);
