@@ -9,6 +9,7 @@ use skep_admission::Limit;
 use skep_admission::fair_queue::FairQueue;
 use skep_placement::ids::RecordId;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use unicode_normalization::UnicodeNormalization;
 
 use crate::auth::attempts::Standing;
 use crate::error_code::{ErrorCode, Failure};
@@ -172,9 +173,26 @@ pub fn hash_password(password: &Secret, salt: [u8; 16]) -> Result<String, Failur
 fn verify_password(password: &Secret, phc: Option<&str>) -> Result<bool, Failure> {
     let malformed = |_bad_form| internal("a stored password hash is malformed; set a new password");
     let stored = PasswordHash::new(phc.unwrap_or(DUMMY_HASH)).map_err(malformed)?;
-    let computed = hash_like(&stored, password)?;
-    // Outputs are compared in constant time.
-    Ok(computed.is_some() && computed == stored.hash && phc.is_some())
+    let mut is_right = false;
+    // Every form is hashed, so the time depends only on what was sent.
+    for form in unicode_forms(password) {
+        let computed = hash_like(&stored, &form)?;
+        // Outputs are compared in constant time.
+        is_right |= computed.is_some() && computed == stored.hash;
+    }
+    Ok(is_right && phc.is_some())
+}
+
+/// Returns a password as it was sent, and its composed and decomposed forms if they differ.
+fn unicode_forms(password: &Secret) -> Vec<Secret> {
+    let sent = password.expose();
+    let mut forms = vec![password.clone()];
+    for form in [Secret::new(sent.nfc().collect()), Secret::new(sent.nfd().collect())] {
+        if forms.iter().all(|known| known.expose() != form.expose()) {
+            forms.push(form);
+        }
+    }
+    forms
 }
 
 /// Hashes a password with the salt and the costs of a stored hash. Returns `None` if it lacks them.

@@ -19,7 +19,7 @@ use crate::exchange::wire::{Context, RestRequest, RestResult, answer, seconds};
 use crate::service::cluster::datasources::DatasourceChange;
 use crate::service::history::policies::uuid_of_policy;
 use crate::service::lookup::datasource_named;
-use crate::service::revision::check_fixed;
+use crate::service::revision::{check_fixed, fixed_text};
 
 const QUOTA_BYTES: &str = "skep:quota_bytes";
 const QUOTA_ENTRIES: &str = "skep:quota_entries";
@@ -68,7 +68,8 @@ pub(crate) struct DatasourcesResponse {
 #[schema(as = skepChangeDataSourceRequest)]
 pub(crate) struct ChangeRequest {
     /// The name, which cannot change.
-    pub name: Option<String>,
+    #[schema(value_type = Option<String>)]
+    pub name: serde_json::Value,
     /// The kind of storage, which cannot change.
     #[schema(value_type = Option<String>)]
     pub storage_type: serde_json::Value,
@@ -76,7 +77,8 @@ pub(crate) struct ChangeRequest {
     #[schema(value_type = Option<String>)]
     pub encryption_mode: serde_json::Value,
     /// Refused if true.
-    pub disabled: Option<bool>,
+    #[schema(value_type = Option<bool>)]
+    pub disabled: serde_json::Value,
     /// The Uuid of a versioning policy. An empty string removes the policy, so that only the
     /// current version of each file is kept.
     pub versioning_policy_name: Option<String>,
@@ -169,15 +171,28 @@ pub(crate) async fn change(
 }
 
 fn check_fixed_fields(stored: &DatasourceMessage, sent: &ChangeRequest) -> Result<(), Failure> {
-    let name = sent.name.as_deref().unwrap_or_default();
-    check_fixed("Name", (&stored.name, name), "a datasource keeps its name")?;
-    let storage = sent.storage_type.as_str().unwrap_or_default();
-    check_fixed("StorageType", (stored.storage_type, storage), "files stay on the nodes' devices")?;
-    // Generated clients send `CLEAR` for a mode that was not set.
-    let mode = sent.encryption_mode.as_str().filter(|mode| *mode != "CLEAR").unwrap_or_default();
-    check_fixed("EncryptionMode", (stored.encryption_mode, mode), "a datasource keeps its mode")?;
-    let disabled = sent.disabled.unwrap_or_default().to_string();
+    let name = fixed_text(&sent.name).to_lowercase();
+    check_fixed("Name", (&stored.name.to_lowercase(), &name), "a datasource keeps its name")?;
+    let storage = chosen_name(&sent.storage_type, ["LOCAL", "S3"]);
+    check_fixed(
+        "StorageType",
+        (stored.storage_type, &storage),
+        "files stay on the nodes' devices",
+    )?;
+    let mode = chosen_name(&sent.encryption_mode, ["CLEAR", "MASTER"]);
+    check_fixed("EncryptionMode", (stored.encryption_mode, &mode), "a datasource keeps its mode")?;
+    let disabled = chosen_name(&sent.disabled, ["false", "true"]);
     check_fixed("Disabled", ("false", &disabled), "`skep datasource freeze` makes it read-only")
+}
+
+/// Reads a choice that is sent by name or by number. The default counts as empty, because generated
+/// clients send it for a field that was not set.
+fn chosen_name(sent: &serde_json::Value, [default, second]: [&str; 2]) -> String {
+    match fixed_text(sent).as_str() {
+        text if text == "0" || text.eq_ignore_ascii_case(default) => String::new(),
+        text if text == "1" || text.eq_ignore_ascii_case(second) => second.to_owned(),
+        text => text.to_owned(),
+    }
 }
 
 fn parse_change(sent: &ChangeRequest) -> Result<DatasourceChange, Failure> {

@@ -14,7 +14,7 @@ use super::messages::{
 };
 use super::node::{entry_node, entry_nodes, root_node};
 use crate::app::{App, Caller};
-use crate::auth::rights::{ReadTree, WriteContent, WriteTree};
+use crate::auth::rights::{Authorized, ReadTree, WriteContent, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{Context, RestRequest, RestResult, answer, answer_written};
@@ -26,6 +26,7 @@ use crate::service::content::PutRequest;
 use crate::service::files::batch::Step;
 use crate::service::files::tree::{DeleteRequest, FolderRequest, StatRequest, same_entry};
 use crate::service::jobs::{JobKind, job_name};
+use crate::service::paths::by_id::place_of_text;
 use crate::service::paths::place::Place;
 use crate::service::paths::user_path::UserPath;
 
@@ -187,14 +188,9 @@ async fn create_in_one_batch(
             Some("COLLECTION") => {
                 let at = folders.at(&path)?;
                 let place = at.subject().clone();
-                (
-                    Step::CreateFolder {
-                        at,
-                        recursive: message.recursive,
-                        mtime: micros(sent.mtime),
-                    },
-                    place,
-                )
+                // `cec scp` also names folders that exist, which only a recursive step accepts.
+                let recursive = message.recursive || is_cec(&caller.context().facts);
+                (Step::CreateFolder { at, recursive, mtime: micros(sent.mtime) }, place)
             }
             Some("LEAF") => {
                 let at = files.at(&path)?;
@@ -377,9 +373,8 @@ pub(crate) async fn restore(State(_app): State<App>, request: RestRequest) -> Re
     let mut restored = Vec::new();
     for (item, sent) in message.nodes.iter().enumerate() {
         let restore_one = async {
-            let path: UserPath = sent.path.parse()?;
             let context = caller.context().continued().for_item(item);
-            let proof = caller.at::<WriteTree>(&path)?;
+            let proof = item_to_restore(&caller, sent).await?;
             let earlier =
                 caller.service().earlier_result(&proof, proof.subject().group(), &context).await?;
             if let Some(entry) = earlier.and_then(|mut done| done.steps.pop()?.entry) {
@@ -402,6 +397,20 @@ pub(crate) async fn restore(State(_app): State<App>, request: RestRequest) -> Re
         record_finished_job(&caller, place.clone(), JobKind::Recycled, restored.len(), node_uuid)
             .await;
     Ok(answer(RestoreNodesResponse { restore_jobs }))
+}
+
+/// Finds an item by its path, or else by its id: the Java SDK's paths lack the workspace.
+async fn item_to_restore(
+    caller: &Caller,
+    sent: &SentNode,
+) -> Result<Authorized<WriteTree, Place>, Failure> {
+    let path: UserPath = sent.path.parse()?;
+    match caller.at::<WriteTree>(&path) {
+        Err(failure) if failure.code == ErrorCode::NotFound && !sent.uuid.is_empty() => {}
+        by_path => return by_path,
+    }
+    let place = place_of_text(caller, &sent.uuid).await?;
+    caller.at(place.path())
 }
 
 /// Records a completed delete or restore as a finished job. If that fails, returns no job: the

@@ -90,6 +90,7 @@ impl Service {
         if settings.host.is_empty() {
             settings = MailSettings::default();
         } else {
+            settings.site_url = address::ascii_url(&settings.site_url);
             check(&settings)?;
         }
         if !settings.user.is_empty() {

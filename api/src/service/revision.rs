@@ -5,6 +5,7 @@
 //!
 //! Clients written for Cells may drop that field. Their saves are judged by what they would do.
 
+use serde_json::Value;
 use skep_metadata::state::saved_form::SavedForm;
 use skep_metadata::system_view::SystemView;
 
@@ -33,6 +34,15 @@ pub(crate) fn check_save(
     let why = "this would also bring back a right that was revoked recently; reload it and try \
                again, send its Revision, or give that right in a save of its own";
     Err(Failure::new(ErrorCode::Conflict, why))
+}
+
+/// Reads a fixed field, which clients send in any type. What names no value is empty.
+pub(crate) fn fixed_text(sent: &Value) -> String {
+    match sent {
+        Value::String(text) => text.trim().to_owned(),
+        Value::Number(_) | Value::Bool(true) => sent.to_string(),
+        Value::Null | Value::Bool(false) | Value::Array(_) | Value::Object(_) => String::new(),
+    }
 }
 
 /// Refuses a field that a save cannot change, unless it is empty or has the stored value.

@@ -114,6 +114,20 @@ async fn only_the_java_sdk_gets_answers_without_the_fields_of_skep() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_item_is_restored_by_its_id_if_its_path_lacks_the_workspace() {
+    let node = Node::start().await;
+    let file = ok(&node, ANDROID, "POST /a/tree/create", new_node("a", "LEAF")).await;
+    ok(&node, ANDROID, "POST /a/tree/delete", new_node("a", "LEAF")).await;
+    let id = text_of(&file["Children"][0]["Uuid"]);
+    for (uuid, status) in [("", 404), (id.as_str(), 200), (id.as_str(), 400)] {
+        let item = json!({"Nodes": [{"Uuid": uuid, "Path": "/recycle_bin/a"}]});
+        assert_eq!(send(&node, ANDROID, "POST /a/tree/restore", item).await.0, status);
+    }
+    ok(&node, ANDROID, "GET /a/tree/stat/common-files/a", Value::Null).await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_clients_find_the_s3_gateway() {
     let node = Node::start().await;
     let discovery = ok(&node, CEC, "GET /a/config/discovery", Value::Null).await;
@@ -127,7 +141,7 @@ async fn the_clients_find_the_s3_gateway() {
 async fn a_node_without_a_type_or_contents_is_a_folder() {
     let node = Node::start().await;
     let create = "POST /a/tree/create";
-    for names in [&["a"][..], &["a"], &["b", "b/c"]] {
+    for names in [&["a"][..], &["a"], &["b", "b/c"], &["b", "b/c", "b/d"]] {
         let nodes: Vec<_> =
             names.iter().map(|name| json!({"Path": format!("common-files/{name}")})).collect();
         let made = ok(&node, OLD_CEC, create, json!({"Nodes": nodes})).await;

@@ -21,6 +21,9 @@ async fn a_fixed_field_is_accepted_only_as_it_is() {
         ("POST", DATASOURCE, "StorageType", json!("S3")),
         ("POST", DATASOURCE, "EncryptionMode", json!("MASTER")),
         ("POST", DATASOURCE, "Disabled", json!(true)),
+        ("POST", DATASOURCE, "Disabled", json!("true")),
+        ("POST", DATASOURCE, "StorageType", json!(1)),
+        ("PUT", "/a/user/ana", "Login", json!(1234)),
     ] {
         let shown = node.call_as(&admin, "GET", &path.replace("/roles", ""), Value::Null).await;
         let mut sent = shown.clone();
@@ -33,6 +36,15 @@ async fn a_fixed_field_is_accepted_only_as_it_is() {
     }
     node.call_as(&admin, "PUT", "/a/user/ana", json!({"Login": "Ana"})).await;
     node.call_as(&admin, "PUT", "/a/user/roles/ana", json!({"Login": "ana", "Roles": []})).await;
+    for (method, path, unchanged) in [
+        ("PUT", "/a/user/1234", json!({"Login": 1234})),
+        ("PUT", "/a/user/1234", json!({"Login": 1234})),
+        ("PUT", ROLE, json!({"Uuid": {}})),
+        ("POST", DATASOURCE, json!({"Disabled": "false", "StorageType": "local", "Name": []})),
+        ("POST", DATASOURCE, json!({"Disabled": 0, "StorageType": 0, "EncryptionMode": 0})),
+    ] {
+        node.call_as(&admin, method, path, unchanged).await;
+    }
     let renamed = json!({"Login": "anna", "Uuid": ana.id});
     for who in [&admin, &ana] {
         let answer = node.rest(&who.token, "PUT", "/a/user/anna", &renamed).await;

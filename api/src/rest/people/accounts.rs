@@ -20,7 +20,7 @@ use crate::service::people::groups::{self, GroupForm};
 use crate::service::people::identity::by_login;
 use crate::service::people::users::{self, UserForm};
 use crate::service::people::{Viewer, attributes, malformed, roles};
-use crate::service::revision::check_fixed;
+use crate::service::revision::{check_fixed, fixed_text};
 
 /// The fields to set on a user or user group. Those that are absent stay unchanged.
 #[derive(Default, Deserialize, ToSchema)]
@@ -29,7 +29,8 @@ pub(crate) struct PutUserRequest {
     /// The id. Only administrators choose the id of something new.
     uuid: String,
     /// The login, which cannot change.
-    login: Option<String>,
+    #[schema(value_type = Option<String>)]
+    login: serde_json::Value,
     /// The path of the user group that contains it.
     group_path: String,
     /// Creates or renames a user group.
@@ -99,7 +100,7 @@ pub(crate) async fn put_user(Path(login): Path<String>, request: RestRequest) ->
         return Ok(answer(UserMessage::of_group(&viewer, &group)?));
     }
     if let Some(user) = Viewer::calling(&caller)?.user_by_login(&login)? {
-        check_login(&user.login, sent.login.as_deref())?;
+        check_login(&user.login, &sent.login)?;
     }
     let form = UserForm {
         login,
@@ -128,7 +129,7 @@ pub(crate) async fn put_user_roles(Path(name): Path<String>, request: RestReques
     let caller = request.caller().await?;
     let sent: PutUserRequest = request.json()?;
     let login = Viewer::calling(&caller)?.user_named(&name)?.login;
-    check_login(&login, sent.login.as_deref())?;
+    check_login(&login, &sent.login)?;
     let listed = sent.roles.ok_or_else(|| malformed("Roles: send a list, which may be empty"))?;
     let form = roles::RolesForm {
         roles: role_ids(&listed)?,
@@ -139,8 +140,8 @@ pub(crate) async fn put_user_roles(Path(name): Path<String>, request: RestReques
     Ok(answer(UserMessage::of_user(&viewer, &by_login(&viewer.view, &login)?)?))
 }
 
-fn check_login(stored: &str, sent: Option<&str>) -> Result<(), Failure> {
-    let sent = folded_login(sent.unwrap_or_default());
+fn check_login(stored: &str, sent: &serde_json::Value) -> Result<(), Failure> {
+    let sent = folded_login(&fixed_text(sent));
     check_fixed("Login", (&folded_login(stored), &sent), "an account keeps its login")
 }
 

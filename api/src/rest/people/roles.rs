@@ -15,14 +15,15 @@ use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::rest::messages::PolicyMessage;
 use crate::service::people::roles::{self, RoleForm, TeamChange};
 use crate::service::people::{Viewer, malformed};
-use crate::service::revision::check_fixed;
+use crate::service::revision::{check_fixed, fixed_text};
 
 /// The fields to set on a role or team. Those that are absent stay unchanged.
 #[derive(Default, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase", default)]
 pub(crate) struct PutRoleRequest {
     /// The id, which cannot change.
-    uuid: Option<String>,
+    #[schema(value_type = Option<String>)]
+    uuid: serde_json::Value,
     /// The revision that was read. If it is outdated, the change is refused.
     revision: String,
     /// The name.
@@ -70,7 +71,9 @@ pub(crate) async fn put_role(Path(uuid): Path<String>, request: RestRequest) -> 
     let caller = request.caller().await?;
     let sent: PutRoleRequest = request.json()?;
     let id = role_id(&uuid)?;
-    if let Some(other) = sent.uuid.filter(|sent| role_id(sent).ok() != Some(id))
+    let other = fixed_text(&sent.uuid);
+    if !other.is_empty()
+        && role_id(&other).ok() != Some(id)
         && Viewer::calling(&caller)?.holder(id)?.is_some()
     {
         check_fixed("Uuid", (&uuid, &other), "a role keeps its id")?;

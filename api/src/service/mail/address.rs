@@ -16,6 +16,14 @@ pub(super) fn sender(text: &str) -> Result<Mailbox, AddressError> {
     Ok(Mailbox::new(mailbox.name, with_ascii_domain(mailbox.email)?))
 }
 
+/// Encodes an international URL, without a final slash. Any other text stays as it is.
+pub(super) fn ascii_url(text: &str) -> String {
+    match Url::parse(text) {
+        Ok(url) if !text.is_ascii() => url.as_str().trim_end_matches('/').to_owned(),
+        _ => text.to_owned(),
+    }
+}
+
 fn with_ascii_domain(address: Address) -> Result<Address, AddressError> {
     if address.domain().is_ascii() {
         return Ok(address);

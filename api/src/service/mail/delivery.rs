@@ -127,7 +127,7 @@ impl Service {
         outages.set_mail(outage.map(|error| error_line(error)));
         if let Err(error) = sent {
             let will_retry = !error.is_final() && mail.attempts < limits::MAIL_ATTEMPTS;
-            let error = error_line(&error);
+            let error = format!("to {}: {}", mail.to, error_line(&error));
             tracing::warn!(mail = %key.mail, %error, will_retry, "a mail was not sent");
             OutsideServer::Mail.count_failure();
             worker.failed(error);

@@ -13,12 +13,13 @@ async fn basic_credentials_may_be_utf_8_or_latin_1() {
     office.administer("PUT", "/a/user/j%C3%B6rg", json!({"Password": "Grüße aus Köln"})).await;
     let mut request = link_request(PLANS, &["Preview", "Download"]);
     request["ShareLink"]["PasswordRequired"] = true.into();
-    request["CreatePassword"] = "Grüße aus Köln".into();
+    request["CreatePassword"] = "Gru\u{308}ße aus Ko\u{308}ln".into();
     let link =
         TestShare::of(&office.node.rest(&office.ana.token, "PUT", "/a/share/link", &request).await);
     let in_link = format!("{}/dav/plan.txt", link.url);
     for (sent, is_right) in [
         ("jörg:Grüße aus Köln".as_bytes(), true),
+        ("jörg:Gru\u{308}ße aus Ko\u{308}ln".as_bytes(), true),
         (b"j\xf6rg:Gr\xfc\xdfe aus K\xf6ln".as_slice(), true),
         (b"j\xf6rg:Gr\xf6\xdfe aus K\xf6ln".as_slice(), false),
     ] {

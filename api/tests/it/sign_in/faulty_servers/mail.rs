@@ -11,7 +11,7 @@ async fn sending_as(from: &str) -> Stage {
     let stage = Stage::start().await;
     let settings = json!({
         "Host": "127.0.0.1", "Port": stage.server.local_addr().expect("an address").port(),
-        "Security": "none", "From": from, "SiteUrl": "https://files.example.org",
+        "Security": "none", "From": from, "SiteUrl": "https://büro.example",
     });
     stage.put("/a/skep/mail", settings).await;
     stage
@@ -112,6 +112,7 @@ async fn international_domains_need_no_smtputf8() {
     for address in ["files@xn--bcher-kva.example", "info@xn--mller-kva.example"] {
         assert_eq!(text.matches(address).count(), 2, "in the envelope and the header: {text}");
     }
+    assert!(text.contains("https://xn--bro-hoa.example/"), "{text}");
     assert!(text.is_ascii() && queued(&stage.node) == 0, "{text}");
     stage.node.stop().await;
 }
