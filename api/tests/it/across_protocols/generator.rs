@@ -67,8 +67,25 @@ pub(super) fn draw(seed: u64, count: usize) -> Vec<Step> {
     add_app_steps(&mut dice, &mut steps);
     if has_departure {
         steps.extend(departure::draw(&mut dice));
+    } else {
+        add_visitor_step(&mut dice, &mut steps);
     }
     steps
+}
+
+/// Lets a link's visitor upload to a name that the steps have used.
+fn add_visitor_step(dice: &mut Dice, steps: &mut Vec<Step>) {
+    let mut choices = Vec::new();
+    for step in steps.iter() {
+        if let Step::Write { by, at } = *step
+            && at.name.top() != at.name
+        {
+            choices.push(Step::DropIn { user: by.user, at });
+        }
+    }
+    if !choices.is_empty() {
+        steps.push(dice.pick(&choices));
+    }
 }
 
 /// Lets apps act on files that the steps have written. They come last, when files have a history.

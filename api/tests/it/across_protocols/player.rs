@@ -4,6 +4,7 @@
 
 mod administration;
 mod apps;
+mod drop_box;
 mod files;
 mod handed_shares;
 mod leaving;
@@ -100,6 +101,7 @@ impl<'a> Player<'a> {
             Step::SetAccess { user, view, is_open } => self.set_access(user, view, is_open).await,
             Step::SetSuspended { user, is_suspended } => self.suspend(user, is_suspended).await,
             Step::InApp { user, at, action } => self.in_app(user, at, action).await,
+            Step::DropIn { user, at } => self.drop_in(user, at).await,
             Step::Leave(departure) => self.leave(departure).await,
             Step::RestoreAsHeir { leaver } => self.restore_as_heir(leaver).await,
             Step::Recover { user, at, as_heir } => self.recover(user, at, as_heir).await,

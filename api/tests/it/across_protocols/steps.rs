@@ -108,6 +108,8 @@ pub(super) enum Step {
     EmptyBucket { user: User, bucket: Bucket },
     /// Creates a read-only cell with one member, or else a public link.
     Share { user: User, at: Spot, member: Option<User> },
+    /// A visitor of the user's new link to the folder sends an empty file, and then its content.
+    DropIn { user: User, at: Spot },
     /// Acts on a file in one of Nextcloud's apps.
     InApp { user: User, at: Spot, action: AppAction },
     /// The administrator closes to `whom` what `user` has at a name.
