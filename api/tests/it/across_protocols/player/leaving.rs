@@ -90,7 +90,7 @@ impl Player<'_> {
     ) -> Result<(), Fault> {
         let Departure { user, heir, is_deleted, .. } = departure;
         let area = Area::Home(user);
-        let reader = heir.and(self.oracle.unrestricted_holder(user));
+        let reader = heir.and_then(|_| self.oracle.unrestricted_holder(user));
         let versions = self.versions_in(area);
         let protocols = Protocol::ALL.into_iter().cycle();
         for ((place, version, content), via) in versions.iter().zip(protocols) {
