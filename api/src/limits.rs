@@ -32,11 +32,15 @@ pub const JOB_STEP_WAIT: Duration = Duration::from_secs(10);
 /// The wait for a small body, after which its upload notes the entries on its path.
 pub const PROMPT_BODY_WAIT: Duration = Duration::from_millis(50);
 
-/// The time for which the authentication of a small upload waits for its body.
+/// The time for which the authentication of a request waits for a small body.
 pub const EARLY_BODY_WAIT: Duration = Duration::from_millis(2);
 
-/// The number of pairs of credentials and folder whose datasource a node remembers.
+/// The number of pairs of credentials and path whose groups a node remembers.
 pub const GROUP_GUESSES_MAX: usize = 50_000;
+/// The number of datasources' groups whose read ids a request fetches on a guess.
+pub(crate) const GUESSED_GROUPS_MAX: usize = 16;
+/// The time after which a slow request fetches a read id again. No guarantee depends on it.
+pub(crate) const READ_ID_KEPT: Duration = Duration::from_millis(500);
 /// The idle timeout while receiving a body.
 pub const BODY_SILENCE: Duration = Duration::from_secs(60);
 /// The timeout for receiving a small body, or the start of any buffered body.
@@ -257,17 +261,23 @@ pub const FEED_HEARTBEAT: Duration = Duration::from_secs(15);
 pub const FEED_PAUSE: Duration = Duration::from_millis(20);
 /// The same interval on a node that has no replica of the group.
 pub const REMOTE_FEED_PAUSE: Duration = Duration::from_millis(100);
+/// The same interval for each waiting follower. Every change wakes them all, if only briefly.
+pub(crate) const FEED_PAUSE_PER_FOLLOWER: Duration = Duration::from_micros(25);
+/// The number of pages that a node keeps for the followers of one group.
+pub(crate) const SHARED_PAGES_MAX: usize = 256;
+/// The memory of those pages together.
+pub(crate) const SHARED_PAGES_BYTES: usize = 2 << 20;
 /// The number of changed entries after which a node's watch on a group wakes all its followers.
 pub const WATCHED_ENTRIES_MAX: usize = 4_096;
 /// The feed polling interval while no replica can notify the node.
 pub const FEED_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The time for which rendered metrics are cached.
 pub const METRICS_SHARED: Duration = Duration::from_millis(200);
-/// The maximum number of change streams, sockets and long polls per node.
+/// The default limit on change streams, sockets and long polls per node.
 pub const FEEDS_OPEN: usize = 1_024;
 /// The number of feeds per user that are exempt from the fairness rule.
 pub const FEEDS_MODEST: usize = 16;
-/// The number of feeds that an account gets even if others have opened [`FEEDS_OPEN`].
+/// The number of feeds that an account gets even if others have reached the node's limit.
 pub const FEEDS_ALLOWANCE: usize = 8;
 /// The maximum number of unauthenticated event sockets.
 pub const ANONYMOUS_SOCKETS: usize = 256;
@@ -464,6 +474,8 @@ pub const AUDIT_LINES_COUNTED: u64 = 2_000_000;
 pub const AUDIT_EXPORT_LEEWAY_MICROS: u64 = 60_000_000;
 /// The maximum number of audit lines in an XLSX file.
 pub const AUDIT_WORKBOOK_ROWS: usize = 2_000_000;
+/// The maximum number of audit lines in an XLSX file of an encrypted cluster.
+pub(crate) const AUDIT_WORKBOOK_ROWS_IN_MEMORY: usize = 20_000;
 /// The maximum number of XLSX files that a node builds at the same time.
 pub const AUDIT_WORKBOOKS_AT_ONCE: usize = 2;
 /// The number of examples that a dry run gives for each effect.

@@ -45,6 +45,7 @@ use crate::converter::ConverterTask;
 use crate::error_code::{ErrorCode, Failure};
 use crate::ports::peer_requests::{LiveNodes, PeerRequest};
 use crate::ports::protocols::ProtocolMeters;
+use crate::request::read_ids::CommandInFlight;
 pub use backup::{BackupScheduleStatus, BackupStatus, RunningBackupStatus};
 pub use cluster::{ActionMode, ClusterAction, NewDatasource, PreparedAction};
 pub use node_details::{NodeSetup, ProtocolStatus, TransferStatus};
@@ -141,6 +142,7 @@ impl Written {
         command: impl Into<Proposal>,
         deadline: Instant,
     ) -> Result<Proposed, ProposeError> {
+        let _in_flight = CommandInFlight::begin();
         self.content.commit(command.into(), deadline).await
     }
 }
@@ -281,6 +283,11 @@ pub trait NodePort: Send + Sync {
 
     /// Renders all metrics in the Prometheus text format, with help texts.
     fn metrics_text(&self) -> String;
+
+    /// Returns the key for all that is written to this node's disks, if the cluster is encrypted.
+    fn disk_key(&self) -> Option<skep_cipher::DiskKey> {
+        None
+    }
 
     /// Returns the key that seals secrets in the metadata. All nodes have the same one.
     fn sealing_key(&self) -> zeroize::Zeroizing<[u8; 32]>;

@@ -11,7 +11,7 @@ pub(crate) mod cookies;
 pub(crate) mod dav_address;
 pub(crate) mod facts;
 pub(crate) mod headers;
-pub(crate) mod read_ahead;
+pub(crate) mod read_ids;
 pub(crate) mod sync_request;
 pub mod transfer_retry;
 pub(crate) mod upload_buffers;

@@ -36,6 +36,7 @@ use crate::request::context::Transport;
 mod activity;
 mod connection;
 mod early_body;
+mod group_guesses;
 mod head_timer;
 pub mod health;
 mod http2;

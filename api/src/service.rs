@@ -24,7 +24,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::limits::{SIGN_INS, SIGN_INS_PERIOD, USER_CREATIONS, USER_CREATIONS_PERIOD};
 use crate::ports::{ChunkIo, Clock, NodePort, Random};
 use crate::request::context::RequestContext;
-use crate::request::read_ahead::GroupGuesses;
+use crate::request::read_ids::RequestMetadata;
 use crate::service::collected_size::CollectedSize;
 
 pub(crate) mod access;
@@ -109,10 +109,10 @@ impl std::fmt::Debug for ServiceState {
 /// The state that the clones of a [`Service`] share. Every download holds such a clone.
 pub struct ServiceState {
     parts: Arc<ServiceParts>,
+    metadata: RequestMetadata,
     /// The home folders that are known to exist, by user and workspace. Each is valid for one
     /// revision of its user, because a hand-over moves the folder away.
     homes: Arc<Mutex<BTreeMap<(RecordId, RecordId), u64>>>,
-    pub(crate) group_guesses: Arc<GroupGuesses>,
     page_hints: Arc<page_hints::PageHints>,
     creations: Arc<Rate<RecordId>>,
     sign_ins: Arc<Rate<(RecordId, IpAddr)>>,
@@ -133,9 +133,9 @@ impl Service {
         Self(Arc::new(ServiceState {
             audit_queue: Arc::new(audit::queue::AuditQueue::new(parts.metadata.clone())),
             recent_reads: Arc::default(),
+            metadata: RequestMetadata(parts.metadata.clone()),
             parts: Arc::new(parts),
             homes: Arc::default(),
-            group_guesses: Arc::default(),
             page_hints: Arc::default(),
             creations: Arc::new(Rate::new(
                 Limit::UserCreations,
@@ -162,8 +162,8 @@ impl Service {
         &self.scan_turns
     }
 
-    pub(crate) fn metadata(&self) -> &Metadata {
-        &self.parts.metadata
+    pub(crate) fn metadata(&self) -> &RequestMetadata {
+        &self.0.metadata
     }
 
     pub(crate) fn audit_queue(&self) -> &audit::queue::AuditQueue {

@@ -26,6 +26,15 @@ pub const WAITING_COMMANDS: &str = "skep_raft_waiting_commands";
 /// Read ids fetched, by `group`; many reads share one.
 pub const READ_IDS_TOTAL: &str = "skep_raft_read_ids_total";
 
+/// Calls to other nodes, by `kind`. Elections, snapshots and administration are not counted.
+pub const PEER_CALLS_TOTAL: &str = "skep_peer_calls_total";
+
+/// Writes to the connections of lines. Calls or replies that are ready together share one.
+pub(crate) const PEER_SENDS_TOTAL: &str = "skep_peer_sends_total";
+
+/// Reads that could not use their request's read id.
+pub(crate) const READ_FALLBACKS_TOTAL: &str = "skep_raft_read_fallbacks_total";
+
 /// Entries applied to the local state, by `group`.
 pub const APPLIED_ENTRIES_TOTAL: &str = "skep_raft_applied_entries_total";
 
@@ -86,6 +95,16 @@ pub fn describe() {
         READ_IDS_TOTAL,
         "Read ids fetched from leaders, by group; many reads share one."
     );
+    describe_counter!(
+        PEER_CALLS_TOTAL,
+        "Calls to other nodes, by kind: append, heartbeat, propose, standings (read rounds), \
+         read_id (reads that no round served), lookup, query, status or shard."
+    );
+    describe_counter!(
+        PEER_SENDS_TOTAL,
+        "Writes of small metadata calls and replies to other nodes; many share one."
+    );
+    describe_counter!(READ_FALLBACKS_TOTAL, "Reads that could not use their request's read id.");
     describe_counter!(APPLIED_ENTRIES_TOTAL, "Entries applied to the state here, by group.");
     describe_counter!(SNAPSHOTS_BUILT_TOTAL, "Snapshots built here, by group.");
     describe_counter!(

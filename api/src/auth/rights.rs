@@ -32,6 +32,7 @@ use crate::auth::authenticator::SignedIn;
 use crate::auth::gate;
 use crate::error_code::{AuditRule, ErrorCode, Failure};
 use crate::limits;
+use crate::request::read_ids;
 use crate::service::audit::refused_item::refused_at;
 use crate::service::paths::place::Place;
 use crate::service::paths::user_path::UserPath;
@@ -223,7 +224,18 @@ impl<A: Action, S: Subject> Authorized<A, S> {
         deadline: Instant,
     ) -> Result<(), Failure> {
         let view = metadata.system(deadline).await?;
+        read_ids::forget();
         self.clearance = self.decide_again(&view, now_micros)?;
+        Ok(())
+    }
+
+    /// Repeats the decision if `view` is newer. The view need not be confirmed by its group, so the
+    /// proof must still be renewed at the same time as before.
+    pub(crate) fn catch_up(&mut self, view: &SystemView, now_micros: u64) -> Result<(), Failure> {
+        if view.index()? > self.clearance.index {
+            let decided_at = self.clearance.decided_at;
+            self.clearance = Clearance { decided_at, ..self.decide_again(view, now_micros)? };
+        }
         Ok(())
     }
 

@@ -15,13 +15,12 @@ use skep_metadata::wire::meta::v1::{ConnectorRecord, UserRecord};
 use skep_placement::ids::RecordId;
 use tokio::time::{Instant, sleep};
 
-use super::Connector;
 use super::accounts::ConnectorAccounts;
 use super::error::ConnectorError;
-use super::ldap::{DirectoryUse, LdapDirectory};
+use super::ldap::{LdapDirectory, SoughtName};
 use super::person::OutsidePerson;
 use super::refused::RefusedPasswords;
-use super::turns::ConnectorTurns;
+use super::{Connector, Connectors};
 use crate::app::App;
 use crate::auth::attempts::{Attempts, Pace};
 use crate::auth::authenticator::wrong_password;
@@ -29,14 +28,14 @@ use crate::auth::remembered::{Recall, RememberedPasswords, StoredPassword};
 use crate::error_code::Failure;
 use crate::ports::Random;
 use crate::request::context::RequestContext;
+use crate::request::read_ids;
 use crate::secret::Secret;
 use crate::service::people::identity::record_id;
 use crate::{limits, metrics};
 
-/// The counts, queues and caches for the passwords that directories check.
+/// The counts and caches for the passwords that directories check.
 pub(super) struct DirectoryPasswords {
     attempts: Attempts,
-    turns: ConnectorTurns,
     remembered: RememberedPasswords,
     refused: RefusedPasswords,
     /// The user to whom each typed name last led. The name need not be the account's login.
@@ -47,7 +46,6 @@ impl DirectoryPasswords {
     pub(super) fn new(random: &dyn Random) -> Self {
         Self {
             attempts: Attempts::default(),
-            turns: ConnectorTurns::default(),
             remembered: RememberedPasswords::new(random, limits::PASSWORDS_REMEMBERED)
                 .lasting(limits::DIRECTORY_PASSWORD_REMEMBERED),
             refused: RefusedPasswords::new(random, limits::PASSWORDS_REMEMBERED),
@@ -84,7 +82,7 @@ pub(crate) struct DirectorySignIn<'a> {
     context: &'a RequestContext,
     password: &'a Secret,
     purpose: PasswordUse,
-    name: String,
+    name: SoughtName,
     /// The id that the entry must have, or empty.
     subject: String,
     directories: Vec<Connector>,
@@ -101,22 +99,24 @@ impl<'a> DirectorySignIn<'a> {
         context: &'a RequestContext,
     ) -> Result<Option<Self>, Failure> {
         // Windows puts the domain and a backslash before the name.
-        let mut name = folded_login(login.rsplit('\\').next().unwrap_or(login).trim());
+        let mut name = SoughtName::new(login.rsplit('\\').next().unwrap_or(login).trim());
         let user = view.user_by_login(login)?;
-        let user = if user.is_some() { user } else { view.user_by_login(&name)? };
+        let user = if user.is_some() { user } else { view.user_by_login(&name.folded)? };
         let mut subject = String::new();
         if let Some(user) = &user {
             let Some(link) = &user.connected else { return Ok(None) };
-            name = folded_login(&user.login);
+            name.folded = folded_login(&user.login);
+            name.likely_subject.clone_from(&link.subject);
             if purpose == PasswordUse::Confirmation {
-                name = folded_login(&link.login);
+                name.folded = folded_login(&link.login);
                 subject.clone_from(&link.subject);
             }
         }
         let mut directories = Connector::all(view)?;
         directories.retain(|it| it.settings.is_directory() && !it.settings.disabled);
         directories.retain(|it| user.as_ref().is_none_or(|user| it.owns(user)));
-        let applies = !directories.is_empty() && (1..=limits::NAME_BYTES).contains(&name.len());
+        let applies =
+            !directories.is_empty() && (1..=limits::NAME_BYTES).contains(&name.folded.len());
         Ok(applies.then_some(Self {
             app,
             view,
@@ -132,7 +132,7 @@ impl<'a> DirectorySignIn<'a> {
     /// Returns the account whose password this is, and a view that contains it.
     pub(crate) async fn check(self) -> Result<(UserRecord, SystemView), Failure> {
         let (shared, remote) = (self.shared(), self.context.remote);
-        shared.attempts.check(&self.name, remote, Instant::now())?;
+        shared.attempts.check(&self.name.folded, remote, Instant::now())?;
         if let Some(user) = self.recall(self.view)? {
             return Ok((user, self.view.clone()));
         }
@@ -142,12 +142,13 @@ impl<'a> DirectorySignIn<'a> {
     /// Lets the first directory that knows the name decide, and counts the attempt. It is counted
     /// only with its verdict, so clients that give up on a hanging server are not locked out.
     async fn ask_all(&self) -> Result<(UserRecord, SystemView), Failure> {
-        let DirectoryPasswords { attempts, turns, .. } = self.shared();
+        let attempts = &self.shared().attempts;
+        let Connectors { directory_turns, servers, .. } = self.app.connectors();
         let remote = self.context.remote;
         let service = self.app.service();
         let mut outage = None;
         for connector in &self.directories {
-            let _turn = match turns.wait(&connector.record.name, remote).await {
+            let _turn = match directory_turns.wait(&connector.record.name, remote).await {
                 Ok(turn) => turn,
                 Err(busy) => {
                     outage = Some(busy);
@@ -155,6 +156,7 @@ impl<'a> DirectorySignIn<'a> {
                 }
             };
             // An earlier request of the same burst may have verified the password meanwhile.
+            read_ids::forget();
             let view = service.metadata().system(self.context.continued().deadline()).await?;
             if let Some(user) = self.recall(&view)? {
                 return Ok((user, view));
@@ -162,9 +164,10 @@ impl<'a> DirectorySignIn<'a> {
             if attempts.pace(remote, Instant::now()) == Pace::AfterPause {
                 sleep(limits::ATTEMPT_PAUSE).await;
             }
-            attempts.check(&self.name, remote, Instant::now())?;
+            attempts.check(&self.name.folded, remote, Instant::now())?;
             let secret = connector.secret(service)?;
-            let verdict = connector.ask(service, Box::pin(self.ask(connector, &secret)));
+            let verdict = servers.ask(connector, &secret, |it| self.ask(connector, it));
+            let verdict = connector.ask(service, Box::pin(verdict));
             let person = match verdict.await {
                 Ok(DirectoryVerdict::Right(person)) => Some(person),
                 Ok(DirectoryVerdict::Wrong) => None,
@@ -174,10 +177,10 @@ impl<'a> DirectorySignIn<'a> {
                     continue;
                 }
             };
-            attempts.begin(&self.name, remote, Instant::now())?;
+            attempts.begin(&self.name.folded, remote, Instant::now())?;
             metrics::sign_in("directory", person.is_some());
             let person = person.ok_or_else(wrong_password)?;
-            attempts.succeeded(&self.name, remote);
+            attempts.succeeded(&self.name.folded, remote);
             let accounts =
                 ConnectorAccounts { service, connector, view: &view, context: self.context };
             let admitted = accounts.admit(&person).await?;
@@ -185,8 +188,8 @@ impl<'a> DirectorySignIn<'a> {
             return Ok(admitted);
         }
         outage.map_or(Ok(()), Err)?;
-        attempts.begin(&self.name, remote, Instant::now())?;
-        attempts.mark_unknown(&self.name, remote);
+        attempts.begin(&self.name.folded, remote, Instant::now())?;
+        attempts.mark_unknown(&self.name.folded, remote);
         metrics::sign_in("directory", false);
         Err(wrong_password())
     }
@@ -194,10 +197,8 @@ impl<'a> DirectorySignIn<'a> {
     async fn ask(
         &self,
         connector: &Connector,
-        secret: &Secret,
+        directory: LdapDirectory,
     ) -> Result<DirectoryVerdict, ConnectorError> {
-        let directory =
-            LdapDirectory::open(&connector.settings, secret, DirectoryUse::SignIn).await?;
         let Some(entry) = directory.find(&self.name).await? else {
             return Ok(DirectoryVerdict::Unknown);
         };
@@ -217,7 +218,7 @@ impl<'a> DirectorySignIn<'a> {
     }
 
     fn recall(&self, view: &SystemView) -> Result<Option<UserRecord>, Failure> {
-        let id = self.shared().users().get(&self.name).copied();
+        let id = self.shared().users().get(&self.name.folded).copied();
         let Some(id) = id.filter(|_| self.purpose == PasswordUse::Basic) else { return Ok(None) };
         let (cache, remote) = (&self.shared().remembered, self.context.remote);
         Ok(view.user(id)?.filter(|user| {
@@ -233,7 +234,7 @@ impl<'a> DirectorySignIn<'a> {
         if users.len() >= limits::PASSWORDS_REMEMBERED {
             users.clear();
         }
-        users.insert(self.name.clone(), record_id(&user.id));
+        users.insert(self.name.folded.clone(), record_id(&user.id));
     }
 
     /// Returns a text that differs between users, and changes with the settings of their directory.

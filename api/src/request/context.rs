@@ -18,7 +18,6 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::ports::Random;
 use crate::request::conditions::RequestConditions;
-use crate::request::read_ahead::ReadAhead;
 use crate::request::sync_request::SyncRequest;
 
 /// The header that lets a client retry a request without having it executed twice.
@@ -60,12 +59,10 @@ pub struct RequestContext {
     /// True if copied files keep their ETags, because the copy stands in for a move. This needs
     /// level 3.
     pub(crate) keeps_version_ids: bool,
-    /// Present if the request only reads.
-    pub(crate) read_ahead: Option<Arc<ReadAhead>>,
     /// Present if the request names a path in a sync folder.
     pub(crate) sync: Option<Arc<SyncRequest>>,
-    /// True if the whole body had arrived before the caller was authenticated.
-    pub(crate) has_early_body: bool,
+    /// True if the client sends its body only once the server begins to read it.
+    pub(crate) awaits_continue: bool,
     asker: Arc<ClientIdentity>,
     /// The time from a fresh start to the deadline.
     wait: Duration,
@@ -197,9 +194,8 @@ impl RequestContext {
             even_if_frozen: false,
             save_step_at: None,
             keeps_version_ids: false,
-            read_ahead: None,
             sync: None,
-            has_early_body: false,
+            awaits_continue: false,
             asker: Arc::default(),
             wait: limits::METADATA_WAIT,
             deadline: Instant::now() + limits::METADATA_WAIT,

@@ -9,7 +9,7 @@ use axum::body::HttpBody;
 use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
 use futures_util::future::BoxFuture;
-use http::header::{CONNECTION, HOST, X_CONTENT_TYPE_OPTIONS};
+use http::header::{CONNECTION, EXPECT, HOST, X_CONTENT_TYPE_OPTIONS};
 use http::{HeaderName, HeaderValue, Method, StatusCode, Uri, Version};
 use percent_encoding::percent_decode;
 use skep_admission::boxed;
@@ -18,6 +18,7 @@ use skep_admission::fair_share::Meter;
 use skep_admission::log_allowance::LogAllowance;
 use tokio::time::Instant;
 
+use super::group_guesses::GroupGuesses;
 use super::random_stock::RandomStock;
 use super::request_span::SpanFields;
 use super::responder::{RequestSource, Responder};
@@ -40,7 +41,7 @@ use crate::request::context::{
 };
 use crate::request::facts::{facts_of, path_fact, path_without_secrets};
 use crate::request::headers::find;
-use crate::request::read_ahead::ReadAhead;
+use crate::request::read_ids::ReadIds;
 use crate::request::sync_request::SyncRequest;
 use crate::{limits, metrics, s3};
 
@@ -53,6 +54,7 @@ pub(super) struct Middleware {
     allowance: LogAllowance,
     random: RandomStock,
     cec_retries: Arc<s3::CecRetries>,
+    guesses: GroupGuesses,
 }
 
 impl Responder for Middleware {
@@ -74,6 +76,7 @@ impl Middleware {
             allowance: LogAllowance::default(),
             random,
             cec_retries: Arc::default(),
+            guesses: GroupGuesses::default(),
         })
     }
 
@@ -98,7 +101,8 @@ impl Middleware {
         };
         context.connection = source.connection;
         let cec_attempt = self.cec_retries.begin(app, s3_address.as_ref(), &mut request, &context);
-        context.has_early_body = early_body::receive(&mut request).await;
+        let read_ids = ReadIds::default();
+        let has_whole_body = early_body::receive(&mut request, &read_ids).await;
         let target = destination(&request).to_vec();
         let fields = Arc::new(SpanFields {
             id: Arc::clone(&context.request_id),
@@ -110,13 +114,17 @@ impl Middleware {
         let interface = if s3_address.is_some() { Interface::S3 } else { Interface::of_path(path) };
         let admitted = admit_stranger(app, &context).map_err(RestFailure);
         let peer = source.peer;
+        // An S3 request may name its bucket in the host.
+        let full_path = if s3_address.is_some() { context.facts.path.as_str() } else { path };
+        let guess = self.guesses.guess(&request, full_path, has_whole_body);
+        read_ids.guess(guess.groups.clone());
         let answer = async {
             let protocol = app.service().node().protocols().get(interface);
             let _open = protocol.map(ProtocolMeter::open);
             let response = match admitted {
                 Ok(()) => {
                     let handler = || self.routes.answer(request, s3_address, &context);
-                    run_metered(app, &context, &fields, peer, handler).await
+                    read_ids.clone().scope(run_metered(app, &context, &fields, peer, handler)).await
                 }
                 Err(refusal) => refusal.into_response(),
             };
@@ -127,6 +135,9 @@ impl Middleware {
             response
         };
         let mut response = Arc::clone(&fields).around(answer).await;
+        if context.is_signed_in() {
+            self.guesses.learn(&guess, &read_ids.into_first_groups());
+        }
         if let Some(attempt) = cec_attempt {
             attempt.answered(&response);
         }
@@ -168,8 +179,7 @@ impl Middleware {
             context.sync = SyncRequest::of(request).map(Arc::new);
         }
         context.operator = request.extensions_mut().remove();
-        let service = app.service();
-        context.read_ahead = ReadAhead::begin(&service.group_guesses, service.metadata(), request);
+        context.awaits_continue = request.headers().contains_key(EXPECT);
         Ok((context, s3_address))
     }
 }

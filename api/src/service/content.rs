@@ -17,7 +17,7 @@ use tokio::time::Instant;
 use self::extras::PutExtras;
 use self::upload_pin::{UploadPin, arrives_promptly};
 use super::{Service, id_bytes};
-use crate::auth::rights::{Action, Authorized, WriteContent};
+use crate::auth::rights::{Authorized, WriteContent};
 use crate::error_code::{ErrorCode, Failure};
 use crate::metrics;
 use crate::ports::{ByteStream, ContentWriteRequest, Written};
@@ -35,7 +35,9 @@ mod open_file;
 pub(crate) mod quota;
 pub(crate) mod resumable;
 mod reuse;
+mod short_upload;
 mod text;
+pub(crate) mod unrestored;
 pub(super) mod upload_pin;
 
 pub use open_file::{OpenFile, OpenRequest};
@@ -73,6 +75,14 @@ pub struct PutResult {
     pub entry: Entry,
     /// True for a new file, false for a new version of an existing file.
     pub created: bool,
+}
+
+/// An upload that is ready for its commit.
+struct StoredBody {
+    pin: UploadPin,
+    written: Written,
+    /// The start of the transfer.
+    begun: Instant,
 }
 
 impl Service {
@@ -126,24 +136,12 @@ impl Service {
             return Ok(put);
         }
         self.ensure_home(&mut proof, context).await?;
-        // Inline bodies are so small that an early check would save nothing. The commit checks
-        // them.
-        let inline = request.expected_length.filter(|length| *length <= INLINE_LENGTH_BYTES_MAX);
-        let mut pin = UploadPin::AT_COMMIT;
-        if let Some(length) = inline {
-            if !arrives_promptly(&mut body, length).await {
-                pin = Box::pin(self.take_pin(&mut proof, context)).await?.0;
-            }
+        let StoredBody { pin, written, begun } = if short_upload::applies(&request, context) {
+            Box::pin(short_upload::store(self, &mut proof, &request, &extras, body, context))
+                .await?
         } else {
-            (pin, body) =
-                Box::pin(self.check_before_body(&mut proof, &request, body, context)).await?;
-        }
-        if extras.implicit_parents && pin.folder.is_some() {
-            pin = Box::pin(self.loosened(pin, proof.subject(), context)).await?;
-        }
-        let (begun, body) = (Instant::now(), self.arriving.limit(proof.quotas(), body));
-        let writing = write_request(&proof, &request, &extras, context);
-        let written = self.write_body(&proof, writing, body).await?;
+            self.check_and_store(&mut proof, &request, &extras, body, context).await?
+        };
         let context = context.after_transfer(begun.elapsed());
         if let Some(fault) = self.checksum_fault(&request, &written) {
             return Err(fault);
@@ -169,14 +167,47 @@ impl Service {
         Ok(PutResult { entry, created })
     }
 
-    /// Refuses a long upload that cannot succeed. Limits a body of unknown length to the quota.
+    /// Checks an upload, and then stores its body. Limits a body of unknown length to the quota.
+    async fn check_and_store(
+        &self,
+        proof: &mut Authorized<WriteContent, Place>,
+        request: &PutRequest,
+        extras: &PutExtras,
+        mut body: ByteStream,
+        context: &RequestContext,
+    ) -> Result<StoredBody, Failure> {
+        // Inline bodies are so small that an early check would save nothing. The commit checks
+        // them.
+        let inline = request.expected_length.filter(|length| *length <= INLINE_LENGTH_BYTES_MAX);
+        let mut pin = UploadPin::AT_COMMIT;
+        if let Some(length) = inline {
+            if !arrives_promptly(&mut body, length).await {
+                pin = Box::pin(self.take_pin(proof, context)).await?.0;
+            }
+        } else {
+            let growth;
+            (pin, growth) = Box::pin(self.check_before_body(proof, request, context)).await?;
+            if request.expected_length.is_none() {
+                body = self.within_quota(proof, growth, body)?;
+            }
+        }
+        if extras.implicit_parents && pin.folder.is_some() {
+            pin = Box::pin(self.loosened(pin, proof.subject(), context)).await?;
+        }
+        let begun = Instant::now();
+        let body = self.arriving.limit(proof.quotas(), body);
+        let writing = write_request(proof, request, extras, context);
+        let written = self.write_body(proof.subject(), writing, body).await?;
+        Ok(StoredBody { pin, written, begun })
+    }
+
+    /// Takes the pin of a long upload, and refuses the upload if it cannot succeed.
     async fn check_before_body(
         &self,
         proof: &mut Authorized<WriteContent, Place>,
         request: &PutRequest,
-        mut body: ByteStream,
         context: &RequestContext,
-    ) -> Result<(UploadPin, ByteStream), Failure> {
+    ) -> Result<(UploadPin, Growth), Failure> {
         let (pin, found) = self.take_pin(proof, context).await?;
         let growth = if proof.who().identity().link {
             Box::pin(self.check_not_used_up(proof.subject().workspace(), context.deadline()))
@@ -196,18 +227,16 @@ impl Service {
         };
         self.refuse_over_quota(proof, Growth { bytes: request.expected_length, ..growth }, context)
             .await?;
-        if request.expected_length.is_none() {
-            body = self.within_quota(proof, growth, body)?;
-        }
-        Ok((pin, body))
+        Ok((pin, growth))
     }
 
-    async fn write_body<A: Action>(
+    async fn write_body(
         &self,
-        proof: &Authorized<A, Place>,
+        place: &Place,
         writing: ContentWriteRequest,
         body: ByteStream,
     ) -> Result<Written, Failure> {
+        let body = short_upload::reading_ahead(self, &writing, body);
         let counted: ByteStream = Box::pin(body.inspect(|piece| {
             if let Ok(bytes) = piece {
                 metrics::received(u64::try_from(bytes.len()).unwrap_or(u64::MAX));
@@ -216,7 +245,7 @@ impl Service {
         self.chunks()
             .write(writing, counted)
             .await
-            .map_err(|error| Failure::from(error).at(&proof.subject().path().to_string()))
+            .map_err(|error| Failure::from(error).at(&place.path().to_string()))
     }
 
     fn checksum_fault(&self, request: &PutRequest, written: &Written) -> Option<Failure> {

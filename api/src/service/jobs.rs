@@ -22,6 +22,7 @@ use crate::limits;
 use crate::request::account;
 use crate::request::context::RequestContext;
 use crate::request::facts::for_the_record;
+use crate::request::read_ids;
 use crate::service::files::transfer::TransferRequest;
 use crate::service::files::transfer::check_move;
 use crate::service::history::restore::RestorePoint;
@@ -324,6 +325,7 @@ impl Service {
     async fn job_when_ended(&self, id: RecordId, until: Instant) -> Result<JobRecord, Failure> {
         let mut changed = self.metadata().watch_system();
         loop {
+            read_ids::forget();
             changed.borrow_and_update();
             let job = self
                 .metadata()
@@ -357,6 +359,8 @@ impl Service {
         let mut facts = for_the_record(request);
         let is_large = parameters_json.len() > limits::LARGE_JOB_BYTES;
         let turn = self.scan_turns().wait(ScanKind::JobBacklog).await?;
+        // The backlog must include the job of the previous turn.
+        read_ids::forget();
         let (context, account) = (&context.continued(), account::bytes());
         let view = if kind.has_work() {
             let view = self.metadata().system(context.deadline()).await?;

@@ -1,10 +1,11 @@
 //! Proposes commands on behalf of a caller. All such commands go through this module.
 //!
-//! Invariant: each attempt is authorized against a fresh view. The command carries the caller's
-//! *reach* (the rights in each folder) and the *revision of rights* at which it was computed, a
-//! number that grows with each change of rights. A group that has seen a later revision rejects the
-//! command without effect. The command is then reauthorized and retried, so the caller sees an
-//! error only if the right was really lost.
+//! Invariant: each attempt is authorized against a view that was confirmed after the request's last
+//! byte and after its previous command. The command carries the caller's *reach* (the rights in
+//! each folder) and the *revision of rights* at which it was computed, a number that grows with
+//! each change of rights. A group that has seen a later revision rejects the command without
+//! effect. The command is then reauthorized and retried, so the caller sees an error only if the
+//! right was really lost.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -182,12 +183,7 @@ impl Service {
         self.add_device_room(&mut command, proof.subject());
         self.prepare_save(&proof, &mut command, context).await?;
         let deadline = context.deadline();
-        // The view behind the proof was read after an early body, so it is fresh enough.
-        let local = context.has_early_body.then(|| self.metadata().system_stale());
-        match local.filter(|view| view.index().is_ok_and(|index| index >= proof.index())) {
-            Some(view) => self.authorize_in(view, &proof, &mut command, deadline).await?,
-            None => Box::pin(self.authorize(&proof, &mut command, deadline)).await?,
-        };
+        Box::pin(self.authorize(&proof, &mut command, deadline)).await?;
         let owned = (self.clone(), Arc::clone(&proof));
         let proposal = Proposal::renewable(command, move |mut command| {
             let (service, proof) = owned.clone();
@@ -245,16 +241,6 @@ impl Service {
         } else {
             self.metadata().system(deadline).await?
         };
-        self.authorize_in(view, proof, command, deadline).await
-    }
-
-    async fn authorize_in<A: Action, S: Subject>(
-        &self,
-        view: SystemView,
-        proof: &Authorized<A, S>,
-        command: &mut Command,
-        deadline: Instant,
-    ) -> Result<SystemView, Failure> {
         proof.authorize_command(&view, self.now_micros(), command)?;
         gate::refuse_lock_out(&view, proof.who(), command)?;
         if let Some(session) = proof.who().link_session().filter(|_| is_write(A::ACTION))

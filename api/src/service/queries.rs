@@ -6,7 +6,7 @@
 use std::pin::pin;
 
 use futures_util::FutureExt;
-use skep_admission::{boxed, out_of_line};
+use skep_admission::out_of_line;
 use skep_metadata::state::rights;
 use skep_metadata::wire::meta::v1::{Answer, answer, query};
 use skep_placement::ids::GroupId;
@@ -46,7 +46,7 @@ impl Service {
             proof.subject().refuse_top_level()?;
             let deadline = context.deadline();
             loop {
-                let answer = self.query_once(proof, question, deadline, context).await?;
+                let answer = self.query_once(proof, question, deadline).await?;
                 if answer.rights_index <= proof.index() {
                     return Ok(answer);
                 }
@@ -66,26 +66,12 @@ impl Service {
         proof: &Authorized<A, Place>,
         question: PlaceQuestion<'_>,
         deadline: Instant,
-        context: &RequestContext,
     ) -> Result<Answer, Failure> {
         let (place, group) = (proof.subject(), proof.subject().group());
-        let early = context.read_ahead.as_ref().and_then(|it| it.take(group, proof.index()));
         if place.is_above_spaces() {
             return self.query_parts(place, proof.query(question(place)), deadline).boxed().await;
         }
-        let early = early.and_then(|read| {
-            let what = question(place);
-            let is_lookup = matches!(what, query::What::Stat(_) | query::What::Content(_));
-            is_lookup.then(|| boxed(|| read.finish(proof.query(what), deadline)))
-        });
-        // The request itself may have created a home folder since its early read began.
-        if let Some(early) = early
-            && let Some(answer) = early.await
-            && !matches!(answer.what, Some(answer::What::Absence(_)))
-        {
-            return Ok(answer);
-        }
-        Ok(boxed(|| self.metadata().query(group, proof.query(question(place)), deadline)).await?)
+        Ok(self.metadata().query(group, proof.query(question(place)), deadline).await?)
     }
 
     /// Like [`Service::query`], but fails if the entry is missing or hidden.
@@ -143,5 +129,30 @@ impl Service {
         Ok(proof.is_old()
             || (applied > proof.index()
                 && self.metadata().system_stale().rights_revision()? > proof.revision()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Authorized, FutureExt};
+    use crate::request::read_ids::tests::{FILES, in_request, is_kept, later};
+    use crate::service::scan_turns::{ScanKind, ScanTurns};
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn a_wait_for_a_turn_and_a_renewal_of_rights_discard_the_ids() {
+        in_request(async |metadata| {
+            let turns = ScanTurns::default();
+            metadata.read_ahead(FILES);
+            let _first = turns.wait(ScanKind::Search).await.unwrap();
+            assert!(is_kept(FILES));
+            assert!(turns.wait(ScanKind::Search).now_or_never().is_none());
+            assert!(!is_kept(FILES));
+
+            let mut proof = Authorized::operator(&metadata.system_stale()).unwrap();
+            metadata.read_ahead(FILES);
+            proof.renew_in_place(metadata, 0, later()).await.unwrap();
+            assert!(!is_kept(FILES));
+        })
+        .await;
     }
 }

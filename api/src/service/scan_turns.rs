@@ -14,6 +14,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 use crate::error_code::Failure;
 use crate::limits;
 use crate::request::account;
+use crate::request::read_ids;
 
 /// A kind of expensive read. Reads of different kinds do not wait for each other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -105,14 +106,13 @@ impl ScanTurns {
 
     /// Waits until the account's earlier reads of this kind have ended.
     pub(crate) async fn wait(&self, kind: ScanKind) -> Result<Turn, Failure> {
-        timeout(limits::SCAN_WAIT, self.of_accounts.wait((account::id(), kind))).await.map_err(
-            |_elapsed| {
-                Failure::overloaded(
-                    Limit::Scans,
-                    "too many requests of this kind are waiting; try again",
-                )
-            },
-        )
+        let turn = pin!(self.of_accounts.wait((account::id(), kind)));
+        timeout(limits::SCAN_WAIT, read_ids::forget_if_pending(turn)).await.map_err(|_elapsed| {
+            Failure::overloaded(
+                Limit::Scans,
+                "too many requests of this kind are waiting; try again",
+            )
+        })
     }
 }
 

@@ -16,6 +16,7 @@ mod one_instant;
 mod protections;
 mod readers;
 mod recipients;
+pub(crate) mod round_trips;
 mod spread;
 mod stale_forms;
 mod traces;

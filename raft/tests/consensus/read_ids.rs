@@ -1,7 +1,7 @@
 //! A minority gives no read id, although its members still vote for the same leader.
 
 use bytes::Bytes;
-use skep_metadata::wire::meta::v1::{EntryPath, Query, StatQuery, answer, query};
+use skep_metadata::wire::meta::v1::{EntryPath, ListQuery, Query, StatQuery, answer, query};
 use skep_placement::ids::{GroupId, NodeId};
 
 use crate::harness::{Cluster, DATA, Settings, has_folder, later, make_folder, soon};
@@ -49,6 +49,31 @@ async fn every_node_reads_a_write_as_soon_as_it_is_acknowledged() {
             has_folder(node, "f0", later()).await.unwrap();
         }
         assert!(!matches!(answered.unwrap().what, None | Some(answer::What::Absence(_))));
+    }
+    cluster.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn one_read_serves_lookups_and_scans_that_never_go_back() {
+    let cluster = Cluster::grown(4, Settings::default()).await;
+    for number in 1..=12_u64 {
+        let name = format!("f{number}");
+        make_folder(cluster.node(1), &name, number.into(), later()).await.unwrap();
+        let read = cluster.node(1 + number % 4).metadata.begin_read(DATA).unwrap();
+        let path = Some(EntryPath { base: Bytes::from(vec![0; 16]), names: vec![name] });
+        let list = query::What::List(ListQuery { path: path.clone(), ..ListQuery::default() });
+        let stat = query::What::Stat(StatQuery { path, ..StatQuery::default() });
+        let mut seen = 0;
+        for (other, what) in (100 * number..).zip([list.clone(), stat, list]) {
+            let question = Query { what: Some(what), ..Query::default() };
+            let found = read.query(question, later()).await.unwrap();
+            assert!(!matches!(found.what, None | Some(answer::What::Absence(_))), "{number}");
+            assert!(found.index >= seen);
+            seen = found.index;
+            make_folder(cluster.node(2), &format!("f{other}"), other.into(), later())
+                .await
+                .unwrap();
+        }
     }
     cluster.close().await;
 }

@@ -170,7 +170,7 @@ pub(crate) async fn put_part(
     };
     let body = service.within_quota(&proof, Growth::default(), body)?;
     let body = service.arriving.limit(proof.quotas(), body);
-    let written = service.write_body(&proof, writing, body).await?;
+    let written = service.write_body(proof.subject(), writing, body).await?;
     if let Some(fault) = service.checksum_fault(request, &written) {
         return Err(fault);
     }

@@ -25,12 +25,14 @@ use crate::auth::rights::{Authorized, ReadTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::context::RequestContext;
+use crate::request::read_ids;
 use crate::service::Service;
 use crate::service::files::metadata::VisibleNotes;
 use crate::service::files::tree::absent_or_fault;
 use crate::service::paths::place::Place;
 use crate::service::scan_turns::ScanKind;
 
+mod sharing;
 mod waiting;
 
 /// A position in a datasource's feed: the group's generation, a log index, and a sequence number
@@ -233,6 +235,7 @@ impl Service {
         if position.is_none() {
             let page = follower.query_page(begin, 1).await?;
             follower.position = follower.end_of(&page);
+            follower.waiting.read_until = Some(page.end_index);
         }
         Ok(follower)
     }
@@ -265,9 +268,17 @@ impl Follower {
     /// # Cancel safety
     /// No change is lost if the future is dropped.
     pub(crate) async fn next(&mut self, limit: u32, wait: Duration) -> Result<FeedPoll, Failure> {
+        if !wait.is_zero() {
+            read_ids::keep_none();
+        }
         let until = Instant::now() + wait;
         let stop = self.stop.clone();
         let stopped = || Failure::new(ErrorCode::Conflict, "the feed was stopped");
+        // In a busy workspace no read is empty, and a socket must still come to share its pages.
+        if self.takes_turns && self.waiting.read_until.is_some() {
+            let preparing = Box::pin(self.prepare_to_wait());
+            stop.run_until_cancelled(preparing).await.ok_or_else(stopped)??;
+        }
         loop {
             // A socket chooses the times of its checks itself.
             let check_at = Instant::now() + limits::STREAM_RIGHTS_CHECK;
@@ -306,13 +317,7 @@ impl Follower {
         self.waiting.read_until = None;
         loop {
             let count = u32::try_from(changes.len()).unwrap_or(u32::MAX);
-            let shared =
-                self.takes_turns.then(|| (self.service.clone(), self.place().datasource()));
-            let query = Box::pin(self.query_page(position, limit.saturating_sub(count).max(1)));
-            let page = match shared {
-                Some((service, id)) => service.scan_turns().query_feed(id, query).await?,
-                None => query.await?,
-            };
+            let page = self.next_page(position, limit.saturating_sub(count).max(1)).await?;
             if position.group.is_some_and(|group| group != self.place().datasource().0) {
                 self.position = self.end_of(&page);
                 return Ok(FeedPoll::ResyncRequired);
@@ -360,24 +365,25 @@ impl Follower {
         FeedPosition { generation: page.generation, index: page.end_index, sub: u32::MAX, group }
     }
 
+    fn question(&self, behind: FeedPosition, limit: u32) -> query::What {
+        query::What::Changes(ChangesQuery {
+            after_index: behind.index,
+            after_sub: behind.sub,
+            limit,
+            within: Some(self.place().root()),
+        })
+    }
+
     async fn query_page(
         &mut self,
         behind: FeedPosition,
         limit: u32,
     ) -> Result<ChangesPage, Failure> {
-        let question = ChangesQuery {
-            after_index: behind.index,
-            after_sub: behind.sub,
-            limit,
-            within: Some(self.place().root()),
-        };
+        crate::metrics::feed_queried();
+        let question = self.question(behind, limit);
         let answer = self
             .service
-            .query_creating_home(
-                &mut self.proof,
-                query::What::Changes(question),
-                &self.context.continued(),
-            )
+            .query_creating_home(&mut self.proof, question, &self.context.continued())
             .await?;
         self.check_place_if_due()?;
         match answer.what {

@@ -16,7 +16,7 @@ use skep_metadata::store::{ReadState, StateError};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::query::What;
 use skep_metadata::wire::meta::v1::{Answer, MemberRole, Query, answer};
-use skep_placement::ids::{Generation, GroupId};
+use skep_placement::ids::{Generation, GroupId, NodeId};
 use tokio::time::Instant;
 
 use super::brief_state::BriefState;
@@ -57,7 +57,7 @@ impl Context {
 
     /// Returns false if a replica is damaged or stopped. A read that failed on such a replica is
     /// worth a retry.
-    fn is_in_service(&self, replica: &Arc<Replica>) -> bool {
+    pub(super) fn is_in_service(&self, replica: &Arc<Replica>) -> bool {
         replica.alarm.damage().is_none()
             && self.replica(replica.group).is_some_and(|running| Arc::ptr_eq(&running, replica))
     }
@@ -131,11 +131,7 @@ impl Context {
         self.admit_query(&query, deadline).await?;
         let query = Arc::new(query);
         let mut why = Cow::from("the time ran out before a replica could be asked");
-        let other_holders = || {
-            let mut holders = self.directory().holders(group, self.options.node);
-            holders.retain(|node| *node != self.options.node);
-            holders
-        };
+        let other_holders = || self.other_holders(group);
         while Instant::now() < deadline {
             if let Some(replica) = self
                 .replica(group)
@@ -152,7 +148,7 @@ impl Context {
             }
             let holders = other_holders();
             if !holders.is_empty() {
-                match Box::pin(self.query_in_turn(holders, group, &query, deadline)).await {
+                match Box::pin(self.query_in_turn(holders, group, &query, None, deadline)).await {
                     Err(QueryError::Unavailable { why: failed, .. }) => why = failed.into(),
                     answered => return answered,
                 }
@@ -160,6 +156,13 @@ impl Context {
             tokio::time::sleep_until((Instant::now() + limits::RETRY_PAUSE).min(deadline)).await;
         }
         Err(QueryError::unavailable(why))
+    }
+
+    /// Returns the other nodes that have a replica of a group, the preferred one first.
+    pub(super) fn other_holders(&self, group: GroupId) -> Vec<NodeId> {
+        let mut holders = self.directory().holders(group, self.options.node);
+        holders.retain(|node| *node != self.options.node);
+        holders
     }
 
     /// Runs a query on the local replica.

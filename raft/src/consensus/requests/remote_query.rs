@@ -3,7 +3,7 @@
 //! A follower has to ask the leader for a read id, which costs the leader as much as a lookup. So a
 //! lone lookup goes to the leader. Scans, and lookups that are frequent enough to share read ids,
 //! go to the replica that [`holders`](crate::consensus::placement::directory::Directory::holders)
-//! puts first, which differs from gateway to gateway. A lookup that began early brings its own read
+//! puts first, which differs from gateway to gateway. A query that began early brings its own read
 //! id, and goes to a replica that is known to have it.
 
 use std::fmt::Display;
@@ -53,6 +53,7 @@ impl Context {
         nodes: Vec<NodeId>,
         group: GroupId,
         query: &Arc<Query>,
+        read_id: Option<ReadId>,
         deadline: Instant,
     ) -> Result<Answer, QueryError> {
         let call =
@@ -63,7 +64,7 @@ impl Context {
                 tokio::time::timeout_at(deadline, call.turn()).await.map_err(|_elapsed| {
                     QueryError::unavailable("the account's earlier queries are running")
                 })?;
-            context.query_any(nodes, group, &query, deadline).await
+            context.query_any(nodes, group, &query, read_id, deadline).await
         }));
         let answered = task.join_next().await.and_then(Result::ok);
         answered.ok_or_else(|| QueryError::unavailable("the query was interrupted"))?
@@ -76,6 +77,7 @@ impl Context {
         mut nodes: Vec<NodeId>,
         group: GroupId,
         query: &Query,
+        read_id: Option<ReadId>,
         deadline: Instant,
     ) -> Result<Answer, QueryError> {
         let running = self.remote_reads.begin(group);
@@ -87,6 +89,11 @@ impl Context {
                 nodes.sort_by_key(|node| *node != leader);
             }
         }
+        // Another follower may still wait for the notice of that commit.
+        if let Some(holder) = read_id.and_then(|read_id| read_id.holder) {
+            nodes.sort_by_key(|node| *node != holder);
+        }
+        let index = read_id.map(|read_id| read_id.index);
         nodes.sort_by_cached_key(|node| {
             self.remote_reads.is_slow(*node) || !self.clocks.has_heard(*node)
         });
@@ -94,7 +101,7 @@ impl Context {
         let (mut why, mut unanswered) = (String::new(), Vec::new());
         loop {
             if let Some(node) = nodes.next() {
-                let call = self.query_remote(node, group, query.clone(), None, deadline);
+                let call = self.query_remote(node, group, query.clone(), index, deadline);
                 calls.push(async move { (node, call.await) });
                 unanswered.push(node);
             }
@@ -175,6 +182,7 @@ impl Context {
         let channel = channel.map_err(|error| tonic::Status::unavailable(error.to_string()))?;
         let mut client =
             MetadataClient::new(channel).max_decoding_message_size(limits::MESSAGE_BYTES_MAX);
+        self.lines.counts.query.increment(1);
         let reply = Box::pin(client.query(request)).await?;
         Ok(reply.into_inner())
     }
