@@ -11,12 +11,14 @@ pub(crate) mod code_flow;
 mod error;
 mod labels;
 mod ldap;
+mod matching;
 mod oidc;
 pub(crate) mod passwords;
 mod person;
 mod recreated;
 mod refused;
 mod restrictions;
+mod servers;
 pub(crate) mod settings;
 pub(crate) mod setup;
 mod statement;
@@ -48,6 +50,8 @@ const DAY_MICROS: u64 = 24 * 60 * MINUTE_MICROS;
 pub(crate) struct Connectors {
     passwords: passwords::DirectoryPasswords,
     providers: code_flow::KnownProviders,
+    servers: servers::DirectoryServers,
+    directory_turns: turns::ConnectorTurns,
 }
 
 impl Connectors {
@@ -55,6 +59,8 @@ impl Connectors {
         Self {
             passwords: passwords::DirectoryPasswords::new(random),
             providers: code_flow::KnownProviders::default(),
+            servers: servers::DirectoryServers::default(),
+            directory_turns: turns::ConnectorTurns::default(),
         }
     }
 }

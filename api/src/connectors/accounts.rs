@@ -37,8 +37,6 @@ impl ConnectorAccounts<'_> {
         &self,
         person: &OutsidePerson,
     ) -> Result<(UserRecord, SystemView), Failure> {
-        let why = "your account has no access here; ask an administrator";
-        let refusal = Failure::new(ErrorCode::Forbidden, why);
         let name = &self.connector.record.name;
         let mut statement = Statement::about(self, person, &RolesByGroup::of(self)?)?;
         if statement.admission != Membership::Yes {
@@ -47,9 +45,9 @@ impl ConnectorAccounts<'_> {
             {
                 self.suspend(&user, SuspendAccount::default()).await?;
             }
-            return Err(refusal);
+            return Err(no_access());
         }
-        if self.connector.holds_back_leavers() {
+        if self.connector.holds_back_leavers() || person.may_lack_groups {
             statement.keep_restrictions(self, &self.view.group_role_keys(name)?)?;
         }
         let mut labels = RoleLabels::of(self);
@@ -73,7 +71,7 @@ impl ConnectorAccounts<'_> {
         }
         let view = self.service.metadata().system(self.context.continued().deadline()).await?;
         let user = view.connected_user(name, &statement.confirm)?;
-        Ok((user.filter(|user| !user.disabled).ok_or(refusal)?, view))
+        Ok((user.filter(|user| !user.disabled).ok_or_else(no_access)?, view))
     }
 
     pub(super) async fn confirm(&self, statement: &Statement) -> Result<(), Failure> {
@@ -153,6 +151,10 @@ impl ConnectorAccounts<'_> {
         self.service.metadata().propose(GroupId::SYSTEM, command, context.deadline()).await?;
         Ok(())
     }
+}
+
+pub(super) fn no_access() -> Failure {
+    Failure::new(ErrorCode::Forbidden, "your account has no access here; ask an administrator")
 }
 
 /// Returns true if a change would fail again, unlike one that met an outage, load or new settings.

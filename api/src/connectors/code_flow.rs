@@ -8,15 +8,17 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use futures_util::FutureExt;
 use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
+use skep_metadata::level::Level;
 use skep_metadata::system_view::SystemView;
 use tokio::time::Instant;
 
 use super::Connector;
 use super::accounts::ConnectorAccounts;
 use super::error::ConnectorError;
-use super::oidc::{CodeGrant, OpenIdProvider};
+use super::oidc::{CodeGrant, OpenIdProvider, ProviderIdentity, ScopeChoice};
 use super::person::one_line;
 use super::settings::{is_loopback, or_default};
 use super::turns::ConnectorTurns;
@@ -64,6 +66,8 @@ pub(crate) struct CodeFlow {
     /// The secret from which the state, the nonce and the PKCE verifier derive.
     seed: String,
     began_at: u64,
+    #[serde(default)]
+    scopes: ScopeChoice,
     /// The page to open afterwards.
     pub(crate) next: String,
     /// The request of the client for which the user signs in, if any.
@@ -76,9 +80,19 @@ impl CodeFlow {
             connector,
             seed: hashed(token::draw(app.random()).expose()),
             began_at: app.service().now_micros(),
+            scopes: ScopeChoice::Listed,
             next: String::new(),
             challenge: String::new(),
         }
+    }
+
+    /// Returns the end of the cookie's name, which sets it apart from a browser's other sign-ins.
+    /// During an upgrade it is empty, because the answer may reach a node that knows only one name.
+    pub(crate) fn cookie_suffix(&self, app: &App) -> String {
+        if app.service().metadata().level() < Level::THREE {
+            return String::new();
+        }
+        format!("_{:.8}", self.derived("cookie"))
     }
 
     pub(crate) fn to_cookie(&self, app: &App) -> String {
@@ -89,21 +103,41 @@ impl CodeFlow {
     /// Returns the flow in a cookie, if this is the answer to it.
     pub(crate) fn of_cookie(
         app: &App,
-        cookie: Option<String>,
+        cookie: &str,
         connector: &str,
         answer: &ProviderAnswer,
-    ) -> Result<Self, Failure> {
-        let flow = cookie
-            .and_then(|cookie| URL_SAFE_NO_PAD.decode(cookie).ok())
+    ) -> Option<Self> {
+        URL_SAFE_NO_PAD
+            .decode(cookie)
+            .ok()
             .and_then(|sealed| app.service().unseal(PURPOSE, &sealed))
             .and_then(|json| serde_json::from_slice::<Self>(&json).ok())
             .filter(|flow| flow.connector == connector && flow.derived("state") == answer.state)
             .filter(|flow| {
                 let age = app.service().now_micros().saturating_sub(flow.began_at);
                 u128::from(age) < limits::STEP_LIFETIME.as_micros()
-            });
-        let why = "this sign-in has expired, or began in another window; sign in again";
-        flow.ok_or_else(|| Failure::new(ErrorCode::Unauthorized, why))
+            })
+    }
+
+    /// Returns the flow to begin instead, if the provider has refused a scope that was a guess.
+    pub(crate) async fn second_try(
+        &self,
+        app: &App,
+        answer: &ProviderAnswer,
+        context: &RequestContext,
+    ) -> Result<Option<Self>, Failure> {
+        if answer.error != "invalid_scope" || self.scopes == ScopeChoice::WithoutGroups {
+            return Ok(None);
+        }
+        let connector =
+            self.connector_in(&app.service().metadata().system(context.deadline()).await?)?;
+        let _turn = app.connectors().providers.turns.wait(&self.connector, context.remote).await?;
+        Ok(provider_of(app, &connector).await?.guesses_groups_scope().then(|| Self {
+            scopes: ScopeChoice::WithoutGroups,
+            next: self.next.clone(),
+            challenge: self.challenge.clone(),
+            ..Self::new(app, self.connector.clone())
+        }))
     }
 
     /// Returns the address at the provider to which the browser must go.
@@ -118,13 +152,16 @@ impl CodeFlow {
         check_site(app, site)?;
         let _turn = app.connectors().providers.turns.wait(&self.connector, context.remote).await?;
         let provider = provider_of(app, &connector).await?;
-        Ok(provider.authorization_url(&[
-            ("redirect_uri", redirect_uri(site, &self.connector).as_str()),
-            ("state", self.derived("state").as_str()),
-            ("nonce", self.derived("nonce").as_str()),
-            ("code_challenge", hashed(&self.derived("verifier")).as_str()),
-            ("code_challenge_method", "S256"),
-        ]))
+        Ok(provider.authorization_url(
+            self.scopes,
+            &[
+                ("redirect_uri", redirect_uri(site, &self.connector).as_str()),
+                ("state", self.derived("state").as_str()),
+                ("nonce", self.derived("nonce").as_str()),
+                ("code_challenge", hashed(&self.derived("verifier")).as_str()),
+                ("code_challenge_method", "S256"),
+            ],
+        ))
     }
 
     /// Returns the person who has signed in. The caller is good only for opening a session.
@@ -154,12 +191,19 @@ impl CodeFlow {
             verifier: &self.derived("verifier"),
             nonce: &self.derived("nonce"),
         };
-        let person = connector.ask(service, Box::pin(provider.identify(&grant))).await;
+        let person = connector.ask(service, Box::pin(provider.identify(&grant, self.scopes))).await;
         drop(turn);
         metrics::sign_in("provider", person.is_ok());
         let accounts = ConnectorAccounts { service, connector: &connector, view: &view, context };
-        let person = match person {
-            Ok(person) => person,
+        let (user, newer) = match person {
+            Ok(ProviderIdentity::Own(person)) => {
+                context.asked_as(&one_line(&person.login));
+                accounts.admit(&person).await?
+            }
+            Ok(ProviderIdentity::InDirectory(claim)) => {
+                let admitted = claim.admit(app, &connector.settings, context).boxed().await;
+                admitted.inspect_err(|_| context.asked_as(&one_line(&claim.value)))?
+            }
             Err(error) => {
                 context.asked_as(&format!("connector:{}", self.connector));
                 if let ConnectorError::Incomplete { subject, cause } = &error {
@@ -168,8 +212,6 @@ impl CodeFlow {
                 return Err(error.at_sign_in());
             }
         };
-        context.asked_as(&one_line(&person.login));
-        let (user, newer) = accounts.admit(&person).await?;
         app.caller_for(SignedIn::by_ticket(&user)?, newer, context).await
     }
 

@@ -32,6 +32,8 @@ pub(super) enum ConnectorError {
     TooManyEntries,
     #[error("no user is in an allowed group; check the groups' names and their base DN")]
     NobodyAllowed,
+    #[error("Directory: there is no enabled directory named {0}")]
+    NoDirectory(String),
     #[error("the directory failed: {0}")]
     Directory(#[source] Box<ldap3::LdapError>),
     #[error("the entry {dn} has no readable {attribute}")]
@@ -72,12 +74,17 @@ impl From<ldap3::LdapError> for ConnectorError {
 impl ConnectorError {
     /// Returns true if the server works, and only this person's sign-in has failed.
     pub(super) fn is_about_person(&self) -> bool {
-        matches!(self, Self::Grant(_) | Self::Incomplete { .. })
+        matches!(self, Self::Grant(_) | Self::MissingClaim(_) | Self::Incomplete { .. })
+    }
+
+    /// Returns true if a request has failed that another server of the directory may answer.
+    pub(super) fn is_about_one_server(&self) -> bool {
+        matches!(self, Self::Exchange(_) | Self::Disconnected(_) | Self::Directory(_))
     }
 
     /// Returns the failure for somebody who is signing in, and logs the cause of an outage.
     pub(super) fn at_sign_in(self) -> Failure {
-        if matches!(self, Self::Grant(_) | Self::Token(_) | Self::Incomplete { .. }) {
+        if self.is_about_person() || matches!(self, Self::Token(_)) {
             return Failure::new(ErrorCode::Unauthorized, self.to_string());
         }
         static ALLOWANCE: LazyLock<LogAllowance> = LazyLock::new(LogAllowance::default);

@@ -3,6 +3,7 @@
 //! Invariant: a search returns all of its entries, or fails.
 //! Source: RFC 4511; RFC 4513; RFC 2696 for pages.
 
+mod claimed;
 mod connection;
 mod dial;
 mod entry;
@@ -14,13 +15,15 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use ldap3::controls::{ControlType, PagedResults};
 use ldap3::{LdapError, LdapResult, Scope, SearchEntry, SearchResult};
+use skep_metadata::state::name::folded_login;
 
+use self::claimed::ClaimedValue;
 use self::connection::LdapConnection;
 pub(super) use self::entry::LdapEntry;
 use self::schema::DirectorySchema;
 use super::error::ConnectorError;
 use super::person::OutsidePerson;
-use super::settings::ConnectorSettings;
+use super::settings::{ConnectorSettings, or_default};
 use crate::limits::{
     CONNECTOR_WAIT, DIRECTORY_ARRIVING_BYTES, DIRECTORY_ENTRIES, DIRECTORY_KEPT_BYTES,
     DIRECTORY_PAGE, DIRECTORY_SEARCH_WAIT, DIRECTORY_SIGN_IN_BYTES,
@@ -52,6 +55,21 @@ pub(super) enum DirectoryUse {
     ReadAll,
 }
 
+/// A name that somebody has typed. Servers fold the case of fewer letters than Skep does, and do
+/// not find `İpek` by her folded name.
+pub(super) struct SoughtName {
+    pub(super) folded: String,
+    typed: String,
+    /// The id of the entry that last had the name, or empty. It finds any spelling.
+    pub(super) likely_subject: String,
+}
+
+impl SoughtName {
+    pub(super) fn new(typed: &str) -> Self {
+        Self { folded: folded_login(typed), typed: typed.to_owned(), likely_subject: String::new() }
+    }
+}
+
 /// A connection that is bound as the service account. Dropping it closes the socket.
 pub(super) struct LdapDirectory {
     connection: LdapConnection,
@@ -67,15 +85,26 @@ impl LdapDirectory {
         secret: &Secret,
         purpose: DirectoryUse,
     ) -> Result<Self, ConnectorError> {
-        let mut urls: Vec<&str> = settings.url.split_whitespace().collect();
-        let last = urls.pop().unwrap_or_default();
-        for url in urls {
+        Ok(Self::open_from(0, settings, secret, purpose).await?.1)
+    }
+
+    /// Tries all servers, from the position `first` on. Also returns that of the one that accepted.
+    pub(super) async fn open_from(
+        first: usize,
+        settings: &ConnectorSettings,
+        secret: &Secret,
+        purpose: DirectoryUse,
+    ) -> Result<(usize, Self), ConnectorError> {
+        let mut urls: Vec<_> = settings.url.split_whitespace().enumerate().collect();
+        urls.sort_by_key(|(position, _)| *position < first);
+        let (last_position, last) = urls.pop().unwrap_or_default();
+        for (position, url) in urls {
             match Self::open_at(url, settings, secret, purpose).await {
-                Ok(directory) => return Ok(directory),
+                Ok(directory) => return Ok((position, directory)),
                 Err(error) => tracing::debug!(%error, "the directory's next server is tried"),
             }
         }
-        Self::open_at(last, settings, secret, purpose).await
+        Ok((last_position, Self::open_at(last, settings, secret, purpose).await?))
     }
 
     pub(super) async fn open_at(
@@ -109,19 +138,40 @@ impl LdapDirectory {
         if kept > self.kept_bytes_max { Err(ConnectorError::TooManyEntries) } else { Ok(()) }
     }
 
-    /// Finds the only user with this folded login, or else with this address.
-    pub(super) async fn find(&self, name: &str) -> Result<Option<LdapEntry>, ConnectorError> {
-        for attribute in self.schema.attributes_for_name(name) {
-            let filter = self.schema.users_with(&attribute, name);
+    /// Finds the only user with this login, or else with this address.
+    pub(super) async fn find(
+        &self,
+        name: &SoughtName,
+    ) -> Result<Option<LdapEntry>, ConnectorError> {
+        for attribute in self.schema.attributes_for_name(&name.folded) {
+            let filter = self.schema.users_named(&attribute, name);
             let wanted = self.schema.user_attributes();
             let mut found = self.search(&self.schema.base, filter, wanted).await?;
             // Servers ignore spaces and more, which would give a guesser new names for one person.
-            found.retain(|entry| entry.has_name(&attribute, name));
+            found.retain(|entry| entry.has_name(&attribute, &name.folded));
             if let Some(entry) = found.pop() {
                 return Ok(found.is_empty().then_some(entry));
             }
         }
         Ok(None)
+    }
+
+    /// Finds the only user with a claim's value in an attribute, which by default is the id.
+    pub(super) async fn find_claimed(
+        &self,
+        attribute: &str,
+        text: &str,
+    ) -> Result<Option<LdapEntry>, ConnectorError> {
+        let attribute = or_default(attribute, &self.schema.id);
+        let Some(value) = ClaimedValue::parse(attribute, text) else { return Ok(None) };
+        let mut wanted = self.schema.user_attributes();
+        if !wanted.iter().any(|it| it.eq_ignore_ascii_case(attribute)) {
+            wanted.push(attribute.to_owned());
+        }
+        let filter = self.schema.users_with(attribute, value.bytes());
+        let mut found = self.search(&self.schema.base, filter, wanted).await?;
+        found.retain(|entry| entry.values(attribute).iter().any(|it| value.matches(it)));
+        Ok(if found.len() == 1 { found.pop() } else { None })
     }
 
     /// Reads all users in pages.

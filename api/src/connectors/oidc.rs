@@ -9,10 +9,12 @@ mod id_token;
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use reqwest::{Client, RequestBuilder, StatusCode};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use self::claims::MissingClaims;
 use super::error::ConnectorError;
+use super::matching::EntryClaim;
 use super::person::{OutsidePerson, one_line};
 use super::settings::{ConnectorSettings, DISCOVERY_PATH, is_loopback, is_protected, or_default};
 use super::tls;
@@ -39,6 +41,22 @@ pub(super) struct CodeGrant<'a> {
     pub(super) redirect_uri: &'a str,
     pub(super) verifier: &'a str,
     pub(super) nonce: &'a str,
+}
+
+/// The scopes that a sign-in asks for, unless the settings name them.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum ScopeChoice {
+    /// Includes `groups` if the provider lists it.
+    #[default]
+    Listed,
+    /// Follows a refusal. Keycloak also lists the scopes that only other applications may use.
+    WithoutGroups,
+}
+
+/// The person who has signed in at a provider.
+pub(super) enum ProviderIdentity {
+    Own(OutsidePerson),
+    InDirectory(EntryClaim),
 }
 
 /// A provider whose endpoints are known.
@@ -75,10 +93,20 @@ impl OpenIdProvider {
         &self.metadata.issuer
     }
 
+    /// Returns true if the scope `groups` is asked for only because the provider lists it.
+    pub(super) fn guesses_groups_scope(&self) -> bool {
+        self.settings.uses_groups()
+            && self.settings.scopes.trim().is_empty()
+            && self.metadata.scopes_supported.iter().flatten().any(|scope| scope == "groups")
+    }
+
     /// Returns the address at which the browser signs in.
-    pub(super) fn authorization_url(&self, parameters: &[(&str, &str)]) -> String {
-        let has_groups = self.settings.uses_groups()
-            && self.metadata.scopes_supported.iter().flatten().any(|scope| scope == "groups");
+    pub(super) fn authorization_url(
+        &self,
+        choice: ScopeChoice,
+        parameters: &[(&str, &str)],
+    ) -> String {
+        let has_groups = choice == ScopeChoice::Listed && self.guesses_groups_scope();
         let usual = if has_groups { "profile email groups" } else { "profile email" };
         let mut scopes = vec!["openid"];
         let chosen = or_default(&self.settings.scopes, usual).split([' ', ',']);
@@ -97,7 +125,8 @@ impl OpenIdProvider {
     pub(super) async fn identify(
         &self,
         grant: &CodeGrant<'_>,
-    ) -> Result<OutsidePerson, ConnectorError> {
+        choice: ScopeChoice,
+    ) -> Result<ProviderIdentity, ConnectorError> {
         let tokens = self.redeem(grant).await?;
         let token = tokens["id_token"].as_str().ok_or(ConnectorError::Token("it is missing"))?;
         let expected = id_token::ExpectedClaims {
@@ -107,14 +136,33 @@ impl OpenIdProvider {
         };
         let keys = self.keys().await?;
         let mut known = id_token::verify(token, &keys, &expected).map_err(ConnectorError::Token)?;
-        if let Some(url) = &self.metadata.userinfo_endpoint
-            && !claims::are_complete(&known, &self.settings)
-        {
-            let access = tokens["access_token"].as_str().unwrap_or_default();
-            let more = fetch(self.http.get(url).bearer_auth(access), url).await?;
-            claims::add_missing(&mut known, &more)?;
+        self.complete(&mut known, tokens["access_token"].as_str().unwrap_or_default()).await?;
+        if self.settings.has_directory() {
+            return claims::entry(&known, &self.settings).map(ProviderIdentity::InDirectory);
         }
-        claims::person(&known, &self.settings)
+        // The request and its refusal pass through the browser, whose user can change both.
+        let has_groups = |scopes: &str| scopes.split([' ', ',']).any(|it| it == "groups");
+        let is_wanted = self.guesses_groups_scope() || has_groups(&self.settings.scopes);
+        let is_granted = tokens["scope"].as_str().map_or(choice == ScopeChoice::Listed, has_groups);
+        let mut person = claims::person(&known, &self.settings)?;
+        person.may_lack_groups =
+            is_wanted && !is_granted && claims::lack_groups(&known, &self.settings);
+        Ok(ProviderIdentity::Own(person))
+    }
+
+    /// Asks the UserInfo endpoint for the claims that an ID token lacks.
+    async fn complete(&self, known: &mut Value, access_token: &str) -> Result<(), ConnectorError> {
+        let missing = claims::missing(known, &self.settings);
+        let url = self.metadata.userinfo_endpoint.as_ref();
+        let Some(url) = url.filter(|_| missing != MissingClaims::None) else { return Ok(()) };
+        let more = fetch(self.http.get(url).bearer_auth(access_token), url).await;
+        match more.and_then(|more| claims::add_missing(known, &more)) {
+            Err(error) if missing == MissingClaims::Details => {
+                tracing::debug!(%error, "a sign-in goes on with the claims of its ID token");
+                Ok(())
+            }
+            outcome => outcome,
+        }
     }
 
     /// Checks the keys, and the client's secret by sending it with a code that cannot be valid.

@@ -18,6 +18,8 @@ pub(super) struct OutsidePerson {
     /// True if the directory marks the account as disabled or expired.
     pub(super) is_locked: bool,
     pub(super) groups: Vec<OutsideGroup>,
+    /// True if the provider may have left the groups out, because their scope was not granted.
+    pub(super) may_lack_groups: bool,
 }
 
 #[derive(Clone)]
@@ -49,10 +51,7 @@ pub(super) struct OutsideRole {
 
 impl OutsidePerson {
     pub(super) fn admission(&self, settings: &ConnectorSettings) -> Membership {
-        let domains = &settings.allowed_domains;
-        let is_of_domain = !self.domain.is_empty()
-            && domains.iter().any(|domain| domain.eq_ignore_ascii_case(&self.domain));
-        if self.is_locked || !(domains.is_empty() || is_of_domain) {
+        if self.is_locked || !settings.admits_domain(&self.domain) {
             Membership::No
         } else if settings.allowed_groups.is_empty() {
             Membership::Yes

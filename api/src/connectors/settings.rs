@@ -1,4 +1,5 @@
-//! The settings of a connector. They are stored as JSON, so fields may only be added.
+//! The settings of a connector. They are stored as JSON, so fields may only be added. Older nodes
+//! refuse unknown fields, so a new one is left out while it is empty.
 
 use std::net::IpAddr;
 
@@ -14,6 +15,10 @@ use crate::limits;
 
 pub(super) const GOOGLE: &str = "https://accounts.google.com";
 pub(super) const DISCOVERY_PATH: &str = "/.well-known/openid-configuration";
+/// The usual claims that people can set in their profile at some provider.
+const EDITABLE_CLAIMS: &str = "address birthdate email family_name gender given_name locale \
+                               middle_name name nickname phone_number picture preferred_username \
+                               profile website zoneinfo";
 
 /// The kind of server behind a connector.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -62,6 +67,15 @@ pub(crate) struct ConnectorSettings {
     pub(crate) token_days: Option<u32>,
     /// OIDC: the days without a sign-in after which an account is disabled, or 0 for never.
     pub(crate) leaver_days: Option<u32>,
+    /// OIDC: the connector of a directory whose accounts this provider signs in.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub(crate) directory: String,
+    /// OIDC: the claim that identifies an entry of `Directory`. People must not be able to edit it.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub(crate) directory_claim: String,
+    /// OIDC: the attribute that has the value of `DirectoryClaim`. Usually it is the entry's id.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub(crate) directory_attribute: String,
     /// LDAP: the service account, or empty to search anonymously.
     pub(crate) bind_dn: String,
     /// LDAP: the entry below which the users are.
@@ -103,8 +117,19 @@ impl ConnectorSettings {
         self.url.trim().trim_end_matches(DISCOVERY_PATH).trim_end_matches('/')
     }
 
+    /// Returns true for a provider that signs in the accounts of a directory.
+    pub(super) fn has_directory(&self) -> bool {
+        !self.directory.is_empty()
+    }
+
+    pub(super) fn admits_domain(&self, domain: &str) -> bool {
+        let is_listed = self.allowed_domains.iter().any(|it| it.eq_ignore_ascii_case(domain));
+        self.allowed_domains.is_empty() || (is_listed && !domain.is_empty())
+    }
+
     pub(super) fn uses_groups(&self) -> bool {
-        let makes_roles = self.roles.as_ref().is_none_or(|roles| !roles.is_empty());
+        let makes_roles =
+            self.roles.as_ref().map_or(!self.has_directory(), |roles| !roles.is_empty());
         makes_roles || !self.allowed_groups.is_empty() || !self.admin_groups.is_empty()
     }
 
@@ -130,6 +155,7 @@ impl ConnectorSettings {
     /// Reports all faults at once.
     pub(super) fn validate(&self) -> Result<(), Failure> {
         let mut rules = if self.is_directory() { self.ldap_rules() } else { self.oidc_rules() };
+        rules.extend(self.matching_rules());
         let mapped = self.roles.iter().flatten().map(|mapping| &mapping.group);
         let mut groups = mapped.chain(&self.allowed_groups).chain(&self.admin_groups);
         rules.extend([
@@ -156,6 +182,33 @@ impl ConnectorSettings {
                 "AllowedDomains: name yours, or anybody with a Google account could sign in",
             ),
             (self.user_filter.is_empty(), "UserFilter: only a directory has one"),
+        ]
+    }
+
+    fn matching_rules(&self) -> Vec<(bool, &'static str)> {
+        if !self.has_directory() {
+            let is_unused = self.directory_claim.is_empty() && self.directory_attribute.is_empty();
+            return vec![(is_unused, "DirectoryClaim and DirectoryAttribute need a Directory")];
+        }
+        let claim = self.directory_claim.trim().split('.').next().unwrap_or_default();
+        let is_editable = EDITABLE_CLAIMS.split(' ').any(|it| it == claim);
+        let attribute = or_default(&self.directory_attribute, "id");
+        let is_attribute = attribute.starts_with(char::is_alphabetic)
+            && attribute.bytes().all(|it| it.is_ascii_alphanumeric() || it == b'-');
+        vec![
+            (!self.is_directory(), "Directory: only a provider has one"),
+            (!claim.is_empty(), "DirectoryClaim: it is missing"),
+            (
+                !is_editable,
+                "DirectoryClaim: people could edit this claim to get another's account, so send \
+                 the entry's id in a claim of its own",
+            ),
+            (is_attribute, "DirectoryAttribute: expected a name such as objectSid"),
+            (
+                !self.uses_groups(),
+                "AllowedGroups, AdminGroups and Roles: clear them, because those of the directory \
+                 apply",
+            ),
         ]
     }
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use skep_metadata::state::name::folded_login;
+use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::connector_command::What;
 use skep_metadata::wire::meta::v1::{ConnectorRecord, DeleteConnector, GroupRole, PutConnector};
 use utoipa::ToSchema;
@@ -11,11 +11,11 @@ use utoipa::ToSchema;
 use super::accounts::{named_account, operation};
 use super::code_flow::{check_site, redirect_uri};
 use super::error::ConnectorError;
-use super::ldap::{DirectoryUse, LdapDirectory, LdapEntry};
+use super::ldap::{DirectoryUse, LdapDirectory, LdapEntry, SoughtName};
 use super::oidc::OpenIdProvider;
 use super::person::{Membership, OutsidePerson, named_role};
 use super::settings::ConnectorSettings;
-use super::{Connector, SECRET_PURPOSE, contained};
+use super::{Connector, SECRET_PURPOSE, contained, matching};
 use crate::app::Caller;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
@@ -122,8 +122,8 @@ impl ConnectorDraft {
         let directory = LdapDirectory::open(settings, secret, DirectoryUse::ReadAll).await?;
         let mut entries = directory.users().await?;
         let users = entries.len();
-        let login = folded_login(self.login.as_deref().unwrap_or_default());
-        if login.is_empty() {
+        let login = SoughtName::new(self.login.as_deref().unwrap_or_default());
+        if login.folded.is_empty() {
             if let Some(error) = directory.ambiguities().await?.into_iter().next() {
                 return Err(error);
             }
@@ -176,6 +176,7 @@ impl ConnectorDraft {
         let _may_administer = caller.administer()?;
         let (settings, refuse) = (&self.settings, |why| Failure::new(ErrorCode::BadRequest, why));
         settings.validate()?;
+        self.check_directory(caller, name)?;
         let stored = caller.view().connector(name)?.map(Connector::of).transpose()?;
         let secret = match (&self.secret, stored) {
             (None, Some(stored)) => {
@@ -194,6 +195,19 @@ impl ConnectorDraft {
             return Err(refuse("Secret: the service account needs its password"));
         }
         Ok(secret)
+    }
+
+    fn check_directory(&self, caller: &Caller, name: &str) -> Result<(), Failure> {
+        if self.settings.has_directory() && caller.service().metadata().level() < Level::THREE {
+            let why = "Directory: finish the upgrade first; see `skep upgrade status`";
+            return Err(Failure::new(ErrorCode::Conflict, why));
+        }
+        if self.settings.directory == name {
+            let why = "Directory: a connector cannot name itself";
+            return Err(Failure::new(ErrorCode::BadRequest, why));
+        }
+        let problem = matching::problem_of(caller.view(), &self.settings)?;
+        problem.map_or(Ok(()), |problem| Err(problem.in_full()))
     }
 
     /// Returns the roles that the mappings name, with the ids of those that exist.
@@ -227,7 +241,11 @@ pub(crate) async fn delete(caller: &Caller, name: &str) -> Result<(), Failure> {
 /// Gives an existing account to the connector's person with the same login.
 pub(crate) async fn link(caller: &Caller, name: &str, login: &str) -> Result<(), Failure> {
     let _may_administer = caller.administer()?;
-    let record = Connector::named(caller.view(), name)?.record;
+    let Connector { record, settings } = Connector::named(caller.view(), name)?;
+    if settings.has_directory() {
+        let why = format!("this provider has no accounts; link them to {}", settings.directory);
+        return Err(Failure::new(ErrorCode::BadRequest, why));
+    }
     let account = named_account(caller.view(), &by_login(caller.view(), login)?)?;
     change(caller, &record, What::Link(account)).await
 }

@@ -18,6 +18,13 @@ use crate::secret::Secret;
 
 const FLOW_COOKIE: &str = "skep_sign_in";
 
+/// The cookie of one sign-in at a provider.
+pub(crate) struct FlowCookie {
+    /// The end of its name.
+    pub(crate) suffix: String,
+    pub(crate) value: String,
+}
+
 /// The server as one request sees it.
 pub(crate) struct Site {
     /// The configured URL, or else the request's own. It has no trailing slash.
@@ -73,19 +80,24 @@ impl Site {
 
     /// Returns the `Set-Cookie` value that stores a sign-in at a provider or, if empty, removes it.
     /// The browser must send it when it returns from the provider's site.
-    pub(crate) fn flow_cookie(&self, value: &str) -> String {
+    pub(crate) fn flow_cookie(&self, suffix: &str, value: &str) -> String {
         let lifetime = if value.is_empty() { Duration::ZERO } else { limits::STEP_LIFETIME };
         self.cookies
-            .build(FLOW_COOKIE, value)
+            .build(&format!("{FLOW_COOKIE}{suffix}"), value)
             .max_age(lifetime.try_into().unwrap_or_default())
             .http_only(true)
             .same_site(SameSite::Lax)
             .to_string()
     }
 
-    /// Returns the sign-in at a provider that the browser has sent.
-    pub(crate) fn flow(&self, headers: &HeaderMap) -> Option<String> {
-        self.cookies.read(headers, FLOW_COOKIE)
+    /// Returns the sign-ins at providers that the browser has sent, oldest first.
+    pub(crate) fn flows(&self, headers: &HeaderMap) -> Vec<FlowCookie> {
+        let names = self.cookies.names(headers).filter(|name| name.starts_with(FLOW_COOKIE));
+        let flows = names.take(limits::PROVIDER_COOKIES_READ).filter_map(|name| {
+            let value = self.cookies.read(headers, &name)?;
+            Some(FlowCookie { suffix: name[FLOW_COOKIE.len()..].to_owned(), value })
+        });
+        flows.collect()
     }
 
     pub(crate) fn issuer(&self) -> String {

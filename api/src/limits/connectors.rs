@@ -49,6 +49,11 @@ pub const DIRECTORY_WRONG_PASSWORD_REMEMBERED: Duration = Duration::from_secs(24
 pub const PROVIDER_WAIT: Duration = Duration::from_secs(10);
 /// The maximum size of an answer of an OpenID provider.
 pub const PROVIDER_ANSWER_BYTES: usize = 512 << 10;
+/// The size of a browser's unfinished sign-ins at providers, above which the oldest are dropped.
+/// Proxies often refuse a header of more than 8 KiB.
+pub(crate) const PROVIDER_COOKIES_BYTES: usize = 4 << 10;
+/// The maximum number of such sign-ins that are read from a request.
+pub(crate) const PROVIDER_COOKIES_READ: usize = 32;
 /// The time for which the endpoints of an OpenID provider are cached.
 pub const PROVIDER_REMEMBERED: Duration = Duration::from_secs(60);
 /// The default number of days after a sign-in at an OpenID provider for which tokens work.

@@ -3,6 +3,7 @@
 use hex_simd::AsciiCase;
 use ldap3::ldap_escape;
 
+use super::SoughtName;
 use super::entry::{LdapEntry, PASSWORD_CHANGES, STATE_ATTRIBUTES};
 use crate::connectors::error::ConnectorError;
 use crate::connectors::person::{OutsideGroup, OutsidePerson};
@@ -26,7 +27,7 @@ pub(in crate::connectors) struct DirectorySchema {
     pub(super) short_group_names: Vec<String>,
     is_windows: bool,
     user_filter: String,
-    id: String,
+    pub(super) id: String,
     login: String,
     name: String,
     email: String,
@@ -61,8 +62,22 @@ impl DirectorySchema {
         format!("(&{}({}=*))", self.user_filter, self.login)
     }
 
-    pub(super) fn users_with(&self, attribute: &str, value: &str) -> String {
-        format!("(&{}({attribute}={}))", self.users(), ldap_escape(value))
+    pub(super) fn users_with(&self, attribute: &str, value: &[u8]) -> String {
+        format!("(&{}{})", self.users(), equality(attribute, value))
+    }
+
+    /// Returns the filter for the users who may have a name. The caller must check that they do.
+    pub(super) fn users_named(&self, attribute: &str, name: &SoughtName) -> String {
+        if name.typed.is_ascii() && name.folded.is_ascii() {
+            return self.users_with(attribute, name.folded.as_bytes());
+        }
+        let spellings = [&name.folded, &name.typed];
+        let mut tests = spellings.map(|it| equality(attribute, it.as_bytes())).concat();
+        let id = hex_simd::decode_to_vec(&name.likely_subject).unwrap_or_default();
+        if !id.is_empty() {
+            tests += &equality(&self.id, &id);
+        }
+        format!("(&{}(|{tests}))", self.users())
     }
 
     /// Returns the attributes in which a typed name is looked for, in order.
@@ -85,8 +100,7 @@ impl DirectorySchema {
                 tests += &format!("(memberUid={})", ldap_escape(member.text("uid")));
             }
         } else if let Some(sid) = member.primary_group() {
-            let bytes: Vec<_> = sid.iter().map(|byte| format!("\\{byte:02x}")).collect();
-            tests += &format!("(objectSid={})", bytes.concat());
+            tests += &equality("objectSid", &sid);
         }
         format!("(&{}(|{tests}))", self.group_filter)
     }
@@ -138,6 +152,11 @@ impl DirectorySchema {
     fn id_of(&self, entry: &LdapEntry) -> Option<String> {
         entry.values(&self.id).first().map(|id| hex_simd::encode_to_string(id, AsciiCase::Lower))
     }
+}
+
+fn equality(attribute: &str, value: &[u8]) -> String {
+    let bytes: Vec<_> = value.iter().map(|byte| format!("\\{byte:02x}")).collect();
+    format!("({attribute}={})", bytes.concat())
 }
 
 #[cfg(test)]
@@ -192,7 +211,8 @@ mod tests {
 
         #[test]
         fn no_login_changes_the_shape_of_a_filter(login in r"[a-cé()*\\=|\x00 ]{1,12}") {
-            let [plain, odd] = ["x", login.as_str()].map(|it| windows().users_with("uid", it));
+            let [plain, odd] =
+                ["x", login.as_str()].map(|it| windows().users_with("uid", it.as_bytes()));
             let shape = |filter: &str| filter.matches(['(', ')', '*']).collect::<String>();
             assert!(ldap3::parse_filter(&odd).is_ok(), "{odd}");
             assert_eq!(shape(&odd), shape(&plain));

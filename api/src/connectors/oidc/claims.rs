@@ -3,25 +3,70 @@
 use serde_json::Value;
 
 use crate::connectors::error::ConnectorError;
+use crate::connectors::matching::EntryClaim;
 use crate::connectors::person::{OutsideGroup, OutsidePerson};
 use crate::connectors::settings::{ConnectorSettings, GOOGLE, or_default};
 
-/// Returns true if the provider need not be asked for more claims.
-pub(super) fn are_complete(claims: &Value, settings: &ConnectorSettings) -> bool {
-    let [login, name, email, groups] = names(settings).map(|it| !claim(claims, it).is_null());
-    let has_domain = settings.allowed_domains.is_empty() || !claims["email_verified"].is_null();
-    login && name && email && has_domain && (groups || !settings.uses_groups())
+/// The claims that say whether `email` is verified. The first one present decides. Entra ID has
+/// only the second.
+const EMAIL_MARKS: [&str; 2] = ["email_verified", "xms_edov"];
+
+/// The most important of the claims that a token lacks.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum MissingClaims {
+    None,
+    /// The display name or the address, without which a sign-in can go on.
+    Details,
+    /// A claim that decides on the account or its rights.
+    Essential,
+}
+
+pub(super) fn missing(claims: &Value, settings: &ConnectorSettings) -> MissingClaims {
+    let has = |name: &str| !claim(claims, name).is_null();
+    let [login, name, email, _] = names(settings);
+    let account = if settings.has_directory() { settings.directory_claim.trim() } else { login };
+    let has_domain =
+        settings.allowed_domains.is_empty() || (has("email") && EMAIL_MARKS.into_iter().any(has));
+    if !has(account) || !has_domain || lack_groups(claims, settings) {
+        MissingClaims::Essential
+    } else if settings.has_directory() || (has(name) && has(email)) {
+        MissingClaims::None
+    } else {
+        MissingClaims::Details
+    }
+}
+
+pub(super) fn lack_groups(claims: &Value, settings: &ConnectorSettings) -> bool {
+    let [.., groups] = names(settings);
+    settings.uses_groups() && claim(claims, groups).is_null()
 }
 
 /// Adds the claims of the UserInfo endpoint to those of the ID token.
 pub(super) fn add_missing(claims: &mut Value, more: &Value) -> Result<(), ConnectorError> {
     let is_same = claims["sub"] == more["sub"];
+    let has_other_email = !claims["email"].is_null()
+        && !more["email"].is_null()
+        && claims["email"].as_str().map(str::to_lowercase)
+            != more["email"].as_str().map(str::to_lowercase);
     let both = claims.as_object_mut().zip(more.as_object()).filter(|_| is_same);
     let (claims, more) = both.ok_or(ConnectorError::Token("it describes two different people"))?;
     for (name, value) in more {
+        if has_other_email && EMAIL_MARKS.contains(&name.as_str()) {
+            continue;
+        }
         claims.entry(name.as_str()).or_insert_with(|| value.clone());
     }
     Ok(())
+}
+
+pub(super) fn entry(
+    claims: &Value,
+    settings: &ConnectorSettings,
+) -> Result<EntryClaim, ConnectorError> {
+    let name = settings.directory_claim.trim();
+    let value = claim(claims, name).as_str().filter(|it| !it.is_empty());
+    let value = value.ok_or_else(|| ConnectorError::MissingClaim(name.to_owned()))?;
+    Ok(EntryClaim { value: value.to_owned(), domain: domain(claims, settings).to_owned() })
 }
 
 pub(super) fn person(
@@ -36,33 +81,42 @@ pub(super) fn person(
     let subject = format!("{} {}", settings.issuer(), text("sub"));
     let incomplete =
         |cause| ConnectorError::Incomplete { subject: subject.clone(), cause: Box::new(cause) };
-    if is_cut && settings.uses_groups() && claim(claims, groups).is_null() {
+    if is_cut && lack_groups(claims, settings) {
         let why = "it leaves out your groups, because they are too many";
         return Err(incomplete(ConnectorError::Token(why)));
     }
-    let is_verified = claims["email_verified"] == true || text("email_verified") == "true";
-    let verified = if is_verified { text("email") } else { "" };
-    let fallback = if settings.login_field.is_empty() { verified } else { "" };
+    let fallback = if settings.login_field.is_empty() { verified_email(claims) } else { "" };
     let login = or_default(text(login_claim), fallback);
     for (name, value) in [("sub", text("sub")), (login_claim, login)] {
         if value.is_empty() {
             return Err(incomplete(ConnectorError::MissingClaim(name.to_owned())));
         }
     }
-    // A private Google account can keep a verified address of its owner's former employer.
-    let domain = match settings.issuer() {
-        GOOGLE => text("hd"),
-        _ => verified.rsplit_once('@').unwrap_or_default().1,
-    };
     Ok(OutsidePerson {
         subject,
         login: login.to_owned(),
         display_name: text(name).to_owned(),
         email: text(email).to_owned(),
-        domain: domain.to_owned(),
+        domain: domain(claims, settings).to_owned(),
         is_locked: false,
         groups: groups_in(claim(claims, groups)),
+        may_lack_groups: false,
     })
+}
+
+/// Returns the address that the provider vouches for, or an empty text.
+fn verified_email(claims: &Value) -> &str {
+    let mark = EMAIL_MARKS.into_iter().map(|name| &claims[name]).find(|it| !it.is_null());
+    let is_verified = mark.is_some_and(|it| *it == true || *it == "true" || *it == "1");
+    claims["email"].as_str().filter(|_| is_verified).unwrap_or_default()
+}
+
+fn domain<'a>(claims: &'a Value, settings: &ConnectorSettings) -> &'a str {
+    // A private Google account can keep a verified address of its owner's former employer.
+    match settings.issuer() {
+        GOOGLE => claims["hd"].as_str().unwrap_or_default(),
+        _ => verified_email(claims).rsplit_once('@').unwrap_or_default().1,
+    }
 }
 
 /// Returns the names of the claims for the login, the display name, the address and the groups.

@@ -17,7 +17,7 @@ use crate::connectors::ldap::{DirectoryUse, LdapDirectory};
 use crate::connectors::person::{Membership, OutsidePerson, one_line};
 use crate::connectors::recreated::RolesByGroup;
 use crate::connectors::statement::Statement;
-use crate::connectors::{DAY_MICROS, contained};
+use crate::connectors::{DAY_MICROS, contained, matching};
 use crate::error_code::Failure;
 use crate::limits;
 use crate::ports::outside::OutsideServer;
@@ -98,13 +98,21 @@ impl SyncPlan {
 
     /// An OpenID provider cannot be asked who has left, so a long absence counts as leaving.
     fn of_silence(accounts: &ConnectorAccounts<'_>, now_micros: u64) -> Result<Self, Failure> {
-        let days = accounts.connector.settings.leaver_days.unwrap_or(limits::PROVIDER_LEAVER_DAYS);
+        let settings = &accounts.connector.settings;
+        let days = settings.leaver_days.unwrap_or(limits::PROVIDER_LEAVER_DAYS);
         let mut plan = Self::default();
+        plan.problems
+            .extend(matching::problem_of(accounts.view, settings)?.map(|it| it.to_string()));
         for user in unrevoked_users(accounts)?.into_values() {
             let link = user.connected.as_deref().cloned().unwrap_or_default();
             let silent_days = now_micros.saturating_sub(link.checked_at) / DAY_MICROS;
             if days != 0 && silent_days >= u64::from(days) {
                 plan.changes.push(Change::Disable(Box::new(user)));
+            } else if settings.has_directory() {
+                plan.problems.push(format!(
+                    "{} cannot sign in until the account is linked to {}",
+                    user.login, settings.directory
+                ));
             } else if link.is_suspended && !link.problem.is_empty() {
                 plan.problems.push(link.problem);
             }

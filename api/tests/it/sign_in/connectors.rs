@@ -1,6 +1,8 @@
 //! Tests the accounts of connectors over time. The browser tests cover TLS and a real provider.
 
+mod code_flow;
 mod directory;
+mod matching;
 mod provider;
 mod slapd;
 
@@ -20,6 +22,13 @@ async fn call(node: &Node, method: &str, path: &str, body: Value) -> Value {
         admin.token = node.token().await;
     }
     node.call_as(&admin, method, path, body).await
+}
+
+fn merged(mut object: Value, more: &Value) -> Value {
+    for (name, value) in more.as_object().expect("an object") {
+        object[name] = value.clone();
+    }
+    object
 }
 
 /// The rights of an account.

@@ -220,6 +220,9 @@ export interface components {
             BindDn: string;
             ClientId: string;
             CreateAtSignIn: boolean;
+            Directory: string;
+            DirectoryAttribute: string;
+            DirectoryClaim: string;
             Disabled: boolean;
             EmailField: string;
             GroupBaseDn: string;

@@ -166,7 +166,7 @@ impl NamedConnector {
             *certificate = json!("set");
         }
         let lines: Vec<_> =
-            fields.iter().map(|(key, it)| format!("{key:16}{}", text(it))).collect();
+            fields.iter().map(|(key, it)| format!("{key:15} {}", text(it))).collect();
         self.target.report(&stored, &lines.join("\n"));
         Ok(())
     }

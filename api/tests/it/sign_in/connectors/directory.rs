@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use serde_json::{Value, json};
 
 use super::slapd::{BASE, PASSWORD, Slapd, dn};
-use super::{Account, CONNECTOR, account_of, call, problem_of, token_of};
+use super::{Account, CONNECTOR, account_of, call, merged, problem_of, token_of};
 use crate::access::COMMON;
 use crate::harness::Node;
 use crate::people_fixtures::{Person, column, text_of};
@@ -43,14 +43,11 @@ impl Office {
     }
 
     fn draft(&self, more: Value) -> Value {
-        let mut settings = json!({
+        let settings = json!({
             "Kind": "ldap", "Url": self.directory.url, "WithoutTls": true, "BaseDn": BASE,
             "AllowedGroups": ["staff"], "AdminGroups": ["it"],
         });
-        for (name, value) in more.as_object().expect("an object") {
-            settings[name] = value.clone();
-        }
-        json!({"Settings": settings})
+        json!({"Settings": merged(settings, &more)})
     }
 
     async fn sync(&self) -> Value {
@@ -385,5 +382,50 @@ async fn a_recreated_group_keeps_its_restrictions_and_gives_nothing_new() {
     directory.set_members("mixed", &[]).await;
     assert_eq!(office.sync().await["Problems"], json!([]));
     assert_eq!(office.account("bob").await, Account::with(&["old", "renamed", "staff"]));
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_name_is_found_although_the_directory_folds_it_differently() {
+    let Some(office) = Office::start().await else { return };
+    let entries = ["one", "two", "three"];
+    office.directory.set_members("staff", &entries).await;
+    for (entry, login) in entries.into_iter().zip(["İpek", "GROẞ", "ΝΙΚΟΣ"]) {
+        office.directory.add_person(entry).await;
+        office.directory.set(entry, "uid", &[login]).await;
+        for typed in [login.to_owned(), login.to_lowercase()] {
+            // Saving the connector makes the node forget the password.
+            office.configure(json!({})).await;
+            assert_eq!(office.dav(&typed, PASSWORD).await, 207, "{typed}");
+        }
+        office.directory.set(entry, "uid", &[entry]).await;
+        assert_eq!(office.dav(login, "of the name's next owner").await, 401);
+        assert_eq!(office.directory.failures(entry).await, 0);
+    }
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn sign_ins_begin_with_the_last_good_server() {
+    let Some(office) = Office::start().await else { return };
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    let (seen, mut connections) = tokio::sync::mpsc::channel(100);
+    tokio::spawn(async move {
+        while let Ok(_closed_at_once) = listener.accept().await {
+            seen.send(()).await.unwrap();
+        }
+    });
+    // With TLS the server fails during the connection, and without it at the first search.
+    for (scheme, first_status) in [("ldaps", 207), ("ldap", 503)] {
+        let urls = format!("{scheme}://{address} {}", office.directory.url);
+        office.configure(json!({"Url": urls})).await;
+        assert_eq!(office.dav("ana", PASSWORD).await, first_status, "{scheme}");
+        connections.try_recv().unwrap();
+        for login in PEOPLE {
+            assert_eq!(office.dav(login, PASSWORD).await, 207, "{scheme}");
+        }
+        assert!(connections.is_empty(), "{scheme}");
+    }
     office.node.stop().await;
 }

@@ -1,29 +1,35 @@
 //! Tests what the claims of an OpenID provider do to an account. The provider is a stand-in whose
-//! code is the ID token itself.
+//! code is the ID token itself. Its UserInfo endpoint answers with the token's claim `userinfo`.
 
 use axum::Router;
 use axum::routing::{get, post};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use http::{HeaderMap, StatusCode};
 use jsonwebtoken::{Algorithm, EncodingKey, Header};
 use ring::rand::SystemRandom;
 use ring::signature::{Ed25519KeyPair, KeyPair};
 use serde_json::{Value, json};
 use skep_api::app::AppOptions;
+use skep_metadata::level::Level;
 use tokio::net::TcpListener;
 
-use super::{Account, CONNECTOR, DAY_SECONDS, account_of, call, problem_of, token_of};
-use crate::harness::Node;
+use super::{Account, CONNECTOR, DAY_SECONDS, account_of, call, merged, problem_of, token_of};
+use crate::harness::{Node, TestResponse};
 use crate::sign_in::{between, browse, is_accepted, visit};
 
-struct Provider {
-    node: Node,
+pub(super) struct Provider {
+    pub(super) node: Node,
     issuer: String,
     key: EncodingKey,
 }
 
 impl Provider {
-    async fn start() -> Self {
+    pub(super) async fn start() -> Self {
+        Self::at_level(Level::NEWEST).await
+    }
+
+    pub(super) async fn at_level(level: Level) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let issuer = format!("http://{}", listener.local_addr().expect("an address"));
         let secret = Ed25519KeyPair::generate_pkcs8(&SystemRandom::new()).expect("a key");
@@ -33,43 +39,72 @@ impl Provider {
         let discovery = json!({
             "issuer": issuer, "authorization_endpoint": format!("{issuer}/authorize"),
             "token_endpoint": format!("{issuer}/token"), "jwks_uri": format!("{issuer}/keys"),
+            "userinfo_endpoint": format!("{issuer}/userinfo"), "scopes_supported": ["groups"],
         });
-        let redeem =
-            async |form: String| json!({"id_token": between(&form, "&code=", '&')}).to_string();
+        let redeem = async |form: String| {
+            let code = between(&form, "&code=", '&');
+            json!({"id_token": code, "access_token": code}).to_string()
+        };
         let routes = Router::new()
             .route("/.well-known/openid-configuration", get(discovery.to_string()))
             .route("/keys", get(keys.to_string()))
+            .route("/userinfo", get(user_info))
             .route("/token", post(redeem));
         tokio::spawn(axum::serve(listener, routes).into_future());
         let public_url = Some("http://here".to_owned());
-        let node = Node::start_with(AppOptions { public_url, ..AppOptions::default() }).await;
-        let settings = json!({
-            "Url": issuer, "ClientId": "skep", "AllowedGroups": ["/staff"], "AdminGroups": ["/it"],
-        });
-        call(&node, "PUT", CONNECTOR, json!({"Settings": settings})).await;
-        Self { node, issuer, key: EncodingKey::from_ed_der(secret.as_ref()) }
+        let node =
+            Node::start_at_level(level, AppOptions { public_url, ..AppOptions::default() }).await;
+        let provider = Self { node, issuer, key: EncodingKey::from_ed_der(secret.as_ref()) };
+        provider.configure(json!({"AllowedGroups": ["/staff"], "AdminGroups": ["/it"]})).await;
+        provider
+    }
+
+    pub(super) fn draft(&self, more: &Value) -> Value {
+        json!({"Settings": merged(json!({"Url": self.issuer, "ClientId": "skep"}), more)})
+    }
+
+    pub(super) async fn configure(&self, more: Value) -> Value {
+        call(&self.node, "PUT", CONNECTOR, self.draft(&more)).await
     }
 
     /// Signs Ana in with these claims, and returns the status of the last page.
-    async fn sign_in(&self, more: Value) -> u16 {
+    pub(super) async fn sign_in(&self, more: Value) -> u16 {
         let begun = visit(&self.node, "/login/with/sso").await;
-        let parameter = |name| between(begun.header("location"), &format!("&{name}="), '&');
-        let mut claims = json!({
-            "iss": self.issuer, "aud": "skep", "sub": "1", "exp": u32::MAX,
-            "nonce": parameter("nonce"), "preferred_username": "ana",
-        });
-        for (name, value) in more.as_object().expect("an object") {
-            claims[name] = value.clone();
-        }
-        let code = jsonwebtoken::encode(&Header::new(Algorithm::EdDSA), &claims, &self.key);
-        let query = format!("code={}&state={}", code.expect("a token"), parameter("state"));
         let cookie = between(begun.header("set-cookie"), "", ';');
-        let callback = format!("GET /login/with/sso/callback?{query}");
+        let callback = format!("GET {}", self.callback(&begun, &more));
         browse(&self.node, &callback, &[("cookie", &cookie)], String::new()).await.status.as_u16()
     }
 
-    async fn sync(&self) -> Value {
+    /// Returns the path to which the provider sends Ana's browser back.
+    pub(super) fn callback(&self, begun: &TestResponse, more: &Value) -> String {
+        let usual = json!({
+            "iss": self.issuer, "aud": "skep", "sub": "1", "exp": u32::MAX,
+            "nonce": parameter(begun, "nonce"), "preferred_username": "ana",
+            "userinfo": {"sub": "1"},
+        });
+        let code =
+            jsonwebtoken::encode(&Header::new(Algorithm::EdDSA), &merged(usual, more), &self.key);
+        let state = parameter(begun, "state");
+        format!("/login/with/sso/callback?code={}&state={state}", code.expect("a token"))
+    }
+
+    pub(super) async fn sync(&self) -> Value {
         call(&self.node, "POST", &format!("{CONNECTOR}/sync"), json!({})).await
+    }
+}
+
+/// Returns a parameter of the redirect to the provider.
+pub(super) fn parameter(begun: &TestResponse, name: &str) -> String {
+    between(begun.header("location"), &format!("&{name}="), '&')
+}
+
+async fn user_info(headers: HeaderMap) -> Result<String, StatusCode> {
+    let payload = between(headers["authorization"].to_str().expect("a text"), ".", '.');
+    let json = URL_SAFE_NO_PAD.decode(payload).expect("a token");
+    let claims: Value = serde_json::from_slice(&json).expect("claims");
+    match &claims["userinfo"] {
+        Value::Null => Err(StatusCode::UNAUTHORIZED),
+        answer => Ok(answer.to_string()),
     }
 }
 
@@ -134,5 +169,41 @@ async fn a_suspension_does_not_undo_an_administrators_lock() {
     assert_eq!(provider.sign_in(json!({"_claim_names": {"groups": "src1"}})).await, 401);
     assert_eq!(provider.sign_in(usual).await, 403);
     assert!(account_of(node, "ana").await.is_disabled);
+    provider.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn unusable_user_info_fails_only_a_sign_in_that_needs_it() {
+    let provider = Provider::start().await;
+    let of_another = json!({"sub": "2", "groups": ["/it"]});
+    for (answer, status) in [(Value::Null, 503), (json!("a page"), 401), (of_another, 401)] {
+        let enough = json!({"groups": ["/staff"], "userinfo": answer});
+        assert_eq!(provider.sign_in(enough.clone()).await, 200, "{answer}");
+        for lack in [json!({"groups": null}), json!({"preferred_username": null})] {
+            assert_eq!(provider.sign_in(merged(enough.clone(), &lack)).await, status, "{lack}");
+            assert_eq!(account_of(&provider.node, "ana").await, Account::with(&["staff"]));
+        }
+    }
+    provider.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_domain_counts_only_if_the_provider_has_verified_that_address() {
+    let provider = Provider::start().await;
+    provider.configure(json!({"AllowedDomains": ["example.org"], "Roles": []})).await;
+    let verified = |email| json!({"sub": "1", "email": email, "email_verified": true});
+    for (claims, status) in [
+        (json!({"xms_edov": true, "userinfo": null}), 200),
+        (json!({"xms_edov": "1"}), 200),
+        (json!({"xms_edov": false}), 403),
+        (json!({"xms_edov": true, "email_verified": false}), 403),
+        (json!({}), 403),
+        (json!({"userinfo": null}), 503),
+        (json!({"userinfo": verified("ana@example.org")}), 200),
+        (json!({"userinfo": verified("ana@example.net")}), 403),
+    ] {
+        let all = merged(json!({"email": "ana@example.org"}), &claims);
+        assert_eq!(provider.sign_in(all).await, status, "{claims}");
+    }
     provider.node.stop().await;
 }

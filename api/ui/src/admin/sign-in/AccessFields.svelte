@@ -6,24 +6,30 @@
   import type { Settings } from './connectors';
   import LinesField from './LinesField.svelte';
 
-  let { isProvider, settings = $bindable() }: { isProvider: boolean; settings: Settings } =
-    $props();
+  interface Props {
+    isProvider: boolean;
+    hasDirectory: boolean;
+    settings: Settings;
+  }
+  let { isProvider, hasDirectory, settings = $bindable() }: Props = $props();
 
   const blank = () => ({ Group: '', Role: '' });
 </script>
 
-<div class="two">
-  <LinesField
-    label={t`Groups that can sign in`}
-    hint={t`One per line. If empty, everybody can.`}
-    bind:value={settings.AllowedGroups}
-  />
-  <LinesField
-    label={t`Groups of administrators`}
-    hint={t`If empty, you appoint them under People.`}
-    bind:value={settings.AdminGroups}
-  />
-</div>
+{#if !hasDirectory}
+  <div class="two">
+    <LinesField
+      label={t`Groups that can sign in`}
+      hint={t`One per line. If empty, everybody can.`}
+      bind:value={settings.AllowedGroups}
+    />
+    <LinesField
+      label={t`Groups of administrators`}
+      hint={t`If empty, you appoint them under People.`}
+      bind:value={settings.AdminGroups}
+    />
+  </div>
+{/if}
 {#if isProvider}
   <LinesField
     label={t`Email domains that can sign in`}
@@ -31,11 +37,13 @@
     bind:value={settings.AllowedDomains}
   />
 {/if}
-<Checkbox
-  label={t`Every group becomes a role`}
-  bind:checked={() => !settings.Roles, (all) => (settings.Roles = all ? null : [blank()])}
-/>
-{#if settings.Roles}
+{#if !hasDirectory}
+  <Checkbox
+    label={t`Every group becomes a role`}
+    bind:checked={() => !settings.Roles, (all) => (settings.Roles = all ? null : [blank()])}
+  />
+{/if}
+{#if settings.Roles && !hasDirectory}
   {#each settings.Roles as mapping, index (mapping)}
     <div class="mapping">
       <TextField label={t`Group`} required bind:value={mapping.Group} />

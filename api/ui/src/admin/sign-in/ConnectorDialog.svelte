@@ -18,14 +18,16 @@
     type Settings,
   } from './connectors';
   import DetailFields from './DetailFields.svelte';
+  import DirectoryFields from './DirectoryFields.svelte';
   import TestResult from './TestResult.svelte';
 
   interface Props {
     connector?: Connector;
+    directories: Connector[];
     site: string;
     onclose: () => void;
   }
-  let { connector, site, onclose }: Props = $props();
+  let { connector, directories, site, onclose }: Props = $props();
 
   let kind = $state<string>(connector?.Settings.Kind ?? 'oidc');
   let settings = $state<Settings>($state.snapshot(connector?.Settings) ?? {});
@@ -34,11 +36,18 @@
 
   const isProvider = $derived(kind === 'oidc');
   const name = $derived(connector?.Name ?? nameFor(settings.Label));
+  const hasDirectory = $derived(isProvider && !!settings.Directory);
+  const hiddenFields = $derived([
+    isProvider ? 'UserFilter' : 'AllowedDomains',
+    ...(hasDirectory
+      ? ['AllowedGroups', 'AdminGroups', 'Roles']
+      : ['Directory', 'DirectoryClaim', 'DirectoryAttribute']),
+  ]);
   const draft = $derived({
     Settings: {
       ...settings,
       Kind: kind,
-      [isProvider ? 'UserFilter' : 'AllowedDomains']: undefined,
+      ...Object.fromEntries(hiddenFields.map((field) => [field, undefined])),
     },
     Secret: secret || undefined,
     Revision: connector?.Revision ?? '0',
@@ -90,12 +99,17 @@
       bind:value={secret}
     />
   </div>
+  {#if isProvider}<DirectoryFields {directories} bind:settings />{/if}
   {#if connector}<Checkbox
       label={t`Disabled`}
       bind:checked={() => !!settings.Disabled, (is) => (settings.Disabled = is)}
     />{/if}
-  <Fold label={t`Access and roles`}><AccessFields {isProvider} bind:settings /></Fold>
-  <Fold label={t`Certificate and details`}><DetailFields {kind} bind:settings /></Fold>
+  <Fold label={t`Access and roles`}>
+    <AccessFields {isProvider} {hasDirectory} bind:settings />
+  </Fold>
+  <Fold label={t`Certificate and details`}>
+    <DetailFields {kind} {hasDirectory} bind:settings />
+  </Fold>
   {#if test?.of === JSON.stringify(draft)}<TestResult report={test.report} />{/if}
   {#snippet footer()}
     <button class="btn" type="button" onclick={runTest}>{t`Test connection`}</button>

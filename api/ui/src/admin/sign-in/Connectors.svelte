@@ -18,7 +18,11 @@
   const list = liveResource(listConnectors);
 
   const edit = (connector?: Connector) =>
-    openDialog(ConnectorDialog, { connector, site: list.value?.PublicUrl || location.origin });
+    openDialog(ConnectorDialog, {
+      connector,
+      directories: list.value?.Connectors.filter((it) => it.Settings.Kind !== 'oidc') ?? [],
+      site: list.value?.PublicUrl || location.origin,
+    });
 
   const menu = (connector: Connector) => ({
     name: labelOf(connector),
@@ -28,7 +32,9 @@
       asking({
         label: t`Delete connector`,
         name: labelOf(connector),
-        text: t`Its people lose access at once. Their accounts and files stay.`,
+        text: connector.Settings.Directory
+          ? t`Its button goes. The directory’s people keep their access.`
+          : t`Its people lose access at once. Their accounts and files stay.`,
         call: ['DELETE', connectorPath(connector.Name)],
         command: skep('connector', 'delete', connector.Name),
       }),

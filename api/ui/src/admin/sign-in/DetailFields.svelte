@@ -6,7 +6,12 @@
   import TextField from '../../ui/TextField.svelte';
   import type { Settings } from './connectors';
 
-  let { kind, settings = $bindable() }: { kind: string; settings: Settings } = $props();
+  interface Props {
+    kind: string;
+    hasDirectory: boolean;
+    settings: Settings;
+  }
+  let { kind, hasDirectory, settings = $bindable() }: Props = $props();
 
   const texts = $derived(
     kind === 'oidc'
@@ -39,21 +44,23 @@
 <Field label={t`Certificate of a private authority (PEM)`}>
   <textarea class="input mono" rows="2" bind:value={settings.Authority}></textarea>
 </Field>
-<div class="two">
-  {#each texts as [field, label, placeholder] (field)}
-    <TextField {label} {placeholder} bind:value={settings[field]} />
-  {/each}
-  {#each numbers as [field, label, placeholder] (field)}
-    <TextField
-      {label}
-      {placeholder}
-      type="number"
-      min="0"
-      hint={t`0 means never.`}
-      bind:value={settings[field]}
-    />
-  {/each}
-</div>
+{#if !hasDirectory}
+  <div class="two">
+    {#each texts as [field, label, placeholder] (field)}
+      <TextField {label} {placeholder} bind:value={settings[field]} />
+    {/each}
+    {#each numbers as [field, label, placeholder] (field)}
+      <TextField
+        {label}
+        {placeholder}
+        type="number"
+        min="0"
+        hint={t`0 means never.`}
+        bind:value={settings[field]}
+      />
+    {/each}
+  </div>
+{/if}
 {#if kind === 'oidc'}
   <TextField label={t`Scopes`} placeholder={t`Automatic`} bind:value={settings.Scopes} />
 {:else}

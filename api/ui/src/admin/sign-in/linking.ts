@@ -9,8 +9,18 @@ export function linkEntries(user: User, connectors: Connector[] = []) {
   const { profile, 'skep:connector': current } = user.Attributes;
   const path = (name: string) => `${connectorPath(name)}/users/${encodeURIComponent(user.Login)}`;
   const entry = { icon: 'link', name: partyOf(user).Label };
+  const linkTo = (connector: Connector) =>
+    asking({
+      ...entry,
+      label: t`Link to ${labelOf(connector)}`,
+      text: t`Whoever is named ${user.Login} there gets this account and its files. Its password is removed.`,
+      call: ['PUT', path(connector.Name), {}],
+      command: skep('connector', 'link', connector.Name, user.Login),
+    });
+  const directory = connectors.find((it) => it.Name === current)?.Settings.Directory;
   if (current)
     return [
+      ...connectors.filter((it) => it.Name === directory).map(linkTo),
       asking({
         ...entry,
         label: t`Make a local account`,
@@ -19,13 +29,5 @@ export function linkEntries(user: User, connectors: Connector[] = []) {
         command: skep('connector', 'unlink', current, user.Login),
       }),
     ];
-  return (profile === 'shared' ? [] : connectors).map((connector) =>
-    asking({
-      ...entry,
-      label: t`Link to ${labelOf(connector)}`,
-      text: t`Whoever is named ${user.Login} there gets this account and its files. Its password is removed.`,
-      call: ['PUT', path(connector.Name), {}],
-      command: skep('connector', 'link', connector.Name, user.Login),
-    }),
-  );
+  return profile === 'shared' ? [] : connectors.filter((it) => !it.Settings.Directory).map(linkTo);
 }

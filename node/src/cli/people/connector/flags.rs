@@ -75,6 +75,15 @@ pub(super) struct ConnectorFlags {
     /// The time without a sign-in after which an account is disabled, or 0 for never.
     #[arg(long, value_name = "DAYS", help_heading = OIDC)]
     leaver_days: Option<u32>,
+    /// Signs in the accounts of this directory's connector, which keeps the groups and the leavers.
+    #[arg(long, value_name = "CONNECTOR", help_heading = OIDC)]
+    directory: Option<String>,
+    /// The claim that identifies an entry of that directory. People must not be able to edit it.
+    #[arg(long, value_name = "NAME", help_heading = OIDC)]
+    directory_claim: Option<String>,
+    /// The attribute that has the claim's value, if that is not the entry's id.
+    #[arg(long, value_name = "NAME", help_heading = OIDC)]
+    directory_attribute: Option<String>,
     /// The service account that searches the directory.
     #[arg(long, value_name = "DN", help_heading = LDAP)]
     bind_dn: Option<String>,
