@@ -13,6 +13,7 @@
 //! are model-checked in `chaos-tests/models/src/segment_log.rs`, as the rule set "repaired".
 
 mod batch;
+mod cipher;
 mod disk;
 mod durable;
 mod end_mark;
@@ -185,6 +186,7 @@ impl Log {
             segment: recovery.next_segment,
             first: recovery.last.as_ref().map_or(recovery.next_number, |last| last.number),
             salt: (options.salt)(),
+            key_prefix: cipher::new_prefix(files.as_ref())?,
             sector: files.sector_bytes(),
             hard_state: recovery.durable.hard_state.clone(),
         };
@@ -198,7 +200,7 @@ impl Log {
         remove_unfinished(files.as_ref())?;
         let segment =
             segment::create(files.as_ref(), &header, last.as_ref().map(|last| &last.body))?;
-        recovery.files.insert(segment.number, Arc::clone(&segment.file));
+        recovery.files.insert(segment.number, segment.reader());
         if let Some(segment_use) = recovery.durable.segments.get_mut(&segment.number) {
             segment_use.bytes = segment.end;
         }

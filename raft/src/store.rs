@@ -9,6 +9,7 @@ pub mod rocksdb;
 use std::path::Path;
 use std::sync::Arc;
 
+use skep_cipher::DiskKey;
 use skep_metadata::store::{Changes, ReadState, StateError};
 
 #[cfg(feature = "rocksdb")]
@@ -68,4 +69,9 @@ pub trait StoreFactory: Send + Sync {
     /// # Errors
     /// The folder holds no state, or a damaged one.
     fn peek(&self, folder: &Path) -> Result<Box<dyn ReadState>, StateError>;
+
+    /// Returns the key that encrypts the stores. The node's log is then encrypted with it too.
+    fn disk_key(&self) -> Option<DiskKey> {
+        None
+    }
 }

@@ -7,6 +7,7 @@
 
 use bytes::BufMut;
 
+use super::cipher::SegmentCipher;
 use super::record::{GroupKey, Record, take_record};
 use crate::format::fields::{Fields, FormatError};
 
@@ -58,8 +59,15 @@ impl BatchBody {
         padded_bytes(self.records().len(), sector) * if self.twice { 2 } else { 1 }
     }
 
-    /// Encodes the batch for writing, as one or two padded copies.
-    pub(crate) fn frame(self, number: u64, salt: u32, sector: u32) -> Vec<u8> {
+    /// Encodes the batch for writing at `offset`, as one or two padded copies.
+    pub(crate) fn frame(
+        self,
+        number: u64,
+        salt: u32,
+        sector: u32,
+        cipher: &SegmentCipher,
+        mut offset: u64,
+    ) -> Vec<u8> {
         let copies: &[BatchCopy] =
             if self.twice { &[BatchCopy::First, BatchCopy::Second] } else { &[BatchCopy::Only] };
         let length = self.records().len();
@@ -72,6 +80,8 @@ impl BatchBody {
         }
         for (frame, copy) in bytes.chunks_exact_mut(padded).zip(copies) {
             let (head, records) = frame.split_at_mut(HEAD_BYTES);
+            cipher.apply(offset + HEAD_BYTES as u64, &mut records[..length]);
+            offset += padded as u64;
             let (fields, stored) = head.split_at_mut(HEAD_BYTES - 4);
             let mut unwritten = &mut *fields;
             unwritten.put_slice(MAGIC);
@@ -120,9 +130,10 @@ impl FoundBatch<'_> {
         padded_bytes(self.records.len(), sector)
     }
 
-    /// Copies the records into an owned body.
-    pub(crate) fn to_body(self) -> BatchBody {
-        let bytes = [[0; HEAD_BYTES].as_slice(), self.records].concat();
+    /// Decrypts the records of the copy that was found at `offset` into an owned body.
+    pub(crate) fn to_body(self, cipher: &SegmentCipher, offset: u64) -> BatchBody {
+        let mut bytes = [[0; HEAD_BYTES].as_slice(), self.records].concat();
+        cipher.apply(offset + HEAD_BYTES as u64, &mut bytes[HEAD_BYTES..]);
         BatchBody { bytes, twice: self.copy != BatchCopy::Only }
     }
 }
@@ -165,6 +176,7 @@ fn padded_bytes(records: usize, sector: u32) -> u64 {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
+    use skep_cipher::{DiskKey, Purpose};
     use skep_placement::ids::{GroupId, RaftId};
 
     use super::super::record::{LogEntry, LogPosition, StoredVote};
@@ -191,7 +203,7 @@ mod tests {
 
     #[test]
     fn version_1_is_frozen() {
-        let frame = body().frame(9, SALT, 512);
+        let frame = body().frame(9, SALT, 512, &SegmentCipher::PLAIN, 0);
         let hex: String = frame[..HEAD_BYTES + body().records().len()]
             .iter()
             .map(|byte| format!("{byte:02x}"))
@@ -205,12 +217,21 @@ mod tests {
     }
 
     #[test]
+    fn version_2_is_frozen() {
+        let cipher = SegmentCipher(Some(DiskKey::derive(&[7; 32]).stream(Purpose::Log, &[9; 32])));
+        let frame = body().frame(9, SALT, 512, &cipher, 512);
+        let hex: String = frame.iter().map(|byte| format!("{byte:02x}")).collect();
+        assert!(hex.starts_with(include_str!("testdata/batch_v2.hex").trim()), "{hex}");
+        assert_eq!(find_batch(&frame[512..], SALT).unwrap().to_body(&cipher, 1024), body());
+    }
+
+    #[test]
     fn batches_round_trip() {
-        let frame = body().frame(9, SALT, 512);
+        let frame = body().frame(9, SALT, 512, &SegmentCipher::PLAIN, 0);
         for (at, copy) in [(0, BatchCopy::First), (512, BatchCopy::Second)] {
             let found = find_batch(&frame[at..], SALT).expect("the bytes are intact");
             assert_eq!(
-                (found.number, found.copy, found.to_body()),
+                (found.number, found.copy, found.to_body(&SegmentCipher::PLAIN, 0)),
                 (9, copy, body()),
                 "the copy at {at}"
             );
@@ -227,7 +248,7 @@ mod tests {
 
     #[test]
     fn every_damaged_byte_is_noticed() {
-        let frame = body().frame(9, SALT, 512);
+        let frame = body().frame(9, SALT, 512, &SegmentCipher::PLAIN, 0);
         for at in 0..HEAD_BYTES + body().records().len() {
             let mut damaged = frame.clone();
             damaged[at] ^= 0x10;

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
 use rustix::fs::FlockOperation;
+use skep_cipher::DiskKey;
 use skep_placement::ids::RaftId;
 
 use super::end_mark::{END_MARK_FILE, LogEnd, open_mark};
@@ -32,6 +33,7 @@ pub struct DiskFiles {
     devices: Vec<PathBuf>,
     /// The Raft id to assume while the log has no replica of the system group.
     first_system: RaftId,
+    key: Option<DiskKey>,
 }
 
 impl DiskFiles {
@@ -59,7 +61,13 @@ impl DiskFiles {
             end_mark: OnceLock::new(),
             devices: Vec::new(),
             first_system: RaftId(0),
+            key: None,
         })
+    }
+
+    /// Sets the key that encrypts the log.
+    pub(crate) fn with_key(self, key: Option<DiskKey>) -> Self {
+        Self { key, ..self }
     }
 
     /// Also checks the log against the end marks in `devices`. `first_system` is the Raft id with
@@ -83,6 +91,10 @@ impl LogFiles for DiskFiles {
             .open(self.path.join(LOCK))?;
         rustix::fs::flock(&file, FlockOperation::NonBlockingLockExclusive)?;
         Ok(Box::new(file))
+    }
+
+    fn disk_key(&self) -> Option<DiskKey> {
+        self.key.clone()
     }
 
     fn sector_bytes(&self) -> u32 {

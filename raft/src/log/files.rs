@@ -9,6 +9,8 @@ use std::fmt;
 use std::io;
 use std::sync::Arc;
 
+use skep_cipher::DiskKey;
+
 use super::end_mark::LogEnd;
 
 /// One folder of files.
@@ -24,6 +26,11 @@ pub trait LogFiles: fmt::Debug + Send + Sync {
 
     /// Returns the device's sector size in bytes, its unit of atomic writes.
     fn sector_bytes(&self) -> u32;
+
+    /// Returns the key that encrypts the records in this folder.
+    fn disk_key(&self) -> Option<DiskKey> {
+        None
+    }
 
     /// Lists the names of all files.
     ///

@@ -7,8 +7,10 @@
 use std::collections::BTreeMap;
 
 use bytes::BufMut;
+use skep_cipher::PREFIX_BYTES;
 use skep_placement::ids::{ClusterId, GroupId, NodeId, RaftId};
 
+use super::cipher::KeyPrefix;
 use super::error::LogError;
 use super::limits;
 use super::record::{
@@ -16,8 +18,11 @@ use super::record::{
 };
 use crate::format::fields::{Fields, FormatError};
 
-/// The format version of new segments.
+/// The format version of plain segments.
 pub(crate) const VERSION: u32 = 1;
+/// The format version of encrypted segments. The key's prefix follows the salt twice, so that a
+/// flipped bit does not make the whole segment unreadable for a salvage.
+const VERSION_ENCRYPTED: u32 = 2;
 
 const MAGIC: &[u8; 8] = b"skep-log";
 const CHECKSUM_AT: usize = 16;
@@ -46,6 +51,8 @@ pub(crate) struct LogSegmentHeader {
     /// The number of its first batch.
     pub(crate) first: u64,
     pub(crate) salt: u32,
+    /// `None` in a plain segment.
+    pub(crate) key_prefix: Option<KeyPrefix>,
     /// The sector size in bytes, to which batches are aligned.
     pub(crate) sector: u32,
     /// Each group's hard state before the first batch.
@@ -57,6 +64,9 @@ impl LogSegmentHeader {
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut rest = Vec::new();
         rest.put_u32_le(self.salt);
+        if let Some(prefix) = self.key_prefix {
+            rest.put_slice([prefix; 2].as_flattened());
+        }
         rest.put_u32_le(self.sector);
         rest.put_slice(&self.cluster.0);
         rest.put_u64_le(self.node.0);
@@ -69,7 +79,7 @@ impl LogSegmentHeader {
         }
         let mut bytes = Vec::new();
         bytes.put_slice(MAGIC);
-        bytes.put_u32_le(VERSION);
+        bytes.put_u32_le(if self.key_prefix.is_some() { VERSION_ENCRYPTED } else { VERSION });
         bytes.put_u32_le(u32::try_from(FIXED_BYTES + rest.len()).expect("a header is small"));
         bytes.put_u32_le(crc32c::crc32c_append(crc32c::crc32c(&bytes), &rest));
         bytes.append(&mut rest);
@@ -105,23 +115,28 @@ impl LogSegmentHeader {
         {
             return Err(damaged(FormatError { problem: "its checksum is wrong" }));
         }
-        if version != VERSION {
+        if version != VERSION && version != VERSION_ENCRYPTED {
             return Err(LogError::UnknownVersion {
                 file: file.to_owned(),
                 found: version,
-                known: VERSION,
+                known: VERSION_ENCRYPTED,
             });
         }
-        let header = Self::decode_rest(rest).map_err(damaged)?;
+        let header = Self::decode_rest(version, rest).map_err(damaged)?;
         let start = u64::try_from(length)
             .expect("a length fits into 64 bits")
             .next_multiple_of(u64::from(header.sector));
         Ok((header, start))
     }
 
-    fn decode_rest(rest: &[u8]) -> Result<Self, FormatError> {
+    fn decode_rest(version: u32, rest: &[u8]) -> Result<Self, FormatError> {
         let mut fields = Fields::new(rest);
         let salt = fields.u32()?;
+        let key_prefix = if version == VERSION_ENCRYPTED {
+            fields.take(2 * PREFIX_BYTES)?.first_chunk().copied()
+        } else {
+            None
+        };
         let sector = fields.u32()?;
         if !sector.is_power_of_two() || !limits::SECTOR_BYTES.contains(&sector) {
             return Err(FormatError { problem: "its sector size is invalid" });
@@ -136,13 +151,18 @@ impl LogSegmentHeader {
             hard_state.insert(key, take_hard_state(&mut fields)?);
         }
         fields.finish()?;
-        Ok(Self { cluster, node, segment, first, salt, sector, hard_state })
+        Ok(Self { cluster, node, segment, first, salt, key_prefix, sector, hard_state })
     }
 }
 
 /// Returns the salt of a header that may be damaged. With a wrong salt, no batch is valid.
 pub(crate) fn unverified_salt(bytes: &[u8]) -> Option<u32> {
     Fields::new(bytes.get(FIXED_BYTES..)?).u32().ok()
+}
+
+/// Returns the copies of the key's prefix in an encrypted segment whose header may be damaged.
+pub(crate) fn unverified_key_prefixes(bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
+    bytes.get(FIXED_BYTES + size_of::<u32>()..).unwrap_or_default().chunks(PREFIX_BYTES).take(2)
 }
 
 fn put_hard_state(bytes: &mut Vec<u8>, hard_state: &HardState) {
@@ -188,6 +208,7 @@ mod tests {
             segment: 12,
             first: 13,
             salt: 0x0102_0304,
+            key_prefix: None,
             sector: 512,
             hard_state: BTreeMap::from([(key, HardState { vote, purged, committed })]),
         }
@@ -207,6 +228,17 @@ mod tests {
             (header(), 512),
             "it is read back"
         );
+    }
+
+    #[test]
+    fn version_2_is_frozen() {
+        let hex = include_str!("testdata/header_v2.hex").trim();
+        let byte = |at: usize| u8::from_str_radix(&hex[at..at + 2], 16).unwrap();
+        let bytes: Vec<u8> = (0..hex.len()).step_by(2).map(byte).collect();
+        let header =
+            LogSegmentHeader { key_prefix: bytes[24..].first_chunk().copied(), ..header() };
+        assert!(header.encode().starts_with(&bytes));
+        assert_eq!(LogSegmentHeader::decode("f", &bytes).unwrap(), (header, 512));
     }
 
     #[test]

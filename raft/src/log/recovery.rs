@@ -12,6 +12,7 @@ use std::sync::Arc;
 use skep_placement::ids::{ClusterId, NodeId};
 
 use super::batch::{BatchBody, BatchCopy, HEAD_BYTES, PlacedRecord, find_batch};
+use super::cipher::SegmentCipher;
 use super::durable::{DurableState, SegmentUse};
 use super::error::LogError;
 use super::files::{LogFile, LogFiles};
@@ -67,6 +68,7 @@ struct LogSegment {
     file: Arc<dyn LogFile>,
     length: u64,
     header: LogSegmentHeader,
+    cipher: SegmentCipher,
     start: u64,
 }
 
@@ -127,7 +129,8 @@ fn open_segment(
             format!("its header belongs to segment {}", header.segment),
         ));
     }
-    Ok(LogSegment { number, name, file, length, header, start })
+    let cipher = SegmentCipher::open(files, &name, header.key_prefix.as_ref())?;
+    Ok(LogSegment { number, name, file, length, header, cipher, start })
 }
 
 fn read(file: &dyn LogFile, name: &str, length: u64) -> Result<Vec<u8>, LogError> {
@@ -141,7 +144,7 @@ impl Recovery {
     /// durable. If `end` is `None`, replays up to the end of the file or a torn tail.
     fn read_segment(&mut self, segment: &LogSegment, end: Option<u64>) -> Result<(), LogError> {
         self.next_segment = segment.number + 1;
-        self.files.insert(segment.number, Arc::clone(&segment.file));
+        self.files.insert(segment.number, segment.cipher.reader(&segment.file));
         self.durable
             .segments
             .insert(segment.number, SegmentUse { bytes: segment.length, ..SegmentUse::default() });
@@ -353,7 +356,7 @@ fn next_batch(
         }
         let next = offset
             + found.padded_bytes(sector) * if found.copy == BatchCopy::First { 2 } else { 1 };
-        return Ok(Some(NextBatch { body: found.to_body(), offset, next }));
+        return Ok(Some(NextBatch { body: found.to_body(&segment.cipher, offset), offset, next }));
     }
     let mut later = offset + u64::from(sector);
     while let Some(rest) = at(later).filter(|rest| rest.len() >= HEAD_BYTES) {
@@ -367,7 +370,8 @@ fn next_batch(
                 && later == offset + found.padded_bytes(sector)
             {
                 let next = later + found.padded_bytes(sector);
-                return Ok(Some(NextBatch { body: found.to_body(), offset: later, next }));
+                let body = found.to_body(&segment.cipher, later);
+                return Ok(Some(NextBatch { body, offset: later, next }));
             }
             let problem = format!(
                 "batch {expected} is bad, but is followed by valid batch {} at byte {later}",

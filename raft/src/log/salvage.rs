@@ -7,8 +7,11 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::{fs, io};
 
+use skep_cipher::{DiskKey, Purpose};
+
 use super::batch::{BatchBody, find_batch};
-use super::header::{LogSegmentHeader, unverified_salt};
+use super::cipher::SegmentCipher;
+use super::header::{LogSegmentHeader, unverified_key_prefixes, unverified_salt};
 use super::record::{GroupKey, LogEntry, Record};
 use super::{limits, segment};
 
@@ -31,7 +34,7 @@ pub(crate) struct SalvagedGroup {
 
 impl SalvagedLog {
     /// Reads the segments in a folder, which need not exist. Blocks.
-    pub(crate) fn read(folder: &Path) -> Self {
+    pub(crate) fn read(folder: &Path, key: Option<&DiskKey>) -> Self {
         let files = fs::read_dir(folder).into_iter().flatten().flatten();
         let mut numbers: Vec<u64> =
             files.filter_map(|file| segment::number(file.file_name().to_str()?)).collect();
@@ -44,7 +47,7 @@ impl SalvagedLog {
             if let Err(error) = read {
                 tracing::warn!(name, %error, "cannot read all of a log segment");
             }
-            add_batches(&name, &bytes, &mut batches);
+            add_batches(&name, &bytes, key, &mut batches);
         }
         let (mut log, mut expected) = (Self::default(), 0);
         for (number, body) in batches {
@@ -94,17 +97,30 @@ impl SalvagedGroup {
 }
 
 /// Adds the valid batches of a segment, in place of those that the segment supersedes.
-fn add_batches(name: &str, bytes: &[u8], batches: &mut BTreeMap<u64, BatchBody>) {
+fn add_batches(
+    name: &str,
+    bytes: &[u8],
+    key: Option<&DiskKey>,
+    batches: &mut BTreeMap<u64, BatchBody>,
+) {
     if let Ok((header, _)) = LogSegmentHeader::decode(name, bytes) {
         // The first batch repeats an earlier one, which is kept in case the repeat is damaged.
         drop(batches.split_off(&(header.first + 1)));
     }
     let Some(salt) = unverified_salt(bytes) else { return };
+    let Some(cipher) = cipher_of(bytes, key) else { return };
     for offset in (0..bytes.len()).step_by(*limits::SECTOR_BYTES.start() as usize) {
         if let Some(found) = find_batch(&bytes[offset..], salt) {
-            batches.insert(found.number, found.to_body());
+            batches.insert(found.number, found.to_body(&cipher, offset as u64));
         }
     }
+}
+
+fn cipher_of(bytes: &[u8], key: Option<&DiskKey>) -> Option<SegmentCipher> {
+    let Some(key) = key else { return Some(SegmentCipher::PLAIN) };
+    let stream = unverified_key_prefixes(bytes)
+        .find_map(|prefix| key.open_file(Purpose::Log, prefix).ok())?;
+    Some(SegmentCipher(Some(stream)))
 }
 
 #[cfg(test)]
@@ -120,10 +136,16 @@ mod tests {
 
     #[test]
     fn a_flipped_bit_costs_at_most_its_own_batch() {
+        flip_bits(None);
+        flip_bits(Some(&DiskKey::derive(&[7; 32])));
+    }
+
+    fn flip_bits(key: Option<&DiskKey>) {
         let mut options =
             LogOptions::new(ClusterId([1; 16]), NodeId(1), Box::new(|| 7), Box::new(|_| {}));
         options.allow_empty = true;
         let files = SimFiles::new(512);
+        files.set_key(key.cloned());
         let mut stepped = SteppedLog::open(options, Arc::new(files.clone())).unwrap();
         let log = stepped.log.group(GroupId(1), RaftId(2)).unwrap();
         let entry = |index| LogEntry {
@@ -140,7 +162,7 @@ mod tests {
             let mut bytes = intact.clone();
             bytes[at] ^= 8;
             fs::write(folder.path().join(&name), bytes).unwrap();
-            let found = SalvagedLog::read(folder.path()).groups.remove(&log.key()).unwrap();
+            let found = SalvagedLog::read(folder.path(), key).groups.remove(&log.key()).unwrap();
             assert!(found.entries.len() >= 7, "byte {at}");
             assert!(found.entries.iter().all(|(index, found)| *found == entry(*index)));
         }

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use super::batch::BatchBody;
+use super::cipher::SegmentCipher;
 use super::error::LogError;
 use super::files::{LogFile, LogFiles, write_with_space};
 use super::header::LogSegmentHeader;
@@ -42,11 +43,19 @@ pub(crate) struct OpenLogSegment {
     pub(crate) number: u64,
     pub(crate) file: Arc<dyn LogFile>,
     pub(crate) salt: u32,
+    pub(crate) cipher: SegmentCipher,
     pub(crate) sector: u32,
     /// The offset of the first batch.
     pub(crate) start: u64,
     /// The offset of the next batch.
     pub(crate) end: u64,
+}
+
+impl OpenLogSegment {
+    /// Returns the file from which records are read.
+    pub(crate) fn reader(&self) -> Arc<dyn LogFile> {
+        self.cipher.reader(&self.file)
+    }
 }
 
 /// Creates a segment durably, with `repeat` as its first batch if given.
@@ -60,10 +69,11 @@ pub(crate) fn create(
 ) -> Result<OpenLogSegment, LogError> {
     let name = name(header.segment);
     let temporary = format!("{name}{TEMPORARY_SUFFIX}");
+    let cipher = SegmentCipher::open(files, &name, header.key_prefix.as_ref())?;
     let mut bytes = header.encode();
     let start = u64::try_from(bytes.len()).expect("a length fits into 64 bits");
     if let Some(body) = repeat {
-        bytes.extend(body.clone().frame(header.first, header.salt, header.sector));
+        bytes.extend(body.clone().frame(header.first, header.salt, header.sector, &cipher, start));
     }
     let file = write_with_space(files, || files.create(&temporary))
         .map_err(|error| LogError::io("create", &temporary, error))?;
@@ -82,6 +92,7 @@ pub(crate) fn create(
         number: header.segment,
         file,
         salt: header.salt,
+        cipher,
         sector: header.sector,
         start,
         end,

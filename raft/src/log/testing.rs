@@ -14,6 +14,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 pub use stepped::SteppedLog;
 
+use skep_cipher::DiskKey;
+
 use super::files::{LogFile, LogFiles};
 
 /// Given `n`, picks a number in `0..n`.
@@ -46,6 +48,7 @@ pub struct Faults {
 
 #[derive(Clone, Default)]
 struct SimState {
+    key: Option<DiskKey>,
     boot: u64,
     locked: bool,
     sector_bytes: u32,
@@ -148,6 +151,11 @@ impl SimFiles {
     /// Sets the faults to inject until the next crash or power cut.
     pub fn set_faults(&self, faults: Faults) {
         self.state().faults = faults;
+    }
+
+    /// Sets the key with which this process and later ones open the log.
+    pub fn set_key(&self, key: Option<DiskKey>) {
+        self.state().key = key;
     }
 
     /// Returns the number of mutating operations so far.
@@ -271,6 +279,10 @@ impl LogFiles for SimFiles {
             ));
         }
         Ok(Box::new(SimLock(self.clone())))
+    }
+
+    fn disk_key(&self) -> Option<DiskKey> {
+        self.state().key.clone()
     }
 
     fn sector_bytes(&self) -> u32 {

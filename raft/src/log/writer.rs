@@ -25,7 +25,7 @@ use super::recovery::LogOwner;
 use super::segment::{self, OpenLogSegment};
 use super::shared::{LogShared, Pressure};
 use super::slot::RecordLocation;
-use super::{Salt, limits, metrics as names};
+use super::{Salt, cipher, limits, metrics as names};
 
 /// The writer thread's next action.
 enum WriterAction {
@@ -248,7 +248,13 @@ impl LogWriter {
             "batch at byte {} would share a sector with acknowledged data",
             segment.end
         );
-        let bytes = body.frame(self.next_number, segment.salt, segment.sector);
+        let bytes = body.frame(
+            self.next_number,
+            segment.salt,
+            segment.sector,
+            &segment.cipher,
+            segment.end,
+        );
         let name = || segment::name(segment.number);
         fail::fail_point!("log-before-write");
         write_with_space(&*self.files, || segment.file.write_at(&bytes, segment.end))
@@ -274,6 +280,7 @@ impl LogWriter {
             segment: self.segment.number + 1,
             first: self.next_number,
             salt: (self.salt)(),
+            key_prefix: cipher::new_prefix(self.files.as_ref())?,
             sector: self.files.sector_bytes(),
             hard_state: self.durable.hard_state.clone(),
         };
@@ -284,7 +291,7 @@ impl LogWriter {
         );
         self.segment = segment::create(self.files.as_ref(), &header, None)?;
         counter!(names::SYNCS).increment(1);
-        self.shared.memory().files.insert(self.segment.number, Arc::clone(&self.segment.file));
+        self.shared.memory().files.insert(self.segment.number, self.segment.reader());
         self.durable.segments.insert(
             self.segment.number,
             SegmentUse { bytes: self.segment.end, ..SegmentUse::default() },

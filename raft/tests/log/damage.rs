@@ -4,12 +4,13 @@
 use skep_raft::log::LogError;
 use skep_raft::log::testing::SimFiles;
 
+use crate::encryption::{also_encrypted, new_files};
 use crate::rig::{State, entry, group, ignore, open, position, state_of, vote};
 
 /// Builds a log of two segments with every kind of record. Returns the files, the state without the
 /// newest batch, and the full state.
 fn small_log(settled: bool) -> (SimFiles, State, State) {
-    let files = SimFiles::new(512);
+    let files = new_files();
     let mut log = open(&files).expect("it opens");
     let one = group(&log.log);
     one.submit_vote(vote(1), ignore()).expect("it is running");
@@ -190,7 +191,7 @@ fn a_missing_segment_is_refused() {
 
 #[test]
 fn a_damaged_entry_is_refused_when_it_is_read() {
-    let files = SimFiles::new(512);
+    let files = new_files();
     let mut log = open(&files).expect("it opens");
     let one = group(&log.log);
     one.submit_append((1..=4).map(|index| entry(1, index, 1000)).collect(), ignore())
@@ -208,3 +209,12 @@ fn a_damaged_entry_is_refused_when_it_is_read() {
     );
     assert_eq!(one.read(2..3, 10_000).expect("the second is whole").len(), 1, "others can be read");
 }
+
+also_encrypted!(
+    a_flipped_byte_is_refused_or_costs_the_newest_batch_alone,
+    a_flipped_byte_loses_nothing_once_the_log_has_been_idle,
+    a_torn_newest_batch_is_cut_off_wherever_it_is_torn,
+    an_older_segment_that_is_cut_is_refused,
+    a_missing_segment_is_refused,
+    a_damaged_entry_is_refused_when_it_is_read,
+);

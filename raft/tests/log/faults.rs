@@ -5,6 +5,7 @@ use std::sync::Arc;
 use skep_raft::log::testing::{Faults, SimFiles, SteppedLog};
 use skep_raft::log::{LogError, LogOptions};
 
+use crate::encryption::{also_encrypted, new_files};
 use crate::rig::{Answers, entry, group, ignore, only, open, options, position, vote};
 
 const OLD: u32 = 0;
@@ -24,7 +25,7 @@ fn with_three_entries(files: &SimFiles) -> SteppedLog {
 
 #[test]
 fn a_tail_that_was_never_synced_is_synced_before_it_is_relied_on() {
-    let files = SimFiles::new(512);
+    let files = new_files();
     let mut log = with_three_entries(&files);
     // Crash between the write and the sync.
     files.set_faults(Faults { crash_in: Some(1), ..Faults::default() });
@@ -40,7 +41,7 @@ fn a_tail_that_was_never_synced_is_synced_before_it_is_relied_on() {
 
 #[test]
 fn a_batch_whose_sync_failed_is_written_again_at_the_start() {
-    let files = SimFiles::new(512);
+    let files = new_files();
     let mut log = with_three_entries(&files);
     files.set_faults(Faults { fail_sync_in: Some(0), ..Faults::default() });
     log.step().expect_err("the sync fails");
@@ -60,7 +61,7 @@ fn a_batch_whose_sync_failed_is_written_again_at_the_start() {
 /// log.
 #[test]
 fn startup_survives_a_power_cut_at_any_point() {
-    let files = SimFiles::new(512);
+    let files = new_files();
     drop(with_three_entries(&files));
     let before = files.crash();
     for crash_in in 0..12 {
@@ -87,7 +88,7 @@ fn segment_creation_survives_a_power_cut_at_any_point() {
     };
     for crash_in in 0..40 {
         for choice in 0..4 {
-            let files = SimFiles::new(512);
+            let files = new_files();
             let mut log = SteppedLog::open(small(), Arc::new(files.clone())).expect("it opens");
             let answers = Answers::default();
             files.set_faults(Faults { crash_in: Some(crash_in), ..Faults::default() });
@@ -116,7 +117,7 @@ fn segment_creation_survives_a_power_cut_at_any_point() {
 #[test]
 fn a_torn_batch_leaves_the_one_before_it_whole() {
     for choice in 0..4 {
-        let files = SimFiles::new(512);
+        let files = new_files();
         let mut log = with_three_entries(&files);
         files.set_faults(Faults { crash_in: Some(1), ..Faults::default() });
         log.step().expect_err("the process has ended between write and sync");
@@ -147,7 +148,7 @@ fn flip_newest(files: &SimFiles, copy: u8) {
 #[test]
 fn a_vote_survives_damage_of_either_copy() {
     for copy in [1, 2] {
-        let files = SimFiles::new(512);
+        let files = new_files();
         let mut log = open(&files).expect("it opens");
         group(&log.log).submit_vote(vote(5), ignore()).expect("it is running");
         log.step().expect("it is written");
@@ -160,7 +161,7 @@ fn a_vote_survives_damage_of_either_copy() {
 
 #[test]
 fn a_trailing_empty_batch_makes_corruption_of_the_last_write_detectable() {
-    let files = SimFiles::new(512);
+    let files = new_files();
     let mut log = with_three_entries(&files);
     log.step().expect("it is written");
     let torn = files.fork();
@@ -186,7 +187,7 @@ fn nothing_is_acknowledged_after_a_failure() {
         Faults { fail_sync_in: Some(0), ..Faults::default() },
         Faults { fail_write_in: Some(0), ..Faults::default() },
     ] {
-        let files = SimFiles::new(512);
+        let files = new_files();
         let mut log = open(&files).expect("it opens");
         let answers = Answers::default();
         files.set_faults(fault);
@@ -210,7 +211,7 @@ fn nothing_is_acknowledged_after_a_failure() {
 
 #[test]
 fn a_full_disk_accepts_entries_while_reserved_space_remains() {
-    let files = SimFiles::new(512);
+    let files = new_files();
     let mut log = open(&files).expect("it opens");
     let answers = Answers::default();
     files.set_faults(Faults { full_times: 2, set_aside: 3, ..Faults::default() });
@@ -225,7 +226,7 @@ fn a_full_disk_accepts_entries_while_reserved_space_remains() {
     let log =
         open(&files.power_cut(&mut |_choices| 0)).expect("nothing of the failed writes counts");
     assert_eq!(only(&log.log).entries.len(), 40, "every entry is durable");
-    let files = SimFiles::new(512);
+    let files = new_files();
     let mut log = open(&files).expect("it opens");
     files.set_faults(Faults { full_times: 2, set_aside: 1, ..Faults::default() });
     group(&log.log).submit_append(vec![entry(1, 1, 10)], answers.done(2)).expect("it is running");
@@ -235,7 +236,7 @@ fn a_full_disk_accepts_entries_while_reserved_space_remains() {
 
 #[test]
 fn unneeded_segments_are_deleted_oldest_first() {
-    let files = SimFiles::new(512);
+    let files = new_files();
     let mut options = options();
     options.kept_bytes_max = 64 * 1024;
     let mut log = SteppedLog::open(options, Arc::new(files.clone())).expect("it opens");
@@ -268,3 +269,16 @@ fn unneeded_segments_are_deleted_oldest_first() {
         "the entries after the purge point remain"
     );
 }
+
+also_encrypted!(
+    a_tail_that_was_never_synced_is_synced_before_it_is_relied_on,
+    a_batch_whose_sync_failed_is_written_again_at_the_start,
+    startup_survives_a_power_cut_at_any_point,
+    segment_creation_survives_a_power_cut_at_any_point,
+    a_torn_batch_leaves_the_one_before_it_whole,
+    a_vote_survives_damage_of_either_copy,
+    a_trailing_empty_batch_makes_corruption_of_the_last_write_detectable,
+    nothing_is_acknowledged_after_a_failure,
+    a_full_disk_accepts_entries_while_reserved_space_remains,
+    unneeded_segments_are_deleted_oldest_first,
+);

@@ -111,14 +111,14 @@ fn a_newer_format_version_is_reported() {
     let contents = files.contents();
     let (name, bytes) = contents.last_key_value().expect("there is a segment");
     let mut newer = bytes.clone();
-    newer[8] = 2;
+    newer[8] = 3;
     let length = u32::from_le_bytes(newer[12..16].try_into().expect("four bytes"));
     let rest = &newer[20..usize::try_from(length).expect("it is small")];
     let checksum = crc32c::crc32c_append(crc32c::crc32c(&newer[..16]), rest);
     newer[16..20].copy_from_slice(&checksum.to_le_bytes());
     files.overwrite(name, newer);
     let error = Log::open(options(), Arc::new(files)).expect_err("the format version is unknown");
-    assert!(matches!(error, LogError::UnknownVersion { found: 2, .. }), "{error}");
+    assert!(matches!(error, LogError::UnknownVersion { found: 3, .. }), "{error}");
 }
 
 #[test]

@@ -6,6 +6,7 @@ use skep_placement::ids::{GroupId, RaftId};
 use skep_raft::log::testing::{Faults, SimFiles, SteppedLog};
 use skep_raft::log::{GroupKey, LogPosition};
 
+use crate::encryption::{also_encrypted, new_files};
 use crate::rig::{Answers, GroupState, Random, State, entry, open, position, state_of, vote};
 
 /// One randomised run: the log and its model.
@@ -29,7 +30,7 @@ fn key(group: u64, raft: u64) -> GroupKey {
 
 impl Run {
     fn new(seed: u64, lying_disk: bool) -> Self {
-        let files = SimFiles::new(512);
+        let files = new_files();
         files.set_faults(Faults { ignore_syncs: lying_disk, ..Faults::default() });
         let log = open(&files).expect("an empty folder is opened");
         Run {
@@ -248,6 +249,14 @@ proptest! {
 }
 
 #[test]
+fn acknowledged_writes_survive_with_fixed_seeds() {
+    for seed in 0..100 {
+        let result = Run::new(seed, false).work(250);
+        assert!(result.is_ok(), "seed {seed}: {result:?}");
+    }
+}
+
+#[test]
 fn a_disk_that_lies_about_syncs_is_noticed() {
     let caught = (0..40).filter(|seed| {
         std::panic::catch_unwind(|| Run::new(*seed, true).work(250))
@@ -255,3 +264,5 @@ fn a_disk_that_lies_about_syncs_is_noticed() {
     });
     assert!(caught.count() >= 30, "the randomised test must detect ignored syncs");
 }
+
+also_encrypted!(acknowledged_writes_survive_with_fixed_seeds,);

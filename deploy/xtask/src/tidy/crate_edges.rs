@@ -4,18 +4,23 @@ use super::{Finding, SourceFile};
 use toml::{Table, Value};
 
 /// Each workspace crate and the workspace crates that it may depend on.
-const EDGES: [(&str, &[&str]); 14] = [
+const EDGES: [(&str, &[&str]); 15] = [
     ("skep-heap", &[]),
+    ("skep-cipher", &[]),
     ("skep-placement", &[]),
     ("skep-convert", &[]),
     ("skep-admission", &["skep-heap", "skep-placement"]),
     ("base2histogram", &[]),
     ("skep-metadata", &["skep-placement"]),
-    ("skep-raft", &["skep-admission", "skep-heap", "skep-metadata", "skep-placement"]),
+    (
+        "skep-raft",
+        &["skep-admission", "skep-cipher", "skep-heap", "skep-metadata", "skep-placement"],
+    ),
     (
         "skep-api",
         &[
             "skep-admission",
+            "skep-cipher",
             "skep-convert",
             "skep-heap",
             "skep-raft",
@@ -29,6 +34,7 @@ const EDGES: [(&str, &[&str]); 14] = [
         &[
             "skep-admission",
             "skep-api",
+            "skep-cipher",
             "skep-heap",
             "skep-frames",
             "skep-raft",
@@ -60,13 +66,15 @@ const EDGES: [(&str, &[&str]); 14] = [
 const FOR_BENCHES: &str = "skep-micro";
 
 /// Each restricted external crate and the workspace crates that may depend on it.
-const RESERVED: [(&str, &[&str]); 6] = [
+const RESERVED: [(&str, &[&str]); 8] = [
     ("openraft", &["skep-raft"]),
-    ("rocksdb", &["skep-raft", "skep"]),
+    ("aes", &["skep-cipher"]),
+    ("ctr", &["skep-cipher"]),
+    ("rocksdb", &["skep-cipher", "skep-raft", "skep"]),
     ("axum", &["skep-api"]),
     ("criterion", &[FOR_BENCHES]),
     ("reed-solomon-erasure", &["skep-placement", "skep-chaos-tests", "skep-bench", "xtask"]),
-    ("blake3", &["skep-placement", "skep-chaos-tests", "skep-bench", "xtask"]),
+    ("blake3", &["skep-cipher", "skep-placement", "skep-chaos-tests", "skep-bench", "xtask"]),
 ];
 
 /// Checks the manifests among these files.

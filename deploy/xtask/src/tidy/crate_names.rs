@@ -22,7 +22,13 @@ const PLACES: [CrateScope; 5] = [
     },
     CrateScope {
         crate_name: "blake3",
-        allowed: &["placement/src/chunk.rs", "chaos-tests/", "bench/", "deploy/xtask/"],
+        allowed: &[
+            "placement/src/chunk.rs",
+            "raft/cipher/src/key.rs",
+            "chaos-tests/",
+            "bench/",
+            "deploy/xtask/",
+        ],
     },
 ];
 

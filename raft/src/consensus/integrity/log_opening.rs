@@ -80,6 +80,6 @@ pub(crate) fn is_intact(options: &MetadataOptions) -> bool {
 
 fn log_files(options: &MetadataOptions) -> std::io::Result<DiskFiles> {
     let adopted = adoption::read(&options.data_dir)?.unwrap_or_default();
-    let files = DiskFiles::open(options.data_dir.join("log"))?;
+    let files = DiskFiles::open(options.data_dir.join("log"))?.with_key(options.stores.disk_key());
     Ok(files.with_device_marks(options.list_device_folders(), adopted.raft))
 }

@@ -132,7 +132,8 @@ pub fn open_newest(options: &MetadataOptions) -> io::Result<BTreeMap<GroupId, St
     places.push(options.data_dir.clone());
     let mut newest = BTreeMap::<GroupId, StoredState>::new();
     for place in places {
-        let mut logs = SalvagedLog::read(&place.join("log")).groups;
+        let mut logs =
+            SalvagedLog::read(&place.join("log"), options.stores.disk_key().as_ref()).groups;
         let mut keys: BTreeSet<GroupKey> = logs.keys().copied().collect();
         keys.extend(children(&place.join("groups")).iter().filter_map(|folder| key_of(folder)));
         keys.extend(spares.iter().map(|spare| spare.key));

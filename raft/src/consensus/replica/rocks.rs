@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use skep_cipher::DiskKey;
 use skep_metadata::store::{Changes, ReadState, StateError, StateStore};
 
 use crate::store::{ReplicaStore, RocksShared, RocksStore, StoreFactory};
@@ -28,6 +29,10 @@ impl StoreFactory for RocksStores {
 
     fn peek(&self, folder: &Path) -> Result<Box<dyn ReadState>, StateError> {
         Ok(RocksStore::open_read_only(folder, &self.shared)?.snapshot())
+    }
+
+    fn disk_key(&self) -> Option<DiskKey> {
+        self.shared.key.clone()
     }
 }
 
