@@ -14,6 +14,7 @@ mod allocation;
 mod appender;
 mod batch;
 mod cached_read;
+mod cipher;
 mod compaction;
 mod errors;
 mod events;
@@ -50,6 +51,7 @@ use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
+use skep_cipher::DiskKey;
 use skep_placement::ids::{DeviceId, InstanceId, PgId, Revision};
 use tokio::sync::{mpsc, oneshot};
 
@@ -59,8 +61,9 @@ pub use events::DeviceEvent;
 pub use failpoints::{FAILPOINTS, SKIP_SYNC};
 pub use files::{DeviceFiles, SegmentFile, Space, SystemFiles};
 pub use identity::{DeviceIdentity, GROWTH_MARK_FILE, IDENTITY_FILE, identity_of};
-pub(crate) use identity::{RECORDS_FOLDER, is_vacant, original_identity};
+pub(crate) use identity::{RECORDS_FOLDER, check_key, is_vacant, original_identity};
 pub use index::{Change, IndexBackend, IndexProvider, KeyValue, MemoryIndexes, RocksIndexes};
+pub(crate) use inspect::inspect_with_key;
 pub use inspect::{InspectedRecord, SegmentInspection, inspect_segment};
 pub use options::{DeviceOptions, OptionFault};
 pub use record::{Location, RecordHeader, RecordKind};
@@ -69,6 +72,7 @@ pub use segment::{RecordFault, SegmentClass, SegmentHeader};
 pub use shard::{BlockCheck, HeaderFault, ShardBlocks, ShardHeader, ShardKey, ShardRecord};
 pub use usage::{DeviceStoreState, DeviceUsage};
 
+use cipher::KeyFingerprint;
 use compaction::Compactor;
 use events::Events;
 use requests::{ReaderRequest, ReplySender, WriterRequest};
@@ -103,7 +107,16 @@ impl DeviceStore {
     ///
     /// # Errors
     /// [`OpenError`], whose message includes the folder and a remedy.
-    pub fn open(mut options: DeviceOptions) -> Result<DeviceStore, OpenError> {
+    pub fn open(options: DeviceOptions) -> Result<DeviceStore, OpenError> {
+        Self::open_with_key(options, None)
+    }
+
+    /// Like [`Self::open`]. A device that is initialized with a key is encrypted, and opens only
+    /// with that key.
+    pub(crate) fn open_with_key(
+        mut options: DeviceOptions,
+        key: Option<DiskKey>,
+    ) -> Result<DeviceStore, OpenError> {
         let faults = options.validate();
         if !faults.is_empty() {
             return Err(OpenError::Options(faults));
@@ -115,10 +128,11 @@ impl DeviceStore {
             return Err(OpenError::Missing { folder: folder.to_owned() });
         }
         options.segment_bytes = options.segment_bytes_on(options.files.space(folder).map_err(io)?);
-        let lock = admit(&options)?;
+        let lock = admit(&options, key.as_ref())?;
         let files = Arc::clone(&options.files);
-        let segments = SegmentSet::list(folder, options.identity, files, options.open_files_max)
-            .map_err(io)?;
+        let segments =
+            SegmentSet::list(folder, options.identity, files, options.open_files_max, key)
+                .map_err(io)?;
         let segments = Arc::new(segments);
         let events = Events { device: options.identity.device, sender: options.events.clone() };
         let recovery::RecoveredDevice { index, appender, corrupt } =
@@ -352,7 +366,7 @@ impl DeviceStore {
 }
 
 /// Locks the folder, initializes it if requested, and verifies its identity.
-fn admit(options: &DeviceOptions) -> Result<File, OpenError> {
+fn admit(options: &DeviceOptions, key: Option<&DiskKey>) -> Result<File, OpenError> {
     let DeviceOptions { folder, identity, .. } = options;
     let io = |source| OpenError::io(folder, source);
     let is_device = identity::exists(folder).map_err(io)?;
@@ -365,15 +379,17 @@ fn admit(options: &DeviceOptions) -> Result<File, OpenError> {
     if is_device {
         // Check before locking, which may create a file: never write to another node's device.
         identity::check_owner(folder, *identity)?;
+        check_key(folder, key)?;
     }
     let lock = identity::lock(folder)?;
     // Check again under the lock, since another process may have initialized the folder.
     if !identity::exists(folder).map_err(io)? {
         std::fs::create_dir_all(folder.join(SEGMENT_FOLDER)).map_err(io)?;
         // Write the identity last, so that its presence implies a fully initialized device.
-        identity::write(folder, *identity)?;
+        identity::write(folder, *identity, KeyFingerprint::of(key))?;
     }
     identity::check(folder, *identity)?;
+    identity::compare_keys(folder, identity::fingerprint(folder)?, key)?;
     Ok(lock)
 }
 

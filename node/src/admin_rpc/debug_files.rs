@@ -5,6 +5,7 @@ use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
+use skep_cipher::DiskKey;
 use tonic::Status;
 
 use super::AdminParts;
@@ -12,7 +13,7 @@ use super::wire::{
     DebugCheckReply, DebugCheckRequest, DebugLogReply, DebugLogRequest, DebugSegmentReply,
     DebugSegmentRequest, LogFile, Replica, Segment, SegmentRecord,
 };
-use crate::device_store::{InspectedRecord, RecordKind, inspect_segment};
+use crate::device_store::{InspectedRecord, RecordKind, inspect_with_key};
 
 const RECORDS_DEFAULT: u32 = 1_000;
 const RECORDS_MAX: u32 = 100_000;
@@ -49,6 +50,7 @@ impl AdminParts {
             );
             return Err(Status::not_found(message));
         }
+        let key = disks.key.clone();
         run_blocking(move || {
             let mut reply = DebugSegmentReply::default();
             for (id, folder) in devices {
@@ -58,7 +60,8 @@ impl AdminParts {
                         continue;
                     }
                     if !request.segment.is_empty() {
-                        (reply.records, reply.more) = records(&file.path, request.limit)?;
+                        (reply.records, reply.more) =
+                            records(&file.path, key.as_ref(), request.limit)?;
                     }
                     reply.segments.push(Segment {
                         device: id.0,
@@ -167,10 +170,14 @@ fn segments(folder: &Path) -> Result<Vec<FileSize>, Status> {
     list().map_err(|error| unreadable(folder, &error))
 }
 
-fn records(path: &Path, limit: u32) -> Result<(Vec<SegmentRecord>, bool), Status> {
+fn records(
+    path: &Path,
+    key: Option<&DiskKey>,
+    limit: u32,
+) -> Result<(Vec<SegmentRecord>, bool), Status> {
     let limit = if limit == 0 { RECORDS_DEFAULT } else { limit.min(RECORDS_MAX) };
     let limit = usize::try_from(limit).unwrap_or(usize::MAX);
-    let inspection = inspect_segment(path).map_err(|error| unreadable(path, &error))?;
+    let inspection = inspect_with_key(path, key).map_err(|error| unreadable(path, &error))?;
     let more = inspection.records.len() > limit;
     Ok((inspection.records.iter().take(limit).map(record_row).collect(), more))
 }

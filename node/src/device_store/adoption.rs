@@ -7,6 +7,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use super::cipher::KeyFingerprint;
 use super::errors::OpenError;
 use super::files::{SystemFiles, sync_folder};
 use super::identity::{self, DeviceIdentity, IDENTITY_FILE, identity_of};
@@ -54,21 +55,22 @@ pub(crate) enum AdoptError {
 /// which also requests a scrub.
 pub(crate) fn adopt(folder: &Path) -> Result<DeviceIdentity, AdoptError> {
     // Decide before locking, which may create a file.
-    let identity = identify(folder)?;
+    let found = SegmentOwners::of(folder).map_err(|source| OpenError::io(folder, source))?;
+    let identity = identify(folder, &found)?;
+    let key = identity::fingerprint(folder).unwrap_or(found.key);
     let _lock = identity::lock(folder)?;
     let marked = std::fs::write(folder.join(REBUILD_MARK), b"").and_then(|()| sync_folder(folder));
     marked.map_err(|source| OpenError::io(folder, source))?;
-    identity::write(folder, identity)?;
+    identity::write(folder, identity, key)?;
     Ok(identity)
 }
 
-fn identify(folder: &Path) -> Result<DeviceIdentity, AdoptError> {
+fn identify(folder: &Path, found: &SegmentOwners) -> Result<DeviceIdentity, AdoptError> {
     let named = match identity_of(folder) {
         Err(OpenError::IdentityDamaged { .. }) => None,
         Err(OpenError::Io { source, .. }) if is_damage(&source) => None,
         other => other?,
     };
-    let found = SegmentOwners::of(folder).map_err(|source| OpenError::io(folder, source))?;
     let folder = folder.to_owned();
     match (named, found.owners.as_slice()) {
         (Some(named), &[owner, ..]) if !found.owners.contains(&named) => {
@@ -92,6 +94,8 @@ struct SegmentOwners {
     owners: Vec<DeviceIdentity>,
     /// True if there is a valid record. The headers alone do not show the folder's format.
     has_record: bool,
+    /// The key of the segments, if any is encrypted.
+    key: Option<KeyFingerprint>,
 }
 
 impl SegmentOwners {
@@ -121,6 +125,7 @@ impl SegmentOwners {
         if !self.owners.contains(&owner) {
             self.owners.push(owner);
         }
+        self.key = self.key.or(segment.fingerprint);
         let mut scan = SegmentScan::new(segment, DATA_START, segment.file.length()?);
         self.has_record = self.has_record || scan.any(|it| matches!(it, ScanItem::Record { .. }));
         Ok(())

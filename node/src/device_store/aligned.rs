@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use skep_cipher::Keystream;
+
 use super::limits::LARGE_ALIGNMENT;
 
 /// A buffer that grows to the size of the longest record it has held.
@@ -22,8 +24,22 @@ impl AlignedBuffer {
 
     /// Joins the two parts and pads them with zeros. The result's address and length are aligned.
     fn join(&mut self, front: &[u8], payload: &[u8]) -> &[u8] {
+        let joined = self.frame(front, payload.len());
+        joined[front.len()..][..payload.len()].copy_from_slice(payload);
+        joined
+    }
+
+    /// Like [`Self::join`], but encrypts the payload as it copies it.
+    pub(super) fn encrypt(&mut self, front: &[u8], payload: &[u8], stream: &Keystream) -> &[u8] {
+        let joined = self.frame(front, payload.len());
+        stream.apply_to(0, payload, &mut joined[front.len()..][..payload.len()]);
+        joined
+    }
+
+    /// Returns `front`, room for a payload, and the padding.
+    fn frame(&mut self, front: &[u8], payload_bytes: usize) -> &mut [u8] {
         let alignment = usize::try_from(LARGE_ALIGNMENT).expect("an alignment is small");
-        let end = front.len() + payload.len();
+        let end = front.len() + payload_bytes;
         let length = end.next_multiple_of(alignment);
         if self.0.len() < length + alignment {
             self.0 = vec![0; length + alignment];
@@ -31,7 +47,6 @@ impl AlignedBuffer {
         let start = self.0.as_ptr().align_offset(alignment);
         let joined = &mut self.0[start..start + length];
         joined[..front.len()].copy_from_slice(front);
-        joined[front.len()..end].copy_from_slice(payload);
         joined[end..].fill(0);
         joined
     }

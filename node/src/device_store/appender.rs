@@ -10,9 +10,10 @@ use rustix::io::Errno;
 use skep_placement::ids::DeviceId;
 
 use super::aligned::AlignedBuffer;
+use super::cipher::{RecordCipher, RecordNonce};
 use super::index::{IndexEntry, IndexedPosition};
 use super::limits::{LARGE_BYTES_MIN, UNCACHED_CHUNK_BYTES_MIN};
-use super::record::{HEADER_LENGTH, Location, RecordHeader, RecordKind, encode_table};
+use super::record::{HEADER_LENGTH, Location, RecordHeader, RecordKind};
 use super::segment::{DATA_START, Segment, SegmentClass};
 use super::segment_set::SegmentSet;
 use super::shard::{ShardHeader, ShardRecord};
@@ -70,6 +71,17 @@ fn sync(segment: &Segment) -> io::Result<()> {
 impl Appender {
     /// Appends a shard and returns its index entry.
     pub(super) fn append_shard(&mut self, record: &ShardRecord) -> Result<IndexEntry, AppendError> {
+        let key = self.segments.key.as_ref();
+        let cipher = RecordCipher::new(key, record.header.key(), RecordNonce::draw(key)?);
+        self.append_with(record, &cipher)
+    }
+
+    /// Appends a shard with a cipher that is new, or that has decrypted exactly this record.
+    pub(super) fn append_with(
+        &mut self,
+        record: &ShardRecord,
+        cipher: &RecordCipher,
+    ) -> Result<IndexEntry, AppendError> {
         // The writer has validated puts, and compaction reads exactly the lengths in the header.
         // A mismatch would make this record overlap the next one.
         assert_eq!(
@@ -82,7 +94,7 @@ impl Appender {
         } else {
             SegmentClass::Small
         };
-        let table = encode_table(&record.checksums);
+        let table = cipher.encrypt_table(&record.checksums);
         let table_checksum = crc32c::crc32c(&table);
         let header = RecordHeader {
             kind: RecordKind::Shard,
@@ -91,7 +103,7 @@ impl Appender {
             table_checksum,
             synced: 0,
         };
-        let location = self.append(class, header, &table, &record.payload)?;
+        let location = self.append(class, header, &table, &record.payload, cipher)?;
         Ok(IndexEntry { header: record.header, location, table_checksum })
     }
 
@@ -101,7 +113,8 @@ impl Appender {
         let kind = RecordKind::Tombstone(deleted.location);
         let header =
             RecordHeader { kind, device: self.device, shard, table_checksum: 0, synced: 0 };
-        self.append(SegmentClass::Small, header, &[], &[]).map(|_location| ())
+        self.append(SegmentClass::Small, header, &[], &[], &RecordCipher::default())
+            .map(|_location| ())
     }
 
     /// Makes all appended records durable.
@@ -137,6 +150,7 @@ impl Appender {
         mut header: RecordHeader,
         table: &[u8],
         payload: &[u8],
+        cipher: &RecordCipher,
     ) -> Result<Location, AppendError> {
         fail::fail_point!(super::failpoints::BEFORE_WRITE);
         let length = header.length(class);
@@ -152,15 +166,25 @@ impl Appender {
         let front_length =
             usize::try_from(header.payload_at(class)).expect("a header and its table are short");
         let mut front = vec![0; front_length];
-        front[..HEADER_LENGTH].copy_from_slice(&header.encode(active.segment.seed(offset)));
+        front[..HEADER_LENGTH]
+            .copy_from_slice(&header.encode(active.segment.seed(offset), cipher.nonce));
         front[HEADER_LENGTH..HEADER_LENGTH + table.len()].copy_from_slice(table);
         let segment = Arc::clone(&active.segment);
         let file = &segment.file;
         let is_bulk = header.shard.plaintext_length >= UNCACHED_CHUNK_BYTES_MIN;
-        let written = if is_bulk && class == SegmentClass::Large {
-            file.write_parts_uncached_at(self.buffer.align(&front, payload), offset)
-        } else {
-            file.write_parts_at([front.as_slice(), payload], offset)
+        let is_uncached = is_bulk && class == SegmentClass::Large;
+        let written = match &cipher.stream {
+            None if is_uncached => {
+                file.write_parts_uncached_at(self.buffer.align(&front, payload), offset)
+            }
+            None => file.write_parts_at([front.as_slice(), payload], offset),
+            Some(stream) if is_uncached => {
+                file.write_uncached_at(self.buffer.encrypt(&front, payload, stream), offset)
+            }
+            Some(stream) => {
+                let padded = self.buffer.encrypt(&front, payload, stream);
+                file.write_all_at(&padded[..front.len() + payload.len()], offset)
+            }
         };
         if let Err(error) = written {
             // Truncate the partial record, so that no garbage follows the last record.

@@ -8,10 +8,11 @@ use std::ops::Range;
 
 use skep_placement::checksum::verify_blocks;
 
+use super::cipher::RecordCipher;
 use super::limits::CACHED_READ_BYTES_MAX;
 use super::metrics::SHARD_BLOCKS_READ;
 use super::reader::is_record_of;
-use super::record::{HEADER_LENGTH, RecordHeader, decode_table, payload_offset};
+use super::record::{HEADER_LENGTH, RecordHeader, nonce_of, payload_offset};
 use super::shard::{BlockCheck, ShardBlocks, ShardKey};
 use super::shared::DeviceContext;
 
@@ -36,11 +37,13 @@ pub(super) fn read(
         return None;
     }
     let header = RecordHeader::decode(&front, segment.seed(location.offset))?;
-    let table = front.get(HEADER_LENGTH..HEADER_LENGTH + header.table_length())?;
+    let cipher = RecordCipher::new(shared.segments.key.as_ref(), key, nonce_of(&front)?);
+    let table = front.get_mut(HEADER_LENGTH..HEADER_LENGTH + header.table_length())?;
     if !is_record_of(shared, &entry, &header) || crc32c::crc32c(table) != header.table_checksum {
         return None;
     }
-    let checksums = decode_table(table);
+    let checksums = cipher.decrypt_table(0, table);
+    cipher.apply(0, &mut payload);
     if check == BlockCheck::Verify {
         verify_blocks(key.address(), 0, &payload, &checksums).ok()?;
     }

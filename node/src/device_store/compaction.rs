@@ -40,6 +40,7 @@ use std::time::{Duration, Instant};
 use skep_raft::workers::WorkerHandle;
 use tokio::sync::{mpsc, oneshot};
 
+use super::cipher::RecordCipher;
 use super::errors::{ChangeError, IndexError};
 use super::index::IndexEntry;
 use super::limits::{COMPACTION_BYTES_PER_SECOND, MOVED_BYTES_MAX, READ_FAILURES_MAX};
@@ -59,8 +60,8 @@ const ADMISSION_INTERVAL: Duration = Duration::from_millis(50);
 /// A record of a segment that is being emptied.
 #[derive(Debug)]
 pub(super) enum MovedRecord {
-    /// A shard and its old index entry.
-    Shard { from: IndexEntry, record: ShardRecord },
+    /// A shard, its old index entry, and the cipher that has decrypted it.
+    Shard { from: IndexEntry, record: ShardRecord, cipher: RecordCipher },
     /// A tombstone for the record at the entry's location.
     Tombstone(IndexEntry),
     /// A shard that is too damaged to copy.
@@ -264,11 +265,12 @@ impl Compactor {
                 or_damaged(segment.read_unverified(offset, 0, u32::MAX))?
             }
         };
-        Ok(found.map(|RecordBlocks { header, payload, checksums }| {
+        Ok(found.map(|RecordBlocks { header, payload, checksums, cipher }| {
             let length = payload.len() as u64;
             (
                 MovedRecord::Shard {
                     from,
+                    cipher,
                     record: ShardRecord {
                         header: header.shard,
                         checksums,

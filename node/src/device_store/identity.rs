@@ -12,8 +12,10 @@ use std::path::Path;
 
 use rustix::fs::FlockOperation;
 use serde::{Deserialize, Serialize};
+use skep_cipher::DiskKey;
 use skep_placement::ids::{ClusterId, DeviceId, NodeId};
 
+use super::cipher::KeyFingerprint;
 use super::errors::OpenError;
 use super::files::sync_folder;
 use super::recovery::{LOSS_MARK, REBUILD_MARK};
@@ -26,6 +28,9 @@ pub const IDENTITY_FILE: &str = "skep-device.json";
 pub const GROWTH_MARK_FILE: &str = "skep-has-peers";
 /// The name of the folder in which the node keeps records about its metadata.
 pub(crate) const RECORDS_FOLDER: &str = "skep-metadata";
+
+/// The format of an encrypted device. Older releases refuse it as one of level 3.
+const FORMAT_ENCRYPTED: u32 = 103;
 
 const TEMPORARY: &str = "skep-device.json.tmp";
 pub(super) const LOCK_FILE: &str = "skep-device.lock";
@@ -56,7 +61,17 @@ struct DeviceIdentityFile {
     node: u64,
     device: u64,
     inode: u64,
+    /// The fingerprint of the key, in hexadecimal.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    key: Option<String>,
     crc32c: String,
+}
+
+/// The verified contents of the identity file.
+struct RecordedIdentity {
+    identity: DeviceIdentity,
+    inode: u64,
+    key: Option<KeyFingerprint>,
 }
 
 /// The format field alone. It is parsed first, so that a newer format is not reported as damage.
@@ -66,14 +81,15 @@ struct StoredFormat {
 }
 
 impl DeviceIdentityFile {
-    fn new(identity: DeviceIdentity, inode: u64) -> Self {
+    fn new(identity: DeviceIdentity, inode: u64, key: Option<KeyFingerprint>) -> Self {
         let DeviceIdentity { cluster, node, device } = identity;
         let mut stored = Self {
-            format: FORMAT,
+            format: format_of(key.is_some()),
             cluster: cluster.to_string(),
             node: node.0,
             device: device.0,
             inode,
+            key: key.map(|key| format!("{:032x}", key.0)),
             crc32c: String::new(),
         };
         stored.crc32c = stored.checksum();
@@ -82,11 +98,16 @@ impl DeviceIdentityFile {
 
     fn checksum(&self) -> String {
         let Self { format, cluster, node, device, inode, .. } = self;
+        let key = self.key.as_ref().map(|key| format!(" {key}")).unwrap_or_default();
         format!(
             "{:08x}",
-            crc32c::crc32c(format!("{format} {cluster} {node} {device} {inode}").as_bytes())
+            crc32c::crc32c(format!("{format} {cluster} {node} {device} {inode}{key}").as_bytes())
         )
     }
+}
+
+fn format_of(is_encrypted: bool) -> u32 {
+    if is_encrypted { FORMAT_ENCRYPTED } else { FORMAT }
 }
 
 /// Locks the folder for this process until the returned file is closed.
@@ -126,12 +147,16 @@ pub(crate) fn is_vacant(folder: &Path) -> io::Result<bool> {
 }
 
 /// Writes the identity file atomically and durably.
-pub(super) fn write(folder: &Path, identity: DeviceIdentity) -> Result<(), OpenError> {
+pub(super) fn write(
+    folder: &Path,
+    identity: DeviceIdentity,
+    key: Option<KeyFingerprint>,
+) -> Result<(), OpenError> {
     let temporary = folder.join(TEMPORARY);
     let written = || -> io::Result<()> {
         let mut file =
             OpenOptions::new().write(true).create(true).truncate(true).open(&temporary)?;
-        let stored = DeviceIdentityFile::new(identity, file.metadata()?.ino());
+        let stored = DeviceIdentityFile::new(identity, file.metadata()?.ino(), key);
         let text = serde_json::to_string_pretty(&stored).map_err(io::Error::other)?;
         file.write_all(text.as_bytes())?;
         file.sync_all()?;
@@ -147,22 +172,22 @@ pub(super) fn write(folder: &Path, identity: DeviceIdentity) -> Result<(), OpenE
 /// [`OpenError`] if the file is unreadable, corrupt, or has an unsupported format.
 pub fn identity_of(folder: &Path) -> Result<Option<DeviceIdentity>, OpenError> {
     match exists(folder) {
-        Ok(true) => read(folder).map(|(found, _inode)| Some(found)),
+        Ok(true) => read(folder).map(|found| Some(found.identity)),
         Ok(false) => Ok(None),
         Err(source) => Err(OpenError::io(folder, source)),
     }
 }
 
-/// Returns the identity and the inode number recorded in the identity file.
-fn read(folder: &Path) -> Result<(DeviceIdentity, u64), OpenError> {
+fn read(folder: &Path) -> Result<RecordedIdentity, OpenError> {
     let path = folder.join(IDENTITY_FILE);
     let text = std::fs::read(&path).map_err(|source| OpenError::io(&path, source))?;
     let damaged = || OpenError::IdentityDamaged { folder: folder.to_owned() };
     let StoredFormat { format } = serde_json::from_slice(&text).map_err(|_not_json| damaged())?;
-    if format != FORMAT {
+    if format != FORMAT && format != FORMAT_ENCRYPTED {
         // If the checksum fits the current format, only the format's number is damaged.
         let stored = serde_json::from_slice::<DeviceIdentityFile>(&text);
-        let current = stored.map(|stored| DeviceIdentityFile { format: FORMAT, ..stored });
+        let current = stored
+            .map(|stored| DeviceIdentityFile { format: format_of(stored.key.is_some()), ..stored });
         if current.is_ok_and(|current| current.crc32c == current.checksum()) {
             return Err(damaged());
         }
@@ -174,16 +199,42 @@ fn read(folder: &Path) -> Result<(DeviceIdentity, u64), OpenError> {
         return Err(damaged());
     }
     let cluster = stored.cluster.parse().map_err(|_no_id| damaged())?;
-    Ok((
-        DeviceIdentity { cluster, node: NodeId(stored.node), device: DeviceId(stored.device) },
-        stored.inode,
-    ))
+    let key = stored.key.map(|key| u128::from_str_radix(&key, 16).map(KeyFingerprint));
+    let key = key.transpose().map_err(|_no_number| damaged())?;
+    let identity =
+        DeviceIdentity { cluster, node: NodeId(stored.node), device: DeviceId(stored.device) };
+    Ok(RecordedIdentity { identity, inode: stored.inode, key })
+}
+
+/// Returns the key that the identity file names, or `None` for a plain device.
+pub(super) fn fingerprint(folder: &Path) -> Result<Option<KeyFingerprint>, OpenError> {
+    read(folder).map(|found| found.key)
+}
+
+/// Fails if the folder's identity file is intact and `key` does not fit it. Writes nothing.
+pub(crate) fn check_key(folder: &Path, key: Option<&DiskKey>) -> Result<(), OpenError> {
+    fingerprint(folder).map_or(Ok(()), |found| compare_keys(folder, found, key))
+}
+
+/// Fails unless `key` is the one that the folder was written with.
+pub(super) fn compare_keys(
+    folder: &Path,
+    found: Option<KeyFingerprint>,
+    key: Option<&DiskKey>,
+) -> Result<(), OpenError> {
+    let problem = match (found, KeyFingerprint::of(key)) {
+        (found, given) if found == given => return Ok(()),
+        (None, _) => "it is not encrypted, but this node is: mount the right disk, or an empty one",
+        (_, None) => "it is encrypted, but this node is not: mount the right disk, or an empty one",
+        _ => "it is encrypted with another master key: check the key file and the disk",
+    };
+    Err(OpenError::io(folder, io::Error::new(io::ErrorKind::InvalidInput, problem)))
 }
 
 /// Checks that the folder has the expected identity, without writing anything. Returns the recorded
 /// inode number.
 pub(super) fn check_owner(folder: &Path, expected: DeviceIdentity) -> Result<u64, OpenError> {
-    let (found, written_as) = read(folder)?;
+    let RecordedIdentity { identity: found, inode: written_as, .. } = read(folder)?;
     if found != expected {
         return Err(OpenError::Foreign { folder: folder.to_owned(), found, expected });
     }

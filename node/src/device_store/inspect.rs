@@ -6,6 +6,8 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::Arc;
 
+use skep_cipher::DiskKey;
+
 use super::files::{DeviceFiles, SegmentFile, Space};
 use super::record::RecordHeader;
 use super::scan::{ScanItem, ScanTail, SegmentScan};
@@ -36,13 +38,22 @@ pub struct SegmentInspection {
     pub has_unreadable_part: bool,
 }
 
-/// Reads a segment file and checks every byte of it.
+/// Reads a segment file and checks every byte of it, except encrypted payloads.
 ///
 /// # Errors
 /// [`RecordFault::Io`] if the file can't be opened, [`RecordFault::Segment`] if both of its headers
 /// are damaged.
 pub fn inspect_segment(path: &Path) -> Result<SegmentInspection, RecordFault> {
-    let segment = Segment::open(&ReadOnlyFiles, path)?;
+    inspect_with_key(path, None)
+}
+
+/// Like [`inspect_segment`], but also checks the payloads that `key` decrypts.
+pub(crate) fn inspect_with_key(
+    path: &Path,
+    key: Option<&DiskKey>,
+) -> Result<SegmentInspection, RecordFault> {
+    let mut segment = Segment::open(&ReadOnlyFiles, path)?;
+    let is_readable = segment.unlock(key);
     let mut scan = SegmentScan::new(&segment, DATA_START, segment.file.length()?);
     let mut records = Vec::new();
     for item in scan.by_ref() {
@@ -53,7 +64,9 @@ pub fn inspect_segment(path: &Path) -> Result<SegmentInspection, RecordFault> {
             ScanItem::Record { offset, header, .. } => InspectedRecord {
                 offset,
                 header: Some(header),
-                fault: segment.read_record(offset, 0, u32::MAX).err(),
+                fault: is_readable
+                    .then(|| segment.read_record(offset, 0, u32::MAX).err())
+                    .flatten(),
             },
         });
     }

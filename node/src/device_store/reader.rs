@@ -75,7 +75,7 @@ pub(super) fn read(
                     metrics::SHARD_BLOCKS_READ,
                     found.checksums.len() as u64,
                 );
-                let RecordBlocks { header, payload, checksums } = found;
+                let RecordBlocks { header, payload, checksums, .. } = found;
                 let payload = Bytes::from(payload);
                 return Ok(ShardBlocks {
                     header: header.shard,

@@ -13,6 +13,7 @@ use skep_placement::ids::{
 };
 use skep_placement::profile::Code;
 
+use super::cipher::RecordNonce;
 use super::fields::{DeviceFields, put};
 use super::limits::{LARGE_ALIGNMENT, SMALL_ALIGNMENT};
 use super::segment::SegmentClass;
@@ -25,6 +26,7 @@ pub(super) const MAGIC: [u8; 4] = *b"SKsh";
 
 const VERSION: u16 = 2;
 const CRC_AT: usize = HEADER_LENGTH - 4;
+const NONCE_AT: usize = CRC_AT - size_of::<RecordNonce>();
 const KIND_SHARD: u8 = 1;
 const KIND_TOMBSTONE: u8 = 2;
 const FLAG_ENCRYPTED: u8 = 1;
@@ -80,7 +82,7 @@ impl ChecksumSeed {
 }
 
 impl RecordHeader {
-    pub(super) fn encode(&self, seed: ChecksumSeed) -> [u8; HEADER_LENGTH] {
+    pub(super) fn encode(&self, seed: ChecksumSeed, nonce: RecordNonce) -> [u8; HEADER_LENGTH] {
         let (kind, target) = match self.kind {
             RecordKind::Shard => (KIND_SHARD, Location { segment: 0, offset: 0 }),
             RecordKind::Tombstone(target) => (KIND_TOMBSTONE, target),
@@ -109,7 +111,7 @@ impl RecordHeader {
         put(&mut bytes, self.synced.to_le_bytes());
         put(&mut bytes, target.segment.to_le_bytes());
         put(&mut bytes, target.offset.to_le_bytes());
-        put(&mut bytes, [0; 12]);
+        put(&mut bytes, nonce.0);
         let checksum = seed.checksum(&bytes);
         put(&mut bytes, checksum.to_le_bytes());
         bytes.try_into().expect("the fields above are 160 bytes")
@@ -202,6 +204,11 @@ pub(super) fn payload_offset(shard: &ShardHeader, class: SegmentClass) -> u64 {
         SegmentClass::Large => front.next_multiple_of(LARGE_ALIGNMENT),
         SegmentClass::Small => front,
     }
+}
+
+/// Returns the nonce in an encoded header.
+pub(super) fn nonce_of(header: &[u8]) -> Option<RecordNonce> {
+    header.get(NONCE_AT..)?.first_chunk().copied().map(RecordNonce)
 }
 
 /// Encodes a checksum table.

@@ -8,20 +8,25 @@ use std::path::Path;
 use std::sync::Arc;
 
 use rustix::io::Errno;
+use skep_cipher::DiskKey;
 use skep_placement::checksum::verify_blocks;
 use skep_placement::ids::{ClusterId, DeviceId, NodeId};
 
+use super::cipher::{KeyFingerprint, RecordCipher, RecordNonce};
 use super::fields::{DeviceFields, put};
 use super::files::{DeviceFiles, SegmentFile, sync_folder};
 use super::limits::BLOCK_BYTES;
-use super::record::{ChecksumSeed, HEADER_LENGTH, Location, RecordHeader, decode_table};
+use super::record::{ChecksumSeed, HEADER_LENGTH, Location, RecordHeader, nonce_of};
 
 /// The offset of the first record.
 pub(super) const DATA_START: u64 = 8192;
 
 const MAGIC: [u8; 8] = *b"SKEPSEG\n";
 const VERSION: u16 = 1;
-const LENGTH: usize = 68;
+/// The version of encrypted segments, in which the key's fingerprint follows the salt.
+const VERSION_ENCRYPTED: u16 = 2;
+/// The length of the longer version of the header.
+const LENGTH: usize = 84;
 const COPIES_AT: [u64; 2] = [0, 4096];
 
 /// The size class of the records in a segment.
@@ -86,39 +91,44 @@ pub struct SegmentHeader {
 }
 
 impl SegmentHeader {
-    pub(super) fn encode(&self) -> Vec<u8> {
+    pub(super) fn encode(&self, key: Option<KeyFingerprint>) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(LENGTH);
         put(&mut bytes, MAGIC);
-        put(&mut bytes, VERSION.to_le_bytes());
+        let version = if key.is_some() { VERSION_ENCRYPTED } else { VERSION };
+        put(&mut bytes, version.to_le_bytes());
         put(&mut bytes, [self.class.code(), 0, 0, 0, 0, 0]);
         put(&mut bytes, self.cluster.0);
         put(&mut bytes, self.node.0.to_le_bytes());
         put(&mut bytes, self.device.0.to_le_bytes());
         put(&mut bytes, self.number.to_le_bytes());
         put(&mut bytes, self.salt.to_le_bytes());
+        if let Some(key) = key {
+            put(&mut bytes, key.0.to_be_bytes());
+        }
         let checksum = crc32c::crc32c(&bytes);
         put(&mut bytes, checksum.to_le_bytes());
         bytes
     }
 
-    pub(super) fn decode(bytes: &[u8]) -> Option<SegmentHeader> {
-        let (body, checksum) = bytes.get(..LENGTH)?.split_at(LENGTH - 4);
-        if body[..8] != MAGIC || crc32c::crc32c(body).to_le_bytes() != checksum {
-            return None;
-        }
-        let mut fields = DeviceFields::new(&body[8..]);
-        if fields.u16()? != VERSION {
-            return None;
-        }
+    pub(super) fn decode(bytes: &[u8]) -> Option<(SegmentHeader, Option<KeyFingerprint>)> {
+        let mut fields = DeviceFields::new(bytes.strip_prefix(&MAGIC)?);
+        let version = fields.u16()?;
         let [class, ..] = fields.take::<6>()?;
-        Some(SegmentHeader {
+        let header = SegmentHeader {
             class: SegmentClass::from_code(class)?,
             cluster: ClusterId(fields.take()?),
             node: NodeId(fields.u64()?),
             device: DeviceId(fields.u64()?),
             number: fields.u64()?,
             salt: fields.u64()?,
-        })
+        };
+        let key = match version {
+            VERSION => None,
+            VERSION_ENCRYPTED => Some(KeyFingerprint(u128::from_be_bytes(fields.take()?))),
+            _ => return None,
+        };
+        // The encoding ends with the checksum.
+        bytes.starts_with(&header.encode(key)).then_some((header, key))
     }
 }
 
@@ -127,6 +137,9 @@ impl SegmentHeader {
 pub(super) struct Segment {
     pub(super) header: SegmentHeader,
     pub(super) file: Arc<dyn SegmentFile>,
+    /// The key that the header names, or `None` in a plain segment.
+    pub(super) fingerprint: Option<KeyFingerprint>,
+    key: Option<DiskKey>,
 }
 
 /// An error from reading a stored record.
@@ -175,17 +188,21 @@ pub(super) struct RecordBlocks {
     pub(super) header: RecordHeader,
     pub(super) payload: Vec<u8>,
     pub(super) checksums: Vec<u32>,
+    pub(super) cipher: RecordCipher,
 }
 
 impl Segment {
-    /// Opens a segment file and reads its header from either copy.
+    /// Opens a segment file and reads its header from either copy. Encrypted payloads can be read
+    /// only after [`Self::unlock`].
     pub(super) fn open(files: &dyn DeviceFiles, path: &Path) -> Result<Segment, RecordFault> {
         let file = files.open(path)?;
         let (mut copy, mut failure) = ([0; LENGTH], RecordFault::Segment);
         for at in COPIES_AT {
             let read = file.read_exact_at(&mut copy, at).map_err(missing_is(RecordFault::Segment));
             match read.map(|()| SegmentHeader::decode(&copy)) {
-                Ok(Some(header)) => return Ok(Segment { header, file }),
+                Ok(Some((header, fingerprint))) => {
+                    return Ok(Segment { header, file, fingerprint, key: None });
+                }
                 // Recovery skips a damaged segment, so a transient error must not count as damage.
                 Err(fault) if !fault.is_damage() => return Err(fault),
                 Err(unreadable @ RecordFault::Io(_)) => failure = unreadable,
@@ -195,16 +212,25 @@ impl Segment {
         Err(failure)
     }
 
+    /// Gives the segment its key. Returns false if it was not written with that one.
+    pub(super) fn unlock(&mut self, key: Option<&DiskKey>) -> bool {
+        let fits = self.fingerprint == KeyFingerprint::of(key);
+        self.key = key.filter(|_key| fits).cloned();
+        fits
+    }
+
     /// Creates a segment file durably.
     pub(super) fn create(
         files: &dyn DeviceFiles,
         folder: &Path,
         header: SegmentHeader,
+        key: Option<&DiskKey>,
     ) -> io::Result<Segment> {
         let name = segment_name(header.class, header.number);
         let temporary = folder.join(format!("{name}.tmp"));
         let file = files.create(&temporary)?;
-        let encoded = header.encode();
+        let fingerprint = KeyFingerprint::of(key);
+        let encoded = header.encode(fingerprint);
         let written = COPIES_AT.into_iter().try_for_each(|at| file.write_all_at(&encoded, at));
         let synced =
             written.and_then(|()| file.set_length(DATA_START)).and_then(|()| file.sync_data());
@@ -216,7 +242,7 @@ impl Segment {
         fail::fail_point!(super::failpoints::SEGMENT_CREATION);
         std::fs::rename(&temporary, folder.join(name))?;
         sync_folder(folder)?;
-        Ok(Segment { header, file })
+        Ok(Segment { header, file, fingerprint, key: key.cloned() })
     }
 
     /// Returns true if the file still has a copy of the header.
@@ -224,7 +250,9 @@ impl Segment {
         let mut copy = [0; LENGTH];
         for at in COPIES_AT {
             match self.file.read_exact_at(&mut copy, at) {
-                Ok(()) if SegmentHeader::decode(&copy) == Some(self.header) => return Ok(true),
+                Ok(()) if SegmentHeader::decode(&copy) == Some((self.header, self.fingerprint)) => {
+                    return Ok(true);
+                }
                 Err(error) if error.kind() != io::ErrorKind::UnexpectedEof => return Err(error),
                 Ok(()) | Err(_) => {}
             }
@@ -234,7 +262,7 @@ impl Segment {
 
     /// Writes both copies of the header again, durably.
     pub(super) fn rewrite_header(&self) -> io::Result<()> {
-        let encoded = self.header.encode();
+        let encoded = self.header.encode(self.fingerprint);
         COPIES_AT.into_iter().try_for_each(|at| self.file.write_all_at(&encoded, at))?;
         self.file.sync_data()
     }
@@ -267,8 +295,8 @@ impl Segment {
         first: u32,
         end: u32,
     ) -> Result<RecordBlocks, RecordFault> {
-        let header = self.read_header(offset)?;
-        let table = self.read_table(offset, &header)?;
+        let (header, cipher) = self.read_cipher(offset)?;
+        let mut table = self.read_table(offset, &header)?;
         let end = end.min(header.shard.blocks());
         let first = first.min(end);
         let start_byte = u64::from(first) * u64::from(BLOCK_BYTES);
@@ -277,18 +305,35 @@ impl Segment {
         let length = usize::try_from(end_byte.saturating_sub(start_byte))
             .expect("a payload is at most 8 MiB");
         let payload_at = offset + header.payload_at(self.header.class) + start_byte;
-        let payload = self
+        let mut payload = self
             .file
             .read_vec_at(length, payload_at)
             .map_err(missing_is(RecordFault::Block(first)))?;
-        let checksums = decode_table(&table[4 * first as usize..4 * end as usize]);
-        Ok(RecordBlocks { header, payload, checksums })
+        cipher.apply(start_byte, &mut payload);
+        let checksums =
+            cipher.decrypt_table(first, &mut table[4 * first as usize..4 * end as usize]);
+        Ok(RecordBlocks { header, payload, checksums, cipher })
     }
 
     pub(super) fn read_header(&self, offset: u64) -> Result<RecordHeader, RecordFault> {
+        self.read_front(offset).map(|(header, _nonce)| header)
+    }
+
+    /// Reads a record's header, and derives its cipher.
+    pub(super) fn read_cipher(
+        &self,
+        offset: u64,
+    ) -> Result<(RecordHeader, RecordCipher), RecordFault> {
+        let (header, nonce) = self.read_front(offset)?;
+        Ok((header, RecordCipher::new(self.key.as_ref(), header.shard.key(), nonce)))
+    }
+
+    fn read_front(&self, offset: u64) -> Result<(RecordHeader, RecordNonce), RecordFault> {
         let mut front = [0; HEADER_LENGTH];
         self.file.read_exact_at(&mut front, offset).map_err(missing_is(RecordFault::Header))?;
-        RecordHeader::decode(&front, self.seed(offset)).ok_or(RecordFault::Header)
+        RecordHeader::decode(&front, self.seed(offset))
+            .zip(nonce_of(&front))
+            .ok_or(RecordFault::Header)
     }
 
     fn read_table(&self, offset: u64, header: &RecordHeader) -> Result<Vec<u8>, RecordFault> {

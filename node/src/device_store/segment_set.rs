@@ -7,6 +7,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use skep_cipher::DiskKey;
+
 use super::files::{DeviceFiles, sync_folder};
 use super::identity::DeviceIdentity;
 use super::limits::LARGE_ALIGNMENT;
@@ -30,6 +32,8 @@ pub(super) struct SegmentSet {
     identity: DeviceIdentity,
     files: Arc<dyn DeviceFiles>,
     open_max: usize,
+    /// The key of all segments, or `None` on a plain device.
+    pub(super) key: Option<DiskKey>,
     /// False if punching would free nothing, so that only compaction does.
     pub(super) frees_holes: bool,
     state: Mutex<SegmentSetState>,
@@ -79,6 +83,7 @@ impl SegmentSet {
         identity: DeviceIdentity,
         files: Arc<dyn DeviceFiles>,
         open_max: usize,
+        key: Option<DiskKey>,
     ) -> io::Result<Self> {
         let folder = device_folder.join(SEGMENT_FOLDER);
         std::fs::create_dir_all(&folder)?;
@@ -115,7 +120,7 @@ impl SegmentSet {
         let state =
             Mutex::new(SegmentSetState { known, emptying, unread, ..SegmentSetState::default() });
         let frees_holes = crate::disks::file_system::frees_holes(&folder);
-        Ok(Self { folder, identity, files, open_max, frees_holes, state })
+        Ok(Self { folder, identity, files, open_max, key, frees_holes, state })
     }
 
     fn state(&self) -> MutexGuard<'_, SegmentSetState> {
@@ -151,11 +156,14 @@ impl SegmentSet {
         }
         let class = *state.known.get(&number).ok_or(RecordFault::Segment)?;
         drop(state);
-        let segment = Segment::open(&*self.files, &self.folder.join(segment_name(class, number)))?;
+        let mut segment =
+            Segment::open(&*self.files, &self.folder.join(segment_name(class, number)))?;
         let SegmentHeader { class: stated_class, number: stated, cluster, device, .. } =
             segment.header;
         let DeviceIdentity { cluster: our_cluster, device: our_device, .. } = self.identity;
-        if (stated_class, stated, cluster, device) != (class, number, our_cluster, our_device) {
+        if (stated_class, stated, cluster, device) != (class, number, our_cluster, our_device)
+            || !segment.unlock(self.key.as_ref())
+        {
             return Err(RecordFault::Segment);
         }
         Ok(self.keep(Arc::new(segment)))
@@ -192,7 +200,7 @@ impl SegmentSet {
         let salt = getrandom::u64().map_err(|error| io::Error::other(error.to_string()))?;
         let DeviceIdentity { cluster, node, device } = self.identity;
         let header = SegmentHeader { class, number, cluster, node, device, salt };
-        let segment = Segment::create(&*self.files, &self.folder, header)?;
+        let segment = Segment::create(&*self.files, &self.folder, header, self.key.as_ref())?;
         self.state().known.insert(number, class);
         Ok(self.keep(Arc::new(segment)))
     }

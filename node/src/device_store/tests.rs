@@ -2,6 +2,7 @@
 
 mod compaction;
 mod device;
+mod encryption;
 mod faults;
 mod folder;
 mod format;
@@ -24,6 +25,7 @@ use skep_placement::profile::Code;
 use tokio::sync::mpsc;
 
 use super::*;
+use encryption::also_encrypted;
 use faults::FaultyFiles;
 
 /// A device in a temporary folder.
@@ -31,6 +33,7 @@ struct TestDevice {
     folder: tempfile::TempDir,
     files: FaultyFiles,
     indexes: MemoryIndexes,
+    key: Option<DiskKey>,
     events: mpsc::Receiver<DeviceEvent>,
     event_sender: mpsc::Sender<DeviceEvent>,
     /// Long by default, so that compaction does not move records during a test.
@@ -49,6 +52,7 @@ impl TestDevice {
             folder,
             files: FaultyFiles::default(),
             indexes: MemoryIndexes::default(),
+            key: encryption::key_of_test(),
             events,
             event_sender,
             compaction_interval: Duration::from_secs(3600),
@@ -70,7 +74,11 @@ impl TestDevice {
     }
 
     fn open(&self) -> DeviceStore {
-        DeviceStore::open(self.options()).expect("the device opens")
+        self.open_with(self.options()).expect("the device opens")
+    }
+
+    fn open_with(&self, options: DeviceOptions) -> Result<DeviceStore, OpenError> {
+        DeviceStore::open_with_key(options, self.key.clone())
     }
 
     /// Forgets the index, as if its folder had been removed.

@@ -16,13 +16,13 @@ use tokio::sync::mpsc;
 
 use super::appender::{AppendError, Appender};
 use super::batch::{PendingReply, WriterBatch};
+use super::cipher::RecordCipher;
 use super::errors::{ChangeError, PutError};
 use super::index::{IndexChange, IndexEntry, IndexedPosition};
 use super::limits::{BATCH_BYTES_MAX, BATCH_REQUESTS_MAX};
 use super::metrics;
 use super::options::DeviceOptions;
 use super::reader::read_entry;
-use super::record::encode_table;
 use super::requests::WriterRequest;
 use super::shard::{BlockCheck, ShardHeader, ShardKey, ShardRecord};
 use super::shared::DeviceContext;
@@ -260,8 +260,7 @@ impl DeviceWriter {
 
     /// Returns whether the shard is already stored intact. A damaged copy must be replaced.
     fn is_stored(&self, known: &IndexEntry, record: &ShardRecord) -> Result<bool, PutError> {
-        let table_checksum = crc32c::crc32c(&encode_table(&record.checksums));
-        if !same_content(&known.header, &record.header) || known.table_checksum != table_checksum {
+        if !same_content(&known.header, &record.header) || self.has_other_table(known, record) {
             return Err(PutError::Conflict);
         }
         match read_entry(&self.shared, known, &(0..known.header.blocks()), BlockCheck::Verify) {
@@ -270,6 +269,21 @@ impl DeviceWriter {
             Err(fault) if fault.is_damage() => Ok(false),
             Err(fault) => Err(PutError::Failed { reason: fault.to_string() }),
         }
+    }
+
+    /// Returns true if the stored shard is known to have other checksums. An encrypted one cannot
+    /// be compared without the nonce in its header.
+    fn has_other_table(&self, known: &IndexEntry, record: &ShardRecord) -> bool {
+        let differs = |cipher: RecordCipher| {
+            crc32c::crc32c(&cipher.encrypt_table(&record.checksums)) != known.table_checksum
+        };
+        if self.shared.segments.key.is_none() {
+            return differs(RecordCipher::default());
+        }
+        let segment = self.shared.segments.get(known.location.segment);
+        segment
+            .and_then(|segment| segment.read_cipher(known.location.offset))
+            .is_ok_and(|(_header, cipher)| differs(cipher))
     }
 
     fn stage_delete(

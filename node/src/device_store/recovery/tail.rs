@@ -159,7 +159,8 @@ fn complete_copy(
     intake: &mut Intake<'_>,
 ) -> Result<bool, ReadSegmentError> {
     let place = Location { segment: segment.header.number, offset };
-    let Some(original) = intake.original(place, header)? else { return Ok(false) };
+    let Some(mut original) = intake.original(place, header)? else { return Ok(false) };
+    original.cipher.apply(0, &mut original.payload);
     segment
         .file
         .write_all_at(&original.payload, offset + header.payload_at(segment.header.class))?;

@@ -230,7 +230,7 @@ async fn damaged_shard_is_reported_and_does_not_block_compaction() {
 impl TestDevice {
     /// Opens the device with continuous compaction.
     fn compacting(&self) -> Result<DeviceStore, OpenError> {
-        DeviceStore::open(DeviceOptions {
+        self.open_with(DeviceOptions {
             compaction_interval: Duration::from_millis(1),
             ..self.options()
         })
@@ -319,3 +319,14 @@ async fn records_that_become_readable_beside_a_bad_header_are_indexed_once() {
         store.crash().await;
     }
 }
+
+also_encrypted!(
+    space_of_deleted_shards_is_reclaimed,
+    a_segment_without_headers_is_removed_once_it_has_no_live_records,
+    crash_at_any_step_of_a_compaction_loses_nothing,
+    readers_get_the_right_bytes_while_segments_are_compacted,
+    damaged_shard_is_reported_and_does_not_block_compaction,
+    a_full_disk_frees_segments_that_are_less_than_half_dead,
+    an_unreadable_segment_is_kept_and_does_not_block_the_others,
+    records_that_become_readable_beside_a_bad_header_are_indexed_once,
+);

@@ -185,7 +185,7 @@ async fn a_late_deletion_spares_a_copy_for_a_higher_revision() {
 async fn full_device_rejects_writes_but_serves_reads() {
     let bench = TestDevice::new();
     let reserve = DeviceOptions { reserve_bytes: 1_000_000, ..bench.options() };
-    let store = DeviceStore::open(reserve).expect("opens");
+    let store = bench.open_with(reserve).expect("opens");
     store.put(shard(1, 100_000)).await.expect("stored");
     bench.files.plan().free_bytes = Some(1_050_000);
     assert_eq!(store.put(shard(2, 100_000)).await, Err(PutError::Full));
@@ -320,3 +320,16 @@ async fn queued_writes_share_a_sync() {
         assert_stored(&store, &shard(number, 300)).await;
     }
 }
+
+also_encrypted!(
+    shards_of_every_size_are_read_back,
+    ranges_of_blocks_are_read,
+    put_is_idempotent_and_rejects_different_content,
+    deleted_shards_stay_deleted_and_free_their_space,
+    a_late_deletion_spares_a_copy_for_a_higher_revision,
+    full_device_rejects_writes_but_serves_reads,
+    disk_that_fills_up_in_a_write_loses_nothing,
+    failed_sync_makes_the_device_read_only,
+    failed_write_makes_the_device_read_only,
+    unreadable_sector_is_damage_and_a_lack_of_descriptors_is_not,
+);

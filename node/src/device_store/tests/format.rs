@@ -1,6 +1,7 @@
 //! Frozen byte vectors for each version of the on-disk formats.
 
 use super::*;
+use crate::device_store::cipher::{RecordCipher, RecordNonce};
 use crate::device_store::record::{ChecksumSeed, HEADER_LENGTH};
 
 fn hex(bytes: &[u8]) -> String {
@@ -27,7 +28,7 @@ fn header(kind: RecordKind) -> (RecordHeader, ChecksumSeed) {
 #[test]
 fn record_header_is_frozen() {
     let (header, seed) = header(RecordKind::Shard);
-    let bytes = header.encode(seed);
+    let bytes = header.encode(seed, RecordNonce::default());
     assert_eq!(bytes.len(), HEADER_LENGTH);
     assert_eq!(hex(&bytes), RECORD_V2);
     assert_eq!(RecordHeader::decode(&bytes, seed), Some(header));
@@ -37,18 +38,21 @@ fn record_header_is_frozen() {
 fn tombstone_round_trips_and_has_no_payload() {
     let (mut header, seed) = header(RecordKind::Tombstone(Location { segment: 3, offset: 4096 }));
     assert_eq!(
-        RecordHeader::decode(&header.encode(seed), seed),
+        RecordHeader::decode(&header.encode(seed, RecordNonce::default()), seed),
         None,
         "a tombstone with a payload is invalid"
     );
     header.shard.payload_length = 0;
-    assert_eq!(RecordHeader::decode(&header.encode(seed), seed), Some(header));
+    assert_eq!(
+        RecordHeader::decode(&header.encode(seed, RecordNonce::default()), seed),
+        Some(header)
+    );
 }
 
 #[test]
 fn misplaced_or_modified_header_is_rejected() {
     let (header, seed) = header(RecordKind::Shard);
-    let bytes = header.encode(seed);
+    let bytes = header.encode(seed, RecordNonce::default());
     let elsewhere = [
         ChecksumSeed { salt: 1, ..seed },
         ChecksumSeed { location: Location { segment: 5, ..seed.location }, ..seed },
@@ -76,14 +80,29 @@ fn segment_header_is_frozen() {
         device,
         salt: 0x0102_0304_0506_0708,
     };
-    let bytes = header.encode();
-    assert_eq!(hex(&bytes), SEGMENT_V1);
-    assert_eq!(SegmentHeader::decode(&bytes), Some(header));
-    for bit in 0..bytes.len() * 8 {
-        let mut changed = bytes.clone();
-        changed[bit / 8] ^= 1 << (bit % 8);
-        assert_eq!(SegmentHeader::decode(&changed), None, "bit {bit}");
+    let encrypted = KeyFingerprint::of(Some(&DiskKey::derive(&[7; 32])));
+    for (key, frozen) in [(None, SEGMENT_V1), (encrypted, SEGMENT_V2)] {
+        let bytes = header.encode(key);
+        assert_eq!(hex(&bytes), frozen);
+        assert_eq!(SegmentHeader::decode(&bytes), Some((header, key)));
+        for bit in 0..bytes.len() * 8 {
+            let mut changed = bytes.clone();
+            changed[bit / 8] ^= 1 << (bit % 8);
+            assert_eq!(SegmentHeader::decode(&changed), None, "bit {bit}");
+        }
     }
+}
+
+#[test]
+fn record_encryption_is_frozen() {
+    let nonce = RecordNonce([9; 12]);
+    let cipher = RecordCipher::new(Some(&DiskKey::derive(&[7; 32])), key(1), nonce);
+    let mut payload = *b"a payload";
+    cipher.apply(0, &mut payload);
+    assert_eq!(hex(&payload), "6c8dc177655ed3fc6a");
+    assert_eq!(hex(&cipher.encrypt_table(&[1, 2])), "03531dd8b905d6c8");
+    let (header, seed) = header(RecordKind::Shard);
+    assert_eq!(header.encode(seed, nonce)[144..156], nonce.0);
 }
 
 const RECORD_V2: &str = concat!(
@@ -95,4 +114,9 @@ const RECORD_V2: &str = concat!(
 const SEGMENT_V1: &str = concat!(
     "534b45505345470a0100020000000000070707070707070707070707070707070100000000000000",
     "0c00000000000000090000000000000008070605040302014d8ed25a",
+);
+const SEGMENT_V2: &str = concat!(
+    "534b45505345470a0200020000000000070707070707070707070707070707070100000000000000",
+    "0c0000000000000009000000000000000807060504030201e7be3f2d08e40c75ffa09163532ddd62",
+    "741e7edd",
 );

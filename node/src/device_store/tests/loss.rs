@@ -78,7 +78,7 @@ async fn a_device_that_opens_without_its_index_assumes_a_loss() {
     bench.open().crash().await;
     let reports_loss = async || {
         let options = DeviceOptions { initialize: false, ..bench.options() };
-        let store = DeviceStore::open(options).expect("the device opens");
+        let store = bench.open_with(options).expect("the device opens");
         let has_loss = store.has_unreported_loss();
         store.note_loss_reported().await;
         store.crash().await;
@@ -146,3 +146,14 @@ async fn a_segment_that_was_missing_at_one_start_is_indexed_when_it_returns() {
     std::fs::rename(&away, &path).expect("moved");
     assert_stored(&bench.open(), &records[0]).await;
 }
+
+also_encrypted!(
+    an_open_segment_that_is_deleted_is_restored,
+    an_open_segment_that_is_replaced_is_restored,
+    an_open_segment_gets_its_lost_header_back,
+    the_newest_segment_is_missed_after_a_crash,
+    a_device_that_opens_without_its_index_assumes_a_loss,
+    an_append_does_not_hide_that_a_segment_was_truncated,
+    shards_that_were_unreadable_at_one_start_are_found_again,
+    a_segment_that_was_missing_at_one_start_is_indexed_when_it_returns,
+);

@@ -232,3 +232,5 @@ proptest! {
         });
     }
 }
+
+also_encrypted!(device_behaves_like_a_map_across_crashes,);

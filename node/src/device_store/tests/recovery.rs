@@ -304,7 +304,7 @@ async fn segment_is_inspected_without_its_device() {
     let mut bytes = std::fs::read(&path).expect("a segment");
     bytes.extend_from_slice(b"torn");
     std::fs::write(&path, bytes).expect("written");
-    let found = inspect_segment(&path).expect("inspected");
+    let found = inspect_with_key(&path, bench.key.as_ref()).expect("inspected");
     assert_eq!((found.header.device, found.header.class), (DeviceId(12), SegmentClass::Small));
     let keys: Vec<ShardKey> = found
         .records
@@ -317,3 +317,17 @@ async fn segment_is_inspected_without_its_device() {
     assert_eq!(faults, [false, true, false]);
     assert!(found.has_torn_tail && !found.has_unreadable_part);
 }
+
+also_encrypted!(
+    torn_tail_is_ignored_at_every_offset,
+    torn_tail_of_a_large_segment_is_ignored,
+    flipped_bit_is_never_read_as_data,
+    damaged_block_leaves_the_others_readable,
+    damage_in_the_middle_is_reported_and_other_records_survive,
+    torn_record_before_a_valid_one_is_quarantined,
+    index_is_rebuilt_as_it_was,
+    index_is_rebuilt_if_a_segment_is_missing,
+    one_damaged_header_copy_is_tolerated_and_two_are_reported,
+    record_inside_a_payload_is_ignored,
+    segment_is_inspected_without_its_device,
+);

@@ -12,7 +12,7 @@ fn options(bench: &TestDevice) -> DeviceOptions {
 }
 
 fn open(bench: &TestDevice) -> DeviceStore {
-    DeviceStore::open(options(bench)).expect("the device opens")
+    bench.open_with(options(bench)).expect("the device opens")
 }
 
 async fn listing(store: &DeviceStore) -> Vec<ShardHeader> {
@@ -123,7 +123,7 @@ async fn reads_from_the_caches_notice_damage_deletion_and_closing() {
     for (class, length) in [("small", 2_000), ("large", 70_000)] {
         let (bench, written) = (TestDevice::new(), shard(1, length));
         let real = DeviceOptions { files: Arc::new(SystemFiles), ..options(&bench) };
-        let store = DeviceStore::open(real).expect("the device opens");
+        let store = bench.open_with(real).expect("the device opens");
         store.put(written.clone()).await.expect("stored");
         let (path, start) = (bench.segment_path(class), segment::DATA_START);
         let end = std::fs::metadata(&path).expect("the segment").len();
@@ -140,3 +140,9 @@ async fn reads_from_the_caches_notice_damage_deletion_and_closing() {
         assert!(matches!(read_all(&store, key(1)).await, Err(ReadError::Closed)));
     }
 }
+
+also_encrypted!(
+    lost_or_damaged_index_is_rebuilt,
+    unflushed_index_is_completed_from_the_segments,
+    reads_from_the_caches_notice_damage_deletion_and_closing,
+);

@@ -56,9 +56,9 @@ impl DeviceWriter {
         batch: &mut WriterBatch,
     ) -> Result<(), StageChangeError> {
         match record {
-            MovedRecord::Shard { from, record } => {
+            MovedRecord::Shard { from, record, cipher } => {
                 if self.is_live(&from)? {
-                    let copy = self.appender.append_shard(&record)?;
+                    let copy = self.appender.append_with(&record, &cipher)?;
                     assert_ne!(
                         copy.location.segment, from.location.segment,
                         "a segment must be sealed before its records are copied"
