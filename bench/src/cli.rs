@@ -23,6 +23,38 @@ pub struct BenchCli {
     pub run: RunOptions,
 }
 
+/// Benchmarks Skep against the limits of this machine.
+#[derive(Debug, Parser)]
+pub(crate) struct WholeCli {
+    #[command(flatten)]
+    pub(crate) released: BenchCli,
+    #[command(flatten)]
+    pub(crate) later: LaterOptions,
+}
+
+/// The options that are not in [`RunOptions`], which is public and cannot grow.
+#[derive(Args, Debug, Default)]
+pub(crate) struct LaterOptions {
+    /// Add this round-trip time between the nodes, and count the round trips of each request
+    #[arg(long, value_name = "MS", value_parser = clap::value_parser!(u64).range(1..=100))]
+    #[arg(conflicts_with_all = ["scale", "rivals", "counts", "target", "long"])]
+    pub(crate) delay: Option<u64>,
+    /// Compare a much used cluster with a new one
+    #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "before", "target"])]
+    pub(crate) ageing: bool,
+    /// Measure up to 10,000 event sockets on one node
+    #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "before", "target"])]
+    #[arg(conflicts_with = "ageing")]
+    pub(crate) sockets: bool,
+    /// Compare an encrypted cluster with a plain one
+    #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "before", "target"])]
+    pub(crate) encryption: bool,
+    /// Measure backups to MinIO, whose program is in this folder, and restores from it
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["before", "target", "long"])]
+    #[arg(conflicts_with_all = ["scale", "rivals", "counts", "delay", "encryption"])]
+    pub(crate) backup: Option<PathBuf>,
+}
+
 /// The roles in which a run starts further copies of this binary.
 #[derive(Debug, Subcommand)]
 pub enum InternalCommand {
@@ -57,8 +89,9 @@ pub struct RunOptions {
     /// Run all rows instead of the default selection
     #[arg(long)]
     pub long: bool,
-    /// Measure what more nodes gain, instead of the usual rows
-    #[arg(long, conflicts_with_all = ["rivals", "before", "target", "long"])]
+    /// Measure what more nodes gain, instead of the usual rows; with --rivals, also in MinIO and
+    /// Garage
+    #[arg(long, conflicts_with_all = ["before", "target", "long"])]
     pub scale: bool,
     /// Compare with MinIO, SeaweedFS and Garage, whose programs are in this folder
     #[arg(long, value_name = "DIR", conflicts_with_all = ["before", "target", "long"])]
@@ -159,7 +192,7 @@ mod tests {
 
     #[test]
     fn the_command_line_is_consistent() {
-        BenchCli::command().debug_assert();
+        super::WholeCli::command().debug_assert();
         assert!(BenchCli::try_parse_from(["skep-bench"]).is_err(), "a binary is needed");
         assert!(BenchCli::try_parse_from(["skep-bench", "--skep", "x", "--seconds", "0"]).is_err());
         let guard =

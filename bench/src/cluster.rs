@@ -1,6 +1,7 @@
 //! A cluster started by `skep dev` and driven only through its public interfaces.
 
 mod growth;
+mod loss;
 
 use std::collections::BTreeMap;
 use std::net::{SocketAddr, TcpListener};
@@ -20,12 +21,13 @@ use tempfile::TempDir;
 use crate::child;
 use crate::fault::Fault;
 use crate::http_client::{Address, BodyHandling, SendBody};
+use crate::preload::Preload;
 use crate::protocol::{Protocol, ProtocolClient};
 use crate::side::Side;
 use crate::work_folder::cluster_folder;
 
 /// How long a cluster may take to form.
-const START_MAX: Duration = Duration::from_secs(120);
+const START_MAX: Duration = Duration::from_secs(300);
 const PAUSE: Duration = Duration::from_millis(50);
 /// The admin password. These clusters are short-lived and listen only on loopback.
 pub(crate) const PASSWORD: &str = "only for the benchmark";
@@ -54,6 +56,15 @@ pub struct BenchCluster {
     /// Nodes that the benchmark restarted itself.
     own: Vec<Child>,
     side: Side,
+    preload: Option<Arc<Preload>>,
+}
+
+/// The role of a node in a Raft group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum NodeRole {
+    Leader,
+    Follower,
+    NoReplica,
 }
 
 /// Returns the first of `count` consecutive free ports.
@@ -95,9 +106,24 @@ impl BenchCluster {
         nodes: usize,
         flags: &[&str],
     ) -> Result<Self, Fault> {
+        Self::start_preloaded(binary, name, below, nodes, flags, None).await
+    }
+
+    /// Like [`BenchCluster::start_with`], with a library that all nodes load.
+    pub(crate) async fn start_preloaded(
+        binary: &Path,
+        name: &str,
+        below: &Path,
+        nodes: usize,
+        flags: &[&str],
+        preload: Option<Arc<Preload>>,
+    ) -> Result<Self, Fault> {
         let folder = cluster_folder(below)?;
         // Each node's RPC port is its API port plus 100.
         let port = free_ports(112)?;
+        if let Some(preload) = &preload {
+            (port + 100..).take(nodes).try_for_each(|port| preload.add_peer(port))?;
+        }
         let dir = folder.path().join("c").display().to_string();
         let words = [
             "dev",
@@ -111,14 +137,25 @@ impl BenchCluster {
             PASSWORD,
         ];
         let words: Vec<String> = words.iter().chain(flags).map(|it| (*it).to_owned()).collect();
-        let dev = child::start(binary, &words, &folder.path().join("dev.log"))?;
+        let environment = preload.as_deref().map(Preload::environment).unwrap_or_default();
+        let dev = child::start_with(binary, &words, &environment, &folder.path().join("dev.log"))?;
         let client = Arc::new(ProtocolClient::new(Protocol::Skep));
         let side = Side { name: name.to_owned(), client, addresses: Vec::new(), pids: Vec::new() };
         let file = BenchClusterFile { nodes: Vec::new() };
-        let mut cluster =
-            Self { binary: binary.to_path_buf(), folder, dev, file, own: Vec::new(), side };
+        let mut cluster = Self {
+            binary: binary.to_path_buf(),
+            folder,
+            dev,
+            file,
+            own: Vec::new(),
+            side,
+            preload,
+        };
         let begun = Instant::now();
         cluster.wait_ready(begun).await.map_err(|fault| cluster.with_log(fault))?;
+        if cluster.preload.is_some() {
+            cluster.side.pids.iter().copied().try_for_each(Preload::check_loaded)?;
+        }
         cluster.sign_in().await?;
         cluster.wait_formed(begun).await.map_err(|fault| cluster.with_log(fault))?;
         cluster.side.wait_serving(1, START_MAX).await?;
@@ -223,15 +260,34 @@ impl BenchCluster {
         self.side.clone()
     }
 
+    async fn api_status(&self) -> Result<Value, Fault> {
+        let text = self.side.get(0, "/a/skep/status").await?;
+        serde_json::from_str(&text).map_err(|error| Fault::io("parse", "the status", error))
+    }
+
+    /// Returns each node's role in the group of the first datasource.
+    pub(crate) async fn roles(&self) -> Result<Vec<NodeRole>, Fault> {
+        let status = self.api_status().await?;
+        let voters = first_group(&status).and_then(|group| group["voters"].as_array());
+        let role = |node: &BenchNodeEntry| {
+            if leader_of(&status) == Some(node.id) {
+                NodeRole::Leader
+            } else if voters.is_some_and(|voters| voters.contains(&node.id.into())) {
+                NodeRole::Follower
+            } else {
+                NodeRole::NoReplica
+            }
+        };
+        Ok(self.file.nodes.iter().map(role).collect())
+    }
+
     /// Kills the datasource's leader with SIGKILL, which is the worst case for the survivors.
     /// Returns the information needed to restart it.
     ///
     /// # Errors
     /// If the cluster reports no leader.
     pub async fn kill_leader(&mut self) -> Result<KilledNode, Fault> {
-        let text = self.side.get(0, "/a/skep/status").await?;
-        let status: Value =
-            serde_json::from_str(&text).map_err(|error| Fault::new(error.to_string()))?;
+        let status = self.api_status().await?;
         let place =
             leader_of(&status).and_then(|id| self.file.nodes.iter().position(|node| node.id == id));
         let place = place.filter(|place| *place < self.side.pids.len());
@@ -254,7 +310,9 @@ impl BenchCluster {
     pub async fn restart(&mut self, killed: KilledNode) -> Result<Duration, Fault> {
         let begun = Instant::now();
         let words = ["node".to_owned(), "--config".to_owned(), killed.config.display().to_string()];
-        let node = child::start(&self.binary, &words, &self.folder.path().join("again.log"))?;
+        let environment = self.preload.as_deref().map(Preload::environment).unwrap_or_default();
+        let log = self.folder.path().join("again.log");
+        let node = child::start_with(&self.binary, &words, &environment, &log)?;
         let place = killed.place;
         self.side.pids.insert(place, node.id());
         self.own.push(node);
@@ -281,8 +339,12 @@ pub struct KilledNode {
 /// The node that leads the group of the first datasource, which holds the workspace that the bench
 /// writes to.
 fn leader_of(status: &Value) -> Option<u64> {
+    first_group(status)?["leader"].as_u64()
+}
+
+fn first_group(status: &Value) -> Option<&Value> {
     let name = &status["datasources"][0]["name"];
-    status["groups"].as_array()?.iter().find(|group| group["name"] == *name)?["leader"].as_u64()
+    status["groups"].as_array()?.iter().find(|group| group["name"] == *name)
 }
 
 /// Returns whether every group has all its voters and every pool uses the erasure code that is
@@ -295,7 +357,9 @@ fn is_formed(status: &Value, nodes: usize) -> bool {
         group["voters"].as_array().is_some_and(|voters| voters.len() >= nodes.min(3))
     };
     let pools = status["pools"].as_array().cloned().unwrap_or_default();
-    let is_placed = |pool: &Value| pool["incomplete"] == 0 && pool["code"] == code;
+    let is_placed = |pool: &Value| {
+        pool["incomplete"] == 0 && (pool["code"] == code || pool["automatic"] == false)
+    };
     groups.len() >= 3
         && groups.iter().all(has_voters)
         && !pools.is_empty()

@@ -3,7 +3,7 @@
 //!
 //! It is deliberately minimal, because it shares the machine with the servers it measures.
 
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -19,7 +19,7 @@ use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper_util::rt::TokioIo;
 use rustls_pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpStream;
+use tokio::net::{TcpSocket, TcpStream};
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 
@@ -145,13 +145,19 @@ impl BufferedResponse {
 #[derive(Debug)]
 pub struct Connection {
     address: Arc<Address>,
+    source: Option<Ipv4Addr>,
     sender: Option<SendRequest<SendBody>>,
 }
 
 impl Connection {
     /// Creates a connection without opening it.
     pub fn new(address: Arc<Address>) -> Self {
-        Self { address, sender: None }
+        Self { address, source: None, sender: None }
+    }
+
+    /// Connects from this local address.
+    pub(crate) fn with_source(self, source: Ipv4Addr) -> Self {
+        Self { source: Some(source), ..self }
     }
 
     /// Returns the server's address.
@@ -251,7 +257,7 @@ impl Connection {
 
     async fn open(&mut self) -> Result<&mut SendRequest<SendBody>, String> {
         if self.sender.as_ref().is_none_or(SendRequest::is_closed) {
-            let dialled = timeout(DIAL_MAX, TcpStream::connect(self.address.socket)).await;
+            let dialled = timeout(DIAL_MAX, dial(self.source, self.address.socket)).await;
             let stream = dialled
                 .map_err(|_elapsed| format!("no connection in {DIAL_MAX:?}"))?
                 .map_err(|error| error.to_string())?;
@@ -272,6 +278,13 @@ impl Connection {
         }
         self.sender.as_mut().ok_or_else(|| "no connection".to_owned())
     }
+}
+
+async fn dial(source: Option<Ipv4Addr>, server: SocketAddr) -> std::io::Result<TcpStream> {
+    let Some(source) = source else { return TcpStream::connect(server).await };
+    let socket = TcpSocket::new_v4()?;
+    socket.bind((source, 0).into())?;
+    socket.connect(server).await
 }
 
 async fn serve<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(

@@ -11,11 +11,15 @@
 //! Invariants: every process that the benchmark starts exits with it, a result is reported only if
 //! all its requests succeeded, and the limit is measured in the same run as Skep.
 
+mod ageing;
+mod backup;
 pub mod child;
 pub mod cli;
 pub mod cluster;
 pub mod content;
 mod counts;
+mod delay;
+mod encryption;
 pub mod fault;
 pub mod http_client;
 pub mod limit;
@@ -23,6 +27,7 @@ pub mod machine;
 pub mod measure;
 mod output;
 pub mod peer;
+mod preload;
 pub mod processes;
 pub mod protocol;
 pub mod report;
@@ -32,6 +37,7 @@ pub mod row;
 pub mod run;
 mod scale;
 pub mod side;
+mod sockets;
 mod study;
 pub mod svg;
 pub mod table;
@@ -42,17 +48,17 @@ use std::process::ExitCode;
 
 use clap::Parser;
 
-use cli::{BenchCli, InternalCommand};
+use cli::{InternalCommand, WholeCli};
 
 /// Parses the command line and runs the benchmark.
 pub fn run() -> ExitCode {
-    let cli = BenchCli::parse();
+    let WholeCli { released: cli, later } = WholeCli::parse();
     let ended = match cli.own {
         Some(InternalCommand::Guard { words }) => Err(child::exec_guarded(&words)),
         Some(InternalCommand::LimitNode(options)) => {
             limit::run(&options).map(|()| ExitCode::SUCCESS)
         }
-        None => run::run(&cli.run),
+        None => run::studies::run(&cli.run, &later),
     };
     ended.unwrap_or_else(|fault| {
         output::error(&fault.to_string());

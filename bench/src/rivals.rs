@@ -18,8 +18,8 @@ use crate::side::Side;
 use crate::study::Study;
 use crate::workload::{PreparedData, round, s3};
 use crate::{output, processes};
-use cluster::RivalCluster;
-use stores::Rival;
+pub(crate) use cluster::RivalCluster;
+pub(crate) use stores::Rival;
 
 /// The rows, their titles, and the multiple of the best rival's rate that Skep aims at.
 const AIMS: [(&str, &str, f64); 7] = [
@@ -100,7 +100,7 @@ struct DuelStage {
 
 impl DuelStage {
     async fn start(options: &RunOptions, rival: Rival, programs: &Path) -> Result<Self, Fault> {
-        let theirs = RivalCluster::start(rival, programs, &options.dir).await?;
+        let theirs = RivalCluster::start(rival, programs, &options.dir, 3, None).await?;
         let ours = BenchCluster::start(options.binary()?, SKEP, &options.dir, 3).await?;
         let sides = [ours.side(), s3::side_of(&ours.side()).await?.0, theirs.side()?];
         Ok(Self { sides, data: Default::default(), _clusters: (ours, theirs) })

@@ -1,7 +1,7 @@
 //! Runs the benchmark: starts each cluster in turn and measures its rows in alternating rounds.
 
 mod stage;
-mod studies;
+pub(crate) mod studies;
 
 use std::collections::BTreeMap;
 use std::process::ExitCode;
@@ -13,7 +13,7 @@ use time::macros::format_description;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::child::exit_with_parent;
-use crate::cli::RunOptions;
+use crate::cli::{LaterOptions, RunOptions};
 use crate::fault::Fault;
 use crate::machine::Machine;
 use crate::results::{Results, RowResult, tally};
@@ -30,7 +30,7 @@ const BULKY_FILE_BYTES: u64 = 100 << 10;
 /// If the run as a whole fails. Failed rows appear in the results and set the exit code.
 pub fn run(options: &RunOptions) -> Result<ExitCode, Fault> {
     if options.scale || options.counts || options.rivals.is_some() {
-        return studies::run(options);
+        return studies::run(options, &LaterOptions::default());
     }
     let rows = select(all(), options.rows.as_deref(), options.long)?;
     if options.list {
@@ -65,7 +65,7 @@ fn supervised<T>(
     options.parent.map_or(Ok(()), exit_with_parent)?;
     let _own = work_folder::take(&options.dir)?;
     work_folder::check_room_for(options)?;
-    let machine = Machine::detect(&options.dir)?;
+    let description = describe(options)?;
     // A single thread leaves the other cores to the servers. It also ties children to the main
     // thread, since the kernel signals them when the spawning thread exits.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
@@ -84,17 +84,21 @@ fn supervised<T>(
             found = work => found,
         }
     })?;
+    Ok((found, description))
+}
+
+/// Describes a run that begins now.
+pub(crate) fn describe(options: &RunOptions) -> Result<Results, Fault> {
     let date = OffsetDateTime::now_utc()
         .format(format_description!("[year]-[month]-[day] [hour]:[minute] UTC"));
-    let results = Results {
+    Ok(Results {
         commit: options.commit.clone(),
         date: date.unwrap_or_default(),
-        machine,
+        machine: Machine::detect(&options.dir)?,
         seconds: options.seconds,
         rounds: options.rounds,
         rows: Vec::new(),
-    };
-    Ok((found, results))
+    })
 }
 
 async fn measure(options: &RunOptions, rows: &[Row]) -> Result<Vec<RowResult>, Fault> {

@@ -157,7 +157,7 @@ pub struct Syncs {
 }
 
 /// Sums a counter over all its labels, given metrics in the Prometheus text format.
-fn counter(text: &str, name: &str) -> Option<f64> {
+pub(crate) fn counter(text: &str, name: &str) -> Option<f64> {
     let values = text.lines().filter_map(|line| {
         let rest = line.strip_prefix(name)?;
         let value = match rest.strip_prefix('{') {

@@ -7,6 +7,7 @@ use std::path::Path;
 
 use comfy_table::CellAlignment;
 use serde::Serialize;
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 pub(crate) use plot::RatioPlot;
@@ -56,9 +57,31 @@ pub(crate) fn verdict(is_met: bool) -> &'static str {
     if is_met { "met" } else { "MISSED" }
 }
 
+struct StudyTexts {
+    heading: String,
+    tables: String,
+    record: String,
+}
+
 impl Study {
     /// Prints the findings, and stores them if the options name a folder.
     pub(crate) fn publish(&self, run: &Results, options: &RunOptions) -> Result<(), Fault> {
+        let StudyTexts { heading, tables, record } = self.texts(run);
+        output::line(&if options.json { record } else { heading + &tables });
+        self.store(run, options)
+    }
+
+    /// Returns the figures that an earlier run has stored.
+    pub(crate) fn stored_figures<T: DeserializeOwned>(
+        name: &str,
+        options: &RunOptions,
+    ) -> Option<T> {
+        let path = options.results.as_ref()?.join(format!("results/{}.json", name.to_lowercase()));
+        let record: Value = serde_json::from_slice(&fs::read(path).ok()?).ok()?;
+        T::deserialize(&record["figures"]).ok()
+    }
+
+    fn texts(&self, run: &Results) -> StudyTexts {
         let Results { commit, date, machine, rounds, .. } = run;
         let heading = format!(
             "# {}\n\nCommit {commit}, {date}, {rounds} rounds.\n{}.\n",
@@ -72,10 +95,13 @@ impl Study {
             "commit": commit, "date": date, "machine": machine, "figures": self.figures,
             "failures": self.failures,
         });
-        let record = format!("{record:#}\n");
-        let text = format!("{heading}{tables}");
-        output::line(if options.json { &record } else { &text });
+        StudyTexts { heading, tables, record: format!("{record:#}\n") }
+    }
+
+    /// Stores the findings if the options name a folder.
+    pub(crate) fn store(&self, run: &Results, options: &RunOptions) -> Result<(), Fault> {
         let Some(folder) = &options.results else { return Ok(()) };
+        let StudyTexts { heading, tables, record } = self.texts(run);
         let word = self.name.to_lowercase();
         let mut page = format!("{heading}\n[The method](README.md#{word}).\n");
         if !self.plot.groups.is_empty() {

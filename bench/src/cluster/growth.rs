@@ -13,6 +13,8 @@ use crate::http_client::Address;
 
 /// The time for which no voter or leader may move before a cluster counts as calm.
 const CALM: Duration = Duration::from_secs(20);
+/// After this time only the voters must stay, since leaders may keep moving on a busy machine.
+const LEADERS_WAIT_MAX: Duration = Duration::from_secs(90);
 const CALM_WAIT_MAX: Duration = Duration::from_secs(900);
 
 impl BenchCluster {
@@ -38,6 +40,9 @@ impl BenchCluster {
         let folder = self.folder.path().join("c").join(&name);
         let cannot = |error| Fault::io("configure", &name, error);
         let (first_port, port) = (self.side.addresses[0].socket.port(), free_ports(2)?);
+        if let Some(preload) = &self.preload {
+            preload.add_peer(port + 1)?;
+        }
         let text = fs::read_to_string(&self.file.nodes[0].config)
             .map_err(cannot)?
             .replace("\"n1\"", &format!("\"{name}\""))
@@ -66,9 +71,10 @@ impl BenchCluster {
             let status: Value = serde_json::from_str(&text)
                 .map_err(|error| Fault::io("parse", "the status", error))?;
             let list = |name: &str| status[name].as_array().into_iter().flatten();
-            let now: Vec<String> = list("groups")
-                .map(|group| format!("{} {}", group["leader"], group["voters"]))
-                .collect();
+            let minds_leaders = begun.elapsed() < LEADERS_WAIT_MAX;
+            let leaders = list("groups").filter(|_| minds_leaders).map(|group| &group["leader"]);
+            let voters = list("groups").map(|group| &group["voters"]);
+            let now: Vec<String> = voters.chain(leaders).map(Value::to_string).collect();
             let indexes = list("workers").any(|it| it["name"] == "search" && it["queue"] != 0);
             if now != layout || indexes || status["settled"] != true {
                 (layout, since) = (now, Instant::now());

@@ -14,30 +14,39 @@ use crate::child;
 use crate::cluster::free_ports;
 use crate::fault::Fault;
 use crate::http_client::{Address, SendBody};
+use crate::preload::Preload;
 use crate::protocol::{Protocol, ProtocolClient, S3};
 use crate::side::Side;
 use crate::work_folder::cluster_folder;
 use crate::workload::s3::Uploader;
 
-pub(super) const NODES: [u16; 3] = [0, 1, 2];
-const PORTS: u16 = 20;
+pub(super) const NODES_MAX: u16 = 12;
+const PORTS: u16 = 2 * NODES_MAX;
 const START_MAX: Duration = Duration::from_secs(120);
 
-/// A running cluster with one bucket. Dropping it kills all its processes.
+/// A running cluster with a bucket. Dropping it kills all its processes.
 #[derive(Debug)]
-pub(super) struct RivalCluster {
+pub(crate) struct RivalCluster {
     rival: Rival,
     program: PathBuf,
     folder: TempDir,
     children: Vec<Child>,
-    /// The first of its ports. The first three serve S3.
+    pub(super) nodes: u16,
+    pub(super) preload: Option<Arc<Preload>>,
+    /// The first of its ports, which begin with one for S3 on each node.
     pub(super) port: u16,
     pub(super) bucket: S3,
 }
 
 impl RivalCluster {
     /// Starts the store under the folder `below`, and waits until each node writes and reads.
-    pub(super) async fn start(rival: Rival, programs: &Path, below: &Path) -> Result<Self, Fault> {
+    pub(crate) async fn start(
+        rival: Rival,
+        programs: &Path,
+        below: &Path,
+        nodes: u16,
+        preload: Option<Arc<Preload>>,
+    ) -> Result<Self, Fault> {
         let random = rand::random::<u128>;
         let bucket = S3 {
             bucket: "bench".to_owned(),
@@ -48,7 +57,8 @@ impl RivalCluster {
         };
         let (folder, port) = (cluster_folder(below)?, free_ports(PORTS)?);
         let program = programs.join(rival.program());
-        let mut cluster = Self { rival, program, folder, children: Vec::new(), port, bucket };
+        let mut cluster =
+            Self { rival, program, folder, children: Vec::new(), nodes, preload, port, bucket };
         if let Err(fault) = cluster.serve().await {
             let log = fs::read_to_string(cluster.path("log")).unwrap_or_default();
             let last = log.lines().next_back().unwrap_or_default();
@@ -63,12 +73,23 @@ impl RivalCluster {
         let side = &self.side()?;
         let uploader = Uploader { side, bucket: self.bucket.clone() };
         patiently(async || uploader.send(Method::PUT, "", SendBody::Empty).await).await?;
+        if self.preload.is_some() {
+            side.pids.iter().copied().try_for_each(Preload::check_loaded)?;
+        }
         side.wait_serving(1, START_MAX).await.map(drop)
     }
 
-    pub(super) fn side(&self) -> Result<Side, Fault> {
+    /// Creates a further bucket, and returns a client of it.
+    pub(crate) async fn add_bucket(&self, name: &str) -> Result<ProtocolClient, Fault> {
+        let bucket = S3 { bucket: name.to_owned(), ..self.bucket.clone() };
+        let uploader = Uploader { side: &self.side()?, bucket };
+        uploader.send(Method::PUT, "", SendBody::Empty).await?;
+        Ok(ProtocolClient::new(Protocol::S3(uploader.bucket)))
+    }
+
+    pub(crate) fn side(&self) -> Result<Side, Fault> {
         let name = self.rival.name();
-        let addresses = NODES.iter().map(|node| Address::on_loopback(name, self.port + node));
+        let addresses = (0..self.nodes).map(|node| Address::on_loopback(name, self.port + node));
         Ok(Side {
             name: name.to_owned(),
             client: Arc::new(ProtocolClient::new(Protocol::S3(self.bucket.clone()))),
@@ -103,7 +124,9 @@ impl RivalCluster {
     ) -> Result<(), Fault> {
         let words: Vec<String> = line.split(' ').map(str::to_owned).chain(paths.to_vec()).collect();
         let log = self.folder.path().join("log");
-        self.children.push(child::start_with(&self.program, &words, environment, &log)?);
+        let preloaded = self.preload.as_deref().map(Preload::environment).unwrap_or_default();
+        let environment = [environment, &preloaded].concat();
+        self.children.push(child::start_with(&self.program, &words, &environment, &log)?);
         Ok(())
     }
 
@@ -130,6 +153,8 @@ impl Drop for RivalCluster {
     fn drop(&mut self) {
         for child in &mut self.children {
             let _already_dead = child.kill();
+        }
+        for child in &mut self.children {
             let _status = child.wait();
         }
     }

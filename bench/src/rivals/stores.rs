@@ -5,13 +5,13 @@ use std::path::Path;
 use serde::Serialize;
 use serde_json::json;
 
-use super::cluster::{NODES, RivalCluster};
+use super::cluster::{NODES_MAX, RivalCluster};
 use crate::child;
 use crate::fault::Fault;
 use crate::protocol::S3;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub(super) enum Rival {
+pub(crate) enum Rival {
     Minio,
     Seaweedfs,
     Garage,
@@ -68,9 +68,10 @@ impl Rival {
 fn launch_minio(cluster: &mut RivalCluster) -> Result<(), Fault> {
     let (S3 { access_key, secret_key, .. }, port) = (cluster.bucket.clone(), cluster.port);
     let address = |node: u16| format!("127.0.0.1:{}", port + node);
-    let drives =
-        NODES.map(|node| format!("http://{}{}", address(node), cluster.path(&node.to_string())));
-    for address in NODES.map(address) {
+    let drives: Vec<_> = (0..cluster.nodes)
+        .map(|node| format!("http://{}{}", address(node), cluster.path(&node.to_string())))
+        .collect();
+    for address in (0..cluster.nodes).map(address) {
         let environment = [
             ("MINIO_ROOT_USER", access_key.as_str()),
             ("MINIO_ROOT_PASSWORD", &secret_key),
@@ -106,7 +107,7 @@ fn launch_seaweedfs(cluster: &mut RivalCluster) -> Result<(), Fault> {
     let key = json!({"accessKey": access_key, "secretKey": secret_key});
     let identity = json!({"name": "bench", "credentials": [key], "actions": ["Admin"]});
     let config = [cluster.write("s3.json", &json!({"identities": [identity]}).to_string())?];
-    for node in NODES {
+    for node in 0..cluster.nodes {
         let volume = listen(3 + node);
         let line = format!("volume -ip=127.0.0.1 {volume} -master={master} -max=40 -dir");
         cluster.spawn(&line, &[cluster.create_folder(&node.to_string())?], &[])?;
@@ -119,9 +120,12 @@ fn launch_seaweedfs(cluster: &mut RivalCluster) -> Result<(), Fault> {
 async fn launch_garage(cluster: &mut RivalCluster) -> Result<(), Fault> {
     let S3 { access_key, secret_key, region, .. } = cluster.bucket.clone();
     let first = cluster.path("0.toml");
-    for node in NODES {
+    for node in 0..cluster.nodes {
         let (folder, api) = (cluster.path(&node.to_string()), cluster.port + node);
-        let rpc = format!("127.0.0.1:{}", api + 10);
+        let rpc = format!("127.0.0.1:{}", api + NODES_MAX);
+        if let Some(preload) = &cluster.preload {
+            preload.add_peer(api + NODES_MAX)?;
+        }
         let text = format!(
             "metadata_dir = '{folder}/meta'\ndata_dir = '{folder}/data'\nreplication_factor = 3\n\
              rpc_bind_addr = '{rpc}'\nrpc_public_addr = '{rpc}'\nrpc_secret = '{secret_key}'\n\

@@ -1,37 +1,91 @@
-//! Runs the study that `--scale`, `--counts` or `--rivals` asks for.
+//! Runs the study that a flag such as `--scale` asks for.
 
 use std::process::ExitCode;
+use std::time::Duration;
 
 use super::{list, supervised};
-use crate::cli::RunOptions;
+use crate::cli::{LaterOptions, RunOptions};
 use crate::fault::Fault;
-use crate::{counts, rivals, scale};
+use crate::study::Study;
+use crate::{ageing, backup, counts, delay, encryption, rivals, scale, sockets};
 
-pub(super) fn run(options: &RunOptions) -> Result<ExitCode, Fault> {
-    let all = match options.rivals {
-        Some(_) => rivals::row_names(),
-        None if options.counts => counts::row_names(),
-        None => scale::row_names(),
-    };
+/// Runs the study that the options ask for, or else the usual rows.
+pub(crate) fn run(options: &RunOptions, later: &LaterOptions) -> Result<ExitCode, Fault> {
+    if let Some(delay) = later.delay.map(Duration::from_millis) {
+        let options = &with_few_rows(options, &delay::row_names());
+        return conduct(options, delay::row_names(), async |rows| {
+            delay::study(options, delay, rows).await
+        });
+    }
+    if let Some(programs) = &later.backup {
+        let options = &with_few_rows(options, &backup::row_names());
+        return conduct(options, backup::row_names(), async |rows| {
+            backup::study(options, &programs.join("minio"), rows).await
+        });
+    }
+    if later.encryption {
+        let options = &with_few_rows(options, &encryption::row_names());
+        return conduct(options, encryption::row_names(), async |rows| {
+            encryption::study(options, rows).await
+        });
+    }
+    if later.ageing {
+        let options = &with_few_rows(options, &ageing::row_names());
+        return conduct(options, ageing::row_names(), async |rows| {
+            ageing::study(options, rows).await
+        });
+    }
+    if later.sockets {
+        let options = &with_few_rows(options, &sockets::row_names());
+        return conduct(options, sockets::row_names(), async |rows| {
+            sockets::study(options, rows).await
+        });
+    }
+    if options.scale {
+        let all = scale::row_names(options.rivals.is_some());
+        return conduct(options, all, async |rows| scale::study(options, rows).await);
+    }
+    if let Some(programs) = &options.rivals {
+        return conduct(options, rivals::row_names(), async |rows| {
+            rivals::study(options, programs, rows).await
+        });
+    }
+    if options.counts {
+        return conduct(options, counts::row_names(), async |rows| {
+            counts::study(options, rows).await
+        });
+    }
+    super::run(options)
+}
+
+/// Names the rows of a study that writes little, so that it needs only the disk space of a few.
+fn with_few_rows(options: &RunOptions, all: &[String]) -> RunOptions {
+    RunOptions { rows: options.rows.clone().or_else(|| Some(all.join(","))), ..options.clone() }
+}
+
+/// Lists the selected rows of a study, or measures and publishes them.
+fn conduct(
+    options: &RunOptions,
+    all: Vec<String>,
+    measure: impl AsyncFnOnce(&[String]) -> Result<Study, Fault>,
+) -> Result<ExitCode, Fault> {
     let rows = selected(all, options.rows.as_deref())?;
     if options.list {
         return Ok(list(&rows, options));
     }
-    let (study, run) = match &options.rivals {
-        Some(programs) => supervised(options, rivals::study(options, programs, &rows))?,
-        None if options.counts => supervised(options, counts::study(options, &rows))?,
-        None => supervised(options, scale::study(options, &rows))?,
-    };
+    let (study, run) = supervised(options, measure(&rows))?;
     study.publish(&run, options)?;
     Ok(if study.failures.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// Returns the rows that a word of the filter names in full or, failing that, in part.
+/// Returns the rows that a word of the filter names in full or up to a slash or, failing that, in
+/// part.
 fn selected(all: Vec<String>, filter: Option<&str>) -> Result<Vec<String>, Fault> {
     let Some(filter) = filter else { return Ok(all) };
     let words = || filter.split(',').map(str::trim).filter(|word| !word.is_empty());
     let names = |word: &str, row: &str| {
-        if all.iter().any(|other| other == word) { row == word } else { row.contains(word) }
+        let begins = |row: &str| row == word || row.starts_with(&format!("{word}/"));
+        if all.iter().any(|other| begins(other)) { begins(row) } else { row.contains(word) }
     };
     if let Some(word) = words().find(|word| !all.iter().any(|row| names(word, row))) {
         let known = format!("The rows are {}", all.join(", "));
@@ -44,9 +98,9 @@ fn selected(all: Vec<String>, filter: Option<&str>) -> Result<Vec<String>, Fault
 mod tests {
     #[test]
     fn a_full_name_selects_only_its_row() {
-        let selected = |filter| super::selected(crate::scale::row_names(), Some(filter));
-        assert_eq!(selected("12n, idle").unwrap(), ["12n", "idle"]);
-        assert_eq!(selected("12").unwrap(), ["12n", "3n-to-12n"]);
-        assert!(selected("7n").unwrap_err().to_string().contains("3n, 6n"));
+        let selected = |filter| super::selected(crate::scale::row_names(false), Some(filter));
+        assert_eq!(selected("3n, idle").unwrap(), ["3n/get/2k/c64", "3n/mixed/2k/c64", "idle"]);
+        assert_eq!(selected("16k").unwrap(), ["12n-2+1/mixed/16k/c64", "12n/mixed/16k/c64"]);
+        assert!(selected("7n").unwrap_err().to_string().contains("idle, footprint"));
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::people::BenchUser;
 use crate::cluster::BenchCluster;
@@ -17,7 +17,7 @@ const FILES: u64 = 10_000;
 const FILE_BYTES: u64 = 5 << 10;
 
 /// Bytes in one replica, or in one copy of the index.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Footprint {
     pub(super) metadata_per_user: f64,
     pub(super) metadata_per_file: f64,

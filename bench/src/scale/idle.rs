@@ -1,32 +1,24 @@
 //! Measures what many idle groups and event sockets cost a node.
 
-use std::net::SocketAddr;
 use std::time::Duration;
 
-use futures_util::{SinkExt, StreamExt};
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-use serde::Serialize;
-use serde_json::json;
-use tokio::net::TcpStream;
-use tokio::task::JoinSet;
-use tokio::time::{sleep, timeout};
-use tokio_tungstenite::tungstenite::Message;
+use serde::{Deserialize, Serialize};
+use tokio::time::sleep;
 
 use super::people::{FILES, Office};
 use crate::cluster::BenchCluster;
 use crate::fault::Fault;
 use crate::processes;
 use crate::side::Side;
+use crate::sockets::listeners::EventListeners;
 
 const GROUPS: usize = 64;
 const SOCKETS: usize = 1_000;
 /// Long enough for each socket to check its rights twice.
 const WATCH: Duration = Duration::from_secs(64);
-/// The pause between two sockets, because a node allows few that have not signed in yet.
-const OPEN_PAUSE: Duration = Duration::from_millis(10);
 
 /// The highest use of any of three nodes, each of which has a replica of every group.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, Deserialize)]
 pub(super) struct IdleCost {
     pub(super) groups: usize,
     pub(super) sockets: usize,
@@ -46,22 +38,14 @@ pub(super) async fn measure(cluster: BenchCluster) -> Result<Vec<IdleCost>, Faul
     cluster.wait_calm().await?;
     costs.push(watch(&side, GROUPS, 0).await);
 
-    let maximum = getrlimit(Resource::Nofile).maximum;
-    setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum })
-        .map_err(|error| Fault::io("raise", "the limit of open files", error))?;
     // All users can see this file. Its event proves that their sockets were working.
     let last = FILES * 5;
-    let mut sockets = JoinSet::new();
-    for user in users.iter().cycle().take(SOCKETS) {
-        sockets.spawn(listen(side.addresses[0].socket, user.token.clone(), format!("/f{last}\"")));
-        sleep(OPEN_PAUSE).await;
-    }
+    let tokens = users.iter().map(|user| user.token.as_str()).cycle().take(SOCKETS);
+    let mut listeners = EventListeners::open(side.addresses[0].socket, tokens).await?;
     sleep(WATCH / 4).await;
     costs.push(watch(&side, GROUPS, SOCKETS).await);
     users[0].client.perform(&mut side.connection(1), &users[0].put(last)).await?;
-    let heard = timeout(WATCH, sockets.join_all()).await;
-    let heard = heard.map_err(|error| Fault::io("get", "an event on every socket", error))?;
-    heard.into_iter().collect::<Result<(), Fault>>()?;
+    listeners.hear_of(&format!("f{last}")).await?;
     Ok(costs)
 }
 
@@ -72,24 +56,4 @@ async fn watch(side: &Side, groups: usize, sockets: usize) -> IdleCost {
     let most = after.iter().zip(before).map(|(after, before)| after - before).fold(0.0, f64::max);
     let core_percent = 100.0 * most / WATCH.as_secs_f64();
     IdleCost { groups, sockets, core_percent, resident_bytes: side.resident_bytes() }
-}
-
-/// Subscribes to a user's events, and answers pings until an event contains `awaited`.
-async fn listen(address: SocketAddr, token: String, awaited: String) -> Result<(), Fault> {
-    let broken = |error| Fault::io("use", "an event socket", error);
-    let stream = TcpStream::connect(address).await;
-    let stream = stream.map_err(|error| Fault::io("connect to", address, error))?;
-    let url = format!("ws://{address}/ws/event");
-    let (mut socket, _answer) =
-        tokio_tungstenite::client_async(url, stream).await.map_err(broken)?;
-    let subscribe = json!({"@type": "subscribe", "jwt": token}).to_string();
-    socket.send(Message::text(subscribe)).await.map_err(broken)?;
-    let mut last = String::new();
-    while let Some(message) = socket.next().await {
-        last = message.map_err(broken)?.to_string();
-        if last.contains(&awaited) {
-            return Ok(());
-        }
-    }
-    Err(Fault::new(format!("the node closed an event socket: {last}")))
 }

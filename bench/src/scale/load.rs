@@ -1,134 +1,234 @@
-//! Loads a cluster through all its nodes, and measures the processor time of each.
+//! Loads two clusters at once, while each node has an equal share of a processor.
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::collections::BTreeMap;
+use std::ops::Range;
 use std::time::{Duration, Instant};
 
-use futures_util::future::try_join_all;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
+use tokio::time::sleep;
 
-use super::people::{FILES, Office};
+use super::catalog::ScaleLoad;
+use super::clients::LoadClients;
+use super::shares::{CpuShares, SLOWDOWN};
+use super::subject::ScaleSubject;
 use crate::fault::Fault;
-use crate::http_client::Connection;
+use crate::measure::median;
 use crate::processes;
 use crate::workload::as_f64;
 
-const CONNECTIONS_PER_NODE: usize = 8;
-/// The unmeasured start of a round, which opens the connections and fills the caches.
-const WARM_UP_SECONDS: f64 = 1.0;
+/// The unmeasured start of a load, which opens the connections and fills the queues.
+const WARM_UP: Duration = Duration::from_secs(3);
+/// The longest wait for further requests, before and after the rounds.
+const TURN_MAX: Duration = Duration::from_secs(10);
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum RequestMix {
-    Gets,
-    /// Every other request writes a new file.
-    PutsAndGets,
+pub(super) const SENDS: &str = "sends";
+/// The other counts, and the metrics whose sum each is.
+pub(super) const COUNTS: [(&str, &[&str]); 5] = [
+    ("calls", &["skep_peer_calls_total"]),
+    ("forwards", &["skep_raft_forwarded_commands_count"]),
+    ("applied", &["skep_raft_applied_entries_total"]),
+    ("syncs", &["skep_log_syncs_total", "skep_device_fsyncs_total"]),
+    ("audited", &["skep_api_audited_reads_total"]),
+];
+
+/// The same load on a cluster and on three nodes.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct LoadPair {
+    pub(super) scaled: LoadRates,
+    pub(super) base: LoadRates,
+    /// The part of a real core that the clients of both took.
+    pub(super) generator_use: f64,
+    /// The largest node's part of the whole search index, if there is one.
+    pub(super) index_share: Option<f64>,
 }
 
-/// The sums over all rounds of one load on one cluster.
-#[derive(Debug, Default, Serialize)]
-pub(super) struct LoadCost {
-    requests: f64,
-    seconds: f64,
-    /// The processor time of each node.
-    cpu_seconds: Vec<f64>,
+/// The figures of one cluster. Times are those of the slowed clock.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct LoadRates {
+    /// The requests per second in each round.
+    pub(super) rates: Vec<f64>,
+    pub(super) median_ms: f64,
+    /// The part of its share that each node used.
+    pub(super) uses: Vec<f64>,
+    /// The part of the requests that got 503.
+    pub(super) refused: f64,
+    /// The counts of all nodes, per request.
+    pub(super) counts: BTreeMap<String, f64>,
 }
 
-impl LoadCost {
-    pub(super) async fn add_round(
-        &mut self,
-        office: &Office,
-        mix: RequestMix,
-        seconds: f64,
-    ) -> Result<(), Fault> {
-        let side = office.cluster.side();
-        let clients = 0..CONNECTIONS_PER_NODE * side.pids.len();
-        let mut connections: Vec<_> = clients.map(|client| side.connection(client)).collect();
-        send_requests(office, &mut connections, mix, WARM_UP_SECONDS).await?;
-        let (before, begun) = (processes::cpu_seconds_of_each(&side.pids), Instant::now());
-        self.requests += as_f64(send_requests(office, &mut connections, mix, seconds).await?);
-        self.seconds += begun.elapsed().as_secs_f64();
-        let after = processes::cpu_seconds_of_each(&side.pids);
-        self.cpu_seconds.resize(after.len(), 0.0);
-        for ((sum, after), before) in self.cpu_seconds.iter_mut().zip(after).zip(before) {
-            *sum += after - before;
+impl LoadPair {
+    pub(super) fn gain(&self) -> f64 {
+        mean(&self.scaled.rates) / mean(&self.base.rates)
+    }
+}
+
+pub(super) fn mean(values: &[f64]) -> f64 {
+    values.iter().sum::<f64>() / count(values.len())
+}
+
+fn count(length: usize) -> f64 {
+    as_f64(u64::try_from(length).unwrap_or(u64::MAX))
+}
+
+/// The rounds of a load, which follow each other without a pause.
+struct LoadWindow {
+    time: Range<Instant>,
+    rounds: u32,
+    /// The part of a real core that each process used.
+    uses: BTreeMap<u32, f64>,
+    /// The sends of each cluster that counts them, by its first process.
+    sends: BTreeMap<u32, f64>,
+}
+
+pub(super) async fn measure(
+    shares: &CpuShares,
+    subjects: [&ScaleSubject; 2],
+    load: ScaleLoad,
+    round: Duration,
+    rounds: u32,
+) -> Result<LoadPair, Fault> {
+    let [scaled, base] = subjects.map(|subject| LoadClients::new(subject, load));
+    let pids = subjects.map(|subject| subject.side.pids.as_slice()).concat();
+    let set_slowdown = |slowdown| {
+        let mut preloads = subjects.iter().flat_map(|subject| &subject.preload);
+        preloads.try_for_each(|preload| preload.set_slowdown(slowdown))
+    };
+    // The clocks are slow whenever the nodes are, or timeouts would expire. They are also slow
+    // between the two readings of the counters, which would otherwise include much idle work.
+    set_slowdown(SLOWDOWN)?;
+    let measured = async {
+        sleep(crate::preload::PACE_NOTICE).await;
+        let base_before = counters(base.subject).await?;
+        let scaled_before = counters(scaled.subject).await?;
+        let held = shares.hold(&pids)?;
+        let steer = async {
+            sleep(WARM_UP).await;
+            wait_for_turn([&scaled, &base]).await;
+            let window = watch(subjects, &pids, round, rounds).await?;
+            // The last round's requests must end under the same conditions.
+            wait_for_turn([&scaled, &base]).await;
+            scaled.is_stopped.set(true);
+            base.is_stopped.set(true);
+            drop(held);
+            Ok(window)
+        };
+        let (window, (), ()) = tokio::try_join!(steer, scaled.run(), base.run())?;
+        Ok(LoadPair {
+            scaled: rates(&scaled, &window, &scaled_before).await?,
+            base: rates(&base, &window, &base_before).await?,
+            generator_use: window.uses[&std::process::id()],
+            index_share: None,
+        })
+    }
+    .await;
+    set_slowdown(1)?;
+    measured
+}
+
+/// Waits until both clusters have served two more requests for each client.
+async fn wait_for_turn(loads: [&LoadClients<'_>; 2]) {
+    let begun = Instant::now();
+    let served = |load: &LoadClients<'_>| load.served.borrow().len();
+    for (load, goal) in loads.map(|load| (load, served(load) + 2 * load.count())) {
+        while served(load) < goal && begun.elapsed() < TURN_MAX {
+            sleep(Duration::from_millis(100)).await;
         }
-        Ok(())
-    }
-
-    /// Returns the requests per second that the nodes served on the shared machine.
-    pub(super) fn rate(&self) -> f64 {
-        self.requests / self.seconds
-    }
-
-    /// Returns the requests per second at which the busiest node would fill one core.
-    pub(super) fn capacity(&self) -> f64 {
-        self.requests / self.busiest_seconds()
-    }
-
-    /// Returns the busiest node's part of all processor time, from 0 to 1.
-    pub(super) fn busiest_share(&self) -> f64 {
-        self.busiest_seconds() / self.cpu_seconds.iter().sum::<f64>()
-    }
-
-    fn busiest_seconds(&self) -> f64 {
-        self.cpu_seconds.iter().copied().fold(0.0, f64::max)
     }
 }
 
-/// Reads every file through every node.
-///
-/// A node audits only the first of a user's repeated downloads. Three nodes would be past those
-/// writes within the warm-up, while twelve would still make one for most measured `GET`s.
-pub(super) async fn read_everywhere(office: &Office) -> Result<(), Fault> {
-    let side = &office.cluster.side();
-    for node in 0..side.pids.len() {
-        try_join_all(office.users.iter().map(|user| async move {
-            let mut connection = side.connection(node);
-            for number in 0..FILES {
-                user.client.perform(&mut connection, &user.get(number)).await?;
+async fn watch(
+    subjects: [&ScaleSubject; 2],
+    nodes: &[u32],
+    round: Duration,
+    rounds: u32,
+) -> Result<LoadWindow, Fault> {
+    let preloads =
+        || subjects.iter().filter_map(|it| Some((it.side.pids[0], it.preload.as_ref()?)));
+    let sends_before: Vec<_> = preloads().map(|(_pid, preload)| preload.sends()).collect();
+    let pids = [nodes, &[std::process::id()]].concat();
+    let before = processes::cpu_seconds_of_each(&pids);
+    let begun = Instant::now();
+    sleep(round * rounds).await;
+    let after = processes::cpu_seconds_of_each(&pids);
+    let time = begun..Instant::now();
+    let mut sends = BTreeMap::new();
+    for ((pid, preload), before) in preloads().zip(sends_before) {
+        sends.insert(pid, as_f64(preload.sends()?) - as_f64(before?));
+    }
+    let uses = after.iter().zip(before).map(|(after, before)| (after - before) / seconds(&time));
+    let uses = pids.into_iter().zip(uses).collect();
+    Ok(LoadWindow { time, rounds, uses, sends })
+}
+
+async fn counters(subject: &ScaleSubject) -> Result<BTreeMap<String, f64>, Fault> {
+    let mut found = BTreeMap::new();
+    for node in (0..subject.side.pids.len()).filter(|_node| subject.is_skep()) {
+        let text = subject.side.get(node, "/metrics").await?;
+        for (name, metrics) in COUNTS {
+            for value in metrics.iter().filter_map(|metric| crate::side::counter(&text, metric)) {
+                *found.entry(name.to_owned()).or_default() += value;
             }
-            Ok::<_, Fault>(())
-        }))
-        .await?;
+        }
     }
-    Ok(())
+    Ok(found)
 }
 
-/// Sends requests back to back on each connection, and returns their number.
-///
-/// Each request is that of a random user, as behind a load balancer. If a connection kept its user,
-/// those whose files are on their own node would send most of the requests.
-async fn send_requests(
-    office: &Office,
-    connections: &mut [Connection],
-    mix: RequestMix,
-    seconds: f64,
-) -> Result<u64, Fault> {
-    static NEXT_FILE: AtomicU64 = AtomicU64::new(FILES);
-    let until = Instant::now() + Duration::from_secs_f64(seconds);
-    let clients = connections.iter_mut().map(|connection| async move {
-        let mut sent = 0_u64;
-        while Instant::now() < until {
-            let user = &office.users[rand::random_range(0..office.users.len())];
-            let operation = if mix == RequestMix::PutsAndGets && sent.is_multiple_of(2) {
-                user.put(NEXT_FILE.fetch_add(1, Ordering::Relaxed))
-            } else {
-                user.get(rand::random_range(0..FILES))
-            };
-            user.client.perform(connection, &operation).await?;
-            sent += 1;
-        }
-        Ok::<_, Fault>(sent)
-    });
-    Ok(try_join_all(clients).await?.into_iter().sum())
+async fn rates(
+    clients: &LoadClients<'_>,
+    window: &LoadWindow,
+    before: &BTreeMap<String, f64>,
+) -> Result<LoadRates, Fault> {
+    let slowdown = f64::from(SLOWDOWN);
+    let side = &clients.subject.side;
+    let served = clients.served.take();
+    let mut counts = counters(clients.subject).await?;
+    for (name, value) in &mut counts {
+        *value = (*value - before.get(name).unwrap_or(&0.0)) / count(served.len());
+    }
+    if let Some(sends) = window.sends.get(&side.pids[0]) {
+        counts
+            .insert(SENDS.to_owned(), sends / seconds(&window.time) / rate(&served, &window.time));
+    }
+    let measured = served.iter().filter(|request| window.time.contains(&request.end));
+    let mut waits: Vec<f64> = measured.map(seconds).collect();
+    waits.sort_by(f64::total_cmp);
+    let wait = median(&waits).ok_or_else(|| {
+        Fault::new("no request ended within the rounds").at(&side.name).advise("Raise --seconds")
+    })?;
+    let round = (window.time.end - window.time.start) / window.rounds;
+    let starts = (0..window.rounds).map(|number| window.time.start + round * number);
+    let refused = as_f64(clients.refused.get());
+    Ok(LoadRates {
+        rates: starts.map(|start| slowdown * rate(&served, &(start..start + round))).collect(),
+        median_ms: 1e3 * wait / slowdown,
+        uses: side.pids.iter().map(|pid| slowdown * window.uses[pid]).collect(),
+        refused: refused / (refused + count(served.len())),
+        counts,
+    })
+}
+
+/// Returns the requests per real second. Each counts by the part of its time that lies within the
+/// round, because large files are few, and batches end together.
+fn rate(served: &[Range<Instant>], round: &Range<Instant>) -> f64 {
+    let part = |request: &Range<Instant>| {
+        seconds(&(request.start.max(round.start)..request.end.min(round.end))) / seconds(request)
+    };
+    served.iter().map(part).sum::<f64>() / seconds(round)
+}
+
+fn seconds(time: &Range<Instant>) -> f64 {
+    time.end.saturating_duration_since(time.start).as_secs_f64()
 }
 
 #[cfg(test)]
 mod tests {
-    use super::LoadCost;
+    use std::time::{Duration, Instant};
 
     #[test]
-    fn the_busiest_node_sets_the_capacity() {
-        let cost = LoadCost { requests: 1_000.0, seconds: 4.0, cpu_seconds: vec![1.0, 2.0, 1.0] };
-        assert_eq!((cost.rate(), cost.capacity(), cost.busiest_share()), (250.0, 500.0, 0.5));
+    fn a_request_counts_by_its_part_within_the_round() {
+        let zero = Instant::now();
+        let time = |from, to| zero + Duration::from_secs(from)..zero + Duration::from_secs(to);
+        let served = [time(0, 1), time(1, 3), time(3, 4), time(0, 8), time(7, 9)];
+        assert_eq!(super::rate(&served, &time(2, 6)), (0.5 + 1.0 + 0.5) / 4.0);
     }
 }

@@ -11,25 +11,26 @@ use crate::cluster::{BenchCluster, PASSWORD};
 use crate::content::Content;
 use crate::fault::Fault;
 use crate::protocol::{Operation, Protocol, ProtocolClient};
+use crate::rivals::RivalCluster;
 use crate::side::Side;
 
-const USERS: usize = 24;
+pub(super) const USERS: usize = 24;
 /// The files that each user has before the first round.
 pub(super) const FILES: u64 = 50;
 const SEARCHES_MAX: usize = 120;
-const FILE_BYTES: u64 = 2 << 10;
+pub(super) const FILE_BYTES: u64 = 2 << 10;
 
 /// A user who is signed in.
 #[derive(Debug)]
-pub(super) struct BenchUser {
+pub(crate) struct BenchUser {
     login: String,
-    pub(super) token: String,
-    pub(super) client: Arc<ProtocolClient>,
+    pub(crate) token: String,
+    pub(crate) client: Arc<ProtocolClient>,
 }
 
 impl BenchUser {
     /// Creates a user and the two folders.
-    pub(super) async fn create(cluster: &BenchCluster, number: usize) -> Result<Self, Fault> {
+    pub(crate) async fn create(cluster: &BenchCluster, number: usize) -> Result<Self, Fault> {
         let (login, side) = (format!("user{number}"), cluster.side());
         side.send(Method::PUT, &format!("/a/user/{login}"), &json!({"Password": PASSWORD})).await?;
         let token = cluster.token_of(&login).await?;
@@ -40,6 +41,14 @@ impl BenchUser {
             client.perform(&mut side.connection(number), &folder).await?;
         }
         Ok(Self { login, token, client })
+    }
+
+    /// Creates a bucket for a user of another store. With a common one, only three nodes of Garage
+    /// would hold metadata.
+    pub(super) async fn of_rival(cluster: &RivalCluster, number: usize) -> Result<Self, Fault> {
+        let login = format!("user{number}");
+        let client = Arc::new(cluster.add_bucket(&login).await?);
+        Ok(Self { login, token: String::new(), client })
     }
 
     /// Repeats a search until its result is complete.
@@ -56,21 +65,18 @@ impl BenchUser {
     }
 
     pub(super) fn put(&self, number: u64) -> Operation {
-        let (name, content) = self.file(number);
+        let (name, content) = self.sized_file(number, FILE_BYTES);
         Operation::Put(name, content)
     }
 
-    pub(super) fn get(&self, number: u64) -> Operation {
-        let (name, content) = self.file(number);
-        Operation::Get(name, content, None)
-    }
-
     /// Returns a numbered file. Four in five are personal.
-    fn file(&self, number: u64) -> (String, Content) {
+    pub(super) fn sized_file(&self, number: u64, length: u64) -> (String, Content) {
         let workspace = if number.is_multiple_of(5) { "common-files" } else { "personal-files" };
-        let name = format!("@{workspace}/{}/f{number}", self.login);
+        let mark = if matches!(self.client.protocol(), Protocol::Skep) { "@" } else { "" };
+        let size = if length == FILE_BYTES { String::new() } else { format!("-{length}") };
+        let name = format!("{mark}{workspace}/{}/f{number}{size}", self.login);
         let seed = u64::from(crc32c::crc32c(name.as_bytes()));
-        (name, Content { seed, length: FILE_BYTES })
+        (name, Content { seed, length })
     }
 }
 

@@ -15,13 +15,14 @@ const RATIO_MIN: f64 = 0.01;
 pub(crate) struct RatioPlot {
     pub(crate) title: &'static str,
     pub(crate) series: Vec<&'static str>,
-    /// The label and the ratios of each group.
+    /// The label and the ratios of each group. A series that lacks a group has NaN there.
     pub(crate) groups: Vec<(String, Vec<f64>)>,
 }
 
 impl RatioPlot {
     pub(super) fn svg(&self) -> String {
-        let ratios = self.groups.iter().flat_map(|(_label, ratios)| ratios);
+        let ratios =
+            self.groups.iter().flat_map(|(_label, ratios)| ratios).filter(|ratio| !ratio.is_nan());
         let length = |ratio: &f64| ratio.max(RATIO_MIN).log2();
         let lengths = ratios.map(length);
         let (least, most) = (lengths.clone().fold(0.0, f64::min), lengths.fold(1.0, f64::max));
@@ -30,7 +31,7 @@ impl RatioPlot {
         let (mut body, mut y) = (String::new(), TOP);
         for (label, ratios) in &self.groups {
             let start = y;
-            for (ratio, colour) in ratios.iter().zip(COLOURS) {
+            for (ratio, colour) in ratios.iter().zip(COLOURS).filter(|(ratio, _)| !ratio.is_nan()) {
                 let end = one + length(ratio) * scale;
                 let (x, width) = (end.min(one), (end - one).abs());
                 let figure = if end < one { end - FIGURE + 10.0 } else { end + 6.0 };

@@ -36,13 +36,10 @@ pub(crate) fn run(options: &BenchOptions) -> Result<ExitCode, Fault> {
         .arg("--dir")
         .arg(&folder)
         .args(["--parent", &std::process::id().to_string()]);
-    if options.rivals {
+    if options.rivals || options.backup {
+        let flag = if options.backup { "--backup" } else { "--rivals" };
         // Listing the rows starts no rival, so it installs none.
-        command.arg("--rivals").arg(if options.list {
-            folder.clone()
-        } else {
-            rivals::programs()?
-        });
+        command.arg(flag).arg(if options.list { folder.clone() } else { rivals::programs()? });
     }
     if !options.list {
         output::heading("Building");
@@ -138,7 +135,10 @@ pub(crate) fn described(root: &Path) -> Result<String, Fault> {
             "--porcelain",
             "--",
             ".",
+            ":!bench/BACKUP.md",
             ":!bench/COUNTS.md",
+            ":!bench/DELAY.md",
+            ":!bench/ENCRYPTION.md",
             ":!bench/RESULTS.md",
             ":!bench/RESULTS.json",
             ":!bench/RIVALS.md",

@@ -20,9 +20,29 @@ pub(crate) struct BenchOptions {
     /// Run all rows, with every size, client count and cluster; takes hours
     #[arg(long)]
     pub(crate) long: bool,
-    /// Measure 3, 6 and 12 nodes and the idle costs instead; writes bench/SCALING.md
-    #[arg(long, conflicts_with_all = ["rivals", "compare", "target", "long"])]
+    /// Measure 3, 6 and 12 nodes and the idle costs instead, with --rivals also MinIO and Garage;
+    /// needs cgroups and writes bench/SCALING.md
+    #[arg(long, conflicts_with_all = ["compare", "target", "long"])]
     pub(crate) scale: bool,
+    /// Add this round-trip time between the nodes, and count the round trips of each request
+    /// instead; writes bench/DELAY.md
+    #[arg(long, value_name = "MS", value_parser = clap::value_parser!(u64).range(1..=100))]
+    #[arg(conflicts_with_all = ["scale", "rivals", "counts", "target", "long"])]
+    pub(crate) delay: Option<u64>,
+    /// Compare a much used cluster with a new one instead; writes bench/AGEING.md
+    #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "compare", "target"])]
+    pub(crate) ageing: bool,
+    /// Measure up to 10,000 event sockets on one node instead; writes bench/SOCKETS.md
+    #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "compare", "target"])]
+    #[arg(conflicts_with = "ageing")]
+    pub(crate) sockets: bool,
+    /// Compare an encrypted cluster with a plain one instead; writes bench/ENCRYPTION.md
+    #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "compare", "target"])]
+    pub(crate) encryption: bool,
+    /// Measure backups to MinIO and restores instead; needs micromamba and writes bench/BACKUP.md
+    #[arg(long, conflicts_with_all = ["compare", "target", "long"])]
+    #[arg(conflicts_with_all = ["scale", "rivals", "counts", "delay", "encryption"])]
+    pub(crate) backup: bool,
     /// Start MinIO, SeaweedFS and Garage, and measure them beside Skep instead; needs micromamba
     /// and writes bench/RIVALS.md
     #[arg(long, conflicts_with_all = ["compare", "target", "long"])]
@@ -97,6 +117,7 @@ impl BenchOptions {
             ("--rows", self.rows.clone()),
             ("--seconds", Some(self.seconds.to_string())),
             ("--rounds", Some(self.rounds.to_string())),
+            ("--delay", self.delay.map(|millis| millis.to_string())),
             ("--target", peer.target.clone()),
             ("--target-kind", peer.target_kind.clone()),
             ("--target-login", peer.target_login.clone()),
@@ -116,17 +137,23 @@ impl BenchOptions {
             ("--list", self.list),
             ("--json", self.json),
             ("--scale", self.scale),
+            ("--ageing", self.ageing),
+            ("--sockets", self.sockets),
             ("--counts", self.counts),
+            ("--encryption", self.encryption),
         ];
         words.extend(flags.iter().filter(|(_, given)| *given).map(|(name, _)| (*name).to_owned()));
         words
     }
 
     /// Returns whether this is an unfiltered run of Skep alone, which replaces the stored results.
-    /// Counts are stored with their comparison.
+    /// Counts and round trips are stored with their comparison.
     pub(super) fn is_full_run(&self) -> bool {
         let is_alone = self.compare.is_none() && self.peer.target.is_none();
-        self.rows.is_none() && (is_alone || self.counts) && !self.list && !self.tune
+        self.rows.is_none()
+            && (is_alone || self.counts || self.delay.is_some())
+            && !self.list
+            && !self.tune
     }
 
     /// Returns the profile of the measured binaries.
