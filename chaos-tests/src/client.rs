@@ -1,5 +1,7 @@
 //! An ordinary WebDAV and REST client that uses HTTP and a password.
 
+mod s3;
+
 use std::time::Duration;
 
 use bytes::Bytes;

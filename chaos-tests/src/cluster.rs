@@ -15,7 +15,8 @@ use tokio::sync::{Mutex, MutexGuard};
 
 use crate::client::Client;
 use crate::processes::{
-    CommandOutput, free_ports, is_running, is_skep, signal, skep_binary, skep_for, wait_until_gone,
+    CommandOutput, encryption_flag, free_ports, is_running, is_skep, signal, skep_binary, skep_for,
+    wait_until_gone,
 };
 use crate::wait::{INTERVAL, wait_for};
 
@@ -450,7 +451,7 @@ fn spawn_dev(options: &ClusterOptions, folder: &Path, port: u16) -> Child {
         PASSWORD,
         "--dir",
     ]);
-    command.arg(folder).args(&options.arguments).stdin(Stdio::null());
+    command.arg(folder).args(&options.arguments).args(encryption_flag()).stdin(Stdio::null());
     command.envs(options.environment.iter().map(|(name, value)| (name.as_str(), value.as_str())));
     command
         .stdout(log.try_clone().expect("a handle"))

@@ -16,7 +16,7 @@ use tokio::sync::MutexGuard;
 use crate::client::Client;
 use crate::cluster::{ONE_AT_A_TIME, PASSWORD};
 use crate::https::HttpsClient;
-use crate::processes::{CommandOutput, free_ports, signal, skep_binary, skep_for};
+use crate::processes::{CommandOutput, encryption_flag, free_ports, signal, skep_binary, skep_for};
 use crate::wait::wait_for;
 
 /// How long a node may take to be ready.
@@ -102,7 +102,8 @@ impl ManualCluster {
     /// Runs `skep init` on a node.
     pub fn init(&self, index: usize) -> CommandOutput {
         let password = self.folder.path().join("password").display().to_string();
-        self.skep(index, &["init", "--admin-password-file", &password])
+        let words = ["init", "--admin-password-file", &password];
+        self.skep(index, &[words.as_slice(), encryption_flag().as_slice()].concat())
     }
 
     /// Runs `skep join` on a node.

@@ -136,3 +136,8 @@ pub fn signal(pid: i32, signal: Signal) {
         let _already_dead = kill_process(pid, signal);
     }
 }
+
+/// Returns the flag that encrypts a test's new cluster, if `SKEP_TEST_ENCRYPT` is set.
+pub(crate) fn encryption_flag() -> Option<&'static str> {
+    std::env::var_os("SKEP_TEST_ENCRYPT").map(|_set| "--encrypt")
+}

@@ -25,6 +25,7 @@ use skep_placement::ids::{ClusterId, NodeId};
 use crate::device_folders::DeviceFoldersError;
 use crate::device_store::{ChangeError, DeviceIdentity, IndexError, OpenError};
 use crate::durable_file::FileError;
+use crate::encryption::UnlockError;
 use crate::folder_format::refusal;
 use crate::identity::IdentityError;
 use crate::join::service::AuthorityError;
@@ -80,6 +81,8 @@ pub(crate) enum BackupError {
     Identity(#[from] IdentityError),
     #[error(transparent)]
     MasterKey(#[from] MasterKeyError),
+    #[error(transparent)]
+    Unlock(#[from] UnlockError),
     #[error(transparent)]
     Authority(#[from] AuthorityError),
     #[error(transparent)]

@@ -21,7 +21,8 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use zeroize::Zeroizing;
 
 use crate::durable_file::{self, FileError, MODE_SECRET};
-use crate::form::HomeLayout;
+use crate::encryption::AtRest;
+use crate::form::ClusterChoices;
 use crate::identity::require_member;
 use children::Children;
 use plan::{DevPlan, NodePlan};
@@ -132,13 +133,13 @@ impl ShutdownSignals {
 /// # Errors
 /// [`DevError`]. No node is left running.
 pub async fn run(options: &DevOptions, report: ProgressFn<'_>) -> Result<(), DevError> {
-    run_with(options, HomeLayout::OneGroup, report).await
+    run_with(options, ClusterChoices::DEFAULT, report).await
 }
 
-/// Like [`run`], with a choice of the layout for a new cluster.
+/// Like [`run`], with further choices for a new cluster.
 pub(crate) async fn run_with(
     options: &DevOptions,
-    homes: HomeLayout,
+    choices: ClusterChoices,
     report: ProgressFn<'_>,
 ) -> Result<(), DevError> {
     durable_file::create_folder(&options.dir)?;
@@ -148,7 +149,7 @@ pub(crate) async fn run_with(
     let plan = DevPlan::of(&dir, options)?;
     let mut children = Children::default();
     let started = tokio::select! {
-        started = start(&dir, &plan, homes, &mut children, report) => started.map(|()| true),
+        started = start(&dir, &plan, choices, &mut children, report) => started.map(|()| true),
         () = signals.recv() => Ok(false),
     };
     let run = match started {
@@ -195,7 +196,7 @@ fn remove_cluster_file(dir: &Path) -> Result<(), DevError> {
 async fn start(
     dir: &Path,
     plan: &DevPlan,
-    homes: HomeLayout,
+    choices: ClusterChoices,
     children: &mut Children,
     report: ProgressFn<'_>,
 ) -> Result<(), DevError> {
@@ -208,7 +209,14 @@ async fn start(
     let is_growing = plan.nodes.iter().any(is_new);
     if is_new(first) {
         report("creating a new cluster");
-        children::init(first, plan, homes).await?;
+        children::init(first, plan, choices).await?;
+    } else if choices.at_rest == AtRest::Encrypted
+        && matches!(AtRest::of(&first.data_folder), Ok(AtRest::Plain))
+    {
+        return Err(DevError::Refused(format!(
+            "the cluster in {} is not encrypted, and --encrypt applies only to a new one",
+            dir.display()
+        )));
     }
     // Start all existing members together, because one alone has no quorum.
     for node in plan.nodes.iter().filter(|node| !is_new(node)) {

@@ -22,6 +22,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use rocksdb::Cache;
+use skep_cipher::DiskKey;
 use skep_metadata::wire::meta::v1::DeviceState;
 use skep_placement::ids::DeviceId;
 use skep_raft::handle::Metadata;
@@ -48,6 +49,8 @@ const INDEX_CACHE_BYTES: usize = 64 << 20;
 pub(crate) struct Disks {
     config: Config,
     identity: StoredIdentity,
+    /// The key of the node's files, or `None` if they are plain.
+    pub(crate) key: Option<DiskKey>,
     metadata: Metadata,
     list: Mutex<DeviceFolders>,
     indexes: Arc<RocksIndexes>,
@@ -60,6 +63,7 @@ impl Disks {
     pub(crate) fn load(
         config: Config,
         identity: StoredIdentity,
+        key: Option<DiskKey>,
         metadata: Metadata,
         events: mpsc::Sender<DeviceEvent>,
     ) -> Result<Self, DeviceFoldersError> {
@@ -72,7 +76,16 @@ impl Disks {
         list.of(&config.devices)?;
         let indexes = Arc::new(RocksIndexes::new(Cache::new_lru_cache(INDEX_CACHE_BYTES), None));
         let report = tokio::sync::watch::Sender::new(FolderReport::default());
-        Ok(Self { config, identity, metadata, list: Mutex::new(list), indexes, events, report })
+        Ok(Self {
+            config,
+            identity,
+            key,
+            metadata,
+            list: Mutex::new(list),
+            indexes,
+            events,
+            report,
+        })
     }
 
     /// Runs `work` on a thread that may block.
@@ -124,7 +137,7 @@ impl Disks {
             folder::check_mounted(entry, &self.config.node.data_dir)?;
             crate::durable_file::create_folder(&entry.path)?;
         }
-        let store = DeviceStore::open(options)?;
+        let store = DeviceStore::open_with_key(options, self.key.clone())?;
         self.record_mount(entry)?;
         tracing::info!(%device, folder = %entry.path.display(), "the device is open");
         Ok(store)

@@ -8,7 +8,6 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use rcgen::KeyPair;
 use skep_api::auth::password::hash_password;
 use skep_api::auth::secret::Secret;
 use skep_metadata::level::Level;
@@ -23,6 +22,7 @@ use crate::backup::lost_data_folder::LostDataFolder;
 use crate::clock::System;
 use crate::config::Config;
 use crate::device_folders::{DeviceFolder, DeviceFolders, weigh};
+use crate::encryption::AtRest;
 use crate::identity::{DataFolder, MembershipStage, StoredIdentity};
 use crate::join::client::advertised;
 use crate::master_key::{MasterKey, MasterKeyError, SealPurpose};
@@ -30,7 +30,6 @@ use crate::node::NodeStartError;
 use crate::node::metadata::{METADATA_FOLDER, metadata_options};
 use crate::peers::{AddressBook, NodePeers};
 use crate::tls::authority::{PublicKeyInfo, fingerprint, hex};
-use crate::tls::credentials::load_or_create_key;
 use crate::tls::{Authority, NodeCredentials, NodeTls, PeerName};
 use crate::workers::placement::profile_record;
 
@@ -73,7 +72,7 @@ impl std::fmt::Debug for Formed {
 /// # Errors
 /// [`NodeStartError`]. The call can safely be retried.
 pub async fn form(config: &Config, options: FormOptions) -> Result<Formed, NodeStartError> {
-    form_with(config, options, HomeLayout::OneGroup).await
+    form_with(config, options, ClusterChoices::DEFAULT).await
 }
 
 /// The way in which a new cluster stores the homes of its users.
@@ -85,11 +84,22 @@ pub(crate) enum HomeLayout {
     Spread,
 }
 
-/// Like [`form`], with a choice of the layout.
+/// The choices for a new cluster that the released [`FormOptions`] lack.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ClusterChoices {
+    pub(crate) homes: HomeLayout,
+    pub(crate) at_rest: AtRest,
+}
+
+impl ClusterChoices {
+    pub(crate) const DEFAULT: Self = Self { homes: HomeLayout::OneGroup, at_rest: AtRest::Plain };
+}
+
+/// Like [`form`], with further choices.
 pub(crate) async fn form_with(
     config: &Config,
     options: FormOptions,
-    homes: HomeLayout,
+    ClusterChoices { homes, at_rest }: ClusterChoices,
 ) -> Result<Formed, NodeStartError> {
     LostDataFolder::check(config).map_err(NodeStartError::Refused)?;
     let folder = DataFolder::lock(&config.node.data_dir)?;
@@ -112,9 +122,11 @@ pub(crate) async fn form_with(
     folder.write_at(identity, Level::NEWEST)?;
     let master = master_key(config, cluster)?;
     let authority = Authority::create(cluster, OffsetDateTime::now_utc())?;
-    let key = load_or_create_key(folder.path())?;
-    let credentials = issue(&authority, cluster, &key)?;
-    credentials.store(folder.path())?;
+    let disk_key = at_rest.key(&master);
+    folder.write_new(identity, Level::NEWEST, disk_key.as_ref())?;
+    let credentials = NodeCredentials::issue(&authority, PeerName { cluster, node: FIRST_NODE })?;
+    credentials.store_with(folder.path(), disk_key.is_some().then_some(&master))?;
+    let key = credentials.key_pair()?;
     let mut folders = DeviceFolders::load(folder.path())?;
     let devices = folders.of(&config.devices)?;
     let mut command = first_command(config, &master, &authority, &devices)?;
@@ -159,20 +171,6 @@ fn master_key(config: &Config, cluster: ClusterId) -> Result<MasterKey, NodeStar
         }
         Err(error) => Err(error.into()),
     }
-}
-
-fn issue(
-    authority: &Authority,
-    cluster: ClusterId,
-    key: &KeyPair,
-) -> Result<NodeCredentials, NodeStartError> {
-    let name = PeerName { cluster, node: FIRST_NODE };
-    let certificate = authority.issue(name, &PublicKeyInfo::of(key)?, OffsetDateTime::now_utc())?;
-    Ok(NodeCredentials {
-        authority: authority.certificate().clone(),
-        certificate,
-        key: key.serialize_der().into(),
-    })
 }
 
 fn new_id() -> Bytes {

@@ -5,6 +5,7 @@
 //! - A boot number is durable before its process does anything else, and is never reused.
 //! - A folder that belongs to another cluster, has another format or is in use is rejected.
 //! - A folder's level never falls. It is part of the format, so older releases refuse the folder.
+//! - Only the making of a node decides whether its folder is encrypted.
 
 use std::fmt;
 use std::fs::{self, File, OpenOptions};
@@ -14,10 +15,12 @@ use std::sync::{Mutex, PoisonError};
 
 use rustix::fs::FlockOperation;
 use serde::{Deserialize, Serialize};
+use skep_cipher::DiskKey;
 use skep_metadata::level::Level;
 use skep_placement::ids::{BootNumber, ClusterId, Generation, NodeId, RaftId};
 
 use crate::durable_file::{self, FileError, IN_PLACE_BYTES_MAX, MODE_PLAIN};
+use crate::encryption;
 use crate::folder_format::{format_at, level_of, refusal};
 
 /// Name of the identity file in the data folder.
@@ -171,6 +174,9 @@ struct IdentityFile {
     system_generation: u64,
     membership: MembershipStage,
     boot: u64,
+    /// Present only if the node's files are encrypted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    key_fingerprint: Option<String>,
     crc32c: String,
 }
 
@@ -180,6 +186,23 @@ struct IdentityFileFormat {
     format: u32,
 }
 
+/// The requirements for opening a folder.
+struct FolderNeeds {
+    level: Level,
+    key_fingerprint: Option<String>,
+}
+
+impl FolderNeeds {
+    fn of(folder: &Path) -> Result<Self, IdentityError> {
+        let none = Self { level: Level::ONE, key_fingerprint: None };
+        Ok(read_with_needs(folder)?.map_or(none, |(_, needs)| needs))
+    }
+
+    fn at_least(self, level: Level) -> Self {
+        Self { level: self.level.max(level), ..self }
+    }
+}
+
 impl IdentityFile {
     fn checksum(&self) -> String {
         let Self {
@@ -187,7 +210,7 @@ impl IdentityFile {
         } = self;
         let text = format!(
             "{format} {cluster} {node} {system_raft_id} {system_generation} {membership:?} {boot}"
-        );
+        ) + self.key_fingerprint.as_deref().unwrap_or_default();
         format!("{:08x}", crc32c::crc32c(text.as_bytes()))
     }
 }
@@ -298,30 +321,45 @@ impl DataFolder {
         level: Level,
     ) -> Result<(), IdentityError> {
         let _rewriting = self.rewriting.lock().unwrap_or_else(PoisonError::into_inner);
-        self.store(identity, level.max(self.level()?))
+        self.store(identity, FolderNeeds::of(&self.path)?.at_least(level))
+    }
+
+    /// Like [`DataFolder::write_at`] for a node that has never run, whose files will have this key.
+    pub(crate) fn write_new(
+        &self,
+        identity: StoredIdentity,
+        level: Level,
+        key: Option<&DiskKey>,
+    ) -> Result<(), IdentityError> {
+        assert_ne!(identity.membership, MembershipStage::Member, "a member keeps its key");
+        let _rewriting = self.rewriting.lock().unwrap_or_else(PoisonError::into_inner);
+        let level = if key.is_some() { level.max(encryption::LEVEL) } else { level };
+        let needs = FolderNeeds { level, key_fingerprint: key.map(encryption::fingerprint) };
+        self.store(identity, needs.at_least(self.level()?))
     }
 
     /// Returns the level that a release must support to open this folder.
     pub(crate) fn level(&self) -> Result<Level, IdentityError> {
-        Ok(read_with_level(&self.path)?.map_or(Level::ONE, |(_, level)| level))
+        Ok(FolderNeeds::of(&self.path)?.level)
     }
 
     /// Durably raises the folder's level to at least `level`. This always writes, because an
     /// earlier attempt may have failed between its rename and its sync.
     pub(crate) fn raise_level(&self, level: Level) -> Result<(), IdentityError> {
         let _rewriting = self.rewriting.lock().unwrap_or_else(PoisonError::into_inner);
-        self.store(require_member(&self.path)?, level.max(self.level()?))
+        self.store(require_member(&self.path)?, FolderNeeds::of(&self.path)?.at_least(level))
     }
 
-    fn store(&self, identity: StoredIdentity, level: Level) -> Result<(), IdentityError> {
+    fn store(&self, identity: StoredIdentity, needs: FolderNeeds) -> Result<(), IdentityError> {
         let mut stored = IdentityFile {
-            format: format_at(level),
+            format: format_at(needs.level),
             cluster: identity.cluster.to_string(),
             node: identity.node.0,
             system_raft_id: identity.system_raft_id.0,
             system_generation: identity.system_generation.0,
             membership: identity.membership,
             boot: identity.boot.0,
+            key_fingerprint: needs.key_fingerprint,
             crc32c: String::new(),
         };
         stored.crc32c = stored.checksum();
@@ -390,10 +428,15 @@ impl DataFolder {
 /// # Errors
 /// [`IdentityError::Format`], [`IdentityError::Damaged`] or an unreadable file.
 pub fn read_identity(folder: &Path) -> Result<Option<StoredIdentity>, IdentityError> {
-    Ok(read_with_level(folder)?.map(|(identity, _)| identity))
+    Ok(read_with_needs(folder)?.map(|(identity, _)| identity))
 }
 
-fn read_with_level(folder: &Path) -> Result<Option<(StoredIdentity, Level)>, IdentityError> {
+/// Reads the fingerprint of a folder's key without locking it. Returns `None` if it has no key.
+pub(crate) fn read_key_fingerprint(folder: &Path) -> Result<Option<String>, IdentityError> {
+    Ok(FolderNeeds::of(folder)?.key_fingerprint)
+}
+
+fn read_with_needs(folder: &Path) -> Result<Option<(StoredIdentity, FolderNeeds)>, IdentityError> {
     let path = folder.join(IDENTITY_FILE);
     let Some(text) = durable_file::read(&path, FILE_BYTES_MAX)? else {
         return Ok(None);
@@ -416,7 +459,7 @@ fn read_with_level(folder: &Path) -> Result<Option<(StoredIdentity, Level)>, Ide
         membership: stored.membership,
         boot: BootNumber(stored.boot),
     };
-    Ok(Some((identity, level)))
+    Ok(Some((identity, FolderNeeds { level, key_fingerprint: stored.key_fingerprint })))
 }
 
 /// Reads the identity of a folder that must belong to a cluster member.

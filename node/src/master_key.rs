@@ -14,6 +14,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use ring::hmac;
+use skep_cipher::DiskKey;
 use skep_placement::ids::ClusterId;
 use zeroize::Zeroizing;
 
@@ -159,6 +160,11 @@ impl MasterKey {
         derived
     }
 
+    /// Derives the key of the files of an encrypted cluster.
+    pub(crate) fn disk_key(&self) -> DiskKey {
+        DiskKey::derive(&self.bytes)
+    }
+
     /// Returns the raw key, for sending to a joining node.
     pub fn expose(&self) -> &[u8] {
         self.bytes.as_slice()
@@ -255,6 +261,11 @@ impl MasterKey {
     /// # Panics
     /// Never: a secret is far shorter than what AES-GCM can seal.
     pub fn seal(&self, purpose: SealPurpose, secret: &[u8]) -> Result<Vec<u8>, MasterKeyError> {
+        self.seal_as(purpose.label(), secret)
+    }
+
+    /// Like [`MasterKey::seal`], for a purpose that the released [`SealPurpose`] lacks.
+    pub(crate) fn seal_as(&self, label: &str, secret: &[u8]) -> Result<Vec<u8>, MasterKeyError> {
         let mut nonce = [0; NONCE_LEN];
         getrandom::fill(&mut nonce)?;
         let mut sealed = Vec::with_capacity(1 + NONCE_LEN + secret.len() + AES_256_GCM.tag_len());
@@ -263,7 +274,7 @@ impl MasterKey {
         let mut text = secret.to_vec();
         let tagged = self.cipher().seal_in_place_append_tag(
             Nonce::assume_unique_for_key(nonce),
-            self.bound_to(purpose),
+            self.bound_to(label),
             &mut text,
         );
         tagged.expect("AES-GCM seals up to 64 GiB, far more than any secret");
@@ -280,6 +291,15 @@ impl MasterKey {
         purpose: SealPurpose,
         sealed: &[u8],
     ) -> Result<Zeroizing<Vec<u8>>, OpenSealError> {
+        self.open_as(purpose.label(), sealed)
+    }
+
+    /// Decrypts a secret that [`MasterKey::seal_as`] sealed under the same label.
+    pub(crate) fn open_as(
+        &self,
+        label: &str,
+        sealed: &[u8],
+    ) -> Result<Zeroizing<Vec<u8>>, OpenSealError> {
         let (version, rest) = sealed.split_first().ok_or(OpenSealError::Refused)?;
         if *version != SEAL_VERSION {
             return Err(OpenSealError::Version(*version));
@@ -288,7 +308,7 @@ impl MasterKey {
         let mut text = Zeroizing::new(text.to_vec());
         let opened = self.cipher().open_in_place(
             Nonce::assume_unique_for_key(*nonce),
-            self.bound_to(purpose),
+            self.bound_to(label),
             &mut text,
         );
         let length = opened.map_err(|_no_reason_given| OpenSealError::Refused)?.len();
@@ -303,10 +323,8 @@ impl MasterKey {
         )
     }
 
-    fn bound_to(&self, purpose: SealPurpose) -> Aad<Vec<u8>> {
-        Aad::from(
-            format!("skep seal {SEAL_VERSION} {} {}", self.cluster, purpose.label()).into_bytes(),
-        )
+    fn bound_to(&self, label: &str) -> Aad<Vec<u8>> {
+        Aad::from(format!("skep seal {SEAL_VERSION} {} {label}", self.cluster).into_bytes())
     }
 
     /// Returns the checksum that detects typos in a recovery sheet. The key cannot be derived from

@@ -37,6 +37,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use skep_api::server::Drained;
+use skep_cipher::DiskKey;
 use skep_raft::handle::Metadata;
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
@@ -44,7 +45,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::admin_rpc::AdminService;
 use crate::backup::lost_data_folder::LostDataFolder;
-use crate::config::Config;
+use crate::config::{Config, LaterConfig};
 use crate::identity::{DataFolder, MembershipStage, StoredIdentity, require_member};
 use crate::join::secret::JoinSecret;
 use crate::known_nodes;
@@ -56,7 +57,7 @@ use crate::telemetry::{self, Metrics};
 use crate::tls::api::ServedCertificate;
 use crate::tls::{NodeCredentials, NodeTls, PeerName, authority_file};
 pub use errors::{NodeStartError, RunError};
-use metadata::metadata_options;
+use metadata::options_with_key;
 pub(crate) use port::DEVICES_FAILED;
 use port::ReadinessTracker;
 use starting::StartingNode;
@@ -112,9 +113,12 @@ struct RpcTask {
 /// The identity, keys and other state that a node loads before it serves anything.
 struct NodeBase {
     config: Config,
+    later: LaterConfig,
     identity: StoredIdentity,
     folder: Arc<DataFolder>,
     master: MasterKey,
+    /// The key of the node's files, or `None` if they are plain.
+    disk_key: Option<DiskKey>,
     credentials: NodeCredentials,
     tls: Arc<NodeTls>,
     https: Option<Arc<ServedCertificate>>,
@@ -125,10 +129,12 @@ struct NodeBase {
 
 impl NodeBase {
     /// Loads the identity, master key and certificate, and checks that they belong together.
-    fn of(config: Config) -> Result<Self, NodeStartError> {
+    fn of(config: Config, later: LaterConfig) -> Result<Self, NodeStartError> {
         LostDataFolder::check(&config).map_err(NodeStartError::Refused)?;
         // Check this first, so that an uninitialised node is not reported as missing its key.
         let member = require_member(&config.node.data_dir)?;
+        let sealing = crate::encryption::unlock_node(&config)?;
+        let disk_key = sealing.as_ref().map(MasterKey::disk_key);
         let master = MasterKey::load(&config.node.master_key_file)?;
         JoinSecret::load(config.rpc.join_secret_file.as_deref())
             .map_err(|error| NodeStartError::Refused(error.to_string()))?;
@@ -140,7 +146,7 @@ impl NodeBase {
         }
         let identity = folder.begin_boot(master.cluster())?;
         device_records::record_boot(&records, identity.boot);
-        let credentials = NodeCredentials::load(folder.path())?;
+        let credentials = NodeCredentials::load_with(folder.path(), sealing.as_ref())?;
         let expected = PeerName { cluster: identity.cluster, node: identity.node };
         let name = credentials.name()?;
         if name != expected {
@@ -166,12 +172,26 @@ impl NodeBase {
         let metrics = Metrics::begin();
         telemetry::describe_all();
         telemetry::record_start(identity.boot);
-        Ok(Self { config, identity, folder, master, credentials, tls, https, book, peers, metrics })
+        Ok(Self {
+            config,
+            later,
+            identity,
+            folder,
+            master,
+            disk_key,
+            credentials,
+            tls,
+            https,
+            book,
+            peers,
+            metrics,
+        })
     }
 
     async fn start_metadata(&mut self) -> Result<Metadata, NodeStartError> {
         let first_start = self.identity.membership == MembershipStage::Joined;
-        let mut options = metadata_options(&self.config, self.identity, first_start)?;
+        let key = self.disk_key.clone();
+        let mut options = options_with_key(&self.config, self.identity, first_start, key)?;
         let device_folders = device_records::folders(&self.config, self.identity);
         if first_call::may_be_pending(&device_folders()) {
             options.system_raft_id = Some(self.identity.system_raft_id);
@@ -206,12 +226,19 @@ impl Node {
     ///
     /// # Errors
     /// [`NodeStartError`]. Nothing is left running.
-    pub async fn start(mut config: Config) -> Result<Self, NodeStartError> {
+    pub async fn start(config: Config) -> Result<Self, NodeStartError> {
+        Self::start_with(config, LaterConfig::default()).await
+    }
+
+    pub(crate) async fn start_with(
+        mut config: Config,
+        mut later: LaterConfig,
+    ) -> Result<Self, NodeStartError> {
         // From here on, SIGHUP does not end the process, even if there is nothing to reload.
         let hangup = signal(SignalKind::hangup())
             .map_err(|error| NodeStartError::Refused(RunError::Signals(error).to_string()))?;
-        config.limits.connections_max = open_files::make_room_for(config.limits.connections_max)?;
-        let mut base = NodeBase::of(config)?;
+        open_files::make_room_for(&mut config.limits, &mut later)?;
+        let mut base = NodeBase::of(config, later)?;
         copy_check::refuse_copy(&base).await?;
         let api_tls = base.https.clone().map(ServedCertificate::server_config).transpose()?;
         let rpc_listener = listen("rpc.listen", base.config.rpc.listen).await?;

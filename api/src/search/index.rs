@@ -7,6 +7,7 @@ use std::sync::Mutex;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use skep_cipher::DiskKey;
 use skep_metadata::wire::meta::v1::EntryKind;
 use skep_placement::ids::{DatasourceId, EntryId};
 use tantivy::collector::DocSetCollector;
@@ -25,10 +26,12 @@ use super::text_turns::TextAccount;
 
 mod candidates;
 mod document_set;
+mod encrypted_directory;
 mod matching;
 mod segment_search;
 mod tokens;
 
+use encrypted_directory::EncryptedDirectory;
 use matching::MatchClass;
 use segment_search::{BestMatches, SegmentSearch};
 use tokens::TermSplitter;
@@ -163,7 +166,7 @@ impl fmt::Debug for SearchIndex {
 
 impl SearchIndex {
     /// Opens or creates the index, and verifies its checksums.
-    pub(super) fn open(folder: &Path) -> tantivy::Result<Self> {
+    pub(super) fn open(folder: &Path, disk_key: Option<&DiskKey>) -> tantivy::Result<Self> {
         let split = |(tokenizer, _): (&str, TermSplitter), detail| {
             let indexing = TextFieldIndexing::default().set_tokenizer(tokenizer);
             let indexing = indexing.set_index_option(detail).set_fieldnorms(false);
@@ -186,8 +189,12 @@ impl SearchIndex {
         let [size, mtime, text_due, account] =
             [SIZE, MTIME, TEXT_DUE, ACCOUNT].map(|field| schema.add_u64_field(field, FAST));
         schema.add_bytes_field(super::text::TEXT_EDITION, STORED);
-        let index = open_or_replace(folder, &schema.build())?;
-        if let Some(file) = index.validate_checksum()?.into_iter().min() {
+        let index = open_or_replace(folder, &schema.build(), disk_key)?;
+        let damaged = match disk_key {
+            Some(disk_key) => EncryptedDirectory::open(folder, disk_key)?.find_damage(&index)?,
+            None => index.validate_checksum()?.into_iter().min(),
+        };
+        if let Some(file) = damaged {
             return Err(TantivyError::InternalError(format!("{} is damaged", file.display())));
         }
         for (name, splitter) in SPLITTERS {
@@ -396,10 +403,19 @@ impl SearchIndex {
 }
 
 /// Opens the files of an index. Those of another release are replaced, which is not a failure.
-fn open_or_replace(folder: &Path, schema: &Schema) -> tantivy::Result<Index> {
+fn open_or_replace(
+    folder: &Path,
+    schema: &Schema,
+    key: Option<&DiskKey>,
+) -> tantivy::Result<Index> {
     let open = || -> tantivy::Result<Index> {
         std::fs::create_dir_all(folder)?;
-        Index::open_or_create(MmapDirectory::open(folder)?, schema.clone())
+        match key {
+            Some(key) => {
+                Index::open_or_create(EncryptedDirectory::open(folder, key)?, schema.clone())
+            }
+            None => Index::open_or_create(MmapDirectory::open(folder)?, schema.clone()),
+        }
     };
     match open() {
         Err(TantivyError::SchemaError(_)) => {
@@ -422,7 +438,7 @@ mod tests {
     #[test]
     fn an_index_has_a_writer_only_from_a_commit_until_it_rests() {
         let folder = tempfile::TempDir::new().unwrap();
-        let index = SearchIndex::open(folder.path()).unwrap();
+        let index = SearchIndex::open(folder.path(), None).unwrap();
         for position in ["1", "2"] {
             assert!(index.open_writer().is_ok(), "no other writer holds the lock");
             index.commit(&[], position).unwrap();
@@ -448,7 +464,7 @@ mod tests {
             account: TextAccount::default(),
         };
         let folder = tempfile::TempDir::new().unwrap();
-        let document = SearchIndex::open(folder.path()).unwrap().document(&entry);
+        let document = SearchIndex::open(folder.path(), None).unwrap().document(&entry);
         let terms = document.field_values().filter_map(|(_, value)| value.as_str());
         let expanded: usize = terms.map(str::len).sum();
         assert!(IndexUpdate::Put(entry.into()).size_bytes() >= expanded, "{expanded}");

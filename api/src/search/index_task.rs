@@ -73,7 +73,9 @@ impl IndexTask {
     async fn open(&self) -> tantivy::Result<Arc<SearchIndex>> {
         // Verifying the checksums reads the whole index.
         let (_turn, path) = (self.search.writers.acquire().await, self.folder.clone());
-        let index = Arc::new(on_blocking_thread(move || SearchIndex::open(&path)).await?);
+        let key = self.service.node().disk_key();
+        let index =
+            Arc::new(on_blocking_thread(move || SearchIndex::open(&path, key.as_ref())).await?);
         self.room().await;
         self.group.files.send_replace(Some(Arc::clone(&index)));
         Ok(index)

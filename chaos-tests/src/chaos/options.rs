@@ -66,6 +66,9 @@ pub struct RunnerOptions {
     pub(super) basic: ChaosOptions,
     pub(super) faults: Vec<Fault>,
     pub(super) liveness: LivenessRuns,
+    pub(super) encrypt: bool,
+    /// The round-trip time that is added between nodes.
+    pub(super) delay: Option<Duration>,
 }
 
 /// A fixed choice of faults with a goal.
@@ -95,7 +98,7 @@ impl ChaosOptions {
 impl From<ChaosOptions> for RunnerOptions {
     fn from(mut basic: ChaosOptions) -> Self {
         let faults = basic.fault.drain(..).map(Basic).collect();
-        Self { basic, faults, liveness: LivenessRuns::Some }
+        Self { basic, faults, encrypt: false, liveness: LivenessRuns::Some, delay: None }
     }
 }
 
@@ -108,14 +111,23 @@ impl RunnerOptions {
             .value_parser(clap::value_parser!(LivenessRuns))
             .default_value("some")
             .help("The runs in which service and status are judged while the fault lasts");
+        let delay = Arg::new("delay")
+            .long("delay")
+            .value_name("MS")
+            .value_parser(clap::value_parser!(u64).range(1..=200))
+            .help("Add this round-trip time between nodes, in milliseconds");
+        let encrypt = Arg::new("encrypt").long("encrypt").action(clap::ArgAction::SetTrue);
         let mut matches = ChaosOptions::command()
             .mut_arg("fault", |fault| fault.value_parser(clap::value_parser!(Fault)))
             .arg(liveness)
+            .arg(encrypt.help("Encrypt the clusters at rest"))
+            .arg(delay)
             .get_matches_from(words);
         let faults = matches.remove_many::<Fault>("fault").into_iter().flatten().collect();
         let liveness = matches.remove_one("liveness").expect("it has a default");
+        let delay = matches.remove_one("delay").map(Duration::from_millis);
         let basic = ChaosOptions::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
-        Self { basic, faults, liveness }
+        Self { basic, encrypt: matches.get_flag("encrypt"), faults, liveness, delay }
     }
 
     pub(super) fn wanted_faults(&self) -> Vec<Fault> {
@@ -199,11 +211,17 @@ impl RunnerOptions {
             "cargo xtask chaos --seed {seed} --runs {runs} --series {runs} --operations {}",
             self.basic.operations
         );
+        if self.encrypt {
+            command += " --encrypt";
+        }
         if self.basic.grow {
             command += " --grow";
         }
         if let Some(nodes) = self.basic.nodes {
             command += &format!(" --nodes {nodes}");
+        }
+        if let Some(delay) = self.delay {
+            command += &format!(" --delay {}", delay.as_millis());
         }
         match self.liveness {
             LivenessRuns::All => command += " --liveness all",
@@ -211,7 +229,7 @@ impl RunnerOptions {
             LivenessRuns::None => command += " --liveness none",
         }
         let basic = ChaosOptions { campaign: None, ..self.basic.clone() };
-        let unrestricted = Self { basic, faults: Vec::new(), liveness: self.liveness };
+        let unrestricted = Self { basic, faults: Vec::new(), ..*self };
         if self.faults != unrestricted.wanted_faults() {
             let names: Vec<String> = self.faults.iter().map(ToString::to_string).collect();
             command += &format!(" --fault {}", names.join(","));

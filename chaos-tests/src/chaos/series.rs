@@ -75,6 +75,8 @@ impl Series<'_> {
     ) -> Result<(), RunVerdict> {
         let options = self.options;
         self.testbed.is_spread = options.basic.grow;
+        self.testbed.is_encrypted = options.encrypt;
+        self.testbed.delay = options.delay;
         self.testbed.form(options.node_count()).await.map_err(Invalid)?;
         let client = &self.testbed.hosts[0].client;
         self.owners.push(workload::prepare_series(client).await.map_err(Invalid)?);

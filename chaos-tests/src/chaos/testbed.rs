@@ -3,6 +3,7 @@
 mod host;
 
 use std::ops::RangeInclusive;
+use std::time::Duration;
 
 use serde_json::Value;
 use tempfile::TempDir;
@@ -31,6 +32,9 @@ pub(super) struct Testbed {
     pub(super) hosts: Vec<Host>,
     /// True if the homes are spread over Raft groups, and the workloads use them too.
     pub(super) is_spread: bool,
+    pub(super) is_encrypted: bool,
+    /// The round-trip time that is added between nodes.
+    pub(super) delay: Option<Duration>,
     _name_servers: Option<NameServers>,
     bridge: Option<Bridge>,
     sandbox: Sandbox,
@@ -47,6 +51,8 @@ impl Testbed {
         Ok(Self {
             hosts: Vec::new(),
             is_spread: false,
+            is_encrypted: false,
+            delay: None,
             _name_servers: names,
             bridge,
             sandbox,
@@ -71,11 +77,13 @@ impl Testbed {
     }
 
     pub(super) async fn add_node(&mut self) -> Result<(), String> {
-        let mut host = Host::create(&self.sandbox, self.bridge.as_ref(), self.hosts.len() + 1)?;
+        let mut host =
+            Host::create(&self.sandbox, self.bridge.as_ref(), self.hosts.len() + 1, self.delay)?;
         if self.hosts.is_empty() {
             host.write("password", PASSWORD)?;
+            let encrypt = if self.is_encrypted { " --encrypt" } else { "" };
             let spread = if self.is_spread { " --spread" } else { "" };
-            host.skep(&format!("init --admin-password-file password{spread}")).await?;
+            host.skep(&format!("init --admin-password-file password{spread}{encrypt}")).await?;
         } else {
             host.write("token", &self.operate("join-token").await?)?;
             eventually("a join", async || host.skep("join --token-file token").await).await?;

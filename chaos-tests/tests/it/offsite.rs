@@ -2,11 +2,15 @@
 
 mod bucket;
 mod drill;
+mod encrypted;
 mod faults;
 mod faulty_bucket;
 mod format;
+mod markers;
 mod memory;
 mod mistakes;
+mod outages;
+mod stand_in;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -71,7 +75,8 @@ impl BackupSite {
     fn command(&self, line: &str) -> Command {
         let mut command = Command::new(skep_binary());
         command.args(line.split(' ')).current_dir(self.cluster.root()).stdin(Stdio::null());
-        command.env_clear().envs(std::env::vars().filter(|(name, _)| name == "LD_LIBRARY_PATH"));
+        let is_kept = |name: &str| ["LD_LIBRARY_PATH", "SKEP_MUTANT"].contains(&name);
+        command.env_clear().envs(std::env::vars().filter(|(name, _)| is_kept(name)));
         command.env("SKEP_CONFIG", self.cluster.folder(self.first).join("skep.toml"));
         command.env("TMPDIR", self.cluster.root()).stdout(Stdio::piped());
         command

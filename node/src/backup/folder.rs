@@ -6,6 +6,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
+use skep_cipher::DiskKey;
 use skep_metadata::keys::{FormatKey, StateKey};
 use skep_metadata::level::Level;
 use skep_metadata::store::{Changes, Family, MemoryStore, StateError, StateStore};
@@ -15,6 +16,7 @@ use super::BackupError;
 use super::message_file::{MessageReader, MessageWriter};
 use crate::admin_rpc::wire::BackupPage;
 use crate::durable_file::{self, FileError, MODE_SECRET};
+use crate::encryption::{self, AtRest};
 use crate::folder_format::{FORMAT, format_at, level_of};
 
 const MANIFEST: &str = "skep-backup.json";
@@ -26,7 +28,13 @@ const MANIFEST_BYTES_MAX: u64 = 1 << 20;
 pub(crate) struct Backup {
     #[serde(skip)]
     folder: PathBuf,
+    /// The key of the folder's files, or `None` if they are plain or not unlocked yet.
+    #[serde(skip)]
+    pub(super) file_key: Option<DiskKey>,
     format: u32,
+    /// Present only if the cluster is encrypted, which it then is after a restore too.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    key_fingerprint: Option<String>,
     pub(crate) cluster: String,
     /// Microseconds since the Unix epoch.
     pub(crate) made_at: u64,
@@ -50,21 +58,40 @@ pub(crate) struct BackedUpGroup {
 }
 
 impl Backup {
-    /// Begins a backup in a new or empty folder.
-    pub(crate) fn begin(folder: &Path) -> Result<Self, BackupError> {
+    /// Begins a backup in a new or empty folder. An encrypted cluster gives its key.
+    pub(crate) fn begin(folder: &Path, key: Option<DiskKey>) -> Result<Self, BackupError> {
         durable_file::create_folder(folder)?;
         if fs::read_dir(folder).map_err(FileError::at("list", folder))?.next().is_some() {
             return Err(BackupError::NotEmpty(folder.to_owned()));
         }
-        Ok(Self { folder: folder.to_owned(), format: FORMAT, ..Self::default() })
+        Ok(Self {
+            folder: folder.to_owned(),
+            format: if key.is_some() { format_at(encryption::LEVEL) } else { FORMAT },
+            key_fingerprint: key.as_ref().map(encryption::fingerprint),
+            file_key: key,
+            ..Self::default()
+        })
+    }
+
+    /// Returns the way in which the backup's cluster stores its files.
+    pub(crate) fn at_rest(&self) -> AtRest {
+        AtRest::encrypted_if(self.key_fingerprint.is_some())
+    }
+
+    /// Makes the rows of an opened backup readable. Only an encrypted one needs the key file.
+    pub(crate) fn unlock(mut self, key_file: &Path) -> Result<Self, BackupError> {
+        if let Some(expected) = &self.key_fingerprint {
+            self.file_key = Some(encryption::unlock(&self.folder, expected, key_file)?.disk_key());
+        }
+        Ok(self)
     }
 
     pub(crate) fn create_rows(&self, group: GroupId) -> Result<MessageWriter, FileError> {
-        MessageWriter::create(self.rows_path(group))
+        MessageWriter::create(self.rows_path(group), self.file_key.as_ref())
     }
 
-    pub(super) fn open_rows(&self, group: GroupId) -> Result<MessageReader, FileError> {
-        MessageReader::open(self.rows_path(group))
+    pub(super) fn open_rows(&self, group: GroupId) -> Result<MessageReader, BackupError> {
+        MessageReader::open(self.rows_path(group), self.file_key.as_ref())
     }
 
     /// Removes the rows that a failed attempt has written.
@@ -98,10 +125,13 @@ impl Backup {
         Ok(())
     }
 
-    /// Writes the manifest.
-    pub(crate) fn finish(&self) -> Result<(), FileError> {
+    /// Writes the manifest. It is plain, so that of an encrypted backup names no datasource.
+    pub(crate) fn finish(mut self) -> Result<(), FileError> {
+        if self.file_key.is_some() {
+            self.groups.iter_mut().for_each(|group| group.name.clear());
+        }
         durable_file::sync_folder(&self.folder).map_err(FileError::at("sync", &self.folder))?;
-        let text = serde_json::to_vec_pretty(self).expect("plain fields always serialize");
+        let text = serde_json::to_vec_pretty(&self).expect("plain fields always serialize");
         durable_file::write(&self.folder.join(MANIFEST), &text, MODE_SECRET)
     }
 

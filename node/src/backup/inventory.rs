@@ -71,7 +71,7 @@ impl Inventories {
         for entry in fs::read_dir(&folder).map_err(FileError::at("list", &folder))? {
             let path = entry.map_err(FileError::at("list", &folder))?.path();
             if path.extension().is_some_and(|extension| extension == EXTENSION) {
-                let mut file = MessageReader::open(path)?;
+                let mut file = MessageReader::open(path, backup.file_key.as_ref())?;
                 let head = file.read::<InventoryHead>()?;
                 let head = head.filter(|head| head.backup == backup.made_at);
                 all.add_node(head.ok_or_else(|| file.damaged())?)?;

@@ -3,6 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
+use skep_cipher::DiskKey;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::NodeState;
 use skep_placement::ids::{DatasourceId, GroupId, Stamp};
@@ -17,9 +18,10 @@ use crate::admin_rpc::backup::RowCursor;
 use crate::clock::System;
 use crate::config::Config;
 use crate::durable_file::FileError;
+use crate::encryption;
 use crate::identity::{DataFolder, StoredIdentity, require_member};
 use crate::node::device_records;
-use crate::node::metadata::{METADATA_FOLDER, metadata_options};
+use crate::node::metadata::{METADATA_FOLDER, options_with_key};
 
 /// The folder in the backup that stands in for a lost data folder.
 const SCRATCH_FOLDER: &str = "scratch";
@@ -45,10 +47,14 @@ pub(crate) fn back_up(
         Some(lost) => lost.identity(),
         None => require_member(&config.node.data_dir)?,
     };
+    let key = match &lost {
+        Some(_) => encryption::key_of_devices(config)?,
+        None => encryption::node_key(config)?,
+    };
     let _locked = DataFolder::lock(&config.node.data_dir)?;
-    let mut backup = Backup::begin(folder)?;
+    let mut backup = Backup::begin(folder, key.clone())?;
     let scratch = SnapshotFolder::new(folder.join(SCRATCH_FOLDER));
-    let (options, warning) = sources(config, identity, scratch.path())?;
+    let (options, warning) = sources(config, identity, key, scratch.path())?;
     let mut warnings = Vec::from_iter(warning.map(str::to_owned));
     let mut states = open_newest(&options).map_err(FileError::at("read", &options.data_dir))?;
     for path in set_aside {
@@ -108,6 +114,7 @@ pub(crate) fn back_up(
 fn sources(
     config: &Config,
     identity: StoredIdentity,
+    key: Option<DiskKey>,
     scratch: &Path,
 ) -> Result<(MetadataOptions, Option<&'static str>), BackupError> {
     let is_lost = !config.node.data_dir.join(METADATA_FOLDER).exists();
@@ -116,7 +123,7 @@ fn sources(
         // The data folder must stay empty for the restore.
         scratch.clone_into(&mut used.node.data_dir);
     }
-    let mut options = metadata_options(&used, identity, false)?;
+    let mut options = options_with_key(&used, identity, false, key)?;
     options.device_folders = Some(device_records::folders(config, identity));
     let warning = if is_lost {
         Some(ONLY_SPARES)

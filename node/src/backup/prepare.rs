@@ -9,13 +9,13 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use rocksdb::Cache;
+use skep_cipher::DiskKey;
 use skep_metadata::keys::KeyKind;
 use skep_metadata::store::{Changes, MemoryStore, StateStore};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{DeviceRecord, DeviceState, NodeRecord, NodeState};
 use skep_placement::ids::{BootNumber, ClusterId, Generation, GroupId, RaftId};
 use skep_raft::consensus::recovery::from_backup::await_adoption;
-use time::OffsetDateTime;
 
 use super::BackupError;
 use super::folder::Backup;
@@ -36,8 +36,6 @@ use crate::join::service::open_authority;
 use crate::master_key::MasterKey;
 use crate::node::device_records;
 use crate::node::metadata::METADATA_FOLDER;
-use crate::tls::authority::PublicKeyInfo;
-use crate::tls::credentials::load_or_create_key;
 use crate::tls::{Authority, NodeCredentials, PeerName};
 
 /// The file that marks a data folder as made by this step.
@@ -60,6 +58,8 @@ pub(crate) async fn prepare(config: &Config, backup: &Backup) -> Result<PathBuf,
     let added = super::added_devices::find(config, &view)?;
     let config = &Config { devices: [&config.devices[..], &added[..]].concat(), ..config.clone() };
     let devices = find_devices(config, cluster)?;
+    let key = backup.at_rest().key(&master);
+    crate::encryption::check_devices(config, key.as_ref())?;
     let node = devices.first().ok_or(BackupError::NoDevice)?.1.node;
     let known = view.node(node)?;
     if known.as_ref().is_some_and(|known| known.state() == NodeState::Removed) {
@@ -83,7 +83,8 @@ pub(crate) async fn prepare(config: &Config, backup: &Backup) -> Result<PathBuf,
     let inventories = backup.inventories();
     durable_file::create_folder(&inventories)?;
     let unfinished = inventories.join(format!("node-{node}-{made_at}.unfinished"));
-    write_inventory(MessageWriter::create(unfinished.clone())?, &head, &devices).await?;
+    let file = MessageWriter::create(unfinished.clone(), backup.file_key.as_ref())?;
+    write_inventory(file, &head, &devices, key.as_ref()).await?;
     // Use the current time as the Raft id and as the generation, so that both are higher than any
     // in the lost cluster. Calls that still use the old values are then refused.
     let identity = StoredIdentity {
@@ -94,11 +95,11 @@ pub(crate) async fn prepare(config: &Config, backup: &Backup) -> Result<PathBuf,
         membership: MembershipStage::Joined,
         boot: BootNumber(head.node.boot),
     };
-    write_data_folder(&folder, identity, &authority, &devices)?;
+    write_data_folder(&folder, identity, &authority, key.is_some().then_some(&master), &devices)?;
     for device in &added {
         DeviceFolders::load(folder.path())?.set_added(&device.path)?;
     }
-    folder.write_at(identity, backup.level())?;
+    folder.write_new(identity, backup.level(), key.as_ref())?;
     let path = inventories.join(format!("node-{node}.{EXTENSION}"));
     fs::rename(&unfinished, &path)
         .and_then(|()| durable_file::sync_folder(&inventories))
@@ -172,6 +173,7 @@ async fn write_inventory(
     mut file: MessageWriter,
     head: &InventoryHead,
     devices: &[FoundDevice<'_>],
+    key: Option<&DiskKey>,
 ) -> Result<(), BackupError> {
     file.write(head)?;
     let indexes = Arc::new(RocksIndexes::new(Cache::new_lru_cache(INDEX_CACHE_BYTES), None));
@@ -180,7 +182,7 @@ async fn write_inventory(
             continue;
         }
         let options = DeviceOptions::new(device.path.clone(), *identity, indexes.clone());
-        let store = DeviceStore::open(options)?;
+        let store = DeviceStore::open_with_key(options, key.cloned())?;
         let mut page = store.list_all(None)?;
         while let Some(last) = page.last() {
             let shards = page.iter().map(header_to_wire).collect();
@@ -197,17 +199,12 @@ fn write_data_folder(
     folder: &DataFolder,
     identity: StoredIdentity,
     authority: &Authority,
+    sealing: Option<&MasterKey>,
     devices: &[FoundDevice<'_>],
 ) -> Result<(), BackupError> {
     durable_file::write(&folder.path().join(MARK), &[], MODE_PLAIN)?;
-    let key = load_or_create_key(folder.path())?;
     let name = PeerName { cluster: identity.cluster, node: identity.node };
-    let credentials = NodeCredentials {
-        authority: authority.certificate().clone(),
-        certificate: authority.issue(name, &PublicKeyInfo::of(&key)?, OffsetDateTime::now_utc())?,
-        key: key.serialize_der().into(),
-    };
-    credentials.store(folder.path())?;
+    NodeCredentials::issue(authority, name)?.store_with(folder.path(), sealing)?;
     let mut list = DeviceFolders::load(folder.path())?;
     for (device, found) in devices {
         list.of(std::slice::from_ref(*device))?;

@@ -27,7 +27,7 @@ use crate::clock::System;
 use crate::config::Config;
 use crate::durable_file::{self, FileError};
 use crate::identity::{DataFolder, MembershipStage};
-use crate::node::metadata::{METADATA_FOLDER, metadata_options};
+use crate::node::metadata::{METADATA_FOLDER, options_with_key};
 
 const SCRATCH_FOLDER: &str = "restoring";
 
@@ -57,6 +57,7 @@ impl StagedRestore {
         paused: &[&str],
         mut report: impl FnMut(&str, LostVersion),
     ) -> Result<Self, BackupError> {
+        let key = crate::encryption::node_key(config)?;
         let folder = DataFolder::lock(&config.node.data_dir)?;
         let identity = folder.identity()?.filter(|found| {
             found.membership == MembershipStage::Joined && backup.inventories().exists()
@@ -64,7 +65,7 @@ impl StagedRestore {
         let identity = identity.ok_or(BackupError::NotPrepared)?;
         let scratch = SnapshotFolder::new(folder.path().join(SCRATCH_FOLDER));
         remove_folder(scratch.path())?;
-        let mut options = metadata_options(config, identity, true)?;
+        let mut options = options_with_key(config, identity, true, key)?;
         options.data_dir = scratch.path().join(METADATA_FOLDER);
         durable_file::create_folder(&options.data_dir)?;
         let found =

@@ -44,7 +44,7 @@ The commands work on off-site backups, which are encrypted and hold everything. 
 the recovery sheet are enough for `skep restore-cluster --from TARGET`.
 
 `skep backup DIR` writes only users, rights, folders, versions and the files of up to 4 KiB,
-unencrypted. To restore that, you also need the cluster's disks.
+unencrypted unless the cluster is encrypted. To restore that, you also need the cluster's disks.
 
 Examples:
   skep backup run /mnt/backup/skep --config /etc/skep/skep.toml
@@ -108,7 +108,7 @@ pub(super) fn run(arguments: &BackupArguments) -> Result<(), CliError> {
         ));
         return Ok(());
     }
-    let mut backup = Backup::begin(folder)?;
+    let mut backup = Backup::begin(folder, crate::encryption::node_key(&config)?)?;
     block_on(download_with_retries(&config, &mut backup))?;
     for group in &backup.groups {
         output::line(format!("{}: {} rows", group.name, group.rows));

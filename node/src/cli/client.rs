@@ -64,7 +64,8 @@ impl Admin {
     pub(super) fn of(config: &Config, address: Option<String>) -> Result<Self, CliError> {
         LostDataFolder::check(config).map_err(CliError::failed)?;
         let identity = require_member(&config.node.data_dir)?;
-        let stored = NodeCredentials::load(&config.node.data_dir)?;
+        let sealing = crate::encryption::unlock_node(config)?;
+        let stored = NodeCredentials::load_with(&config.node.data_dir, sealing.as_ref())?;
         let valid = authority_file::valid_credentials(config, &stored);
         let tls = Arc::new(NodeTls::new(valid.as_ref().unwrap_or(&stored))?);
         let expected =

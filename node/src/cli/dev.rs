@@ -8,7 +8,8 @@ use zeroize::Zeroizing;
 use super::errors::CliError;
 use super::{block_on, output};
 use crate::dev::{DevOptions, run_with};
-use crate::form::HomeLayout;
+use crate::encryption::AtRest;
+use crate::form::{ClusterChoices, HomeLayout};
 
 const AFTER_HELP: &str = "\
 The nodes serve clients on ports P, P+1, and so on. Once all are ready, DIR/cluster.json lists
@@ -79,6 +80,9 @@ pub(super) struct DevArguments {
     /// Spreads the users' homes over several Raft groups; applies only to a new cluster.
     #[arg(long)]
     spread: bool,
+    /// Encrypts all that a new cluster stores. An encrypted cluster stays so without this flag.
+    #[arg(long)]
+    encrypt: bool,
 }
 
 fn silence(text: &str) -> Result<u64, String> {
@@ -113,10 +117,11 @@ pub(super) fn run(arguments: &DevArguments) -> Result<(), CliError> {
         rebuild_after_seconds: arguments.rebuild_after,
     };
     let homes = if arguments.spread { HomeLayout::Spread } else { HomeLayout::OneGroup };
+    let choices = ClusterChoices { homes, at_rest: AtRest::encrypted_if(arguments.encrypt) };
     // This must run on the main thread, because the kernel terminates the nodes when the thread
     // that spawned them exits.
     block_on(async {
-        run_with(&options, homes, &|text| output::line(text))
+        run_with(&options, choices, &|text| output::line(text))
             .await
             .map_err(|error| CliError::failed(error.to_string()))
     })

@@ -6,6 +6,7 @@ use crate::backup::BackupError;
 use crate::backup::offsite::errors::OffsiteError;
 use crate::config::Faults;
 use crate::durable_file::FileError;
+use crate::encryption::UnlockError;
 use crate::identity::IdentityError;
 use crate::master_key::MasterKeyError;
 use crate::tls::TlsError;
@@ -88,4 +89,12 @@ macro_rules! failed_by {
     };
 }
 
-failed_by!(BackupError, OffsiteError, IdentityError, MasterKeyError, TlsError, FileError);
+failed_by!(
+    BackupError,
+    OffsiteError,
+    IdentityError,
+    MasterKeyError,
+    TlsError,
+    FileError,
+    UnlockError
+);

@@ -9,7 +9,8 @@ use zeroize::Zeroizing;
 use super::errors::CliError;
 use super::{ConfigSource, block_on, output};
 use crate::durable_file;
-use crate::form::{FormOptions, Formed, HomeLayout, form_with};
+use crate::encryption::AtRest;
+use crate::form::{ClusterChoices, FormOptions, Formed, HomeLayout, form_with};
 use crate::password;
 
 const AFTER_HELP: &str = "\
@@ -42,6 +43,10 @@ pub(super) struct InitArguments {
     /// batch can then change only one home.
     #[arg(long)]
     spread: bool,
+    /// Encrypts all that the cluster stores, also on the nodes that join it. Without the master key
+    /// or the recovery sheet, all files are then lost.
+    #[arg(long)]
+    encrypt: bool,
 }
 
 /// The value of `--profile`.
@@ -94,12 +99,22 @@ pub(super) fn run(arguments: &InitArguments) -> Result<(), CliError> {
     };
     let options = FormOptions { admin_password: admin_password.clone(), profile };
     let homes = if arguments.spread { HomeLayout::Spread } else { HomeLayout::OneGroup };
+    let choices = ClusterChoices { homes, at_rest: AtRest::encrypted_if(arguments.encrypt) };
     let formed = block_on(async {
-        form_with(&config, options, homes)
+        form_with(&config, options, choices)
             .await
             .map_err(|error| CliError::failed(error.to_string()))
     })?;
     print_summary(&formed, &config.file, generated.then_some(admin_password.as_str()));
+    if arguments.encrypt {
+        output::note(
+            "the cluster is encrypted: if its key and this sheet are lost, so are all files",
+        );
+        let devices = config.devices.iter().map(|device| device.path.as_path());
+        if let Some(advice) = crate::encryption::exposed_key(&config, devices) {
+            output::note(&advice);
+        }
+    }
     output::note(&config.lone_node_warning());
     super::config_file::note_file_systems(&config);
     Ok(())

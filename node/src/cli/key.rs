@@ -1,12 +1,14 @@
 //! `skep key`: exports and imports the master key as a recovery sheet.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 
 use super::errors::CliError;
 use super::{ConfigSource, output};
 use crate::durable_file;
+use crate::encryption;
+use crate::identity::read_key_fingerprint;
 use crate::master_key::MasterKey;
 
 const AFTER_HELP: &str = "\
@@ -39,10 +41,18 @@ enum KeyCommand {
     },
 }
 
+/// Refuses a key that does not fit an encrypted data folder. A lost or damaged folder fits any.
+fn require_own(folder: &Path, key: &MasterKey, source: &Path) -> Result<(), CliError> {
+    let Ok(Some(expected)) = read_key_fingerprint(folder) else { return Ok(()) };
+    Ok(encryption::require_fit(folder, &expected, key, source)?)
+}
+
 pub(super) fn run(arguments: &KeyArguments) -> Result<(), CliError> {
     match &arguments.command {
         KeyCommand::Export(source) => {
-            let key = MasterKey::load(&source.load()?.node.master_key_file)?;
+            let config = source.load()?;
+            let key = MasterKey::load(&config.node.master_key_file)?;
+            require_own(&config.node.data_dir, &key, &config.node.master_key_file)?;
             output::note(
                 "keep this sheet secret: anyone who has it can decrypt the cluster's keys",
             );
@@ -53,6 +63,7 @@ pub(super) fn run(arguments: &KeyArguments) -> Result<(), CliError> {
             let lines = durable_file::read(sheet, 64 * 1024)?
                 .ok_or_else(|| CliError::usage(format!("{} does not exist", sheet.display())))?;
             let key = MasterKey::parse(&lines, &sheet.display().to_string())?;
+            require_own(&config.node.data_dir, &key, sheet)?;
             key.store(&config.node.master_key_file)?;
             let path = config.node.master_key_file.display();
             output::line(format!("{path} now holds the master key of cluster {}", key.cluster()));

@@ -44,7 +44,7 @@ Examples:
 pub(super) struct RestoreClusterArguments {
     /// The folder that `skep backup DIR` wrote.
     #[arg(value_name = "DIR", required_unless_present = "from")]
-    #[arg(conflicts_with_all = ["from", "backup", "sheet", "TargetOptions"])]
+    #[arg(conflicts_with_all = ["from", "backup", "sheet", "encrypt", "TargetOptions"])]
     folder: Option<PathBuf>,
     /// Restores from this target of `skep backup run`: a folder, or s3://BUCKET/PREFIX.
     #[arg(long, value_name = "TARGET", conflicts_with = "prepare")]
@@ -55,6 +55,9 @@ pub(super) struct RestoreClusterArguments {
     /// A file with the text of the recovery sheet, if this node has no master key yet.
     #[arg(long, value_name = "FILE")]
     sheet: Option<PathBuf>,
+    /// Encrypts all that the new cluster stores. The backup of an encrypted cluster implies this.
+    #[arg(long)]
+    encrypt: bool,
     #[command(flatten)]
     options: TargetOptions,
     #[command(flatten)]
@@ -80,10 +83,12 @@ pub(super) fn run(arguments: &RestoreClusterArguments) -> Result<(), CliError> {
             options: &arguments.options,
             yes: arguments.yes,
             force: arguments.force,
+            encrypt: arguments.encrypt,
         };
         return block_on(restore.run(&config));
     }
     let backup = Backup::open(arguments.folder.as_ref().expect("it is required without --from"))?;
+    let backup = backup.unlock(&config.node.master_key_file)?;
     let made_at = output::moment(backup.made_at);
     output::line(format!("backup of cluster {}, made at {made_at}", backup.cluster));
     if !arguments.prepare {

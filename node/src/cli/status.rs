@@ -147,6 +147,9 @@ fn show(status: &Value) {
         whole.text("answered_by")
     ));
     output::line(can_fail(&StatusRow(&status["can_fail"])) + data_folder_exception(status));
+    if whole.flag("encrypted") {
+        output::line("encrypted at rest");
+    }
     super::backup::status::show(&super::backup::status::within(status));
     output::heading("nodes");
     let nodes = rows(status, "nodes", |row| {

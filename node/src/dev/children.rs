@@ -12,7 +12,8 @@ use tokio::process::{Child, Command};
 use super::DevError;
 use super::plan::{DevPlan, NodePlan};
 use crate::durable_file::{self, FileError, MODE_SECRET};
-use crate::form::HomeLayout;
+use crate::encryption::AtRest;
+use crate::form::{ClusterChoices, HomeLayout};
 
 /// Prefixes of the environment variables that would contradict the cluster's plan.
 const PLANNED_SETTINGS: [&str; 7] = [
@@ -192,7 +193,7 @@ fn skep(arguments: &[&str]) -> Result<Command, DevError> {
 pub(super) async fn init(
     node: &NodePlan,
     plan: &DevPlan,
-    homes: HomeLayout,
+    choices: ClusterChoices,
 ) -> Result<(), DevError> {
     let password_file = node.config_file.with_file_name("admin-password");
     durable_file::write(&password_file, plan.admin_password.as_bytes(), MODE_SECRET)?;
@@ -202,7 +203,8 @@ pub(super) async fn init(
         .arg("--admin-password-file")
         .arg(&password_file)
         .args(["--profile", &plan.profile])
-        .args((homes == HomeLayout::Spread).then_some("--spread"));
+        .args((choices.at_rest == AtRest::Encrypted).then_some("--encrypt"))
+        .args((choices.homes == HomeLayout::Spread).then_some("--spread"));
     let done = finish(&node.name, command).await;
     std::fs::remove_file(&password_file).map_err(FileError::at("remove", &password_file))?;
     done.map(|_said| ())

@@ -44,7 +44,7 @@ impl Disks {
         let outdated = self.config.devices.iter().filter(|device| {
             !paths.is_empty() && lost.iter().any(|entry| entry.path == device.path)
         });
-        let advice = outdated
+        let mut advice: Vec<String> = outdated
             .map(|device| {
                 format!(
                     "its configuration still names {}, whose device was removed; name only these \
@@ -55,6 +55,9 @@ impl Disks {
             })
             .collect();
         let devices = used.iter().map(|entry| entry.path.as_path());
+        if self.key.is_some() {
+            advice.extend(crate::encryption::exposed_key(&self.config, devices.clone()));
+        }
         let warnings = file_system::warnings(&self.config.node.data_dir, devices);
         let former =
             self.report.send_replace(FolderReport { paths, warnings: warnings.clone(), advice });

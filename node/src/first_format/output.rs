@@ -51,7 +51,7 @@ impl Output {
             |old: &OldFolder| folder.join(format!("node-{}-device-{}", old.node, old.device));
         let parts = [BACKUP, SCRATCH].map(|name| folder.join(name));
         claim(&folder, parts.into_iter().chain(old_devices.iter().map(path_of)))?;
-        let mut backup = Backup::begin(&folder.join(BACKUP))?;
+        let mut backup = Backup::begin(&folder.join(BACKUP), None)?;
         (backup.cluster, backup.made_at) = (cluster.to_string(), System.now_micros());
         let indexes = Arc::new(RocksIndexes::new(Cache::new_lru_cache(INDEX_CACHE_BYTES), None));
         let mut devices = BTreeMap::new();

@@ -19,12 +19,13 @@ use super::wire::join_client::JoinClient;
 use super::wire::{IntroduceRequest, JoinReply, JoinRequest};
 use crate::config::Config;
 use crate::durable_file::FileError;
+use crate::encryption::AtRest;
 use crate::identity::{DataFolder, IdentityError, MembershipStage, StoredIdentity};
 use crate::known_nodes;
 use crate::master_key::{MasterKey, MasterKeyError};
 use crate::peers::{connect, endpoint, lookup};
 use crate::tls::authority::{certificate_request, fingerprint};
-use crate::tls::credentials::load_or_create_key;
+use crate::tls::credentials::{load_or_create_key, remove_plain_key};
 use crate::tls::session::joining_client_config;
 use crate::tls::{NodeCredentials, PeerName, TlsError, authority_file, unverified};
 
@@ -206,9 +207,15 @@ fn store_reply(
         return Err(JoinError::Answer("its certificate is for a different node"));
     }
     crate::tls::NodeTls::new(&credentials)?;
-    store(&config.node.master_key_file, &MasterKey::from_bytes(cluster, &reply.master_key)?)?;
-    credentials.store(folder.path())?;
+    let master = MasterKey::from_bytes(cluster, &reply.master_key)?;
+    master.store(&config.node.master_key_file)?;
     authority_file::store(folder.path(), &reply.authority_key_sealed)?;
+    let disk_key = AtRest::encrypted_if(reply.encrypted).key(&master);
+    if disk_key.is_some() {
+        store_sealed(folder.path(), &credentials, &master)?;
+    } else {
+        credentials.store(folder.path())?;
+    }
     let nodes: Vec<_> =
         reply.nodes.iter().map(|known| (NodeId(known.node), known.rpc_address.clone())).collect();
     known_nodes::store(folder.path(), &nodes)?;
@@ -220,10 +227,21 @@ fn store_reply(
         membership: MembershipStage::Joined,
         boot: BootNumber(0),
     };
-    folder.write_at(identity, Level::from_wire(reply.level))?;
+    folder.write_new(identity, Level::from_wire(reply.level), disk_key.as_ref())?;
+    if disk_key.is_some() {
+        // Until now, a repeated join needed it.
+        remove_plain_key(folder.path())?;
+    }
     Ok(identity)
 }
 
-fn store(path: &Path, key: &MasterKey) -> Result<(), JoinError> {
-    Ok(key.store(path)?)
+/// Stores new credentials in place of those `received`, whose key has been on the disk unencrypted.
+fn store_sealed(
+    folder: &Path,
+    received: &NodeCredentials,
+    master: &MasterKey,
+) -> Result<(), JoinError> {
+    let authority = authority_file::open(folder, &received.authority, master)
+        .ok_or(JoinError::Answer("its master key does not open its certificate authority"))?;
+    Ok(NodeCredentials::issue(&authority, received.name()?)?.store_with(folder, Some(master))?)
 }

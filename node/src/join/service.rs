@@ -24,6 +24,7 @@ use super::token::{LIFETIME_SECONDS, hash};
 use super::wire::join_server::{Join, JoinServer};
 use super::wire::{IntroduceRequest, Introduction, JoinReply, JoinRequest, KnownNode};
 use crate::clock::System;
+use crate::encryption::{self, AtRest};
 use crate::master_key::{MasterKey, SealPurpose};
 use crate::tls::authority::{PublicKeyInfo, sha256};
 use crate::tls::{Authority, PeerName, TlsError};
@@ -40,6 +41,7 @@ const WITHDRAWN: u64 = u64::MAX;
 pub struct JoinService {
     metadata: Metadata,
     master: MasterKey,
+    at_rest: AtRest,
     /// Locked while the file is read, so that a hung disk takes only one thread.
     secret_file: Option<Arc<Mutex<PathBuf>>>,
 }
@@ -80,7 +82,12 @@ pub enum AuthorityError {
 impl JoinService {
     /// Creates the service. It sends `master` to every node that it admits.
     pub fn new(metadata: Metadata, master: MasterKey) -> Self {
-        Self { metadata, master, secret_file: None }
+        Self { metadata, master, at_rest: AtRest::Plain, secret_file: None }
+    }
+
+    /// Tells the nodes that it admits to store their files in this way.
+    pub(crate) fn with_at_rest(self, at_rest: AtRest) -> Self {
+        Self { at_rest, ..self }
     }
 
     /// Also admits the nodes that have the secret in this file.
@@ -108,7 +115,11 @@ impl JoinService {
         let token_hash = self.token_hash(request, &public_key, deadline).await?;
         let view = self.metadata.system(deadline).await.map_err(from_query)?;
         let added = self.check_token(&view, token_hash, &public_key)?;
-        let admitted = view.level().map_err(from_state)?.admit(&request.version);
+        let encrypted = self.at_rest == AtRest::Encrypted;
+        let level = view.level().map_err(from_state)?;
+        // A cluster that was restored from an older backup is encrypted before its level has risen.
+        let needed = if encrypted { level.max(encryption::LEVEL) } else { level };
+        let admitted = needed.admit(&request.version);
         admitted.map_err(|too_old| Status::failed_precondition(too_old.to_string()))?;
         let node = match added {
             Some(node) => node,
@@ -146,6 +157,7 @@ impl JoinService {
             nodes: known(&view, node)?,
             level: view.level().map_err(from_state)?.to_wire(),
             authority_key_sealed: cluster.ca_key_sealed,
+            encrypted,
         })
     }
 

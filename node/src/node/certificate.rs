@@ -108,7 +108,7 @@ impl CertificateRenewal {
         let renewed = renewal::renew(&self.credentials, &authority, now)?;
         renewal::verify(&renewed, now)?;
         self.tls.replace(&renewed)?;
-        renewed.store(&self.data_folder)?;
+        renewed.store_certificates(&self.data_folder)?;
         self.credentials = renewed;
         tracing::info!("the node's certificate was renewed");
         Ok(())

@@ -43,8 +43,9 @@ pub(super) async fn open(
     metadata: &Metadata,
 ) -> Result<OpenedDevices, NodeStartError> {
     let (sender, events) = mpsc::channel(EVENTS_QUEUED);
+    let key = base.disk_key.clone();
     let disks =
-        Arc::new(Disks::load(base.config.clone(), base.identity, metadata.clone(), sender)?);
+        Arc::new(Disks::load(base.config.clone(), base.identity, key, metadata.clone(), sender)?);
     let (mut stores, mut failed) = (BTreeMap::new(), BTreeMap::new());
     for entry in disks.folders() {
         if disks.is_lost(&entry) {

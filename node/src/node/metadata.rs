@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use skep_cipher::DiskKey;
 use skep_raft::consensus::replica::rocks::RocksStores;
 use skep_raft::options::MetadataOptions;
 use skep_raft::store::{RocksOptions, RocksShared};
@@ -25,21 +26,31 @@ pub fn log_folder(config: &Config) -> PathBuf {
 /// Builds the metadata options from the node's configuration.
 ///
 /// # Errors
-/// The folder cannot be created, or the storage engine cannot be initialised.
+/// The folder cannot be created, its key is wrong, or the storage engine cannot be initialised.
 pub fn metadata_options(
     config: &Config,
     identity: StoredIdentity,
     first_start: bool,
 ) -> Result<MetadataOptions, NodeStartError> {
+    options_with_key(config, identity, first_start, crate::encryption::node_key(config)?)
+}
+
+/// Like [`metadata_options`], with a key that the caller has checked.
+pub(crate) fn options_with_key(
+    config: &Config,
+    identity: StoredIdentity,
+    first_start: bool,
+    key: Option<DiskKey>,
+) -> Result<MetadataOptions, NodeStartError> {
     let data_dir = config.node.data_dir.join(METADATA_FOLDER);
     crate::durable_file::create_folder(&data_dir)?;
     let bytes = |count: u64| usize::try_from(count).unwrap_or(usize::MAX);
-    let shared = RocksShared::new(RocksOptions {
+    let sizes = RocksOptions {
         block_cache_bytes: bytes(config.memory.block_cache_bytes),
         write_buffer_bytes: bytes(config.memory.write_buffer_bytes),
         background_threads: BACKGROUND_THREADS,
-    });
-    let shared = shared.map_err(|error| {
+    };
+    let shared = RocksShared::with_key(sizes, key).map_err(|error| {
         NodeStartError::Refused(format!("cannot initialise the metadata storage: {error}"))
     })?;
     let whose = skep_raft::options::NodeIdentity {

@@ -177,6 +177,10 @@ impl NodePort for Port {
         skep_api::ports::Readiness { ready: reasons.is_empty(), reasons }
     }
 
+    fn disk_key(&self) -> Option<skep_cipher::DiskKey> {
+        self.actions.disks.key.clone()
+    }
+
     fn sealing_key(&self) -> zeroize::Zeroizing<[u8; 32]> {
         self.master.derive_for_api()
     }

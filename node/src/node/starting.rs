@@ -29,6 +29,7 @@ use crate::clock::{ClusterClock, System};
 use crate::cluster_actions::ClusterActions;
 use crate::disks::Disks;
 use crate::disks::watch::DiskWatcher;
+use crate::encryption::AtRest;
 use crate::health::MetricsSource;
 use crate::join::service::JoinService;
 use crate::peers::stored_answers;
@@ -79,6 +80,7 @@ impl StartingNode {
             )
             .with_open_to_joiners(
                 JoinService::new(metadata.clone(), base.master.clone())
+                    .with_at_rest(AtRest::encrypted_if(base.disk_key.is_some()))
                     .with_secret_file(base.config.rpc.join_secret_file.clone())
                     .into_server(),
             );
@@ -184,7 +186,7 @@ impl StartingNode {
             cors_origins: api.cors_origins.clone(),
             ..AppOptions::default()
         };
-        let app = App::new(parts, options);
+        let app = App::with_feeds_max(parts, options, base.later.feeds_max);
         self.tasks.spawn("mail", app.service().clone().deliver_mail(self.tasks.stopping()));
         self.tasks
             .spawn("errands", app.clone().run_errands(ERRAND_INTERVAL, self.tasks.stopping()));

@@ -1,20 +1,27 @@
 //! A node's key, its certificate and the CA certificate, stored in `tls/` in the data folder. Only
-//! the owner can read the key.
+//! the owner can read the key. An encrypted node seals it with the master key, or its stolen data
+//! folder could ask the other nodes for everything.
 
 use std::fmt;
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use rcgen::KeyPair;
 use rustls_pki_types::{CertificateDer, PrivatePkcs8KeyDer};
+use time::OffsetDateTime;
 use zeroize::Zeroizing;
 
-use super::{PeerName, TlsError};
-use crate::durable_file::{self, MODE_PLAIN, MODE_SECRET};
+use super::authority::PublicKeyInfo;
+use super::{Authority, PeerName, TlsError};
+use crate::durable_file::{self, FileError, MODE_PLAIN, MODE_SECRET};
+use crate::master_key::MasterKey;
 
 pub(super) const FOLDER: &str = "tls";
 const AUTHORITY_FILE: &str = "authority.der";
 const CERTIFICATE_FILE: &str = "node.der";
 const KEY_FILE: &str = "node.key.der";
+const SEALED_KEY_FILE: &str = "node.key.sealed";
+const SEAL_LABEL: &str = "node-key";
 pub(super) const FILE_BYTES_MAX: u64 = 64 * 1024;
 
 /// The credentials with which a node authenticates itself and verifies its peers.
@@ -35,6 +42,17 @@ impl fmt::Debug for NodeCredentials {
 }
 
 impl NodeCredentials {
+    /// Issues a certificate for a new key, which has been on no disk.
+    pub(crate) fn issue(authority: &Authority, name: PeerName) -> Result<Self, TlsError> {
+        let key = super::generate_key()?;
+        let public_key = PublicKeyInfo::of(&key)?;
+        Ok(Self {
+            authority: authority.certificate().clone(),
+            certificate: authority.issue(name, &public_key, OffsetDateTime::now_utc())?,
+            key: key.serialize_der().into(),
+        })
+    }
+
     /// Returns the node name in the certificate.
     ///
     /// # Errors
@@ -56,6 +74,14 @@ impl NodeCredentials {
     /// # Errors
     /// [`TlsError::Missing`] if a file is missing.
     pub fn load(data_folder: &Path) -> Result<Self, TlsError> {
+        Self::load_with(data_folder, None)
+    }
+
+    /// Like [`NodeCredentials::load`], with the master key if the node is encrypted.
+    pub(crate) fn load_with(
+        data_folder: &Path,
+        sealing: Option<&MasterKey>,
+    ) -> Result<Self, TlsError> {
         let folder = data_folder.join(FOLDER);
         let read = |name: &str| {
             let path = folder.join(name);
@@ -64,7 +90,13 @@ impl NodeCredentials {
         Ok(Self {
             authority: CertificateDer::from(read(AUTHORITY_FILE)?),
             certificate: CertificateDer::from(read(CERTIFICATE_FILE)?),
-            key: Zeroizing::new(read(KEY_FILE)?),
+            key: match sealing {
+                None => Zeroizing::new(read(KEY_FILE)?),
+                Some(master) => master
+                    .open_as(SEAL_LABEL, &read(SEALED_KEY_FILE)?)
+                    .map_err(io::Error::other)
+                    .map_err(FileError::at("read", &folder.join(SEALED_KEY_FILE)))?,
+            },
         })
     }
 
@@ -73,7 +105,28 @@ impl NodeCredentials {
     /// # Errors
     /// A file cannot be written.
     pub fn store(&self, data_folder: &Path) -> Result<(), TlsError> {
-        store_key(data_folder, &self.key)?;
+        self.store_with(data_folder, None)
+    }
+
+    /// Like [`NodeCredentials::store`], with the master key if the node is encrypted.
+    pub(crate) fn store_with(
+        &self,
+        data_folder: &Path,
+        sealing: Option<&MasterKey>,
+    ) -> Result<(), TlsError> {
+        match sealing {
+            None => store_key(data_folder, KEY_FILE, &self.key)?,
+            Some(master) => {
+                let sealed = master.seal_as(SEAL_LABEL, &self.key).map_err(io::Error::other);
+                let sealed = sealed.map_err(FileError::at("seal a key for", data_folder))?;
+                store_key(data_folder, SEALED_KEY_FILE, &sealed)?;
+            }
+        }
+        self.store_certificates(data_folder)
+    }
+
+    /// Durably stores the certificates beside the key, which is there already.
+    pub(crate) fn store_certificates(&self, data_folder: &Path) -> Result<(), TlsError> {
         let folder = data_folder.join(FOLDER);
         durable_file::write(&folder.join(AUTHORITY_FILE), &self.authority, MODE_PLAIN)?;
         durable_file::write(&folder.join(CERTIFICATE_FILE), &self.certificate, MODE_PLAIN)?;
@@ -91,14 +144,23 @@ pub fn load_or_create_key(data_folder: &Path) -> Result<KeyPair, TlsError> {
         return parse_key(&key);
     }
     let key = super::generate_key()?;
-    store_key(data_folder, &Zeroizing::new(key.serialize_der()))?;
+    store_key(data_folder, KEY_FILE, &Zeroizing::new(key.serialize_der()))?;
     Ok(key)
 }
 
-fn store_key(data_folder: &Path, key: &[u8]) -> Result<(), TlsError> {
+/// Removes the key with which an encrypted node asked to join.
+pub(crate) fn remove_plain_key(data_folder: &Path) -> Result<(), FileError> {
+    let path = data_folder.join(FOLDER).join(KEY_FILE);
+    match std::fs::remove_file(&path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+        removed => removed.map_err(FileError::at("remove", &path)),
+    }
+}
+
+fn store_key(data_folder: &Path, name: &str, key: &[u8]) -> Result<(), TlsError> {
     let folder = data_folder.join(FOLDER);
     durable_file::create_folder(&folder)?;
-    durable_file::write(&folder.join(KEY_FILE), key, MODE_SECRET)?;
+    durable_file::write(&folder.join(name), key, MODE_SECRET)?;
     Ok(())
 }
 

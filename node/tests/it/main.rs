@@ -4,6 +4,7 @@
 #![expect(clippy::unwrap_used, reason = "a test that fails shows the line and the value")]
 
 mod admin_parts;
+mod encryption;
 mod installing;
 mod moving_in;
 mod page_build;

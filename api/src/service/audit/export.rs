@@ -89,7 +89,7 @@ async fn next_csv(mut reader: AuditReader) -> Result<Option<(Bytes, AuditReader)
     Ok(Some((writer.into_inner().map_err(failed)?.into(), reader)))
 }
 
-/// Builds a workbook. Its rows wait in temporary files, but the compressed result is in memory.
+/// Builds a workbook. The compressed result is in memory.
 ///
 /// Public: the reader holds the proof.
 pub(crate) async fn as_xlsx(mut reader: AuditReader) -> Result<Vec<u8>, Failure> {
@@ -100,12 +100,17 @@ pub(crate) async fn as_xlsx(mut reader: AuditReader) -> Result<Vec<u8>, Failure>
             "other exports are running on this node; try again",
         )
     })?;
-    let mut sheets = spawn_blocking(Sheets::new).await.map_err(failed)?.map_err(failed)?;
+    let (store, rows_max) = match reader.service.node().disk_key() {
+        Some(_) => (RowStore::Memory, limits::AUDIT_WORKBOOK_ROWS_IN_MEMORY),
+        None => (RowStore::TemporaryFiles, limits::AUDIT_WORKBOOK_ROWS),
+    };
+    let mut sheets =
+        spawn_blocking(move || Sheets::new(store)).await.map_err(failed)?.map_err(failed)?;
     let mut rows = 0;
     while !reader.is_finished() {
         let lines = next_rows(&mut reader).await?;
         rows += lines.len();
-        if rows > limits::AUDIT_WORKBOOK_ROWS {
+        if rows > rows_max {
             let why = "there are too many lines for XLSX; choose CSV or a shorter period";
             return Err(Failure::new(ErrorCode::TooLarge, why));
         }
@@ -115,21 +120,33 @@ pub(crate) async fn as_xlsx(mut reader: AuditReader) -> Result<Vec<u8>, Failure>
     spawn_blocking(move || sheets.workbook.save_to_buffer()).await.map_err(failed)?.map_err(failed)
 }
 
+/// The place where the rows of a workbook wait.
+#[derive(Clone, Copy)]
+enum RowStore {
+    /// The library writes these itself, so they cannot be encrypted.
+    TemporaryFiles,
+    Memory,
+}
+
 struct Sheets {
+    store: RowStore,
     workbook: Workbook,
     count: usize,
     last_row: u32,
 }
 
 impl Sheets {
-    fn new() -> Result<Self, XlsxError> {
-        let mut sheets = Self { workbook: Workbook::new(), count: 0, last_row: 0 };
+    fn new(store: RowStore) -> Result<Self, XlsxError> {
+        let mut sheets = Self { store, workbook: Workbook::new(), count: 0, last_row: 0 };
         sheets.add_sheet()?;
         Ok(sheets)
     }
 
     fn add_sheet(&mut self) -> Result<(), XlsxError> {
-        let sheet = self.workbook.add_worksheet_with_constant_memory()?;
+        let sheet = match self.store {
+            RowStore::TemporaryFiles => self.workbook.add_worksheet_with_constant_memory()?,
+            RowStore::Memory => self.workbook.add_worksheet(),
+        };
         for (column, _) in (0..).zip(HEADER.split(',')) {
             sheet.set_column_width(column, COLUMN_WIDTH)?;
         }

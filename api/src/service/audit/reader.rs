@@ -51,7 +51,7 @@ pub(crate) struct FoundLine {
 
 /// A search in progress.
 pub(crate) struct AuditReader {
-    service: Service,
+    pub(super) service: Service,
     proof: Authorized<Administer, Cluster>,
     context: RequestContext,
     search: AuditSearch,

@@ -48,7 +48,7 @@ impl ChatClient {
     }
 
     /// Sends a text, which is also its client id. Sending it again must not post it again.
-    pub(super) async fn post(&mut self, text: &str) {
+    pub(crate) async fn post(&mut self, text: &str) {
         let message = json!({"RoomUuid": self.room, "Message": text, "Info": {"ClientId": text}});
         self.send(json!({"@type": "POST", "Message": message})).await;
     }

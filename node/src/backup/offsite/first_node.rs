@@ -6,12 +6,12 @@
 //! Invariant: the new cluster knows neither the old nodes' addresses nor the schedule, so a drill
 //! cannot disturb the original cluster or its backups.
 
-use std::pin::pin;
 use std::sync::Arc;
 
-use futures_util::{StreamExt, TryStreamExt, stream};
+use futures_util::TryStreamExt;
 use prost::Message;
 use rocksdb::Cache;
+use skep_cipher::DiskKey;
 use skep_metadata::keys::{ClusterKey, NodeKey};
 use skep_metadata::state::restored::WORKERS_AWAITING_CONTENTS;
 use skep_metadata::store::StateError;
@@ -20,7 +20,6 @@ use skep_placement::ids::{ClusterId, DeviceId, GroupId, NodeId};
 
 use super::catalog::Catalog;
 use super::errors::OffsiteError;
-use super::limits::REQUESTS_MAX;
 use super::manifest::BackupManifest;
 use super::pages::{decode, is_of_kind};
 use super::work_meter::WorkMeter;
@@ -51,21 +50,22 @@ pub(crate) fn require_empty(config: &Config) -> Result<(), OffsiteError> {
     Ok(())
 }
 
-/// Restores the metadata on the configured node, which must have the master key.
+/// Restores the metadata on the configured node, which must have the master key. With a `key`,
+/// the new cluster is encrypted.
 pub(crate) async fn restore(
     config: &Config,
     cluster: ClusterId,
+    key: Option<DiskKey>,
     catalog: &Catalog,
     manifest: &BackupManifest,
     meter: &WorkMeter,
 ) -> Result<(), OffsiteError> {
     meter.begin("reading metadata", 0);
-    let mut backup = Backup::begin(&catalog.scratch.join("metadata"))?;
+    let mut backup = catalog.scratch.begin_backup(key.clone())?;
     (backup.cluster, backup.made_at) = (cluster.to_string(), manifest.summary.made_at * 1_000_000);
     for group in &manifest.groups {
         let (mut file, mut rows) = (backup.create_rows(GroupId(group.id))?, 0);
-        let pages = stream::iter(&group.pages).map(|page| catalog.page(page));
-        let mut pages = pin!(pages.buffered(REQUESTS_MAX));
+        let mut pages = catalog.pages(&group.pages);
         while let Some(mut page) = pages.try_next().await? {
             detach(&mut page, backup.made_at)?;
             backup.note_level(&page)?;
@@ -78,7 +78,7 @@ pub(crate) async fn restore(
     }
     meter.begin("building the node's metadata", 0);
     require_empty(config)?;
-    create_devices(config, cluster, &backup).await?;
+    create_devices(config, cluster, key.as_ref(), &backup).await?;
     prepare(config, &backup).await?;
     let staged = StagedRestore::build(config, &backup, &WORKERS_AWAITING_CONTENTS, |_, _| ());
     Ok(staged.await?.commit(&backup)?)
@@ -109,6 +109,7 @@ fn detach(page: &mut BackupPage, made_at: u64) -> Result<(), StateError> {
 async fn create_devices(
     config: &Config,
     cluster: ClusterId,
+    key: Option<&DiskKey>,
     backup: &Backup,
 ) -> Result<(), BackupError> {
     let folder = lock_unused(config)?;
@@ -120,7 +121,8 @@ async fn create_devices(
         durable_file::create_folder(&device.path)?;
         let identity = DeviceIdentity { cluster, node, device: DeviceId(id) };
         let options = DeviceOptions::new(device.path.clone(), identity, indexes.clone());
-        DeviceStore::open(DeviceOptions { initialize: true, ..options })?.close().await?;
+        let options = DeviceOptions { initialize: true, ..options };
+        DeviceStore::open_with_key(options, key.cloned())?.close().await?;
     }
     Ok(())
 }

@@ -27,6 +27,9 @@ pub(crate) struct BackupManifest {
     /// The level that a release must support to understand the rows.
     #[prost(uint32, tag = "3")]
     pub(super) level: u32,
+    /// True if the cluster is encrypted at rest, so that a restored one must be too.
+    #[prost(bool, tag = "420")]
+    pub(crate) encrypted: bool,
 }
 
 /// The facts about a backup that operators see.

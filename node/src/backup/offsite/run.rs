@@ -21,6 +21,7 @@ use super::work_meter::WorkMeter;
 use crate::admin_rpc::wire::BackupPage;
 use crate::backup::folder::{BackedUpGroup, Backup};
 use crate::chunk_io::{instance_id, instance_record};
+use crate::encryption::AtRest;
 
 /// The cluster from which a run reads.
 pub(crate) trait ChunkSupply {
@@ -90,7 +91,12 @@ impl<'a> BackupRun<'a> {
         } else {
             assert!(self.summary.unreadable_chunks > 0, "a readable chunk was left out");
         }
-        let manifest = BackupManifest { summary: self.summary, groups, level: metadata.level().0 };
+        let manifest = BackupManifest {
+            summary: self.summary,
+            groups,
+            encrypted: metadata.at_rest() == AtRest::Encrypted,
+            level: metadata.level().0,
+        };
         assert!(self.packs.is_flushed(), "a manifest is written only after its packs");
         lock.confirm().await?;
         manifest.write(&self.catalog.target).await?;
@@ -203,7 +209,7 @@ impl<'a> BackupRun<'a> {
 }
 
 /// Divides chunks into batches that may be in memory at once.
-pub(crate) fn batches(chunks: Vec<PlacedChunk>) -> Vec<Vec<PlacedChunk>> {
+fn batches(chunks: Vec<PlacedChunk>) -> Vec<Vec<PlacedChunk>> {
     let (mut batches, mut batch, mut bytes) = (Vec::new(), Vec::new(), 0_u64);
     for chunk in chunks {
         bytes += chunk.record.as_ref().map_or(0, |record| u64::from(record.length));

@@ -1,13 +1,19 @@
 //! A private folder for what a command cannot keep in memory.
+//!
+//! Invariant: its files are encrypted with a key that only this process has, so a killed command
+//! leaves nothing readable, on whichever machine it ran.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
+use skep_cipher::DiskKey;
 use skep_metadata::store::StateError;
 use skep_raft::consensus::replica::snapshot::SnapshotFolder;
 use skep_raft::store::{RocksOptions, RocksShared, RocksStore};
 
 use super::errors::OffsiteError;
+use crate::backup::BackupError;
+use crate::backup::folder::Backup;
 use crate::clock::System;
 use crate::durable_file::{self, FileError};
 use crate::tls::authority::hex;
@@ -22,6 +28,7 @@ const DATABASES: RocksOptions = RocksOptions {
 
 /// A folder that is removed when this is dropped, or else by the next command.
 pub(crate) struct ScratchFolder {
+    key: DiskKey,
     shared: RocksShared,
     folder: SnapshotFolder,
     _lock: File,
@@ -33,7 +40,18 @@ impl ScratchFolder {
         let folder = SnapshotFolder::new(parent.join(format!("{PREFIX}{}", hex(&System.new_id()))));
         durable_file::create_folder(folder.path())?;
         let lock = lock(folder.path()).map_err(FileError::at("lock", folder.path()))?;
-        Ok(Self { shared: RocksShared::new(DATABASES)?, folder, _lock: lock })
+        let mut secret = [0; 32];
+        System.fill(&mut secret);
+        let key = DiskKey::derive(&secret);
+        let shared = RocksShared::with_key(DATABASES, Some(key.clone()))?;
+        Ok(Self { key, shared, folder, _lock: lock })
+    }
+
+    /// Begins a copy of the metadata of a cluster, which has this key if it is encrypted.
+    pub(crate) fn begin_backup(&self, key: Option<DiskKey>) -> Result<Backup, BackupError> {
+        let mut backup = Backup::begin(&self.join("metadata"), key)?;
+        backup.file_key = Some(self.key.clone());
+        Ok(backup)
     }
 
     pub(crate) fn join(&self, name: &str) -> PathBuf {

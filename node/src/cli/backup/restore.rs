@@ -16,6 +16,7 @@ use crate::backup::offsite::{first_node, verify};
 use crate::cli::errors::CliError;
 use crate::cli::output;
 use crate::config::Config;
+use crate::encryption::AtRest;
 use crate::master_key::MasterKey;
 
 const NEXT_STEPS: &str = "
@@ -33,6 +34,7 @@ pub(in crate::cli) struct OffsiteRestore<'a> {
     pub(in crate::cli) options: &'a TargetOptions,
     pub(in crate::cli) yes: bool,
     pub(in crate::cli) force: bool,
+    pub(in crate::cli) encrypt: bool,
 }
 
 impl OffsiteRestore<'_> {
@@ -45,6 +47,8 @@ impl OffsiteRestore<'_> {
         let target = options.open(self.location, &master, IfNew::Refuse).await?;
         let manifest = BackupManifest::read(&target, self.backup).await?;
         let (summary, meter) = (&manifest.summary, WorkMeter::default());
+        let encrypted = self.encrypt || manifest.encrypted;
+        let key = AtRest::encrypted_if(encrypted).key(&master);
         first_node::require_empty(config)?;
         let work = options.watch(&meter, async {
             let catalog = Catalog::load(&target, &options.scratch_or_temporary(), &meter).await?;
@@ -52,15 +56,26 @@ impl OffsiteRestore<'_> {
             let missing = self.check(&catalog, &summary.id).await?;
             if self.yes {
                 master.store(key_file)?;
-                first_node::restore(config, master.cluster(), &catalog, &manifest, &meter).await?;
+                first_node::restore(config, master.cluster(), key, &catalog, &manifest, &meter)
+                    .await?;
             }
             Ok(missing)
         });
         let missing = work.await?;
-        let result = json!({"backup": summary, "missing_chunks": missing, "restored": self.yes});
+        let result = json!({
+            "backup": summary,
+            "missing_chunks": missing,
+            "restored": self.yes,
+            "encrypted": encrypted,
+        });
         options.print(&result, || {
             let (made_at, size) = (moment(summary.made_at), output::bytes(summary.total_bytes));
             output::line(format!("backup {}, made at {made_at}, holds {size}", summary.id));
+            output::line(if encrypted {
+                "the new cluster is encrypted at rest"
+            } else {
+                "the new cluster is not encrypted at rest; --encrypt would change that"
+            });
             if self.yes {
                 output::line(NEXT_STEPS.replace("TARGET", &self.location.to_string()));
             }

@@ -11,7 +11,6 @@ use super::access::TargetOptions;
 use super::calls::{BackupCalls, command};
 use super::download_with_retries;
 use crate::admin_rpc::wire::OffsiteRequest;
-use crate::backup::folder::Backup;
 use crate::backup::offsite::catalog::Catalog;
 use crate::backup::offsite::location::TargetLocation;
 use crate::backup::offsite::lock::{LockHolder, TargetLock};
@@ -24,6 +23,7 @@ use crate::cli::client::Admin;
 use crate::cli::errors::CliError;
 use crate::cli::{ConfigSource, amount, output};
 use crate::config::Config;
+use crate::encryption::node_key;
 use crate::master_key::MasterKey;
 
 const REPORT_INTERVAL: Duration = Duration::from_secs(5);
@@ -48,6 +48,7 @@ impl BackupRunArguments {
     pub(super) async fn run(&self) -> Result<(), CliError> {
         let config = self.source.load()?;
         let (calls, meter) = (BackupCalls(Admin::of(&config, None)?), WorkMeter::default());
+        calls.require_contents().await?;
         meter.begin("opening the target", 0);
         // The hold on collection must begin before the snapshots are taken.
         calls.once(self.renewal(&meter)).await?;
@@ -99,7 +100,7 @@ impl BackupRunArguments {
         let work = self.options.watch(meter, async {
             let catalog = Catalog::load(&target, scratch, meter).await?;
             meter.begin("taking snapshots", 0);
-            let mut metadata = Backup::begin(&catalog.scratch.join("metadata"))?;
+            let mut metadata = catalog.scratch.begin_backup(node_key(config)?)?;
             let highest = BackupNumber::highest(&target).await?;
             download_with_retries(config, &mut metadata).await?;
             let number = highest.next_at(metadata.level());

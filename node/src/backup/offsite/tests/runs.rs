@@ -13,7 +13,7 @@ use skep_placement::ids::{ChunkId, ClusterId, GroupId, InstanceId};
 use tempfile::TempDir;
 
 use crate::admin_rpc::wire::{BackupPage, BackupRow};
-use crate::backup::folder::{BackedUpGroup, Backup};
+use crate::backup::folder::BackedUpGroup;
 use crate::backup::offsite::catalog::{Catalog, is_chunk};
 use crate::backup::offsite::credentials::BucketCredentials;
 use crate::backup::offsite::errors::OffsiteError;
@@ -96,7 +96,7 @@ impl Site {
         chunks: Chunks<'_>,
     ) -> Result<String, OffsiteError> {
         let catalog = self.catalog().await;
-        let mut metadata = Backup::begin(&catalog.scratch.join("metadata"))?;
+        let mut metadata = catalog.scratch.begin_backup(None)?;
         let mut file = metadata.create_rows(GROUP)?;
         file.write(&chunks.page())?;
         let crc32c = file.finish()?;
