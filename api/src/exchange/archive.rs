@@ -32,6 +32,7 @@ use crate::request::context::RequestContext;
 use crate::request::transfer_retry::TransferRetry;
 use crate::service::Service;
 use crate::service::collected_size::CollectedSize;
+use crate::service::content::unrestored;
 use crate::service::files::tree::{StatRequest, entry_id, is_folder};
 use crate::service::files::tree_walk::TreeWalk;
 use crate::service::paths::place::Place;
@@ -128,6 +129,7 @@ impl Archive {
             archive.select(caller, TreeWalk::pinned(proof, &top, stamp), name, &top).await?;
         }
         archive.check_names_differ()?;
+        unrestored::check_all(caller.service())?;
         Ok(archive)
     }
 

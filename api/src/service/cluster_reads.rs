@@ -8,6 +8,7 @@ use skep_placement::ids::DatasourceId;
 use tokio::time::Instant;
 
 use super::Service;
+use super::content::unrestored;
 use crate::error_code::Failure;
 use crate::limits;
 use crate::ports::{ByteStream, ReadRequest};
@@ -43,6 +44,7 @@ impl Service {
         let wanted = ContentQuery { chunks_max: limits::CHUNKS_PER_PAGE, ..wanted };
         match self.query_as_cluster(datasource, query::What::Content(wanted)).await?.what {
             Some(answer::What::Content(first)) => {
+                unrestored::check_range(self, datasource, &first, offset..offset + length).await?;
                 let request =
                     ReadRequest { datasource, reader, connection: None, first, offset, length };
                 Ok(self.chunks().read(request))

@@ -53,7 +53,16 @@ impl AdminParts {
             let groups = sources(&call.view, node)?;
             let fingerprint = fingerprint(&call.view, now_micros)?;
             let rights_revision = call.view.rights_revision()?;
-            Ok(PlanBackupReply { cluster, groups, fingerprint, rights_revision, now_micros })
+            let record = call.view.cluster()?.and_then(|cluster| cluster.backup);
+            let awaits_contents = record.is_some_and(|record| record.awaits_contents);
+            Ok(PlanBackupReply {
+                awaits_contents,
+                cluster,
+                groups,
+                fingerprint,
+                rights_revision,
+                now_micros,
+            })
         };
         spawn_blocking(plan).await.map_err(internal)?.map_err(internal)
     }

@@ -4,12 +4,14 @@ use bytes::Bytes;
 use prost::Message;
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::{ChunkId, DatasourceId, GroupId};
+use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 use tonic::{Request, Status};
 
 use super::wire::offsite_request::What;
 use super::wire::{OffsiteReply, OffsiteRequest};
 use super::{AdminParts, PeerIdentity, status};
+use crate::backup::offsite::scheduler::check_folders;
 use crate::backup::offsite::status::ended_at;
 use crate::chunk_io::instance_id;
 use crate::chunk_io::limits::BACKGROUND_DEADLINE;
@@ -29,6 +31,14 @@ impl AdminParts {
                 let mut what = decode::<meta::BackupCommand>(command)?.what.ok_or_else(unknown)?;
                 if let meta::backup_command::What::End(end) = &mut what {
                     end.ended_at = ended_at(&self.metadata);
+                }
+                if let meta::backup_command::What::Schedule(set) = &what
+                    && let Some(schedule) = set.schedule.clone()
+                {
+                    let checked = spawn_blocking(move || check_folders(&schedule)).await;
+                    checked.map_err(unavailable)?.map_err(|error| {
+                        Status::failed_precondition(format!("the schedule is unchanged: {error}"))
+                    })?;
                 }
                 self.actions.propose(what.into()).await.map_err(status)?;
                 None

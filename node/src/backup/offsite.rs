@@ -26,10 +26,12 @@ mod pages;
 mod plain_file;
 pub(crate) mod prune;
 pub(crate) mod retention;
+mod retrying_http;
 pub(crate) mod run;
 pub(crate) mod scheduler;
 pub(crate) mod scratch;
 pub(crate) mod status;
+mod store;
 pub(crate) mod target;
 #[cfg(test)]
 mod tests;

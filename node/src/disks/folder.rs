@@ -12,6 +12,7 @@ use crate::device_folders::{DeviceFolder, DeviceFoldersError};
 use crate::device_store::{DeviceIdentity, OpenError, identity_of, is_vacant};
 use crate::durable_file::FileError;
 use crate::node::NodeStartError;
+use crate::writable::{UnwritableFolder, check_writable};
 
 /// The reason why a folder cannot become a device.
 #[derive(Debug, thiserror::Error)]
@@ -56,6 +57,8 @@ pub(crate) enum FolderRefusal {
     File(#[from] FileError),
     #[error(transparent)]
     List(#[from] DeviceFoldersError),
+    #[error(transparent)]
+    Unwritable(#[from] UnwritableFolder),
 }
 
 impl From<FolderRefusal> for NodeStartError {
@@ -84,8 +87,7 @@ pub(super) fn check_place(folder: &Path, taken: &[PathBuf]) -> Result<(), Folder
         return Err(FolderRefusal::NotAbsolute);
     }
     let existing = folder.parent().filter(|_parent| !folder.exists()).unwrap_or(folder);
-    rustix::fs::access(existing, rustix::fs::Access::WRITE_OK)
-        .map_err(|error| FileError::at("write to", existing)(error.into()))?;
+    check_writable(existing)?;
     let real = resolved(folder);
     let overlaps = |other: &PathBuf| other.starts_with(&real) || real.starts_with(other);
     match taken.iter().map(|other| resolved(other)).find(overlaps) {

@@ -8,6 +8,7 @@ use skep_metadata::wire::meta::v1::{
 use skep_placement::ids::VersionId;
 
 use super::checked_download::with_rights_checks;
+use super::unrestored;
 use crate::auth::rights::{Authorized, ContentAction, PreviewContent};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
@@ -150,11 +151,13 @@ impl OpenFile {
         length: u64,
         context: &RequestContext,
     ) -> Result<(), Failure> {
+        // A download that is refused must not count.
+        self.cover(offset, length, context).await?;
         if self.proof.who().identity().link {
             let content = [&self.entry.entry[..], &self.version.version].concat();
             Box::pin(self.service.take_download(&self.proof, &content, context)).await?;
         }
-        self.cover(offset, length, context).await
+        Ok(())
     }
 
     /// Like [`OpenFile::read`], but does not count a download. This is for bytes that are not sent
@@ -181,7 +184,8 @@ impl OpenFile {
             self.first =
                 Box::pin(self.service.query_content(&mut self.proof, request, context)).await?;
         }
-        Ok(())
+        let range = offset..offset.saturating_add(length);
+        unrestored::check_range(&self.service, self.place().datasource(), &self.first, range).await
     }
 
     /// Streams the range for which [`OpenFile::prepare_download`] has succeeded.

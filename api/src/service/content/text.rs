@@ -3,7 +3,7 @@
 use futures_util::TryStreamExt;
 use skep_convert::text::{BOM, TextEncoding, TextExtent};
 
-use super::OpenFile;
+use super::{OpenFile, unrestored};
 use crate::error_code::{ErrorCode, Failure};
 use crate::ports::ReadRequest;
 use crate::request::context::RequestContext;
@@ -31,13 +31,16 @@ impl OpenFile {
     ) -> Result<Option<FileText>, Failure> {
         let (size, mut bytes) = (self.size(), Vec::<u8>::new());
         if size > 0 {
+            let datasource = self.place().datasource();
+            let length = size.min(bytes_max);
+            unrestored::check_range(&self.service, datasource, &self.first, 0..length).await?;
             let pieces = self.service.chunks().read(ReadRequest {
-                datasource: self.place().datasource(),
+                datasource,
                 reader: crate::request::account::bytes(),
                 connection: context.connection.clone(),
                 first: self.first.clone(),
                 offset: 0,
-                length: size.min(bytes_max),
+                length,
             });
             bytes = pieces.map_ok(Vec::from).try_concat().await?;
         }

@@ -23,6 +23,8 @@ async fn the_target_and_the_sheet_bring_everything_back() {
     assert!(site.run("backup metadata").contains("has no contents"));
     site.refuses("backup run n1", "holds other files");
     site.run("backup schedule to --every 1h");
+    // Not even root can write there.
+    site.refuses("backup schedule other --scratch /proc/sys", "ReadWritePaths");
     site.await_status("a backup", |status| status["backup"]["last_success_at"].is_u64()).await;
     site.put("/common-files/large", 300_000).await;
     assert_eq!(site.json("backup run to")["copied_chunks"], 1);
@@ -44,7 +46,7 @@ async fn the_target_and_the_sheet_bring_everything_back() {
     site.refuses("backup extract to --to out --sheet sheet", "is not empty");
     site.run("restore-cluster --from to --sheet sheet --yes");
     site.cluster.start(site.first).await;
-    assert!(site.run("status").contains("the restore is unfinished"));
+    assert!(site.run("status --json").contains("the restore is unfinished"));
     assert!(site.json("backup status")["schedule"].is_null());
     damage_fails_a_fill_that_can_be_repeated(&site);
     let restored = site.cluster.client(site.first).get("/common-files/large").await;
@@ -60,6 +62,7 @@ fn damage_fails_a_fill_that_can_be_repeated(site: &BackupSite) {
     damaged[100_000] ^= 1;
     fs::write(&pack, damaged).unwrap();
     site.refuses("backup fill to", "1 chunks are damaged or missing in the target");
+    assert!(site.run("status --json").contains("the restore is unfinished"));
     fs::write(&pack, intact).unwrap();
     assert_eq!(site.json("backup fill to")["restored_chunks"], 1);
 }

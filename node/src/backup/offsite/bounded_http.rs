@@ -3,51 +3,50 @@
 //! A scheduled run shares its node's memory, so the kernel might end both for an endless answer.
 
 use std::io;
-use std::pin::Pin;
-use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
+use futures_util::TryStreamExt;
+use http::Response;
 use http::header::{CONTENT_LENGTH, RANGE};
-use hyper::body::{Body, Frame};
-use object_store::ClientOptions;
-use object_store::client::{
-    HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse,
-    HttpResponseBody, HttpService, ReqwestConnector,
-};
+use object_store::client::{HttpClient, HttpError, HttpErrorKind, HttpRequest};
+use tokio::time::error::Elapsed;
+use tokio::time::timeout;
 
-use super::limits::{OBJECT_BYTES_MAX, REPLY_BYTES_MAX};
+use super::limits::{ANSWER_DEADLINE, OBJECT_BYTES_MAX, REPLY_BYTES_MAX, TRANSFER_DEADLINE};
 
-/// The source of HTTP clients whose answers are bounded.
-#[derive(Debug)]
-pub(super) struct BoundedConnector;
+/// The size up to which the time for sending a request is negligible.
+const SMALL_REQUEST_BYTES: usize = 64 << 10;
 
-impl HttpConnector for BoundedConnector {
-    fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
-        Ok(HttpClient::new(BoundedClient(ReqwestConnector::default().connect(options)?)))
+/// Sends a request once, and reads the whole answer.
+pub(super) async fn exchange(
+    client: &HttpClient,
+    request: HttpRequest,
+) -> Result<Response<Bytes>, HttpError> {
+    let expected = if let Some(length) = range_length(&request) {
+        length.clamp(REPLY_BYTES_MAX, OBJECT_BYTES_MAX)
+    } else if request.method() == http::Method::GET && request.uri().query().is_none() {
+        OBJECT_BYTES_MAX
+    } else {
+        REPLY_BYTES_MAX
+    };
+    let is_small = request.body().content_length() <= SMALL_REQUEST_BYTES;
+    let wait = if is_small { ANSWER_DEADLINE } else { TRANSFER_DEADLINE };
+    let (head, body) = timeout(wait, client.execute(request)).await.map_err(silent)??.into_parts();
+    let bytes_max = if head.status.is_success() { expected } else { REPLY_BYTES_MAX };
+    let announced = head.headers.get(CONTENT_LENGTH);
+    let announced = announced.and_then(|it| it.to_str().ok()?.parse::<usize>().ok()).unwrap_or(0);
+    if announced > bytes_max {
+        return Err(too_large());
     }
-}
-
-#[derive(Debug)]
-struct BoundedClient(HttpClient);
-
-#[tonic::async_trait]
-impl HttpService for BoundedClient {
-    async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
-        let expected = if let Some(length) = range_length(&request) {
-            length.clamp(REPLY_BYTES_MAX, OBJECT_BYTES_MAX)
-        } else if request.method() == http::Method::GET && request.uri().query().is_none() {
-            OBJECT_BYTES_MAX
-        } else {
-            REPLY_BYTES_MAX
-        };
-        let response = self.0.execute(request).await?;
-        let bytes_left = if response.status().is_success() { expected } else { REPLY_BYTES_MAX };
-        let announced = response.headers().get(CONTENT_LENGTH);
-        if announced.and_then(|it| it.to_str().ok()?.parse::<usize>().ok()) > Some(bytes_left) {
+    let mut bytes = Vec::with_capacity(announced);
+    let mut pieces = body.bytes_stream();
+    while let Some(piece) = timeout(ANSWER_DEADLINE, pieces.try_next()).await.map_err(silent)?? {
+        if bytes.len() + piece.len() > bytes_max {
             return Err(too_large());
         }
-        Ok(response.map(|body| HttpResponseBody::new(BoundedAnswer { body, bytes_left })))
+        bytes.extend_from_slice(&piece);
     }
+    Ok(Response::from_parts(head, bytes.into()))
 }
 
 fn range_length(request: &HttpRequest) -> Option<usize> {
@@ -56,29 +55,12 @@ fn range_length(request: &HttpRequest) -> Option<usize> {
     last.parse::<usize>().ok()?.checked_sub(first.parse().ok()?)?.checked_add(1)
 }
 
-struct BoundedAnswer {
-    body: HttpResponseBody,
-    bytes_left: usize,
+fn silent(_: Elapsed) -> HttpError {
+    HttpError::new(HttpErrorKind::Timeout, io::Error::other("the server does not answer"))
 }
 
-impl Body for BoundedAnswer {
-    type Data = Bytes;
-    type Error = HttpError;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, HttpError>>> {
-        let frame = ready!(Pin::new(&mut self.body).poll_frame(context));
-        Poll::Ready(frame.map(|frame| {
-            let frame = frame?;
-            let length = frame.data_ref().map_or(0, Bytes::len);
-            self.bytes_left = self.bytes_left.checked_sub(length).ok_or_else(too_large)?;
-            Ok(frame)
-        }))
-    }
-}
-
+/// An error of this kind is never retried.
 fn too_large() -> HttpError {
-    HttpError::new(HttpErrorKind::Decode, io::Error::other("the server's answer is too large"))
+    let cause = io::Error::other("the server's answer is too large");
+    HttpError::new(HttpErrorKind::InvalidRequest, cause)
 }

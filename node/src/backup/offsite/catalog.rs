@@ -3,6 +3,9 @@
 //! Each command builds the catalog from the packs that exist, so it never believes in a pack
 //! that has gone. It is a scratch database, so memory does not grow with the number of blobs.
 
+mod bulk_read;
+pub(crate) mod wanted;
+
 use std::collections::BTreeSet;
 use std::ops::Bound::{Excluded, Included, Unbounded};
 use std::path::Path;

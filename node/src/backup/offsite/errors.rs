@@ -82,8 +82,7 @@ pub(crate) enum OffsiteError {
 }
 
 /// Returns the innermost cause, such as a refused connection or an S3 server's own message.
-fn root_cause(error: &object_store::Error) -> String {
-    let mut cause: &dyn std::error::Error = error;
+pub(super) fn root_cause(mut cause: &dyn std::error::Error) -> String {
     while let Some(inner) = cause.source() {
         cause = inner;
     }
@@ -94,7 +93,7 @@ fn root_cause(error: &object_store::Error) -> String {
     }
 }
 
-fn element<'a>(xml: &'a str, name: &str) -> Option<&'a str> {
+pub(super) fn element<'a>(xml: &'a str, name: &str) -> Option<&'a str> {
     let (_, rest) = xml.split_once(format!("<{name}>").as_str())?;
     rest.split('<').next()
 }

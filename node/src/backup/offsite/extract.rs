@@ -5,10 +5,9 @@ mod selection;
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::pin::pin;
 
+use futures_util::TryStreamExt;
 use futures_util::future::try_join_all;
-use futures_util::{StreamExt, TryStreamExt, stream};
 use serde::Serialize;
 use skep_metadata::keys::{CurrentKey, VersionKey};
 use skep_metadata::state::read;
@@ -21,7 +20,7 @@ use self::home_names::HomeNames;
 use self::selection::{SelectedTree, entry_id};
 use super::catalog::Catalog;
 use super::errors::OffsiteError;
-use super::limits::{EXTRACTED_FILES_MAX, REQUESTS_MAX};
+use super::limits::EXTRACTED_FILES_MAX;
 use super::manifest::BackupManifest;
 use super::plain_file::{PlainFile, child_path};
 use super::work_meter::WorkMeter;
@@ -84,8 +83,7 @@ impl Extraction<'_> {
         remove_folder(&self.catalog.scratch.join(GROUP_DATABASE))?;
         let store = self.catalog.scratch.database(GROUP_DATABASE)?;
         let listed = self.manifest.groups.iter().find(|listed| listed.id == group.0);
-        let pages = stream::iter(&listed.ok_or(OffsiteError::MissingPage)?.pages);
-        let mut pages = pin!(pages.map(|page| self.catalog.page(page)).buffered(REQUESTS_MAX));
+        let mut pages = self.catalog.pages(&listed.ok_or(OffsiteError::MissingPage)?.pages);
         while let Some(page) = pages.try_next().await? {
             let family = *Family::ALL.get(page.family as usize).ok_or(OffsiteError::MissingPage)?;
             let mut changes = Changes::new();

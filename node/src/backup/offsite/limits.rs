@@ -2,8 +2,16 @@
 
 use std::time::Duration;
 
-/// The size at which a pack is full. A command holds two packs in memory.
+/// The size at which a pack is full.
 pub(super) const PACK_BYTES: usize = 16 << 20;
+/// The number of packs that are on their way to or from a bucket at once.
+pub(super) const BUCKET_PACKS_IN_FLIGHT: usize = 4;
+/// The largest gap between two blobs that one request reads.
+pub(super) const READ_GAP_BYTES_MAX: u64 = 256 << 10;
+/// The number of pages of rows that are read together.
+pub(super) const PAGES_PER_READ: usize = 64;
+/// The number of chunks that are read together. It covers a pack of the smallest files.
+pub(super) const CHUNKS_PER_READ_MAX: usize = 4_096;
 /// The average size of a page of rows.
 pub(super) const PAGE_BYTES_MEAN: usize = 64 << 10;
 /// The size at which a page of rows ends in any case.
@@ -20,11 +28,19 @@ pub(crate) const CHUNK_MESSAGE_BYTES_MAX: usize = 5 << 20;
 pub(super) const PACK_USE_PERCENT_MIN: u64 = 80;
 /// The time in which a target must answer a small request.
 pub(super) const ANSWER_DEADLINE: Duration = Duration::from_secs(60);
+/// The time for which a request to a bucket is repeated after its first failure.
+pub(super) const OUTAGE_WAIT: Duration = Duration::from_secs(300);
+/// The same for a server that has never answered, whose address may be mistyped.
+pub(super) const FIRST_CONTACT_WAIT: Duration = Duration::from_secs(3);
+/// The time in which a bucket must answer a small request, with all its retries.
+pub(super) const RETRIED_ANSWER_DEADLINE: Duration = Duration::from_secs(450);
+/// The age up to which a signed request is sent again. S3 refuses it after 15 minutes.
+pub(super) const SIGNATURE_AGE_MAX: Duration = Duration::from_secs(600);
 /// The time in which a bucket must take or deliver a pack.
 pub(super) const TRANSFER_DEADLINE: Duration = Duration::from_secs(900);
-/// The time in which an operation on a bucket must end, with all its retries.
-pub(super) const OPERATION_DEADLINE: Duration = Duration::from_secs(1200);
-/// The same for an operation on a folder, and for the next name of any listing.
+/// The time in which a signed request to a bucket must end, with all its retries.
+pub(super) const OPERATION_DEADLINE: Duration = Duration::from_secs(1560);
+/// The same for an operation on a folder, and for the next name of its listing.
 pub(super) const STALL_DEADLINE: Duration = Duration::from_secs(300);
 /// The time for which a listing of the packs may bring only other objects.
 pub(super) const STRAY_LISTING_WAIT: Duration = Duration::from_secs(120);

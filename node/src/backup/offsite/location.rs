@@ -3,16 +3,14 @@
 use std::fmt;
 use std::path::PathBuf;
 use std::str::FromStr;
-use std::sync::Arc;
+use std::time::Duration;
 
-use object_store::ObjectStore;
-use object_store::local::LocalFileSystem;
 use object_store::path::Path;
-use object_store::prefix::PrefixStore;
 
-use super::bounded_http::BoundedConnector;
 use super::credentials::BucketCredentials;
 use super::errors::OffsiteError;
+use super::limits::{BUCKET_PACKS_IN_FLIGHT, RETRIED_ANSWER_DEADLINE};
+use super::store::TargetStore;
 
 /// The place of a target. Its text parses to the same place in any working directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -58,11 +56,26 @@ impl fmt::Display for TargetLocation {
 }
 
 impl TargetLocation {
-    /// Returns a store whose writes are atomic and durable.
+    /// Returns the number of packs to move at once. A single disk would only seek between them.
+    pub(crate) fn packs_in_flight(&self) -> usize {
+        match self {
+            Self::Folder(_) => 1,
+            Self::Bucket { .. } => BUCKET_PACKS_IN_FLIGHT,
+        }
+    }
+
+    /// Returns the time for a small request. That of a bucket includes an outage.
+    pub(super) fn answer_deadline(&self, in_folder: Duration) -> Duration {
+        match self {
+            Self::Folder(_) => in_folder,
+            Self::Bucket { .. } => RETRIED_ANSWER_DEADLINE,
+        }
+    }
+
     pub(super) fn connect(
         &self,
         credentials: &BucketCredentials,
-    ) -> Result<Arc<dyn ObjectStore>, OffsiteError> {
+    ) -> Result<TargetStore, OffsiteError> {
         let failed = |error| self.failure("open", "", error);
         match self {
             Self::Folder(folder)
@@ -70,16 +83,12 @@ impl TargetLocation {
             {
                 Err(OffsiteError::NoTarget(self.to_string()))
             }
-            Self::Folder(folder) => {
-                let store = LocalFileSystem::new_with_prefix(folder).map_err(failed)?;
-                Ok(Arc::new(store.with_fsync(true)))
-            }
+            Self::Folder(folder) => TargetStore::in_folder(folder).map_err(failed),
             Self::Bucket { name, prefix } => {
                 #[expect(deprecated, reason = "all TLS uses ring")]
                 let _already_there = rustls::crypto::ring::default_provider().install_default();
-                let builder = credentials.builder()?.with_http_connector(BoundedConnector);
-                let store = builder.with_bucket_name(name.clone()).build();
-                Ok(Arc::new(PrefixStore::new(store.map_err(failed)?, prefix.clone())))
+                let builder = credentials.builder()?.with_bucket_name(name.clone());
+                TargetStore::in_bucket(builder, prefix).map_err(failed)
             }
         }
     }

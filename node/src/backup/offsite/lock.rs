@@ -53,7 +53,8 @@ impl<'a> TargetLock<'a> {
         &self,
         work: impl Future<Output = Result<T, E>>,
     ) -> Result<T, E> {
-        timeout(ANSWER_DEADLINE, self.target.put(&self.name, PutPayload::default()))
+        let wait = self.target.location.answer_deadline(ANSWER_DEADLINE);
+        timeout(wait, self.target.put(&self.name, PutPayload::default()))
             .await
             .map_err(|_elapsed| OffsiteError::Silent(self.target.location.to_string()))??;
         let result = match self.check_others().await {

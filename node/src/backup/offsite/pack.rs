@@ -7,7 +7,7 @@ use std::ops::Range;
 use bytes::Bytes;
 use object_store::{ObjectMeta, PutPayload};
 use prost::Message;
-use tokio_util::task::AbortOnDropHandle;
+use tokio::task::JoinSet;
 
 use super::errors::OffsiteError;
 use super::limits::PACK_BYTES;
@@ -100,13 +100,13 @@ pub(super) fn object_name(pack: &str) -> String {
     format!("{PACKS}/{}/{pack}", pack.get(..2).unwrap_or_default())
 }
 
-/// Fills one pack while the previous one is being stored.
+/// Fills one pack while the previous ones are being stored.
 pub(super) struct PackWriter {
     target: BackupTarget,
     index: PackIndex,
     blobs: Vec<Bytes>,
     filled_bytes: u32,
-    upload: Option<AbortOnDropHandle<Result<(), OffsiteError>>>,
+    uploads: JoinSet<Result<(), OffsiteError>>,
     /// The size of all packs that were sent.
     pub(super) written_bytes: u64,
 }
@@ -114,7 +114,14 @@ pub(super) struct PackWriter {
 impl PackWriter {
     pub(super) fn new(target: &BackupTarget) -> Self {
         let (target, index) = (target.clone(), PackIndex::default());
-        Self { target, index, blobs: Vec::new(), filled_bytes: 0, upload: None, written_bytes: 0 }
+        Self {
+            target,
+            index,
+            blobs: Vec::new(),
+            filled_bytes: 0,
+            uploads: JoinSet::new(),
+            written_bytes: 0,
+        }
     }
 
     pub(super) async fn add(&mut self, id: Bytes, plain: &[u8]) -> Result<(), OffsiteError> {
@@ -131,16 +138,16 @@ impl PackWriter {
         if !self.blobs.is_empty() {
             self.send().await?;
         }
-        self.await_upload().await
+        self.await_uploads(0).await
     }
 
     /// Returns true if all blobs that were added are durable.
     pub(super) fn is_flushed(&self) -> bool {
-        self.blobs.is_empty() && self.upload.is_none()
+        self.blobs.is_empty() && self.uploads.is_empty()
     }
 
     async fn send(&mut self) -> Result<(), OffsiteError> {
-        self.await_upload().await?;
+        self.await_uploads(self.target.location.packs_in_flight() - 1).await?;
         let mut random = [0; ID_BYTES];
         System.fill(&mut random);
         let (id, index) = (hex(&random), std::mem::take(&mut self.index).encode_to_vec());
@@ -150,15 +157,17 @@ impl PackWriter {
         self.written_bytes += payload.content_length() as u64;
         self.filled_bytes = 0;
         let target = self.target.clone();
-        let upload = tokio::spawn(async move { target.put(&name, payload).await });
-        self.upload = Some(AbortOnDropHandle::new(upload));
+        self.uploads.spawn(async move { target.put(&name, payload).await });
         Ok(())
     }
 
-    async fn await_upload(&mut self) -> Result<(), OffsiteError> {
-        match self.upload.take() {
-            Some(upload) => upload.await.expect("an upload does not panic"),
-            None => Ok(()),
+    /// Waits until at most `left` uploads are unconfirmed.
+    async fn await_uploads(&mut self, left: usize) -> Result<(), OffsiteError> {
+        while self.uploads.len() > left
+            && let Some(ended) = self.uploads.join_next().await
+        {
+            ended.expect("an upload does not panic")?;
         }
+        Ok(())
     }
 }

@@ -7,6 +7,7 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
 
+use futures_util::{StreamExt, TryStreamExt, stream};
 use skep_metadata::keys::{self, ChunkKey, ContentKey, ManifestKey, StateKey};
 use skep_metadata::state::limits::MANIFEST_PART_CHUNKS;
 use skep_metadata::state::read;
@@ -74,10 +75,14 @@ impl PlainFile {
                 true => require(state, &ManifestKey { content, part })?.chunks,
                 false => record.manifest.clone(),
             };
-            for listed in chunks {
+            let reads = stream::iter(chunks).map(|listed| async move {
                 let chunk = ChunkId(instance_id(&listed.chunk.unwrap_or_default()));
                 let stored = require(state, &ChunkKey { chunk })?;
-                let Some(bytes) = catalog.chunk(&stored).await? else { return Ok(false) };
+                catalog.chunk(&stored).await
+            });
+            let mut reads = reads.buffered(catalog.target.location.packs_in_flight());
+            while let Some(found) = reads.try_next().await? {
+                let Some(bytes) = found else { return Ok(false) };
                 append(&bytes)?;
             }
         }

@@ -6,11 +6,12 @@
 use std::fs;
 use std::path::Path;
 
+use futures_util::{StreamExt, TryStreamExt, stream};
 use serde::Serialize;
 
 use super::catalog::{BlobMark, Catalog};
 use super::errors::OffsiteError;
-use super::limits::PACK_USE_PERCENT_MIN;
+use super::limits::{PACK_USE_PERCENT_MIN, REQUESTS_MAX};
 use super::location::TargetLocation;
 use super::lock::TargetLock;
 use super::manifest::{self, ListedBackup};
@@ -90,14 +91,19 @@ impl PrunePlan {
             remove_partial_packs(&folder.join(PACKS))?;
         }
         // Deletions come first, because a full target has no room for a rewritten pack.
+        let mut unused = Vec::new();
         let mut cursor = String::new();
         while let Some(pack) = catalog.next_pack(&mut cursor)? {
             if matches!(fate(catalog, &pack).await?, PackFate::Delete) {
                 assert!(!has_last_copy(catalog, &pack)?, "a kept backup needs {}", pack.name);
-                delete(catalog, lock, vec![pack.name]).await?;
+                unused.push(pack.name);
                 meter.advance(pack.size_bytes);
             }
+            if unused.len() == REQUESTS_MAX {
+                delete(catalog, lock, std::mem::take(&mut unused)).await?;
+            }
         }
+        delete(catalog, lock, unused).await?;
         rewrite(catalog, lock, meter).await
     }
 }
@@ -172,14 +178,15 @@ async fn delete(
     lock: &TargetLock<'_>,
     packs: Vec<String>,
 ) -> Result<(), OffsiteError> {
-    for name in packs {
+    let deletions = stream::iter(packs).map(|name| async move {
         lock.confirm().await?;
         catalog.target.delete(&pack::object_name(&name)).await?;
         if catalog.damaged.contains(&name) {
             catalog.target.delete(&format!("{DAMAGED}/{name}")).await?;
         }
-    }
-    Ok(())
+        Ok::<(), OffsiteError>(())
+    });
+    deletions.buffer_unordered(REQUESTS_MAX).try_collect().await
 }
 
 /// Removes the files `PACK#NUMBER` that killed commands were writing. The store does not list them.

@@ -5,7 +5,7 @@
 
 use std::ffi::OsString;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
@@ -24,12 +24,15 @@ use tokio_util::sync::CancellationToken;
 use super::credentials::{BucketCredentials, PREFIX};
 use super::key::BackupKey;
 use super::limits::SILENT_RUN_WAIT;
+use super::location::TargetLocation;
 use super::status;
+use super::target::{BACKUPS, LOCKS, PACKS};
 use crate::chunk_io::limits::BACKGROUND_DEADLINE;
 use crate::cluster_actions::ClusterActions;
 use crate::config::Config;
 use crate::converter::own_binary;
 use crate::master_key::MasterKey;
+use crate::writable::{UnwritableFolder, check_writable};
 
 const INTERVAL: Duration = Duration::from_secs(2);
 /// The time in which a run may release its lock after its schedule has been replaced.
@@ -183,6 +186,17 @@ impl BackupScheduler {
         command.envs(&credentials.variables).stdin(Stdio::null()).kill_on_drop(true);
         Ok(command)
     }
+}
+
+/// Checks that a run which this node starts can write to the folders of a schedule.
+pub(crate) fn check_folders(schedule: &BackupSchedule) -> Result<(), UnwritableFolder> {
+    if let Ok(TargetLocation::Folder(target)) = schedule.target.parse::<TargetLocation>() {
+        check_writable(&target)?;
+        // A run by another user may have created these.
+        let inner = [BACKUPS, LOCKS, PACKS].map(|name| target.join(name));
+        inner.iter().filter(|it| it.exists()).try_for_each(|it| check_writable(it))?;
+    }
+    Path::new(&schedule.scratch).ancestors().find(|it| it.exists()).map_or(Ok(()), check_writable)
 }
 
 /// Returns true if two schedules differ at most in their times and results.

@@ -12,6 +12,9 @@ use skep_raft::handle::Metadata;
 
 use crate::clock::System;
 
+/// The warning of a cluster that awaits its contents.
+pub(crate) const UNFINISHED_RESTORE: &str =
+    "the restore is unfinished: join all nodes, and run `skep backup fill TARGET`";
 /// The time of the last good backup.
 const BACKUP_LAST_SUCCESS: &str = "skep_backup_last_success_timestamp_seconds";
 /// The delay after which a scheduled run that has not begun is overdue.
@@ -74,9 +77,7 @@ pub(crate) fn is_running(metadata: &Metadata) -> bool {
 pub(crate) fn add_to(status: &mut ClusterStatus, metadata: &Metadata) {
     let record = current(metadata, &metadata.system_stale());
     if record.awaits_contents {
-        let warning =
-            "the restore is unfinished: join all nodes, and run `skep backup fill TARGET`";
-        status.warnings.insert(0, warning.to_owned());
+        status.warnings.insert(0, UNFINISHED_RESTORE.to_owned());
     }
     if let Some(schedule) = &record.schedule {
         let (target, error) = (&schedule.target, &schedule.last_error);

@@ -10,13 +10,17 @@ use object_store::path::Path;
 use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt, PutPayload};
 use serde::{Deserialize, Serialize};
 use skep_api::ports::outside::contain;
+use tokio::time::Instant;
 
 use super::credentials::BucketCredentials;
 use super::errors::OffsiteError;
 use super::key::BackupKey;
-use super::limits::{ANSWER_DEADLINE, LISTING_BYTES_MAX, OPERATION_DEADLINE, STALL_DEADLINE};
+use super::limits::{
+    ANSWER_DEADLINE, LISTING_BYTES_MAX, OPERATION_DEADLINE, SIGNATURE_AGE_MAX, STALL_DEADLINE,
+};
 use super::location::TargetLocation;
 use super::manifest::BackupManifest;
+use super::store::TargetStore;
 use crate::durable_file;
 use crate::master_key::MasterKey;
 
@@ -53,7 +57,7 @@ pub(crate) enum IfNew {
 pub(crate) struct BackupTarget {
     pub(crate) location: TargetLocation,
     pub(crate) key: Arc<BackupKey>,
-    store: Arc<dyn ObjectStore>,
+    store: Arc<TargetStore>,
 }
 
 impl BackupTarget {
@@ -69,9 +73,11 @@ impl BackupTarget {
         {
             durable_file::create_folder(folder)?;
         }
-        let (store, key) = (location.connect(credentials)?, Arc::new(BackupKey::of(master)));
+        let store = Arc::new(location.connect(credentials)?);
+        let key = Arc::new(BackupKey::of(master));
         let target = Self { location: location.clone(), key, store };
-        tokio::time::timeout(ANSWER_DEADLINE, target.check_label(master, if_new))
+        let wait = location.answer_deadline(ANSWER_DEADLINE);
+        tokio::time::timeout(wait, target.check_label(master, if_new))
             .await
             .map_err(|_elapsed| OffsiteError::Silent(location.to_string()))??;
         Ok(target)
@@ -116,7 +122,7 @@ impl BackupTarget {
     }
 
     async fn require_empty(&self) -> Result<(), OffsiteError> {
-        let top = self.contained(self.store.list_with_delimiter(None)).await?;
+        let top = self.contained(|| self.store.objects.list_with_delimiter(None)).await?;
         let top = top.map_err(|error| self.location.failure("list", "", error))?;
         let paths = top.objects.iter().map(|object| &object.location).chain(&top.common_prefixes);
         // File systems and storage appliances keep folders of their own.
@@ -128,13 +134,15 @@ impl BackupTarget {
     }
 
     pub(super) async fn put(&self, name: &str, bytes: PutPayload) -> Result<(), OffsiteError> {
-        let stored = self.contained(self.store.put(&Path::from(name), bytes)).await?;
-        stored.map(drop).map_err(|error| self.location.failure("write", name, error))
+        let path = Path::from(name);
+        let stored = self.contained(|| self.store.put(&path, bytes.clone())).await?;
+        stored.map_err(|error| self.location.failure("write", name, error))
     }
 
     pub(super) async fn get(&self, name: &str) -> Result<Option<Bytes>, OffsiteError> {
         let path = Path::from(name);
-        let bytes = self.contained(async { self.store.get(&path).await?.bytes().await }).await?;
+        let read = || async { self.store.objects.get(&path).await?.bytes().await };
+        let bytes = self.contained(read).await?;
         self.if_present("read", name, bytes)
     }
 
@@ -143,12 +151,14 @@ impl BackupTarget {
         name: &str,
         range: Range<u64>,
     ) -> Result<Option<Bytes>, OffsiteError> {
-        let bytes = self.contained(self.store.get_range(&Path::from(name), range)).await?;
+        let path = Path::from(name);
+        let bytes = self.contained(|| self.store.objects.get_range(&path, range.clone())).await?;
         self.if_present("read", name, bytes)
     }
 
     pub(super) async fn delete(&self, name: &str) -> Result<(), OffsiteError> {
-        let deleted = self.contained(self.store.delete(&Path::from(name))).await?;
+        let path = Path::from(name);
+        let deleted = self.contained(|| self.store.objects.delete(&path)).await?;
         self.if_present("delete", name, deleted).map(drop)
     }
 
@@ -158,7 +168,7 @@ impl BackupTarget {
         folder: &'static str,
     ) -> BoxStream<'static, Result<ObjectMeta, OffsiteError>> {
         let listing = TargetListing {
-            objects: self.store.list(Some(&Path::from(folder))),
+            objects: self.store.objects.list(Some(&Path::from(folder))),
             location: self.location.clone(),
             folder,
             count: 0,
@@ -189,15 +199,21 @@ impl BackupTarget {
         }
     }
 
-    async fn contained<T>(
+    /// Runs an operation, and begins it once more if it has failed too late for a retry.
+    async fn contained<T, F: Future<Output = object_store::Result<T>> + Send>(
         &self,
-        operation: impl Future<Output = T> + Send,
-    ) -> Result<T, OffsiteError> {
+        operation: impl Fn() -> F,
+    ) -> Result<object_store::Result<T>, OffsiteError> {
         let wait = match self.location {
             TargetLocation::Folder(_) => STALL_DEADLINE,
             TargetLocation::Bucket { .. } => OPERATION_DEADLINE,
         };
-        Ok(contain(wait, Box::pin(operation)).await?)
+        let began = Instant::now();
+        let first = contain(wait, Box::pin(operation())).await?;
+        if first.is_ok() || began.elapsed() < SIGNATURE_AGE_MAX {
+            return Ok(first);
+        }
+        Ok(contain(wait, Box::pin(operation())).await?)
     }
 }
 
@@ -214,7 +230,8 @@ struct TargetListing {
 
 impl TargetListing {
     async fn advance(mut self) -> Result<Option<(ObjectMeta, Self)>, OffsiteError> {
-        let Some(next) = contain(STALL_DEADLINE, Box::pin(self.objects.next())).await? else {
+        let wait = self.location.answer_deadline(STALL_DEADLINE);
+        let Some(next) = contain(wait, Box::pin(self.objects.next())).await? else {
             return Ok(None);
         };
         let object = next.map_err(|error| self.location.failure("list", self.folder, error))?;

@@ -1,10 +1,14 @@
 //! Checks that the packs of a target are intact, and that its backups lack nothing.
 
+use std::iter;
+
+use futures_util::{StreamExt, TryStreamExt, stream};
 use object_store::PutPayload;
 use serde::Serialize;
 
 use super::catalog::{BlobMark, Catalog};
 use super::errors::OffsiteError;
+use super::limits::REQUESTS_MAX;
 use super::manifest::{BackupManifest, ListedBackup, ManifestPage};
 use super::pack::{self, Pack};
 use super::pages;
@@ -37,6 +41,12 @@ impl BackupCondition {
     }
 }
 
+struct CheckedPack {
+    pack: Pack,
+    is_read: bool,
+    is_damaged: bool,
+}
+
 /// Reads a random `percent` of the packs, and checks `backups`. They must have been listed before
 /// the catalog was loaded, because a run may finish meanwhile.
 pub(crate) async fn verify(
@@ -46,27 +56,49 @@ pub(crate) async fn verify(
     meter: &WorkMeter,
 ) -> Result<Verification, OffsiteError> {
     let mut found = Verification { stored_bytes: catalog.stored_bytes, ..Verification::default() };
-    let mut cursor = String::new();
     meter.begin("checking packs", catalog.stored_bytes);
-    while let Some(pack) = catalog.next_pack(&mut cursor)? {
-        let is_read = is_drawn(percent) || catalog.damaged.contains(&pack.name);
-        found.read_bytes += if is_read { pack.size_bytes } else { 0 };
-        if pack.is_broken || (is_read && !is_intact(catalog, &pack).await?) {
-            found.damaged_packs.push(pack::object_name(&pack.name));
-            let note = format!("{DAMAGED}/{}", pack.name);
-            if catalog.damaged.insert(pack.name.clone())
-                && let Err(error) = catalog.target.put(&note, PutPayload::default()).await
-            {
-                found.not_noted = Some(error.to_string());
-            }
-        }
-        meter.advance(pack.size_bytes);
-    }
+    let damaged = check_packs(catalog, percent, meter, &mut found).await?;
+    catalog.damaged.extend(damaged);
     meter.begin("checking backups", 0);
     for backup in backups {
         found.backups.push(trace(catalog, &backup.summary.id).await?);
     }
     Ok(found)
+}
+
+/// Returns the names of the damaged packs, which it also notes in the target.
+async fn check_packs(
+    catalog: &Catalog,
+    percent: u8,
+    meter: &WorkMeter,
+    found: &mut Verification,
+) -> Result<Vec<String>, OffsiteError> {
+    let mut cursor = String::new();
+    let packs = iter::from_fn(move || catalog.next_pack(&mut cursor).transpose());
+    let checks = stream::iter(packs).map(|pack| async move {
+        let pack: Pack = pack?;
+        let is_read = is_drawn(percent) || catalog.damaged.contains(&pack.name);
+        let is_damaged = pack.is_broken || (is_read && !is_intact(catalog, &pack).await?);
+        Ok::<_, OffsiteError>(CheckedPack { pack, is_read, is_damaged })
+    });
+    let mut checks = checks.buffer_unordered(catalog.target.location.packs_in_flight());
+    let mut damaged = Vec::new();
+    while let Some(CheckedPack { pack, is_read, is_damaged }) = checks.try_next().await? {
+        found.read_bytes += if is_read { pack.size_bytes } else { 0 };
+        meter.advance(pack.size_bytes);
+        if is_damaged {
+            found.damaged_packs.push(pack::object_name(&pack.name));
+            let note = format!("{DAMAGED}/{}", pack.name);
+            if !catalog.damaged.contains(&pack.name)
+                && let Err(error) = catalog.target.put(&note, PutPayload::default()).await
+            {
+                found.not_noted = Some(error.to_string());
+            }
+            damaged.push(pack.name);
+        }
+    }
+    found.damaged_packs.sort();
+    Ok(damaged)
 }
 
 /// Looks up every blob of a backup, and marks it as needed.
@@ -78,8 +110,10 @@ pub(crate) async fn trace(catalog: &Catalog, id: &str) -> Result<BackupCondition
         }
         other => other?,
     };
-    for page in manifest.groups.iter().flat_map(|group| &group.pages) {
-        match trace_page(catalog, page).await {
+    let pages = stream::iter(manifest.groups.iter().flat_map(|group| &group.pages));
+    let mut traces = pages.map(|page| trace_page(catalog, page)).buffer_unordered(REQUESTS_MAX);
+    while let Some(traced) = traces.next().await {
+        match traced {
             Err(OffsiteError::MissingPage) => condition.damaged_metadata = true,
             missing => condition.missing_chunks += missing?,
         }

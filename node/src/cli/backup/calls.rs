@@ -7,9 +7,10 @@ use prost::Message;
 use skep_metadata::wire::meta::v1::{BackupCommand, PlacedChunk, backup_command};
 use skep_placement::ids::GroupId;
 
-use crate::admin_rpc::wire::OffsiteRequest;
 use crate::admin_rpc::wire::offsite_request::What;
+use crate::admin_rpc::wire::{OffsiteRequest, PlanBackupRequest};
 use crate::backup::offsite::run::ChunkSupply;
+use crate::backup::offsite::status::UNFINISHED_RESTORE;
 use crate::cli::client::Admin;
 use crate::cli::errors::CliError;
 
@@ -21,6 +22,18 @@ const PAUSE_MAX: Duration = Duration::from_secs(32);
 pub(super) struct BackupCalls(pub(super) Admin);
 
 impl BackupCalls {
+    /// Fails during a restore. A backup of that state would become the target's newest one.
+    pub(super) async fn require_contents(&self) -> Result<(), CliError> {
+        let plan =
+            self.0.ask(async |it| it.plan_backup(PlanBackupRequest::default()).await).await?;
+        if plan.awaits_contents {
+            return Err(
+                CliError::failed(UNFINISHED_RESTORE).with_detail("no backup is made until then")
+            );
+        }
+        Ok(())
+    }
+
     pub(super) async fn once(&self, request: OffsiteRequest) -> Result<Option<Bytes>, CliError> {
         Ok(self.0.ask(async |calls| calls.offsite(request).await).await?.body)
     }

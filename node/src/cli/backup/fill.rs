@@ -1,36 +1,50 @@
 //! `skep backup fill`: stores every chunk again that the running cluster cannot read.
 //!
 //! The repair queues say what is left to do, so an interrupted command continues where it stopped.
+//!
+//! Invariant: a restore ends only when no chunk is missing, or the operator accepts the loss.
 
+use std::iter;
+
+use bytes::Bytes;
 use clap::Args;
-use futures_util::future::try_join_all;
+use futures_util::{StreamExt, TryStreamExt, stream};
 use prost::Message;
 use serde::Serialize;
 use skep_metadata::wire::meta::v1::{
     ChunkRecord, FinishRestore, PlacedChunk, RepairPage, RepairQuery, backup_command,
 };
 use skep_placement::ids::GroupId;
+use tokio::sync::Semaphore;
 
 use super::access::TargetOptions;
 use super::calls::{BackupCalls, command, request};
 use crate::admin_rpc::wire::offsite_request::What;
 use crate::admin_rpc::wire::{OffsiteRequest, PlanBackupRequest};
 use crate::backup::offsite::catalog::Catalog;
+use crate::backup::offsite::catalog::wanted::WantedChunk;
 use crate::backup::offsite::location::TargetLocation;
-use crate::backup::offsite::run::batches;
 use crate::backup::offsite::target::IfNew;
 use crate::backup::offsite::work_meter::WorkMeter;
 use crate::cli::client::Admin;
 use crate::cli::errors::CliError;
 use crate::cli::{ConfigSource, output};
+use crate::config::Config;
 use crate::master_key::MasterKey;
 
 const FIRST_PAGE: RepairQuery = RepairQuery { after: None, limit: 1_000 };
+/// The number of chunks that the node stores at once, and their total size.
+const REFILLS_MAX: u32 = 64;
+const REFILL_BYTES_MAX: u32 = 16 << 20;
 
 #[derive(Debug, Args)]
 pub(super) struct FillArguments {
     /// A folder, or s3://BUCKET/PREFIX.
-    target: TargetLocation,
+    #[arg(required_unless_present = "accept_loss")]
+    target: Option<TargetLocation>,
+    /// Ends a restore although contents are missing. Without a target, nothing more is restored.
+    #[arg(long)]
+    accept_loss: bool,
     #[command(flatten)]
     options: TargetOptions,
     #[command(flatten)]
@@ -47,32 +61,61 @@ struct FilledChunks {
 impl FillArguments {
     pub(super) async fn run(&self) -> Result<(), CliError> {
         let config = self.source.load()?;
-        let (calls, meter) = (BackupCalls(Admin::of(&config, None)?), WorkMeter::default());
-        let plan =
-            calls.0.ask(async |it| it.plan_backup(PlanBackupRequest::default()).await).await?;
-        let mut groups: Vec<GroupId> = plan.groups.iter().map(|it| GroupId(it.group)).collect();
-        groups.retain(|group| *group != GroupId::SYSTEM);
-        let master = MasterKey::load(&config.node.master_key_file)?;
-        let target = self.options.open(&self.target, &master, IfNew::Refuse).await?;
-        let scratch = self.options.scratch.as_ref().unwrap_or(&config.node.data_dir);
-        let work = self.options.watch(&meter, async {
-            let catalog = Catalog::load(&target, scratch, &meter).await?;
-            fill(&calls, &catalog, &groups, &meter).await
-        });
-        let done = work.await?;
-        calls.retry(command(backup_command::What::FinishRestore(FinishRestore {}))).await?;
+        let calls = BackupCalls(Admin::of(&config, None)?);
+        let done = self.restore(&config, &calls).await?;
+        let is_finished = done.missing_chunks == 0 || self.accept_loss;
+        if is_finished {
+            calls.retry(command(backup_command::What::FinishRestore(FinishRestore {}))).await?;
+        }
         self.options.print(&done, || {
             let size = output::bytes(done.restored_bytes);
             output::line(format!("restored {} chunks ({size})", done.restored_chunks));
         });
-        match done.missing_chunks {
-            0 => Ok(()),
-            count => Err(CliError::failed(format!(
-                "{count} chunks are damaged or missing in the target; `skep unreadable` lists \
-                 their files"
-            ))),
+        let loss = format!(
+            "{} chunks are damaged or missing in the target; `skep unreadable` lists their files",
+            done.missing_chunks
+        );
+        if !is_finished {
+            let advice = "fill from another target, or give them up with --accept-loss";
+            return Err(CliError::failed(loss).with_detail(advice));
+        }
+        if done.missing_chunks > 0 {
+            output::note(&loss);
+        }
+        Ok(())
+    }
+
+    async fn restore(
+        &self,
+        config: &Config,
+        calls: &BackupCalls,
+    ) -> Result<FilledChunks, CliError> {
+        let meter = WorkMeter::default();
+        let plan =
+            calls.0.ask(async |it| it.plan_backup(PlanBackupRequest::default()).await).await?;
+        let mut groups: Vec<GroupId> = plan.groups.iter().map(|it| GroupId(it.group)).collect();
+        groups.retain(|group| *group != GroupId::SYSTEM);
+        let Some(location) = &self.target else { return count_missing(calls, &groups).await };
+        let master = MasterKey::load(&config.node.master_key_file)?;
+        let target = self.options.open(location, &master, IfNew::Refuse).await?;
+        let scratch = self.options.scratch.as_ref().unwrap_or(&config.node.data_dir);
+        let work = self.options.watch(&meter, async {
+            let catalog = Catalog::load(&target, scratch, &meter).await?;
+            fill(calls, &catalog, &groups, &meter).await
+        });
+        work.await
+    }
+}
+
+async fn count_missing(calls: &BackupCalls, groups: &[GroupId]) -> Result<FilledChunks, CliError> {
+    let mut done = FilledChunks::default();
+    for &group in groups {
+        let mut next = Some(FIRST_PAGE);
+        while let Some(chunks) = unreadable(calls, group, &mut next).await? {
+            done.missing_chunks += chunks.len() as u64;
         }
     }
+    Ok(done)
 }
 
 async fn fill(
@@ -85,24 +128,22 @@ async fn fill(
     for &group in groups {
         let mut next = Some(FIRST_PAGE);
         while let Some(chunks) = unreadable(calls, group, &mut next).await? {
-            meter.advance(chunks.iter().map(length).sum());
+            meter.advance(catalog.want(group, chunks)?);
         }
     }
     meter.begin("restoring contents", meter.step().done_bytes);
+    let refiller =
+        &Refiller { calls, catalog, meter, room: Semaphore::new(REFILL_BYTES_MAX as usize) };
+    let mut cursor = None;
+    let packs = iter::from_fn(move || catalog.next_wanted(&mut cursor).transpose());
+    let packs = stream::iter(packs).map(|chunks| async move { refiller.pack(chunks?).await });
+    // One pack is being stored while the others are read.
+    let mut packs = packs.buffer_unordered(catalog.target.location.packs_in_flight() + 1);
     let mut done = FilledChunks::default();
-    for &group in groups {
-        let mut next = Some(FIRST_PAGE);
-        while let Some(chunks) = unreadable(calls, group, &mut next).await? {
-            for batch in batches(chunks) {
-                let refills = batch.iter().map(|chunk| refill(calls, catalog, group, chunk));
-                for (chunk, is_restored) in batch.iter().zip(try_join_all(refills).await?) {
-                    done.restored_chunks += u64::from(is_restored);
-                    done.restored_bytes += u64::from(is_restored) * length(chunk);
-                    done.missing_chunks += u64::from(!is_restored);
-                    meter.advance(length(chunk));
-                }
-            }
-        }
+    while let Some(pack) = packs.try_next().await? {
+        done.restored_chunks += pack.restored_chunks;
+        done.restored_bytes += pack.restored_bytes;
+        done.missing_chunks += pack.missing_chunks;
     }
     Ok(done)
 }
@@ -122,21 +163,43 @@ async fn unreadable(
     Ok(Some(chunks))
 }
 
-/// Returns false if the target lacks the chunk.
-async fn refill(
-    calls: &BackupCalls,
-    catalog: &Catalog,
-    group: GroupId,
-    placed: &PlacedChunk,
-) -> Result<bool, CliError> {
-    let (Some(chunk), Some(record)) = (&placed.chunk, &placed.record) else { return Ok(false) };
-    let Some(contents) = catalog.chunk(record).await? else { return Ok(false) };
-    let what = What::Refill(chunk.encode_to_vec().into());
-    let stored = calls.retry(OffsiteRequest { contents, ..request(group, what) }).await;
-    let advice = "check that the nodes and their space suffice for the profile, and repeat this";
-    stored.map(|_| true).map_err(|error| error.with_detail(advice))
+/// Moves chunks from the target to the node.
+struct Refiller<'a> {
+    calls: &'a BackupCalls,
+    catalog: &'a Catalog,
+    meter: &'a WorkMeter,
+    /// The bytes that may still be sent to the node.
+    room: Semaphore,
 }
 
-fn length(chunk: &PlacedChunk) -> u64 {
-    chunk.record.as_ref().map_or(0, |record| u64::from(record.length))
+impl Refiller<'_> {
+    async fn pack(&self, chunks: Vec<WantedChunk>) -> Result<FilledChunks, CliError> {
+        let mut done = FilledChunks::default();
+        let mut found = Vec::new();
+        for (chunk, contents) in chunks.iter().zip(self.catalog.read_wanted(&chunks).await?) {
+            if let Some(contents) = contents {
+                done.restored_chunks += 1;
+                done.restored_bytes += u64::from(chunk.record.length);
+                found.push((chunk, contents));
+            } else {
+                done.missing_chunks += 1;
+                self.meter.advance(u64::from(chunk.record.length));
+            }
+        }
+        let refills = stream::iter(found).map(|(chunk, contents)| self.chunk(chunk, contents));
+        refills.buffer_unordered(REFILLS_MAX as usize).try_collect::<()>().await?;
+        Ok(done)
+    }
+
+    async fn chunk(&self, chunk: &WantedChunk, contents: Bytes) -> Result<(), CliError> {
+        let share = chunk.record.length.clamp(REFILL_BYTES_MAX / REFILLS_MAX, REFILL_BYTES_MAX);
+        let _room = self.room.acquire_many(share).await.expect("the semaphore is never closed");
+        let refill = request(GroupId(chunk.group), What::Refill(chunk.id.encode_to_vec().into()));
+        let stored = self.calls.retry(OffsiteRequest { contents, ..refill }).await;
+        let advice =
+            "check that the nodes and their space suffice for the profile, and repeat this";
+        stored.map_err(|error| error.with_detail(advice))?;
+        self.meter.advance(u64::from(chunk.record.length));
+        Ok(())
+    }
 }

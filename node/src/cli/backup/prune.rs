@@ -5,6 +5,7 @@ use serde_json::json;
 
 use super::access::TargetAccess;
 use crate::backup::offsite::catalog::Catalog;
+use crate::backup::offsite::location::TargetLocation;
 use crate::backup::offsite::lock::{self, LockHolder, TargetLock};
 use crate::backup::offsite::manifest::BackupManifest;
 use crate::backup::offsite::prune::PrunePlan;
@@ -45,6 +46,9 @@ impl PruneArguments {
             let [freed, moved] = [plan.freed_bytes, plan.rewritten_bytes].map(output::bytes);
             output::line(format!("this frees {freed}, and rewrites {moved}"));
         });
+        if plan.freed_bytes > 0 && matches!(target.location, TargetLocation::Bucket { .. }) {
+            output::note("a versioned bucket frees this only by a lifecycle rule for old versions");
+        }
         if !self.yes {
             output::note("nothing was changed; to proceed, run the command again with --yes");
         }

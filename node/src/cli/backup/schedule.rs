@@ -66,6 +66,7 @@ impl ScheduleArguments {
         calls: &BackupCalls,
         location: &TargetLocation,
     ) -> Result<BackupSchedule, CliError> {
+        calls.require_contents().await?;
         let master = MasterKey::load(&config.node.master_key_file)?;
         let target = self.options.open(location, &master, IfNew::Create).await?;
         let scratch = self.options.scratch.as_ref().and_then(|it| std::path::absolute(it).ok());

@@ -18,6 +18,7 @@ use crate::auth::rights::{Authorized, ReadContent, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::ports::{ByteStream, ContentWriteRequest, ReadRequest, Written};
+use crate::service::content::unrestored;
 use crate::service::files::tree::absent_or_fault;
 use crate::service::paths::place::Place;
 use crate::service::{id_bytes, required};
@@ -71,6 +72,7 @@ impl StagedCopy<'_> {
         let context = self.running.context();
         let service = self.running.service();
         let length = read.length;
+        unrestored::check_range(service, read.datasource, &read.first, 0..length).await?;
         let body = if length == 0 {
             Box::pin(stream::empty()) as ByteStream
         } else {
