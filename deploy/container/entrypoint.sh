@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs a node. On its first start, the node joins the cluster or creates it.
+# Runs a node. On its first start, the node joins the cluster, creates it or restores it.
 # With arguments, this runs `skep ARGUMENTS` instead.
 #
 #   SKEP_SEEDS                the URLs of the cluster's nodes, separated by spaces
@@ -11,6 +11,10 @@
 #   SKEP_MOVE_KEY             set it if the master key has a lasting volume of its own. With `copy`,
 #                             a key that lies beside the data folder also stays there.
 #   SKEP_MAKE_JOIN_SECRET     set it if all nodes share the folder of SKEP_RPC_JOIN_SECRET_FILE
+#   SKEP_ENCRYPT              if set, the founder encrypts the cluster, and no plain node starts
+#   SKEP_RESTORE_FROM         a backup target, which the founder restores instead of starting empty
+#   SKEP_SHEET_FILE           the recovery sheet that opens this target
+#   SKEP_RESTORE_FLAGS        further flags of `skep restore-cluster`, such as --backup ID
 #   SKEP_SET_UP_ONLY          if set, the script ends before it would run the node
 set -eu
 [ $# -eq 0 ] || exec skep "$@"
@@ -19,8 +23,16 @@ umask 077
 
 # The token is kept, because an interrupted join can only be continued with the same token.
 token_file=$SKEP_NODE_DATA_DIR.join-token
+# A node looks like a member before its restore has ended, so this file marks that time.
+restore_mark=$SKEP_NODE_DATA_DIR.restoring
+
+fail() {
+    echo "error: $*" >&2
+    exit 2
+}
 
 is_member() {
+    [ ! -e "$restore_mark" ] || return 1
     grep -Eqs '"membership": "(joined|member)"' "$SKEP_NODE_DATA_DIR/skep-node.json"
 }
 
@@ -61,6 +73,37 @@ join_cluster() {
     fetch_token && skep join --token-file "$token_file"
 }
 
+create_cluster() {
+    # The output contains the master key, which must not reach the container's log.
+    skep init --spread --admin-password-file "$SKEP_ADMIN_PASSWORD_FILE" \
+        ${SKEP_ENCRYPT:+--encrypt} >/dev/null
+    echo "created a cluster; print its recovery sheet with: skep key export" >&2
+}
+
+restore_cluster() {
+    touch "$restore_mark"
+    sync "$(dirname "$restore_mark")"
+    skep restore-cluster --from "$SKEP_RESTORE_FROM" --sheet "$SKEP_SHEET_FILE" --yes --json \
+        ${SKEP_ENCRYPT:+--encrypt} ${SKEP_RESTORE_FLAGS:-} >&2
+    echo "once all nodes have joined, run: skep backup fill $SKEP_RESTORE_FROM" >&2
+}
+
+# Prints the mount point of a path, which need not exist.
+volume_of() {
+    path=$1
+    while [ ! -e "$path" ]; do path=$(dirname "$path"); done
+    findmnt --noheadings --first-only --output TARGET --target "$path"
+}
+
+require_key_volume() {
+    key_volume=$(volume_of "$SKEP_NODE_MASTER_KEY_FILE")
+    # The container's root is no volume, and would lose the key.
+    for folder in / "$SKEP_NODE_DATA_DIR" $(echo "${SKEP_DEVICE:-/srv/skep/d1}" | tr , ' '); do
+        [ "$(volume_of "$folder")" != "$key_volume" ] ||
+            fail "SKEP_NODE_MASTER_KEY_FILE needs a volume of its own, but shares that of $folder"
+    done
+}
+
 # Moves a master key that lies beside the data folder to the volume that it now has.
 move_key() {
     former=$(dirname "$SKEP_NODE_DATA_DIR")/master.key
@@ -86,6 +129,9 @@ for pair in ${SKEP_ZONES:-}; do
     [ "${pair%%=*}" != "${SKEP_MACHINE:-}" ] || export SKEP_NODE_ZONE="${pair#*=}"
 done
 skep config check >/dev/null
+case ${SKEP_ENCRYPT:-} in 0 | false) SKEP_ENCRYPT= ;; esac
+# The backup of an encrypted cluster is always restored encrypted.
+[ -z "${SKEP_ENCRYPT:-}${SKEP_RESTORE_FROM:-}" ] || require_key_volume
 # Kubernetes may make the files of a volume readable by their group, which a node refuses.
 [ ! -e "$SKEP_NODE_MASTER_KEY_FILE" ] || chmod 600 "$SKEP_NODE_MASTER_KEY_FILE"
 [ -z "${SKEP_MOVE_KEY:-}" ] || move_key
@@ -99,12 +145,17 @@ until is_member; do
         failures=$((failures + 1))
         [ "$failures" -lt 3 ] || exit 1
     elif [ "$SKEP_NODE_NAME" = "${SKEP_FOUNDER:-}" ] && ! find_seed /healthz; then
-        # The output contains the master key, which must not reach the container's log.
-        skep init --spread --admin-password-file "$SKEP_ADMIN_PASSWORD_FILE" >/dev/null
-        echo "created a cluster; print its recovery sheet with: skep key export" >&2
+        if [ -n "${SKEP_RESTORE_FROM:-}" ]; then restore_cluster; else create_cluster; fi
         break
     fi
     sleep 1
 done
 rm -f "$token_file"
+if [ -e "$restore_mark" ]; then
+    rm "$restore_mark"
+    sync "$(dirname "$restore_mark")"
+fi
+if [ -n "${SKEP_ENCRYPT:-}" ] && ! grep -q key_fingerprint "$SKEP_NODE_DATA_DIR/skep-node.json"; then
+    fail "SKEP_ENCRYPT is set, but this cluster is not encrypted; only a restore can encrypt it"
+fi
 [ -n "${SKEP_SET_UP_ONLY:-}" ] || exec skep node

@@ -1,9 +1,10 @@
 //! Checks the files in `deploy/` with their own tools, and runs the container's entrypoint on plain
-//! processes. No container engine, service manager or Kubernetes takes part.
+//! processes. No container engine takes part.
 
 mod alerts;
 mod handbook;
 mod machines;
+mod platforms;
 mod proxies;
 
 use std::path::{Path, PathBuf};
@@ -132,6 +133,10 @@ fn helm_accepts_the_chart() {
     ] {
         assert!(large.contains(expected), "{expected} is missing from:\n{large}");
     }
+    for values in ["encrypt=true", "restore.from=s3://backups,restore.sheetSecret=sheet"] {
+        let refused = output_of(&mut shell(&format!("helm template helm/skep --set {values}")));
+        assert!(refused.unwrap_err().contains("volumes.key"), "{values}");
+    }
     assert!(!run("helm template files helm/skep --set replicas=1,env=null").contains("ok-to-stop"));
 }
 
@@ -167,6 +172,13 @@ fn compose_gives_each_node_a_valid_configuration() {
         check.env_remove("SKEP_RPC_JOIN_SECRET_FILE");
         assert!(output_of(&mut check).unwrap().contains(&format!("node {name}")));
     }
+    let files = "-f compose.yaml -f compose.encrypt.yaml -f compose.restore.yaml";
+    let all = run(&format!(
+        "cd container; export SKEP_KEY_DIR=/keys SKEP_RESTORE_FROM=s3://b SKEP_SHEET_FILE=/sheet
+         docker-compose {files} config || docker compose {files} config"
+    ));
+    assert_eq!(all.matches("source: /keys/").count(), 6, "{all}");
+    assert!(all.contains("s3://b") && !all.contains("source: admin-password"), "{all}");
 }
 
 fn start_container(cluster: &mut ManualCluster, index: usize, name: &str) {

@@ -2,7 +2,7 @@
 image: localhost/skep:0.2.0
 imagePullSecrets: []
 
-# The number of nodes. Before you lower it, run `skep node remove` for the last pod.
+# The number of nodes. Lower it by one at a time, after `skep node remove` for the last pod.
 replicas: 3
 
 # An existing Secret whose key `password` is the first password of the user admin. It is mounted
@@ -15,6 +15,21 @@ joinSecret: ""
 # Lets the first pod create a cluster if its volume is empty and no other pod answers.
 # Set it to false once the cluster exists.
 createCluster: true
+# Encrypts the cluster that is created or restored. It needs `volumes.key`, best of another class.
+encrypt: false
+# With `from`, the first pod restores an off-site backup instead of creating an empty cluster.
+# This needs `volumes.key` too, and no `adminSecret`. It is ignored once `createCluster` is false.
+restore:
+  # s3://BUCKET/PREFIX, or a folder in /mnt/backup.
+  from: ""
+  # An existing Secret whose key `sheet` is the recovery sheet. No running node mounts it.
+  sheetSecret: ""
+  # For a bucket: an existing Secret whose keys are AWS_ACCESS_KEY_ID and the like.
+  credentialsSecret: ""
+  # For a folder: an existing claim, which all pods mount read-only at /mnt/backup.
+  claim: ""
+  # Further flags of `skep restore-cluster`, such as --backup ID.
+  flags: ""
 
 # Keeps the nodes on different machines. Without that, one machine can hold all shards of a file.
 onePerMachine: true

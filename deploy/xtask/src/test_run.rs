@@ -52,7 +52,7 @@ struct StepOutcome {
 
 /// Runs the command.
 pub(crate) fn run(options: &TestOptions) -> Result<ExitCode, Fault> {
-    deployment_tools::install_missing()?;
+    deployment_tools::install_missing(options)?;
     client_programs::install_missing(options)?;
     deployment_tools::unpack_servers()?;
     run_steps(&steps::of(options), options)

@@ -11,6 +11,11 @@ key: {{ merge (dict "path" "/var/lib/skep-key") $volumes.key | toJson }}
 {{- end }}
 {{- end }}
 
+{{/* The values under `restore` as YAML, or nothing if no restore is wanted. */}}
+{{- define "skep.restore" -}}
+{{- if and .Values.createCluster (.Values.restore).from }}{{ toYaml .Values.restore }}{{ end -}}
+{{- end }}
+
 {{/* The settings that both containers of a pod share. */}}
 {{- define "skep.container" -}}
 image: {{ required "set `image`" .Values.image | quote }}
@@ -19,11 +24,17 @@ securityContext:
   allowPrivilegeEscalation: false
   readOnlyRootFilesystem: true
   capabilities: { drop: [ALL] }
+{{- with (include "skep.restore" . | fromYaml).credentialsSecret }}
+envFrom: [{ secretRef: { name: {{ quote . }} } }]
+{{- end }}
 {{- end }}
 
 {{- define "skep.mounts" -}}
 - { name: tmp, mountPath: /tmp }
 - { name: join, mountPath: /run/secrets/join, readOnly: true }
+{{- if (include "skep.restore" . | fromYaml).claim }}
+- { name: backup, mountPath: /mnt/backup, readOnly: true }
+{{- end }}
 {{- range $name, $volume := include "skep.volumes" . | fromYaml }}
 - { name: {{ $name }}, mountPath: {{ $volume.path }} }
 {{- end }}
@@ -32,6 +43,7 @@ securityContext:
 {{- define "skep.env" -}}
 {{- $domain := printf "%s-nodes.%s.svc" .Release.Name .Release.Namespace -}}
 {{- $env := dict
+  "TMPDIR" "/tmp"
   "SKEP_API_ADVERTISE" (printf "$(SKEP_NODE_NAME).%s:7000" $domain)
   "SKEP_RPC_ADVERTISE" (printf "$(SKEP_NODE_NAME).%s:7100" $domain)
   "SKEP_SEEDS" (printf "http://%s:7000" $domain)

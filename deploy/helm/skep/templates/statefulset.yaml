@@ -1,4 +1,6 @@
 {{- $name := .Release.Name -}}
+{{- $restore := include "skep.restore" . | fromYaml -}}
+{{- include "skep.checks" . -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -56,18 +58,31 @@ spec:
               value: "{{ range $on, $zone := .Values.zoneOfMachine }}{{ $on }}={{ $zone }} {{end}}"
             {{- if .Values.createCluster }}
             - { name: SKEP_FOUNDER, value: {{ $name }}-0 }
+            {{- end }}
+            {{- if .Values.encrypt }}
+            - { name: SKEP_ENCRYPT, value: "1" }
+            {{- end }}
+            {{- if $restore }}
+            - { name: SKEP_RESTORE_FROM, value: {{ quote $restore.from }} }
+            - { name: SKEP_RESTORE_FLAGS, value: {{ $restore.flags | default "" | quote }} }
+            - { name: SKEP_SHEET_FILE, value: /run/secrets/restore/sheet }
+            {{- else if .Values.createCluster }}
             - { name: SKEP_ADMIN_PASSWORD_FILE, value: /run/secrets/admin/password }
             {{- end }}
           volumeMounts:
             {{- include "skep.mounts" . | nindent 12 }}
-            {{- if .Values.createCluster }}
+            {{- if $restore }}
+            - { name: sheet, mountPath: /run/secrets/restore, readOnly: true }
+            {{- else if .Values.createCluster }}
             - { name: admin, mountPath: /run/secrets/admin, readOnly: true }
             {{- end }}
       containers:
         - name: skep
           {{- include "skep.container" . | nindent 10 }}
           env: {{- include "skep.env" . | nindent 12 }}
-          volumeMounts: {{- include "skep.mounts" . | nindent 12 }}
+          volumeMounts:
+            {{- include "skep.mounts" . | nindent 12 }}
+            - { name: stop, mountPath: /run/skep-stop, readOnly: true }
           ports:
             - { name: http, containerPort: 7000 }
             - { name: rpc, containerPort: 7100 }
@@ -81,21 +96,22 @@ spec:
             timeoutSeconds: 4
           lifecycle:
             preStop:
-              exec:
-                command:
-                  - sh
-                  - -c
-                  - |
-                    sleep {{ int .Values.stopPauseSeconds }}
-                    {{- if and (ge (int .Values.replicas) 3) .Values.stopWaitSeconds }}
-                    skep node ok-to-stop --wait {{ int .Values.stopWaitSeconds }}
-                    {{- end }}
+              exec: { command: [sh, /run/skep-stop/script] }
       volumes:
         - { name: tmp, emptyDir: {} }
+        - { name: stop, configMap: { name: {{ $name }}-stop } }
         - name: join
           secret:
             secretName: {{ .Values.joinSecret | default (printf "%s-join" $name) | quote }}
-        {{- if .Values.createCluster }}
+        {{- with $restore.claim }}
+        - name: backup
+          persistentVolumeClaim: { claimName: {{ quote . }}, readOnly: true }
+        {{- end }}
+        {{- if $restore }}
+        - name: sheet
+          secret:
+            secretName: {{ required "set `restore.sheetSecret`" $restore.sheetSecret | quote }}
+        {{- else if .Values.createCluster }}
         - name: admin
           secret:
             secretName: {{ required "set `adminSecret`" .Values.adminSecret | quote }}

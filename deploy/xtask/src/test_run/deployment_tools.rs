@@ -8,6 +8,7 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
+use super::TestOptions;
 use crate::fault::Fault;
 use crate::{output, packages, target};
 
@@ -28,9 +29,26 @@ const TOOLS: [DeploymentTool; 2] = [
     },
 ];
 
+/// The control plane of Kubernetes, which only a long test needs.
+const LONG_TOOLS: [DeploymentTool; 3] = [
+    DeploymentTool { probe: "etcd --version", debian: None, conda: "etcd" },
+    DeploymentTool { probe: "kube-apiserver --version", debian: None, conda: "kubernetes-server" },
+    DeploymentTool { probe: "kubectl version --client", debian: None, conda: "kubernetes-client" },
+];
+
 /// Installs the tools that are missing. A failed installation is only a warning.
-pub(super) fn install_missing() -> Result<(), Fault> {
-    for tool in &TOOLS {
+pub(super) fn install_missing(options: &TestOptions) -> Result<(), Fault> {
+    for (program, package) in
+        [("debootstrap", "debootstrap"), ("systemd-nspawn", "systemd-container")]
+    {
+        if options.long
+            && packages::on_path(program).is_none()
+            && let Err(fault) = packages::install_if_recent(package, 1)
+        {
+            output::warning(&fault.to_string());
+        }
+    }
+    for tool in TOOLS.iter().chain(LONG_TOOLS.iter().filter(|_| options.long)) {
         if let Some((name, major_min)) = tool.debian
             && !tool.works()?
             && let Err(fault) = packages::install_if_recent(name, major_min)
@@ -69,8 +87,8 @@ fn servers_folder() -> Result<PathBuf, Fault> {
 pub(super) fn search_path() -> Result<OsString, Fault> {
     let mut path = OsString::new();
     let clients = super::client_programs::folders()?.map(Ok);
-    for folder in TOOLS.iter().map(DeploymentTool::folder).chain(clients).chain([servers_folder()])
-    {
+    let tools = TOOLS.iter().chain(&LONG_TOOLS).map(DeploymentTool::folder);
+    for folder in tools.chain(clients).chain([servers_folder()]) {
         path.push(folder?.join("bin"));
         path.push(":");
     }

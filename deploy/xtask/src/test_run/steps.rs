@@ -136,6 +136,7 @@ pub(crate) fn cargo(
     // Pass the tools' folders in a separate variable, because changing `PATH` itself could make
     // cargo rerun build scripts.
     command.env("SKEP_TOOLS_PATH", deployment_tools::search_path()?);
+    command.envs(std::env::current_exe().map(|own| ("SKEP_XTASK", own)));
     count_tests(command, options, counts)
 }
 
