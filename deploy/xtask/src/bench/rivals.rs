@@ -19,7 +19,7 @@ pub(super) fn programs() -> Result<PathBuf, Fault> {
         return Ok(folder);
     }
     let micromamba = packages::on_path("micromamba").ok_or_else(|| {
-        Fault::new("--rivals installs the other stores with micromamba, which is missing")
+        Fault::new("the other stores are installed with micromamba, which is missing")
     })?;
     let mut command = Command::new(micromamba);
     command.args("create --yes --quiet --override-channels --channel conda-forge".split(' '));
