@@ -15,8 +15,11 @@
 //!
 //! **Invariants.** A read id covers all that any replica had applied when the read began, and is
 //! committed. No committed entry is replaced, which checks the model's own Raft.
+//!
+//! [`requests`] builds on this result, with rounds that overlap and read ids that are kept.
 
 mod group;
+pub mod requests;
 
 use group::{Budget, Group, REPLICAS, Replica, Set, Step, Vote, require};
 use stateright::{Model, Property};
