@@ -174,10 +174,13 @@ pub const READERS_TURNS_MAX: usize = 8;
 /// The maximum number of readers waiting for a node's next read round.
 pub const ROUND_READERS_MAX: usize = 4 * WAITING_READERS_MAX;
 
-/// The time after which a read round passes its remaining readers on.
+/// The maximum number of read rounds in flight on a slow network.
+pub(crate) const ROUNDS_IN_FLIGHT_MAX: u8 = 4;
+
+/// The time beyond two usual round trips after which a read round passes its readers on.
 pub const ROUND_DEADLINE: Duration = Duration::from_millis(50);
 
-/// The time from which a reply in a round counts as slow.
+/// The time beyond two usual round trips from which a reply in a round counts as slow.
 pub const ROUND_REPLY_SLOW: Duration = Duration::from_millis(10);
 
 /// The number of slow replies in a row after which rounds avoid a node.

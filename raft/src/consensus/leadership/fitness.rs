@@ -20,9 +20,10 @@ use std::time::Duration;
 use skep_placement::ids::NodeId;
 use tokio::time::Instant;
 
-use self::slow_link::{RoundTrips, lower_median};
+use self::slow_link::RoundTrips;
 use self::view::{FitnessView, PeerView};
 use crate::consensus::replica::config;
+use crate::consensus::transport::latency::lower_median;
 use crate::options::MetadataOptions;
 use crate::wire::raft::v1::FitnessReport;
 

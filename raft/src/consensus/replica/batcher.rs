@@ -28,6 +28,7 @@ use crate::consensus::leadership::cluster_time;
 use crate::consensus::leadership::recent_writes::LargeWrite;
 use crate::consensus::limits;
 use crate::consensus::requests::queue_room::{QueuePlace, QueueRoom};
+use crate::consensus::transport::line::Lines;
 use crate::fair_share::FairShares;
 use crate::metrics as names;
 use crate::types::{Proposal as EntryData, Raft, TypeConfig};
@@ -69,6 +70,7 @@ pub(crate) struct Packer {
     raft: Raft<StateMachine>,
     stamps: Stamps,
     shares: FairShares,
+    lines: Arc<Lines>,
     label: Arc<str>,
     /// The series are registered with the first entry, so only a leader has them.
     series: Option<EntrySeries>,
@@ -102,11 +104,20 @@ pub(crate) fn batcher(
     raft: Raft<StateMachine>,
     stamps: Stamps,
     shares: &FairShares,
+    lines: &Arc<Lines>,
     label: Arc<str>,
 ) -> (Batcher, Packer) {
     let (sender, queue) = mpsc::channel(limits::WAITING_COMMANDS_MAX);
     let room = QueueRoom::default();
-    let packer = Packer { queue, raft, stamps, shares: shares.clone(), label, series: None };
+    let packer = Packer {
+        queue,
+        raft,
+        stamps,
+        shares: shares.clone(),
+        lines: Arc::clone(lines),
+        label,
+        series: None,
+    };
     (Batcher { queue: sender, room }, packer)
 }
 
@@ -161,8 +172,10 @@ impl Packer {
                 let data = EntryData { payload: encode_entry_with(&batch, &proposals, bytes) };
                 let callers = taken.into_iter().map(|it| (it.answer, it.room)).collect();
                 let proposing = propose_entry(self.raft.clone(), data, callers);
-                in_flight
-                    .push(proposing.map(move |it| (it, gather_time(commands, began.elapsed()))));
+                // Time on a slow network is no sign of load.
+                let delay = self.lines.latencies.least_delay().unwrap_or_default();
+                let gather = move || gather_time(commands, began.elapsed().saturating_sub(delay));
+                in_flight.push(proposing.map(move |it| (it, gather())));
                 continue;
             }
             tokio::select! {

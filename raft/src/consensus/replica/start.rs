@@ -72,7 +72,8 @@ pub(crate) async fn start_replica(
         .await
         .map_err(|error| wrong(error.to_string()))?;
     let stamps = Stamps { clocks: Arc::clone(&context.clocks), state: Arc::clone(&state) };
-    let (batcher, packer) = batcher(raft.clone(), stamps, &context.shares, Arc::clone(&label));
+    let (batcher, packer) =
+        batcher(raft.clone(), stamps, &context.shares, &context.lines, Arc::clone(&label));
     let (read_ids, fetcher) = read_ids(Arc::clone(context), group, raft.clone(), &label);
     let replica = Arc::new(Replica {
         group,

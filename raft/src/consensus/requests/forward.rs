@@ -2,7 +2,7 @@
 //! commands in it. [`super::forwarder`] makes the calls.
 //!
 //! Commands that arrive while a call is in flight wait for the next call, unless they already form
-//! a large batch.
+//! a large batch, or the leader is distant.
 //!
 //! Invariant: a command is reported as not proposed only if it certainly did not reach the leader.
 //! A caller that times out before its command is sent withdraws the command.
@@ -10,6 +10,7 @@
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use prost::Message;
 use skep_metadata::wire::meta::v1::Proposal;
@@ -124,6 +125,8 @@ impl Forwards {
 pub(super) struct Lane {
     pub(super) waiting: VecDeque<QueuedForward>,
     pub(super) calls: Arc<Semaphore>,
+    /// The time from which a small call may overlap the last one, if the leader is distant.
+    overlaps_from: Option<Instant>,
 }
 
 impl Default for Lane {
@@ -131,6 +134,7 @@ impl Default for Lane {
         Self {
             waiting: VecDeque::new(),
             calls: Arc::new(Semaphore::new(limits::FORWARDS_IN_FLIGHT_MAX)),
+            overlaps_from: None,
         }
     }
 }
@@ -141,9 +145,22 @@ impl Lane {
         let is_idle = self.calls.available_permits() == limits::FORWARDS_IN_FLIGHT_MAX;
         !self.waiting.is_empty()
             && (is_idle
+                || self.due_at().is_some_and(|due| due <= Instant::now())
                 || limits::justifies_parallel_send(
                     self.waiting.iter().map(|waiting| waiting.bytes),
                 ))
+    }
+
+    /// Notes that a call begins. `delay` is the round-trip time to a leader that is distant.
+    pub(super) fn note_call(&mut self, delay: Option<Duration>) {
+        // A call takes two round trips, over which this spreads the four that may be in flight.
+        self.overlaps_from = delay.map(|delay| Instant::now() + delay / 2);
+    }
+
+    /// Returns the time at which the waiting commands leave even if no call has ended.
+    pub(super) fn due_at(&self) -> Option<Instant> {
+        self.overlaps_from
+            .filter(|_| !self.waiting.is_empty() && self.calls.available_permits() > 0)
     }
 
     /// Takes as many commands as fit into one call, skipping those whose callers have given up.
@@ -276,5 +293,25 @@ mod tests {
         let _all = forwards.room.take(&Proposal::default(), limits::WAITING_BYTES_MAX);
         let sent = forwards.send(LEADER, Box::default(), Instant::now()).await;
         assert_eq!(sent, Err(ForwardError::Busy));
+    }
+
+    #[tokio::test]
+    async fn small_calls_overlap_only_on_their_way_to_a_distant_leader() {
+        let calls_for_ten_commands = |delay| {
+            let mut lane = Lane::default();
+            let mut calls = Vec::new();
+            for _ in 0..10 {
+                lane.waiting.push_back(waiting(1).0);
+                if lane.should_send() {
+                    calls.push(Arc::clone(&lane.calls).try_acquire_owned().unwrap());
+                    lane.take();
+                    lane.note_call(delay);
+                }
+            }
+            calls.len()
+        };
+        assert_eq!(calls_for_ten_commands(None), 1);
+        assert_eq!(calls_for_ten_commands(Some(Duration::from_secs(3_600))), 1, "not due yet");
+        assert_eq!(calls_for_ten_commands(Some(Duration::ZERO)), limits::FORWARDS_IN_FLIGHT_MAX);
     }
 }

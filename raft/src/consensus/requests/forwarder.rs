@@ -6,12 +6,13 @@ use std::collections::BTreeMap;
 use std::error::Error;
 use std::sync::Arc;
 
+use futures_util::future::OptionFuture;
 use prost::Message;
 use skep_metadata::wire::meta::v1::Proposal;
 use skep_placement::ids::RaftId;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::task::JoinSet;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep_until};
 
 use super::forward::{Destination, ForwardError, Lane, QueuedForward};
 use crate::consensus::context::Context;
@@ -28,10 +29,12 @@ pub(crate) async fn run(context: Arc<Context>) {
     let mut calls = JoinSet::new();
     let mut stop = context.stop.subscribe();
     loop {
+        let due_at = lanes.values().filter_map(Lane::due_at).min();
         tokio::select! {
             biased;
             _ = stop.wait_for(|stop| *stop) => return,
             Some(_ended) = calls.join_next() => {}
+            Some(()) = OptionFuture::from(due_at.map(sleep_until)) => {}
             next = queue.recv() => match next {
                 Some(next) => lanes.entry(next.destination).or_default().waiting.push_back(next),
                 None => return,
@@ -47,6 +50,7 @@ pub(crate) async fn run(context: Arc<Context>) {
                 let Ok(permit) = Arc::clone(&lane.calls).try_acquire_owned() else { break };
                 let taken = lane.take();
                 if !taken.is_empty() {
+                    lane.note_call(context.lines.latencies.delay_to(destination.node));
                     calls.spawn(send_batch(Arc::clone(&context), *destination, taken, permit));
                 }
             }
@@ -123,6 +127,7 @@ async fn call(
         let mut client = client
             .max_decoding_message_size(limits::MESSAGE_BYTES_MAX)
             .max_encoding_message_size(limits::MESSAGE_BYTES_MAX);
+        context.lines.counts.propose.increment(1);
         client.propose(request).await.map(tonic::Response::into_inner)
     };
     // Limit the attempt, so that a dead leader leaves time to retry with its successor.

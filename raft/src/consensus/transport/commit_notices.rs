@@ -8,6 +8,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
 
 use futures_util::stream::{self, BoxStream, Fuse};
 use futures_util::{Stream, StreamExt};
@@ -20,6 +21,12 @@ use crate::consensus::limits;
 use crate::types::TypeConfig;
 
 type Append = AppendEntriesRequest<TypeConfig>;
+
+/// The round trips that a notice to a distant follower waits. Once sent, it holds up the next entry
+/// for one, and a client's next write arrives within this many.
+const WAITED_ROUND_TRIPS: u32 = 4;
+/// The longest that a notice waits.
+const WAIT_MAX: Duration = Duration::from_millis(100);
 
 /// The highest read id that a leader has given to each node.
 #[derive(Debug, Default)]
@@ -36,12 +43,19 @@ impl CommitNotices {
     }
 
     /// Returns the appends for `node` without the notices that a later append has replaced.
-    pub(super) fn thin_out<S>(&self, node: NodeId, appends: S) -> BoxStream<'static, Append>
+    /// `delay` returns the round-trip time to the node, if it is distant.
+    pub(super) fn thin_out<S>(
+        &self,
+        node: NodeId,
+        appends: S,
+        delay: impl Fn() -> Option<Duration> + Send + 'static,
+    ) -> BoxStream<'static, Append>
     where
         S: Stream<Item = Append> + Send + Unpin + 'static,
     {
         let demanded = self.of(node).subscribe();
-        let queue = AppendQueue { appends: appends.fuse(), demanded, told: None };
+        let queue =
+            AppendQueue { appends: appends.fuse(), demanded, told: None, delay: Box::new(delay) };
         Box::pin(stream::unfold(queue, |mut queue| async move {
             let append = queue.next_to_send().await?;
             queue.told = append.leader_commit.map(|committed| committed.index);
@@ -60,6 +74,7 @@ struct AppendQueue<S> {
     demanded: watch::Receiver<u64>,
     /// The commit index in the last append that was sent.
     told: Option<u64>,
+    delay: Box<dyn Fn() -> Option<Duration> + Send>,
 }
 
 impl<S: Stream<Item = Append> + Unpin> AppendQueue<S> {
@@ -67,7 +82,8 @@ impl<S: Stream<Item = Append> + Unpin> AppendQueue<S> {
         let mut append = self.appends.next().await?;
         // The first append of a stream is a heartbeat or a probe, whose reply the leader needs.
         let Some(told) = self.told else { return Some(append) };
-        let until = Instant::now() + limits::COMMIT_NOTICE_DELAY;
+        let wait = (self.delay)().unwrap_or_default() * WAITED_ROUND_TRIPS;
+        let until = Instant::now() + wait.clamp(limits::COMMIT_NOTICE_DELAY, WAIT_MAX);
         while append.entries.is_empty() {
             let later = tokio::select! {
                 biased;
@@ -108,7 +124,8 @@ mod tests {
     async fn a_notice_is_replaced_by_entries_or_sent_for_a_reader() {
         let notices = CommitNotices::default();
         let appends = [append(1, 0), append(1, 1), append(2, 0), append(2, 1), append(3, 0)];
-        let mut sent = notices.thin_out(NODE, stream::iter(appends).chain(stream::pending()));
+        let mut sent =
+            notices.thin_out(NODE, stream::iter(appends).chain(stream::pending()), || None);
         let mut next = || Some(sent.next().now_or_never()??.entries.len());
         assert_eq!([next(), next(), next(), next()], [Some(0), Some(1), Some(1), None]);
         notices.demand(NODE, 2);
@@ -122,7 +139,7 @@ mod tests {
     async fn the_last_notice_is_sent_without_a_reader() {
         let notices = CommitNotices::default();
         let appends = stream::iter([append(1, 1), append(2, 0)]).chain(stream::pending());
-        let last = notices.thin_out(NODE, appends).skip(1).next().await.unwrap();
+        let last = notices.thin_out(NODE, appends, || None).skip(1).next().await.unwrap();
         assert_eq!(last.leader_commit.unwrap().index, 2);
     }
 }

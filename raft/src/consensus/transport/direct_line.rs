@@ -45,7 +45,7 @@ pub(super) async fn drive(
             }
         }
     };
-    let writing = write_messages(sink, ReceiverStream::new(calls), is_heartbeat).boxed();
+    let writing = write_messages(sink, ReceiverStream::new(calls), comes_in_bursts).boxed();
     // The peer refuses an empty call, which shows that it is alive.
     let ping = || drop(pings.try_send(Call { number: PING_NUMBER, ..Call::default() }));
     tokio::select! {
@@ -96,8 +96,13 @@ async fn wait_for_silence(silent_checks: &AtomicU32, interval: Duration, ping: i
     }
 }
 
-fn is_heartbeat(call: &Call) -> bool {
-    matches!(&call.what, Some(call::What::Append(append)) if append.entries.is_empty())
+/// Returns true for heartbeats, which share a timer, and for lookups, which share a read round.
+fn comes_in_bursts(call: &Call) -> bool {
+    match &call.what {
+        Some(call::What::Append(append)) => append.entries.is_empty(),
+        Some(call::What::Lookup(_)) => true,
+        _ => false,
+    }
 }
 
 fn answers_append(reply: &CallReply) -> bool {
@@ -124,5 +129,20 @@ mod tests {
         };
         wait_for_silence(&silent_checks, Duration::ZERO, answer_five).await;
         assert_eq!(pings.get(), 5 + limits::LINE_SILENT_INTERVALS_MAX - 1);
+    }
+
+    #[tokio::test]
+    async fn lookups_share_a_write_although_the_first_wakes_the_line() {
+        let (near, far) = tokio::io::duplex(4_096);
+        let (sender, calls) = mpsc::channel(8);
+        let mut line = Box::pin(drive(Box::new(near), calls, &sender, |_reply| Ok(())));
+        let mut reader = MessageReader::new(far);
+        let lookup = Call { what: Some(call::What::Lookup("a".into())), ..Call::default() };
+        let written = [1, 7].map(|added| {
+            (0..added).for_each(|_| sender.try_send(lookup.clone()).unwrap());
+            assert!(line.as_mut().now_or_never().is_none());
+            std::iter::from_fn(|| reader.read::<Call>().now_or_never()?.ok()).count()
+        });
+        assert_eq!(written, [0, 8]);
     }
 }

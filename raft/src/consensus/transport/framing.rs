@@ -11,6 +11,7 @@ use prost::Message;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 use crate::consensus::limits;
+use crate::metrics::PEER_SENDS_TOTAL;
 
 const PREFIX_BYTES: usize = size_of::<u32>();
 
@@ -64,6 +65,7 @@ pub(super) async fn write_messages<M: Message>(
     comes_in_bursts: fn(&M) -> bool,
 ) -> io::Result<()> {
     let (mut messages, mut buffer) = (messages.fuse(), Vec::new());
+    let sends = metrics::counter!(PEER_SENDS_TOTAL);
     while let Some(first) = messages.next().await {
         encode(&first, &mut buffer)?;
         if comes_in_bursts(&first) {
@@ -76,6 +78,7 @@ pub(super) async fn write_messages<M: Message>(
         }
         sink.write_all(&buffer).await?;
         sink.flush().await?;
+        sends.increment(1);
         buffer.clear();
         buffer.shrink_to(2 * limits::LINE_CALL_BYTES_MAX);
     }

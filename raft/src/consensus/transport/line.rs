@@ -16,10 +16,13 @@ use bytes::Bytes;
 use skep_placement::ids::NodeId;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Status};
 
+use super::call_counts::CallCounts;
 use super::direct_line;
+use super::latency::Latencies;
 use super::progress::ProgressLedger;
 use crate::consensus::limits;
 use crate::options::Peers;
@@ -33,6 +36,8 @@ use crate::wire::raft::v1::{
 /// The open lines to other nodes, and the queue of lines to open.
 pub(crate) struct Lines {
     pub(crate) progress: ProgressLedger,
+    pub(crate) latencies: Latencies,
+    pub(crate) counts: CallCounts,
     peers: Arc<dyn Peers>,
     open: Mutex<BTreeMap<LineKey, Arc<Line>>>,
     opening: mpsc::Sender<PendingLine>,
@@ -66,7 +71,15 @@ type LineReplySender = oneshot::Sender<Result<call_reply::What, Status>>;
 impl Lines {
     pub(crate) fn new(peers: Arc<dyn Peers>, progress: ProgressLedger) -> Self {
         let (opening, taken) = mpsc::channel(limits::LINES_OPENING_MAX);
-        Self { progress, peers, open: Mutex::default(), opening, taken: Mutex::new(Some(taken)) }
+        Self {
+            progress,
+            latencies: Latencies::default(),
+            counts: CallCounts::register(),
+            peers,
+            open: Mutex::default(),
+            opening,
+            taken: Mutex::new(Some(taken)),
+        }
     }
 
     /// Sends a small append and waits for its reply.
@@ -169,12 +182,20 @@ impl Lines {
         let key = LineKey { node, is_for_lookups: matches!(what, call::What::Lookup(_)) };
         let (line, number, reply) = self.register(key)?;
         let _registered = CallGuard { line: &line, number };
+        self.counts.of(&what).increment(1);
+        let is_answered_at_once = matches!(what, call::What::Standings(_) | call::What::Fitness(_));
+        // The first call also waits for the handshake.
+        let asked_at = (is_answered_at_once && number > 0).then(Instant::now);
         let call = Call { number, what: Some(what), progress: Some(self.progress.own()) };
         // Sending fails if the line closes, but closing also answers this call.
         let _ended = line.calls.send(call).await;
-        match reply.await.unwrap_or_else(|_dropped| {
+        let reply = reply.await.unwrap_or_else(|_dropped| {
             Err(Status::unavailable("the stream to the other node is closed"))
-        })? {
+        })?;
+        if let Some(asked_at) = asked_at {
+            self.latencies.record(node, asked_at, Instant::now());
+        }
+        match reply {
             call_reply::What::Refused(refusal) => Err(Status::new(
                 Code::from_i32(i32::try_from(refusal.code).unwrap_or_default()),
                 refusal.message,

@@ -179,6 +179,7 @@ impl RaftNetworkV2<TypeConfig> for MemberClient {
             }
             let mut client =
                 self.client().map_err(|error| Status::unavailable(error.to_string()))?;
+            self.context.lines.counts.append.increment(1);
             Box::pin(client.append(request)).await
         };
         let reply = self.call(RPCTypes::AppendEntries, timeout_of(&option, bytes), sent).await?;
@@ -199,8 +200,11 @@ impl RaftNetworkV2<TypeConfig> for MemberClient {
     {
         // Nodes act on the system group's changes without reading, so they hear of them at once.
         let replica = self.context.replica(self.group).filter(|it| it.group != GroupId::SYSTEM);
+        let lines = Arc::clone(&self.context.lines);
+        let node = self.node;
+        let delay = move || lines.latencies.delay_to(node);
         let appends: BoxStream<'static, AppendEntriesRequest<TypeConfig>> = match replica {
-            Some(replica) => replica.commit_notices.thin_out(self.node, input),
+            Some(replica) => replica.commit_notices.thin_out(node, input, delay),
             None => Box::pin(input),
         };
         stream_append_sequential::<TypeConfig, _, _>(self, appends, option)

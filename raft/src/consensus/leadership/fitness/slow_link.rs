@@ -6,6 +6,8 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use crate::consensus::transport::latency::lower_median;
+
 /// A shorter delay is taken for a burst.
 const NOTICED_AFTER: Duration = Duration::from_millis(1_500);
 /// A link recovers once its node stops leading. That alone must not bring the groups back at once.
@@ -24,13 +26,6 @@ impl RoundTrips {
     pub(super) fn usual(&self) -> Duration {
         lower_median(self.0)
     }
-}
-
-/// Returns the shorter of two times, so that one slow peer is not held against this node.
-pub(super) fn lower_median(times: impl IntoIterator<Item = Duration>) -> Duration {
-    let mut times = Vec::from_iter(times);
-    times.sort_unstable();
-    times.get(times.len().saturating_sub(1) / 2).copied().unwrap_or_default()
 }
 
 /// A verdict that comes quickly and ends slowly.

@@ -25,8 +25,9 @@ impl AvoidedNodes {
     }
 
     /// Records a reply. A busy node is sometimes slow, but a distant one always is.
-    pub(super) fn record_reply(&mut self, node: NodeId, asked_at: Instant, now: Instant) {
-        if now < asked_at + limits::ROUND_REPLY_SLOW {
+    /// `due_at` allows for the time that the other peers take.
+    pub(super) fn record_reply(&mut self, node: NodeId, due_at: Instant, now: Instant) {
+        if now < due_at + limits::ROUND_REPLY_SLOW {
             self.0.remove(&node);
             return;
         }
@@ -37,8 +38,11 @@ impl AvoidedNodes {
         }
     }
 
-    /// Avoids a node for twice as long as the last time.
+    /// Avoids a node for twice as long as the last time. Rounds that overlap count as one.
     pub(super) fn record_failure(&mut self, node: NodeId, now: Instant) {
+        if self.contains(node, now) {
+            return;
+        }
         let lapses = self.0.entry(node).or_default();
         lapses.pause = (lapses.pause * 2).clamp(limits::ROUND_DEADLINE, limits::NODE_AVOIDED_MAX);
         lapses.avoided_until = Some(now + lapses.pause);
@@ -60,7 +64,9 @@ mod tests {
         let later = now + limits::ROUND_DEADLINE;
         assert!(avoided.contains(node, now) && !avoided.contains(node, later));
         avoided.record_failure(node, now);
-        assert!(avoided.contains(node, later));
+        assert!(!avoided.contains(node, later), "an overlapping round saw the same lapse");
+        avoided.record_failure(node, later);
+        assert!(avoided.contains(node, later + limits::ROUND_DEADLINE));
         avoided.record_reply(node, now, now);
         assert!(!avoided.contains(node, now));
     }

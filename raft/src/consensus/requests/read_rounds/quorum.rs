@@ -84,6 +84,11 @@ impl Tally {
         let (holder, furthest) = backers.rev().max_by_key(|(_, it)| it.committed)?;
         Some(ReadId { index: furthest.committed, holder: Some(*holder) })
     }
+
+    /// Returns the nodes that know that `index` is committed.
+    pub(super) fn holders(&self, index: u64) -> impl Iterator<Item = NodeId> {
+        self.0.iter().filter(move |(_, it)| it.committed >= index).map(|(node, _)| *node)
+    }
 }
 
 #[cfg(test)]
