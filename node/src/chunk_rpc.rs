@@ -5,6 +5,7 @@
 //! error, never the bytes of another shard. Every call has a deadline.
 
 pub mod client;
+mod pool;
 pub mod server;
 
 use std::fmt;

@@ -38,6 +38,7 @@ mod moving;
 mod offsite;
 mod operator;
 mod overlaps;
+mod peer_calls;
 mod people_commands;
 mod power;
 mod programs;

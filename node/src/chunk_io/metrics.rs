@@ -26,6 +26,8 @@ pub const SCRUBBED_SHARDS: &str = "skep_scrub_shards_total";
 pub const DAMAGED_SHARDS: &str = "skep_damaged_shards_total";
 /// Chunks whose shards passed their checksums but did not decode to the expected hash.
 pub const WRONG_CHUNKS: &str = "skep_wrong_chunks_total";
+/// Connections for shards that this node has opened.
+pub(crate) const CONNECTIONS_OPENED: &str = "skep_shard_connections_opened_total";
 
 /// Registers the help texts.
 pub fn describe() {
@@ -59,6 +61,7 @@ pub fn describe() {
         WRONG_CHUNKS,
         "chunks whose shards passed their checksums but did not match the chunk's hash"
     );
+    metrics::describe_counter!(CONNECTIONS_OPENED, "connections for shards that this node opened");
     metrics::describe_counter!(SCRUBBED_SHARDS, "shards checked by the scrub, by result");
     metrics::describe_counter!(DAMAGED_SHARDS, "shards that readers found damaged or absent");
 }

@@ -4,30 +4,30 @@
 //! Invariant: a connection returns to the pool only after a complete reply was read. A timeout or
 //! error closes it, so a late reply is never matched with the next request.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::io;
 use std::ops::Range;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use skep_placement::checksum::verify_blocks;
 use skep_placement::ids::{ChunkId, DatasourceId, DeviceId, InstanceId, NodeId, Revision};
+use skep_raft::metrics::PEER_CALLS_TOTAL;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout, timeout_at};
 
 use super::frame::{read_frame, write_frame};
 use super::messages::{header_from_wire, header_to_wire, instance_to_wire, name_to_wire};
+use super::pool::{ConnectionPools, Offer};
 use super::server::LocalDevices;
 use super::wire::request::What;
 use super::wire::{self, Reply, Request, Status};
 use super::{NodeReport, ShardTransport, TransportError};
+use crate::chunk_io::metrics::CONNECTIONS_OPENED;
 use crate::device_store::{BlockCheck, ShardBlocks, ShardHeader, ShardKey, ShardRecord};
 
-/// Idle connections kept for each node.
-const IDLE_CONNECTIONS_MAX: usize = 32;
 /// The timeout for connecting to a node.
 const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
 /// The timeout for a shard request.
@@ -54,14 +54,13 @@ pub trait DeviceDirectory: Send + Sync + fmt::Debug {
     fn node_of(&self, device: DeviceId) -> Option<NodeId>;
 }
 
-type Idle = BTreeMap<NodeId, Vec<Box<dyn ShardStream>>>;
-
 /// The [`ShardTransport`] for local and remote devices.
 pub struct ShardClient {
     local: LocalDevices,
     directory: Arc<dyn DeviceDirectory>,
     dialer: Arc<dyn ShardDialer>,
-    idle: Mutex<Idle>,
+    pools: ConnectionPools<Box<dyn ShardStream>>,
+    calls: metrics::Counter,
 }
 
 impl fmt::Debug for ShardClient {
@@ -77,7 +76,8 @@ impl ShardClient {
         directory: Arc<dyn DeviceDirectory>,
         dialer: Arc<dyn ShardDialer>,
     ) -> Self {
-        Self { local, directory, dialer, idle: Mutex::new(Idle::new()) }
+        let calls = metrics::counter!(PEER_CALLS_TOTAL, "kind" => "shard");
+        Self { local, directory, dialer, pools: ConnectionPools::new(), calls }
     }
 
     /// Asks the node of a device to repair a chunk. Returns false if the device is local, or if the
@@ -96,18 +96,6 @@ impl ShardClient {
         answer.is_ok_and(|(reply, _empty)| reply.status() == Status::Ok)
     }
 
-    fn take_idle(&self, node: NodeId) -> Option<Box<dyn ShardStream>> {
-        self.idle.lock().unwrap_or_else(PoisonError::into_inner).get_mut(&node)?.pop()
-    }
-
-    fn keep(&self, node: NodeId, stream: Box<dyn ShardStream>) {
-        let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
-        let streams = idle.entry(node).or_default();
-        if streams.len() < IDLE_CONNECTIONS_MAX {
-            streams.push(stream);
-        }
-    }
-
     async fn call(
         &self,
         node: NodeId,
@@ -117,21 +105,33 @@ impl ShardClient {
     ) -> Result<(Reply, Bytes), TransportError> {
         let request = Request { to_node: node.0, what: Some(what) };
         let unreachable = |why: String| TransportError::Unreachable { node, why };
-        // The peer may have closed an idle connection. All shard requests are idempotent, so retry
-        // once on a new connection.
-        if let Some(stream) = self.take_idle(node) {
-            match timeout(limit, exchange(stream, &request, payload)).await {
-                Ok(Ok((stream, reply, bytes))) => {
-                    self.keep(node, stream);
-                    return Ok((reply, bytes));
+        self.calls.increment(1);
+        let pool = self.pools.of(node);
+        let mut began = Instant::now();
+        let turn = match pool.take().await {
+            Offer::Dial(turn) => turn,
+            Offer::Idle(stream) => {
+                match timeout(limit, exchange(stream, &request, payload)).await {
+                    Ok(Ok((stream, reply, bytes))) => {
+                        self.pools.keep(&pool, stream, Instant::now());
+                        return Ok((reply, bytes));
+                    }
+                    // The peer may have closed an idle connection. All shard requests are
+                    // idempotent, so retry once on a new connection.
+                    Ok(Err(_stale)) => {
+                        pool.close_all();
+                        began = Instant::now();
+                        None
+                    }
+                    Err(_elapsed) => {
+                        pool.close_surplus();
+                        return Err(unreachable(format!("no answer in {limit:?}")));
+                    }
                 }
-                Ok(Err(_stale)) => {
-                    self.idle.lock().unwrap_or_else(PoisonError::into_inner).remove(&node);
-                }
-                Err(_elapsed) => return Err(unreachable(format!("no answer in {limit:?}"))),
             }
-        }
-        let dialled = timeout(DIAL_TIMEOUT.min(limit), self.dialer.dial(node)).await;
+        };
+        let dialled = timeout_at(began + DIAL_TIMEOUT.min(limit), self.dialer.dial(node)).await;
+        drop(turn);
         let stream = match dialled {
             Ok(Ok(stream)) => stream,
             Ok(Err(error)) => return Err(unreachable(error.to_string())),
@@ -139,9 +139,10 @@ impl ShardClient {
                 return Err(unreachable(format!("no connection in {:?}", DIAL_TIMEOUT.min(limit))));
             }
         };
+        metrics::counter!(CONNECTIONS_OPENED).increment(1);
         match timeout(limit, exchange(stream, &request, payload)).await {
             Ok(Ok((stream, reply, bytes))) => {
-                self.keep(node, stream);
+                self.pools.keep(&pool, stream, Instant::now());
                 Ok((reply, bytes))
             }
             Ok(Err(error)) => Err(unreachable(error.to_string())),
