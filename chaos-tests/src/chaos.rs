@@ -4,6 +4,7 @@
 //! while one to four faults overlap. The faults then end, and the oracle gives its verdict. In a
 //! *liveness run*, the cluster is also judged while the fault of a single node lasts.
 
+pub mod delay_proxy;
 mod faults;
 pub mod history;
 mod liveness;

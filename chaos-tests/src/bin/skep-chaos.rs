@@ -4,10 +4,14 @@ use std::process::ExitCode;
 
 use skep_chaos_tests::chaos::options::RunnerOptions;
 use skep_chaos_tests::chaos::sandbox::Sandbox;
-use skep_chaos_tests::chaos::{run_with, say};
+use skep_chaos_tests::chaos::{delay_proxy, run_with, say};
 
 #[tokio::main]
 async fn main() -> ExitCode {
+    if let Err(error) = delay_proxy::serve_if_asked().await {
+        say(&format!("error: the proxy of a node: {error}"));
+        return ExitCode::FAILURE;
+    }
     let options = RunnerOptions::parse_from(std::env::args_os());
     let has_passed = match Sandbox::entered() {
         Some(sandbox) => run_with(options, &sandbox).await,

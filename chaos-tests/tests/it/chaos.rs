@@ -31,10 +31,20 @@ async fn run_chaos(line: &str, environment: &[(&str, &str)]) -> (bool, String) {
 
 #[tokio::test]
 async fn a_fixed_set_of_runs_passes() {
-    // The first run of this seed kills a node during a partition.
-    let short = "--seed 1 --runs 1 --fault kill,partition,one-way-partition";
+    // The first run of this seed kills a node during a partition. The delay makes rounds overlap.
+    let short = "--seed 1 --runs 1 --delay 20 --fault kill,partition,one-way-partition";
     let long = "--seed 1 --liveness none";
     let (has_passed, report) = run_chaos(if is_long_run() { long } else { short }, &[]).await;
+    assert!(has_passed, "{report}");
+}
+
+#[tokio::test]
+async fn a_slow_network_shows_no_stale_file_or_right() {
+    if is_short_run("a_slow_network_shows_no_stale_file_or_right") {
+        return;
+    }
+    let line = "--seed 2 --delay 20 --liveness none --fault kill,pause,partition,partial-partition";
+    let (has_passed, report) = run_chaos(line, &[]).await;
     assert!(has_passed, "{report}");
 }
 
@@ -147,7 +157,7 @@ fn the_printed_command_repeats_the_plan() {
 #[test]
 fn the_printed_command_keeps_gray_failures_and_the_choice_of_liveness_runs() {
     let line = "cargo xtask chaos --seed 7 --runs 2 --series 2 --operations 9 --nodes 3 \
-                --liveness all --fault hung-disk,kill";
+                --delay 20 --liveness all --fault hung-disk,kill";
     assert_eq!(RunnerOptions::parse_from(line.split(' ').skip(2)).repeating_command(7, 2), line);
 }
 

@@ -3,11 +3,14 @@
 //! The configuration and the log are on neither disk, so that they survive every fault.
 
 use std::fs;
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
+use std::time::Duration;
 
 use rustix::process::Signal;
 
+use crate::chaos::delay_proxy::{DelayProxy, Route};
 use crate::chaos::name_servers::DOMAIN;
 use crate::chaos::network::{Bridge, NodeNetwork};
 use crate::chaos::sandbox::Sandbox;
@@ -52,6 +55,7 @@ pub(crate) struct Host {
     pub(crate) frozen_disk: Option<FrozenDisk>,
     /// The working directory of the node and of its commands.
     pub(crate) folder: PathBuf,
+    _proxy: Option<DelayProxy>,
     network: Option<NodeNetwork>,
     faketime_library: Option<PathBuf>,
     slow_sync_library: Option<PathBuf>,
@@ -63,6 +67,7 @@ impl Host {
         sandbox: &Sandbox,
         bridge: Option<&Bridge>,
         number: usize,
+        delay: Option<Duration>,
     ) -> Result<Self, String> {
         let name = format!("n{number}");
         let folder = sandbox.folder.join(&name);
@@ -73,16 +78,26 @@ impl Host {
         let network = bridge.map(|bridge| bridge.connect(&folder, number)).transpose()?;
         let (address, port) = match &network {
             Some(network) => (network.address.as_str(), 7_000),
-            None => ("127.0.0.1", free_ports(2)),
+            None => ("127.0.0.1", free_ports(3)),
         };
         let rpc_port = port + 1;
-        let advertise =
-            if sandbox.has_names { format!("{name}.{DOMAIN}:{rpc_port}") } else { String::new() };
+        let listen_port = rpc_port + u16::from(delay.is_some());
+        let start_proxy = |round_trip| {
+            let at = |port: u16| format!("{address}:{port}").parse::<SocketAddr>().map_err(text);
+            let route = Route { listen: at(rpc_port)?, target: at(listen_port)?, round_trip };
+            DelayProxy::start(launcher(network.as_ref()), route)
+        };
+        let proxy = delay.map(start_proxy).transpose()?;
+        let advertise = if sandbox.has_names {
+            format!("{name}.{DOMAIN}:{rpc_port}")
+        } else {
+            format!("{address}:{rpc_port}")
+        };
         let config = format!(
             "[node]\nname = \"{name}\"\ndata_dir = \"system/node\"\n\
              master_key_file = \"master.key\"\n[[device]]\npath = \"storage/device\"\n\
              [api]\nlisten = \"{address}:{port}\"\ninsecure_http = true\n\
-             [rpc]\nlisten = \"{address}:{rpc_port}\"\nadvertise = \"{advertise}\"\n{SETTINGS}"
+             [rpc]\nlisten = \"{address}:{listen_port}\"\nadvertise = \"{advertise}\"\n{SETTINGS}"
         );
         fs::write(folder.join("skep.toml"), config).map_err(text)?;
         let client = Client::new(&format!("http://{address}:{port}"), "admin", PASSWORD);
@@ -94,6 +109,7 @@ impl Host {
             disks,
             frozen_disk: None,
             folder,
+            _proxy: proxy,
             network,
             faketime_library,
             slow_sync_library: sandbox.slow_sync_library.clone(),
@@ -218,13 +234,17 @@ impl Host {
     }
 
     fn command(&self, line: &str) -> Command {
-        let mut command =
-            self.network.as_ref().map_or_else(|| Command::new("env"), NodeNetwork::enter);
+        let mut command = launcher(self.network.as_ref());
         command.arg(std::path::absolute(skep_binary()).expect("the binary has a path"));
         command.args(line.split(' ')).arg("--config").arg(self.folder.join("skep.toml"));
         command.current_dir(&self.folder).stdin(Stdio::null());
         command
     }
+}
+
+/// Returns a command that runs its arguments in a host's network.
+fn launcher(network: Option<&NodeNetwork>) -> Command {
+    network.map_or_else(|| Command::new("env"), NodeNetwork::enter)
 }
 
 impl Drop for Host {
