@@ -2,6 +2,9 @@
 
 #[path = "consensus/agreement.rs"]
 mod agreement;
+#[cfg(feature = "rocksdb")]
+#[path = "consensus/caches.rs"]
+mod caches;
 #[path = "consensus/catch_up.rs"]
 mod catch_up;
 #[path = "consensus/clocks.rs"]

@@ -1,4 +1,4 @@
-//! Stores each group's state in its own RocksDB. All groups of a node share the block cache, write
+//! Stores each group's state in its own RocksDB. All groups of a node share the caches, write
 //! buffers and background threads.
 //!
 //! RocksDB's write-ahead log is disabled, because the Raft log serves that purpose. Each Raft entry
@@ -6,6 +6,7 @@
 //! entry is therefore never half applied**: a crash leaves the state after some complete entry,
 //! together with that entry's log id.
 
+mod caches;
 mod footprint;
 mod gaps;
 mod owned_snapshot;
@@ -19,20 +20,23 @@ use std::sync::Arc;
 use bytes::Bytes;
 use rocksdb::checkpoint::Checkpoint;
 use rocksdb::{
-    BlockBasedIndexType, BlockBasedOptions, Cache, ChecksumType, ColumnFamily,
-    ColumnFamilyDescriptor, DB, DBCompressionType, Env, ErrorKind, FlushOptions, LruCacheOptions,
-    Options, SliceTransform, WriteBatch, WriteBufferManager, WriteOptions, properties,
+    BlockBasedIndexType, BlockBasedOptions, ChecksumType, ColumnFamily, ColumnFamilyDescriptor, DB,
+    DBCompressionType, Env, ErrorKind, FlushOptions, Options, SliceTransform, WriteBatch,
+    WriteBufferManager, WriteOptions, properties,
 };
+use skep_cipher::DiskKey;
 use skep_metadata::store::{Changes, Family, ReadState, StateError, StateStore};
 
+use self::caches::ReadCaches;
 use self::owned_snapshot::OwnedSnapshot;
 
 /// The resources shared by all stores of a node. Cheap to clone.
 #[derive(Clone)]
 pub struct RocksShared {
-    cache: Cache,
+    caches: ReadCaches,
     write_buffers: WriteBufferManager,
     env: Env,
+    pub(crate) key: Option<DiskKey>,
     background_jobs: i32,
 }
 
@@ -54,17 +58,16 @@ const MEMTABLE_FILTER_RATIO: f64 = 0.002;
 const ARENA_BLOCK_BYTES: usize = 32 << 10;
 /// The number of consecutive rows in a table of which at most half may be tombstones.
 const TOMBSTONE_RUN: usize = 1 << 16;
-/// The minimum size of a block cache shard.
-const CACHE_SHARD_BYTES_MIN: usize = 32 << 20;
-/// The size of the block cache that each opened checkpoint has to itself.
-const CHECKPOINT_CACHE_BYTES: usize = 4 << 20;
-/// The maximum number of block cache shards.
-const CACHE_SHARDS_MAX: usize = 64;
+/// The largest size of the level into which flushed tables are merged. Ids are random, so each such
+/// merge rewrites most of that level, and it adds only a few MiB.
+const BASE_LEVEL_BYTES: u64 = 32 << 20;
+/// The size of the caches that each opened checkpoint has to itself.
+const CHECKPOINT_CACHE_BYTES: usize = 8 << 20;
 
 /// The sizes of the resources shared by all stores of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RocksOptions {
-    /// The block cache size in bytes. Write buffers are charged to it.
+    /// The size of the caches for blocks and for rows together, in bytes.
     pub block_cache_bytes: usize,
     /// Memory for changes that are not flushed yet, in bytes.
     pub write_buffer_bytes: usize,
@@ -76,16 +79,6 @@ impl Default for RocksOptions {
     fn default() -> Self {
         Self { block_cache_bytes: 128 << 20, write_buffer_bytes: 64 << 20, background_threads: 2 }
     }
-}
-
-/// Returns the base-2 logarithm of the number of cache shards.
-///
-/// Write buffers are charged to the cache as 256 KiB entries that land on random shards. With
-/// RocksDB's default of 2 MiB shards, they fill some shards completely, and the blocks of those
-/// shards are then read and decompressed on every access.
-fn shard_bits(cache_bytes: usize) -> i32 {
-    let shards = (cache_bytes / CACHE_SHARD_BYTES_MIN).clamp(1, CACHE_SHARDS_MAX);
-    i32::try_from(shards.ilog2()).expect("the logarithm of a small number")
 }
 
 impl fmt::Debug for RocksShared {
@@ -102,20 +95,27 @@ impl RocksShared {
     /// # Errors
     /// RocksDB cannot create its environment.
     pub fn new(options: RocksOptions) -> Result<Self, StateError> {
-        let mut cache = LruCacheOptions::default();
-        cache.set_capacity(options.block_cache_bytes);
-        cache.set_num_shard_bits(shard_bits(options.block_cache_bytes));
-        let cache = Cache::new_lru_cache_opts(&cache);
-        let write_buffers = WriteBufferManager::new_write_buffer_manager_with_cache(
-            options.write_buffer_bytes,
-            false,
-            cache.clone(),
-        );
-        let mut env = Env::new().map_err(failed)?;
+        Self::with_key(options, None)
+    }
+
+    /// Like [`Self::new`]. With a key, all stores and their checkpoints are encrypted.
+    ///
+    /// # Errors
+    /// RocksDB cannot create its environment.
+    pub fn with_key(options: RocksOptions, key: Option<DiskKey>) -> Result<Self, StateError> {
+        let caches = ReadCaches::new(options.block_cache_bytes);
+        // Write buffers are not charged to a cache, because they would empty it as they fill.
+        let write_buffers =
+            WriteBufferManager::new_write_buffer_manager(options.write_buffer_bytes, false);
+        let mut env = match &key {
+            None => Env::new().map_err(failed)?,
+            Some(key) => skep_cipher::encrypted_env(key)
+                .map_err(|error| StateError::Storage { detail: error.to_string() })?,
+        };
         let background_jobs = i32::from(options.background_threads.max(2));
         env.set_background_threads(background_jobs);
         env.set_high_priority_background_threads(1);
-        Ok(Self { cache, write_buffers, env, background_jobs })
+        Ok(Self { caches, write_buffers, env, key, background_jobs })
     }
 
     fn database_options(&self) -> Result<Options, StateError> {
@@ -125,6 +125,7 @@ impl RocksShared {
         options.create_missing_column_families(true);
         options.set_env(&self.env);
         options.set_write_buffer_manager(&self.write_buffers);
+        options.set_row_cache(&self.caches.rows);
         options.set_max_background_jobs(self.background_jobs);
         options.set_atomic_flush(true);
         options.set_paranoid_checks(true);
@@ -137,7 +138,7 @@ impl RocksShared {
 
     fn family_options(&self, family: Family) -> Result<Options, StateError> {
         let mut blocks = BlockBasedOptions::default();
-        blocks.set_block_cache(&self.cache);
+        blocks.set_block_cache(&self.caches.blocks);
         blocks.set_index_type(BlockBasedIndexType::TwoLevelIndexSearch);
         blocks.set_partition_filters(true);
         blocks.set_metadata_block_size(4 << 10);
@@ -164,6 +165,7 @@ impl RocksShared {
             // A Bloom filter on the write buffer makes those lookups cheap.
             options.set_memtable_whole_key_filtering(true);
             options.set_memtable_prefix_bloom_ratio(MEMTABLE_FILTER_RATIO);
+            options.set_max_bytes_for_level_base(BASE_LEVEL_BYTES);
         }
         // Queues are deleted from the front, and every scan of one crosses those tombstones.
         // Compact a table that has a long run of them, even if its level is not full.
@@ -175,7 +177,7 @@ impl RocksShared {
             // Keep file contents in blob files, so that compactions rarely rewrite them.
             options.set_enable_blob_files(true);
             options.set_min_blob_size(256);
-            options.set_blob_cache(&self.cache);
+            options.set_blob_cache(&self.caches.rows);
             options.set_blob_file_size(64 << 20);
             options.set_blob_compression_type(DBCompressionType::Lz4);
             options.set_enable_blob_gc(true);
@@ -223,7 +225,7 @@ impl RocksStore {
         // Use a separate cache. The checkpoint shares its files with the live store, so the shared
         // cache would serve their blocks from memory and hide damage on disk.
         let shared =
-            RocksShared { cache: Cache::new_lru_cache(CHECKPOINT_CACHE_BYTES), ..shared.clone() };
+            RocksShared { caches: ReadCaches::new(CHECKPOINT_CACHE_BYTES), ..shared.clone() };
         let db = DB::open_cf_descriptors_read_only(
             &shared.database_options()?,
             dir,

@@ -83,7 +83,7 @@ impl ReadState for OwnedSnapshot {
     }
 }
 
-/// A view of a snapshot that reads only from write buffers and the block cache.
+/// A view of a snapshot that reads only from write buffers and caches.
 struct InMemory<'a>(&'a OwnedSnapshot);
 
 impl ReadState for InMemory<'_> {
