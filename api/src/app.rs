@@ -157,6 +157,12 @@ impl App {
     /// Creates the shared state.
     #[must_use]
     pub fn new(parts: AppParts, options: AppOptions) -> Self {
+        Self::with_feeds_max(parts, options, limits::FEEDS_OPEN)
+    }
+
+    /// Like [`App::new`], with another limit on change streams, sockets and long polls.
+    #[must_use]
+    pub fn with_feeds_max(parts: AppParts, options: AppOptions, feeds_max: usize) -> Self {
         let AppParts { metadata, chunks, node, clock, random } = parts;
         metadata.shares().limit_memory(options.held_bytes);
         let authenticator = Authenticator::new(Arc::clone(&clock), random.as_ref());
@@ -180,7 +186,7 @@ impl App {
             ),
             arrivals: FairQueue::per_holder(Limit::LinkArrivals),
             memory,
-            feeds: Budget::new(limits::FEEDS_OPEN, limits::FEEDS_MODEST)
+            feeds: Budget::new(feeds_max, limits::FEEDS_MODEST)
                 .with_allowance(limits::FEEDS_ALLOWANCE)
                 .named(Limit::Feeds),
             anonymous_sockets: Slots::new(

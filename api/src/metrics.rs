@@ -21,6 +21,8 @@ const SIGN_INS: &str = "skep_api_sign_ins_total";
 const JOBS_RUNNING: &str = "skep_api_jobs_running";
 const JOBS_ENDED: &str = "skep_api_jobs_ended_total";
 const THUMBNAILS: &str = "skep_api_thumbnails_made_total";
+const FEED_QUERIES: &str = "skep_api_feed_queries_total";
+const FEED_PAGES_SHARED: &str = "skep_api_feed_pages_shared_total";
 const REFUSALS: &str = "skep_api_refusals_total";
 const AUDITED_READS: &str = "skep_api_audited_reads_total";
 const OUTSIDE_FAILURES: &str = "skep_outside_failures_total";
@@ -41,6 +43,8 @@ pub fn describe() {
     describe_counter!(SIGN_INS, "Authentication attempts, by kind and result.");
     describe_counter!(THUMBNAILS, "Images that this node has tried to scale down.");
     describe_counter!(OUTSIDE_FAILURES, "Failed attempts to use an outside server, by its kind.");
+    describe_counter!(FEED_QUERIES, "Queries of groups by sockets, change streams and polls.");
+    describe_counter!(FEED_PAGES_SHARED, "Pages of changes that were delivered without a query.");
     describe_gauge!(JOBS_RUNNING, "Jobs running on this node.");
     describe_counter!(JOBS_ENDED, "Jobs finished on this node, by result.");
     describe_counter!(
@@ -114,6 +118,14 @@ pub(crate) fn request(interface: Interface, status: u16, took: Duration) {
 /// Counts an image that was scaled down or found unsuitable.
 pub(crate) fn thumbnail_made() {
     counter!(THUMBNAILS).increment(1);
+}
+
+pub(crate) fn feed_queried() {
+    counter!(FEED_QUERIES).increment(1);
+}
+
+pub(crate) fn feed_page_shared() {
+    counter!(FEED_PAGES_SHARED).increment(1);
 }
 
 /// Counts a failed attempt to use an outside server.

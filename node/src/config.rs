@@ -193,12 +193,33 @@ pub struct LimitsConfig {
     pub device_reserve_bytes: u64,
 }
 
+/// The keys that are not in [`Config`], which is public and cannot grow.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct LaterConfig {
+    /// The maximum number of change streams, sockets and long polls.
+    pub(crate) feeds_max: usize,
+}
+
+impl Default for LaterConfig {
+    fn default() -> Self {
+        Self { feeds_max: skep_api::limits::FEEDS_OPEN }
+    }
+}
+
 impl Config {
     /// Reads the file and applies the overrides.
     ///
     /// # Errors
     /// [`Faults`], which lists every error in the configuration.
     pub fn load(file: &Path, overrides: &Overrides) -> Result<Self, Faults> {
+        Self::load_whole(file, overrides).map(|(config, _later)| config)
+    }
+
+    /// Like [`Config::load`], with the keys that only a running node needs.
+    pub(crate) fn load_whole(
+        file: &Path,
+        overrides: &Overrides,
+    ) -> Result<(Self, LaterConfig), Faults> {
         read::load(file, overrides)
     }
 

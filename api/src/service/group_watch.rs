@@ -1,8 +1,8 @@
 //! The one watch that a node keeps on a datasource's group for all its sockets and change streams.
 //!
 //! After each change of the group, the watch reads which folders, chat rooms and inboxes are
-//! affected. Only their followers then query the group, each with its own rights. A watch ends with
-//! its last follower.
+//! affected. Only their followers then query the group, once for all with equal rights. A watch
+//! ends with its last follower.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
@@ -19,8 +19,10 @@ use crate::error_code::Failure;
 use crate::limits;
 
 pub(crate) mod applied;
+mod shared_pages;
 mod touched;
 
+pub(in crate::service) use shared_pages::{FeedView, PageRequest, SharedPages};
 pub(in crate::service) use touched::{LocatedRoot, RootNews, TouchedEntries};
 
 /// A group's table of stamps. Every chat message or notice raises the stamp in one slot.
@@ -34,6 +36,7 @@ pub(super) struct GroupWatches(Mutex<BTreeMap<DatasourceId, Weak<GroupWatch>>>);
 #[derive(Debug)]
 pub(crate) struct GroupWatch {
     pub(in crate::service) touched: watch::Receiver<TouchedEntries>,
+    pub(in crate::service) pages: Arc<SharedPages>,
     signals: watch::Receiver<SignalTable>,
     _task: AbortOnDropHandle<()>,
 }
@@ -51,10 +54,12 @@ impl Service {
             service: self.clone(),
             datasource,
             touched: watch::Sender::default(),
+            pages: Arc::default(),
             signals: watch::Sender::default(),
         };
         let started = Arc::new(GroupWatch {
             touched: reader.touched.subscribe(),
+            pages: Arc::clone(&reader.pages),
             signals: reader.signals.subscribe(),
             // The task has no meter, so that no account's pause delays the sockets of the others.
             _task: AbortOnDropHandle::new(tokio::spawn(reader.run())),
@@ -86,6 +91,7 @@ struct GroupReader {
     service: Service,
     datasource: DatasourceId,
     touched: watch::Sender<TouchedEntries>,
+    pages: Arc<SharedPages>,
     signals: watch::Sender<SignalTable>,
 }
 
@@ -93,12 +99,19 @@ impl GroupReader {
     async fn run(self) {
         loop {
             let looked_at = Instant::now();
+            self.pages.clear();
+            let followers = u32::try_from(self.touched.receiver_count()).unwrap_or(u32::MAX);
+            let last_change = self.touched.borrow().last_index();
             match self.read().await {
                 Ok(None) => {}
                 Ok(Some(index)) => {
                     let pause = applied::wait(&self.service, self.datasource.into(), index).await;
                     // The first change after a quiet period is read at once, and a burst together.
                     sleep_until(looked_at + pause).await;
+                    if self.touched.borrow().last_index() != last_change {
+                        let waking = limits::FEED_PAUSE_PER_FOLLOWER * followers;
+                        sleep_until(looked_at + waking.min(limits::FEED_POLL_INTERVAL)).await;
+                    }
                 }
                 Err(failure) => {
                     tracing::debug!(%failure, "a watched group did not answer");

@@ -32,6 +32,7 @@ mod routes;
 mod s3;
 mod saves;
 mod searching;
+mod shared_pages;
 mod through_shares;
 mod undeleting;
 mod uploads;

@@ -7,6 +7,7 @@ use clap::Args;
 use super::errors::CliError;
 use super::node_change::{self, NodeCommand};
 use super::{ConfigSource, key_value};
+use crate::config::{Config, Overrides};
 use crate::node::{Node, RunError};
 
 const AFTER_HELP: &str = "\
@@ -80,7 +81,7 @@ fn run_node(arguments: &RunArguments) -> Result<(), CliError> {
     {
         source.set.extend(value.iter().map(|value| (key.to_owned(), value.clone())));
     }
-    let config = source.load()?;
+    let (config, later) = Config::load_whole(&source.config, &Overrides::from_process(source.set))?;
     crate::telemetry::init_logging(&config.log)
         .map_err(|error| CliError::usage(error.to_string()))?;
     let runtime = tokio::runtime::Builder::new_multi_thread()
@@ -92,7 +93,7 @@ fn run_node(arguments: &RunArguments) -> Result<(), CliError> {
         .map_err(|error| CliError::failed(format!("cannot start the async runtime: {error}")))?;
     runtime.block_on(async {
         loop {
-            let node = Node::start(config.clone())
+            let node = Node::start_with(config.clone(), later)
                 .await
                 .map_err(|error| CliError::failed(error.to_string()))?;
             match node.run_until_signal().await {

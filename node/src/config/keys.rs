@@ -242,7 +242,7 @@ pub(super) const SECTIONS: &[Section] = &[
             optional(
                 "block_cache_mib",
                 "128",
-                "Block cache of the metadata databases, in MiB (8 to 1048576).",
+                "Cache for the metadata's blocks and rows, in MiB (8 to 1048576).",
             ),
             optional(
                 "write_buffer_mib",
@@ -331,6 +331,11 @@ pub(super) const SECTIONS: &[Section] = &[
                 "connections_max",
                 "4096",
                 "Maximum number of concurrent client connections (16 to 1000000).",
+            ),
+            optional(
+                "feeds_max",
+                "1024",
+                "Maximum number of WebSockets, change streams and long polls (16 to 1000000).",
             ),
             optional(
                 "drain_seconds",

@@ -9,8 +9,8 @@ use skep_placement::ids::NodeId;
 use super::source::{Fault, Faults, Overrides, Source};
 use super::values::{host_port, name, network, node_name, socket, web_origin, web_url};
 use super::{
-    ApiConfig, ApiTls, CollectionConfig, Config, DeviceConfig, LimitsConfig, MemoryConfig,
-    NodeConfig, RaftConfig, RpcConfig, is_loopback, keys,
+    ApiConfig, ApiTls, CollectionConfig, Config, DeviceConfig, LaterConfig, LimitsConfig,
+    MemoryConfig, NodeConfig, RaftConfig, RpcConfig, is_loopback, keys,
 };
 use crate::telemetry::{LogFormat, LoggingOptions, check_filter};
 
@@ -18,7 +18,7 @@ const MIB: u64 = 1 << 20;
 const DEVICES_MAX: usize = 64;
 
 /// Reads the whole configuration and reports all of its errors together.
-pub(super) fn load(file: &Path, overrides: &Overrides) -> Result<Config, Faults> {
+pub(super) fn load(file: &Path, overrides: &Overrides) -> Result<(Config, LaterConfig), Faults> {
     let mut source = Source::gather(file, overrides);
     let unreadable = !source.faults.is_empty() && source.values.is_empty();
     let node = node(&mut source);
@@ -35,6 +35,7 @@ pub(super) fn load(file: &Path, overrides: &Overrides) -> Result<Config, Faults>
         Duration::from_secs(source.number("scrub.period_seconds", 2..=31_536_000, 2_592_000));
     let log = log(&mut source);
     let limits = limits(&mut source);
+    let later = later(&mut source);
     if let Some(node) = &node {
         check_folders(&mut source, node, &devices);
     }
@@ -44,21 +45,24 @@ pub(super) fn load(file: &Path, overrides: &Overrides) -> Result<Config, Faults>
         source.faults.truncate(1);
     }
     match (node, api, rpc) {
-        (Some(node), Some(api), Some(rpc)) if source.faults.is_empty() => Ok(Config {
-            file: source.file,
-            node,
-            api,
-            rpc,
-            metrics_listen,
-            devices,
-            raft,
-            memory,
-            collection,
-            healing_grace,
-            scrub_period,
-            log,
-            limits,
-        }),
+        (Some(node), Some(api), Some(rpc)) if source.faults.is_empty() => Ok((
+            Config {
+                file: source.file,
+                node,
+                api,
+                rpc,
+                metrics_listen,
+                devices,
+                raft,
+                memory,
+                collection,
+                healing_grace,
+                scrub_period,
+                log,
+                limits,
+            },
+            later,
+        )),
         _incomplete => Err(Faults(std::mem::take(&mut source.faults))),
     }
 }
@@ -256,6 +260,11 @@ fn log(source: &mut Source) -> LoggingOptions {
     }
 }
 
+fn later(source: &mut Source) -> LaterConfig {
+    let feeds = source.number("limits.feeds_max", 16..=1_000_000, 1024);
+    LaterConfig { feeds_max: usize::try_from(feeds).expect("a million fits") }
+}
+
 fn limits(source: &mut Source) -> LimitsConfig {
     let connections = source.number("limits.connections_max", 16..=1_000_000, 4096);
     LimitsConfig {
@@ -330,7 +339,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("skep.toml");
         std::fs::write(&file, text).unwrap();
-        load(&file, overrides)
+        Config::load(&file, overrides)
     }
 
     fn faults(text: &str, overrides: &Overrides) -> Vec<String> {
@@ -491,7 +500,8 @@ mod tests {
 
     #[test]
     fn a_missing_file_and_bad_toml_are_one_fault() {
-        let missing = load(Path::new("/nowhere/skep.toml"), &Overrides::default()).unwrap_err();
+        let missing =
+            Config::load(Path::new("/nowhere/skep.toml"), &Overrides::default()).unwrap_err();
         assert_eq!(missing.0.len(), 1, "{missing}");
         assert!(missing.to_string().contains("/nowhere/skep.toml: cannot read the file"));
         assert!(
@@ -508,7 +518,7 @@ mod tests {
         let file = folder.path().join("skep.toml");
         std::fs::write(&file, example().replace("/var/lib/skep/node", "data")).unwrap();
         assert_eq!(
-            load(&file, &Overrides::default()).unwrap().node.data_dir,
+            Config::load(&file, &Overrides::default()).unwrap().node.data_dir,
             folder.path().join("data")
         );
     }

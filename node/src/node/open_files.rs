@@ -1,12 +1,13 @@
 //! Fits a node's connections into the process's limit on open files.
 //!
-//! Invariant: clients and strangers together can hold at most half of the file descriptors. The
-//! rest is left for devices, logs and databases, which would fail without one.
+//! Invariant: clients, strangers and devices together can hold at most three quarters of the file
+//! descriptors. The rest is left for logs and databases, which would fail without one.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-use skep_api::limits::{ANONYMOUS_SOCKETS, FEEDS_OPEN};
+use skep_api::limits::ANONYMOUS_SOCKETS;
 
 use super::NodeStartError;
+use crate::config::{LaterConfig, LimitsConfig};
 use crate::device_store::limits::INDEX_FILES_MAX;
 use crate::rpc_server::STRANGERS_MAX;
 
@@ -14,52 +15,71 @@ use crate::rpc_server::STRANGERS_MAX;
 const LIMIT_MIN: u64 = 4_096;
 /// The number of segments that a device may keep open, however low the limit is.
 const SEGMENTS_MIN: usize = 16;
-/// The sockets that clients can hold without a connection slot of the API.
-const OTHER_SOCKETS: usize = FEEDS_OPEN + ANONYMOUS_SOCKETS + STRANGERS_MAX;
+/// The descriptors that all devices together get, if that is at most a quarter of the limit.
+const DEVICE_FILES_MIN: usize = 2_048;
+/// The number of connections that feeds leave, however many of those are wanted.
+const CONNECTIONS_MIN: usize = 128;
+/// The sockets that clients can hold without a slot for a connection or a feed.
+const OTHER_SOCKETS: usize = ANONYMOUS_SOCKETS + STRANGERS_MAX;
 
-/// Raises the limit to the hard one, and returns how many of the `wanted` connections fit.
-pub(super) fn make_room_for(wanted: usize) -> Result<usize, NodeStartError> {
+/// Raises the limit to the hard one, and lowers those on connections and feeds until they fit.
+pub(super) fn make_room_for(
+    limits: &mut LimitsConfig,
+    later: &mut LaterConfig,
+) -> Result<(), NodeStartError> {
     let maximum = getrlimit(Resource::Nofile).maximum;
     if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }) {
         tracing::warn!(%error, "cannot raise the limit on open files");
     }
     let limit = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
-    let connections = connections_within(limit)?.min(wanted);
-    if connections < wanted {
+    let room = sockets_within(limit)?;
+    if limits.connections_max + later.feeds_max > room {
+        later.feeds_max = later.feeds_max.min(room - CONNECTIONS_MIN);
+        limits.connections_max = limits.connections_max.min(room - later.feeds_max);
         tracing::warn!(
             limit,
-            connections,
-            "the limit on open files allows fewer connections than limits.connections_max; raise \
-             it with `ulimit -n`, or with LimitNOFILE in a systemd unit"
+            connections = limits.connections_max,
+            feeds = later.feeds_max,
+            "the limit on open files allows fewer connections than limits.connections_max and \
+             limits.feeds_max; raise it with `ulimit -n`, or with LimitNOFILE in a systemd unit"
         );
     }
-    Ok(connections)
+    Ok(())
 }
 
-/// Returns how many segments each of a node's devices may keep open. Together with their indexes,
-/// they get a quarter of the limit.
+/// Returns how many segments each of a node's devices may keep open.
 pub(crate) fn segments_per_device(devices: usize) -> usize {
     let limit = getrlimit(Resource::Nofile).current.and_then(|it| usize::try_from(it).ok());
-    let share = limit.unwrap_or(usize::MAX) / 4 / devices.max(1);
+    let share = device_files(limit.unwrap_or(usize::MAX)) / devices.max(1);
     share.saturating_sub(INDEX_FILES_MAX.into()).max(SEGMENTS_MIN)
 }
 
-fn connections_within(limit: u64) -> Result<usize, NodeStartError> {
+/// Returns the descriptors for the segments and indexes of all devices.
+fn device_files(limit: usize) -> usize {
+    DEVICE_FILES_MIN.clamp(limit / 8, limit / 4)
+}
+
+/// Returns the number of connections and feeds that fit together.
+fn sockets_within(limit: u64) -> Result<usize, NodeStartError> {
     if limit < LIMIT_MIN {
         return Err(NodeStartError::TooFewOpenFiles { limit, needed: LIMIT_MIN });
     }
-    Ok(usize::try_from(limit / 2).unwrap_or(usize::MAX) - OTHER_SOCKETS)
+    let limit = usize::try_from(limit).unwrap_or(usize::MAX);
+    Ok(limit / 4 * 3 - device_files(limit) - OTHER_SOCKETS)
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{LIMIT_MIN, OTHER_SOCKETS, connections_within};
+    use skep_api::limits::{CONNECTIONS, FEEDS_OPEN};
+
+    use super::{CONNECTIONS_MIN, LIMIT_MIN, OTHER_SOCKETS, sockets_within};
 
     #[test]
-    fn clients_get_at_most_half_of_the_descriptors() {
-        assert!(connections_within(LIMIT_MIN - 1).is_err());
-        let fewest = connections_within(LIMIT_MIN).expect("the lowest limit suffices");
-        assert!(fewest >= 128 && fewest + OTHER_SOCKETS <= 2_048, "{fewest}");
-        assert!(connections_within(16_384).is_ok_and(|fit| fit >= skep_api::limits::CONNECTIONS));
+    fn clients_leave_descriptors_for_the_storage() {
+        assert!(sockets_within(LIMIT_MIN - 1).is_err());
+        let fewest = sockets_within(LIMIT_MIN).expect("the lowest limit suffices");
+        assert!(fewest >= CONNECTIONS_MIN + FEEDS_OPEN && fewest + OTHER_SOCKETS <= 2_048);
+        assert!(sockets_within(16_384).is_ok_and(|fit| fit >= CONNECTIONS + FEEDS_OPEN));
+        assert!(sockets_within(80_000).is_ok_and(|fit| fit + OTHER_SOCKETS == 50_000));
     }
 }

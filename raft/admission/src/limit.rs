@@ -115,7 +115,7 @@ table! {
         "The messages that wait for the clients of WebSockets.";
     SocketShares: Budget, "socket_shares", "`SOCKET_SHARES_BYTES`, within the working memory",
         "The shares that WebSockets follow or chat in.";
-    Feeds: Budget, "feeds", "`FEEDS_OPEN`",
+    Feeds: Budget, "feeds", "`limits.feeds_max`",
         "Change streams, WebSockets and long polls.";
     AnonymousSockets: Budget, "anonymous_sockets", "`ANONYMOUS_SOCKETS`",
         "WebSockets that have not signed in yet.";

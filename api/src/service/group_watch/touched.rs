@@ -83,6 +83,11 @@ impl TouchedEntries {
         self.changed.len() <= limits::WATCHED_ENTRIES_MAX
     }
 
+    /// Returns the log index of the last change that was examined.
+    pub(in crate::service) fn last_index(&self) -> u64 {
+        self.last.map_or(self.since, |(index, _sub)| index)
+    }
+
     pub(super) fn mark_failed(&mut self) {
         self.has_failed = true;
     }

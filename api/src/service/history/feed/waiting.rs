@@ -20,6 +20,13 @@ pub(super) struct WaitingState {
     pub(super) read_until: Option<u64>,
 }
 
+impl WaitingState {
+    /// Returns the watch, unless it has failed or the root may have moved.
+    pub(super) fn trusted_watch(&self) -> Option<&GroupWatch> {
+        self.watch.as_deref().filter(|_| self.root.is_some())
+    }
+}
+
 impl Follower {
     /// Joins the watch and finds the root, unless both are known.
     pub(super) async fn prepare_to_wait(&mut self) -> Result<(), Failure> {
