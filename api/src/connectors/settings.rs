@@ -129,7 +129,7 @@ impl ConnectorSettings {
 
     pub(super) fn uses_groups(&self) -> bool {
         let makes_roles =
-            self.roles.as_ref().map_or(!self.has_directory(), |roles| !roles.is_empty());
+            self.roles.as_ref().map_or_else(|| !self.has_directory(), |roles| !roles.is_empty());
         makes_roles || !self.allowed_groups.is_empty() || !self.admin_groups.is_empty()
     }
 

@@ -58,7 +58,7 @@ impl EventListeners {
             while times.len() < self.tasks.len() {
                 match self.messages.recv().await.transpose().map_err(broken)? {
                     Some(Message::Text(text)) if text.contains(&awaited) => {
-                        times.push(Instant::now())
+                        times.push(Instant::now());
                     }
                     None | Some(Message::Close(_)) => return Err(broken("the node closed it")),
                     Some(_other) => {}

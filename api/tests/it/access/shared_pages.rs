@@ -22,7 +22,7 @@ async fn follow(office: &Office, person: &Person) -> BodyDataStream {
 /// Lets the followers reach the end of the feed.
 async fn settle(streams: &mut [BodyDataStream]) {
     let all = join_all(streams.iter_mut().map(StreamExt::count));
-    assert!(tokio::time::timeout(Duration::from_millis(300), all).await.is_err());
+    assert!(tokio::time::timeout(Duration::from_millis(300), all).await.is_err(), "the feeds wait");
 }
 
 async fn read_until(stream: &mut BodyDataStream, name: &str) -> String {

@@ -23,18 +23,18 @@ async fn open() -> Office {
 fn request(token: &str, line: &str) -> Request<Body> {
     let mut words = line.split_whitespace().peekable();
     let mut request = Request::builder()
-        .method(words.next().unwrap())
-        .uri(words.next().unwrap())
+        .method(words.next().expect("a method"))
+        .uri(words.next().expect("a path"))
         .header("host", "here");
     if !line.contains(" /public/") {
         request = request.header("authorization", format!("Bearer {token}"));
     }
     while let Some(header) = words.next_if(|word| word.contains('=')) {
-        let (name, value) = header.split_once('=').unwrap();
+        let (name, value) = header.split_once('=').expect("a header");
         request = request.header(name, value);
     }
     let body = words.collect::<Vec<_>>().join(" ").replace("{100K}", &"x".repeat(100 << 10));
-    request.header("content-length", body.len()).body(Body::from(body)).unwrap()
+    request.header("content-length", body.len()).body(Body::from(body)).expect("a request")
 }
 
 /// Sends a request as Ana. Returns its status and its calls.
@@ -95,6 +95,20 @@ async fn a_refused_short_upload_stores_nothing_for_a_client_that_waits() {
     let line = format!("PUT /dav/{PLAN} if-none-match=* expect=100-continue {{100K}}");
     assert!(calls(&office, &line).await.starts_with("412"));
     assert_eq!(office.node.chunks.writes.load(Ordering::Relaxed), writes);
+    office.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_audit_search_confirms_its_groups_after_writing_the_queued_lines() {
+    let office = open().await;
+    let admin = office.node.token().await;
+    for _attempt in 0..ATTEMPTS {
+        assert_eq!(office.send(&office.ana, "GET", "/a/skep/status").await.status, 403);
+        let search = Box::pin(office.node.send(request(&admin, "POST /a/log/audit {}")));
+        let (_answer, calls) = recorder::record(search).await;
+        let (_, after_write) = calls.rsplit_once('C').or_else(|| calls.split_once('s')).unwrap();
+        assert!(after_write.contains('s') && after_write.contains('d'), "{calls}");
+    }
     office.close().await;
 }
 

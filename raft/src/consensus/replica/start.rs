@@ -68,9 +68,8 @@ pub(crate) async fn start_replica(
     let network = Network::new(Arc::clone(context), group, id);
     let announced_commit = Arc::clone(&network.announced);
     let catch_ups = Arc::clone(&network.catch_ups);
-    let raft = Raft::build(id.0, config, network, log.clone(), machine)
-        .await
-        .map_err(|error| wrong(error.to_string()))?;
+    let built = Raft::build(id.0, config, network, log.clone(), machine).await;
+    let raft = built.map_err(|error| wrong(error.to_string()))?;
     let stamps = Stamps { clocks: Arc::clone(&context.clocks), state: Arc::clone(&state) };
     let (batcher, packer) =
         batcher(raft.clone(), stamps, &context.shares, &context.lines, Arc::clone(&label));

@@ -16,7 +16,9 @@ tokio::task_local! {
 /// Installs the recorder, for the nodes that start afterwards.
 pub(crate) fn install() {
     static INSTALLED: Once = Once::new();
-    INSTALLED.call_once(|| assert!(metrics::set_global_recorder(CallRecorder).is_ok()));
+    INSTALLED.call_once(|| {
+        assert!(metrics::set_global_recorder(CallRecorder).is_ok(), "no other recorder")
+    });
 }
 
 /// Returns the output of `work` and its calls, in the letters of `round_trips.txt`.
