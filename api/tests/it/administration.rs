@@ -340,7 +340,7 @@ async fn workspace_quota_is_enforced_early_in_each_protocol() {
     );
     set_workspace(&node, &token, "common-files", &json!({"QUOTA": "10000"})).await;
 
-    // REST: the write is rejected at commit.
+    // REST: a short write is rejected while it is stored.
     let contents = "y".repeat(4_500);
     let small = json!({
         "Nodes": [
@@ -364,6 +364,7 @@ async fn workspace_quota_is_enforced_early_in_each_protocol() {
         refused.text()
     );
     // WebDAV: the write is rejected before the body is read.
+    node.chunks.discarded.store(0, Ordering::Relaxed);
     let read = Arc::new(AtomicU64::new(0));
     let counted = Arc::clone(&read);
     let body = stream::iter((0..100).map(move |_| {
