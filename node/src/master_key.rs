@@ -63,7 +63,7 @@ pub enum MasterKeyError {
     /// The key file does not exist.
     #[error(
         "the master key file {} is missing: restore the file, or recreate it from the recovery \
-         sheet with `skep key import --config FILE`",
+         sheet with `skep key import --sheet FILE --config FILE`",
         path.display()
     )]
     Missing {
@@ -92,8 +92,8 @@ pub enum MasterKeyError {
     },
     /// A different key file already exists.
     #[error(
-        "{} already holds a master key and will not be overwritten; move it away if its cluster \
-         no longer exists",
+        "the master key file {} already exists and will not be overwritten; if it is damaged or \
+         does not belong to this node, move it to a safe place and try again",
         path.display()
     )]
     Exists {
@@ -225,9 +225,11 @@ impl MasterKey {
     pub fn parse(text: &[u8], what: &str) -> Result<Self, MasterKeyError> {
         let malformed = |why| MasterKeyError::Malformed { what: what.to_owned(), why };
         let text = std::str::from_utf8(text).map_err(|_not_text| malformed("it is not text"))?;
+        // A saved output of `skep init` has other lines around the sheet.
+        let text = &text[text.find(HEADING).unwrap_or(0)..];
         let mut lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
         if lines.next() != Some(HEADING) {
-            return Err(malformed("its first line is not `skep-master-key 1`"));
+            return Err(malformed("the line `skep-master-key 1` is missing"));
         }
         let mut value = |name: &str, why| {
             let line = lines

@@ -15,7 +15,7 @@ const CONFIG: &str = "[node]\nname = \"n1\"\ndata_dir = \"@/node\"\nmaster_key_f
     [api]\nlisten = \"127.0.0.1:0\"\n[rpc]\nlisten = \"127.0.0.1:0\"\n\
     [[device]]\npath = \"@/d1\"\n";
 
-/// The folder of a node that has never run, with a backup in `rows`.
+/// The folder of a node that has never run, with a backup in `rows` and its sheet in `printed`.
 struct EncryptedNode(TempDir);
 
 impl EncryptedNode {
@@ -23,7 +23,7 @@ impl EncryptedNode {
         let node = Self(TempDir::new().unwrap());
         let config = CONFIG.replace('@', node.0.path().to_str().unwrap());
         fs::write(node.path("skep.toml"), config).unwrap();
-        node.run("init --encrypt").unwrap();
+        fs::write(node.path("printed"), node.run("init --encrypt").unwrap()).unwrap();
         node.run("backup rows --offline").unwrap();
         node
     }
@@ -32,11 +32,11 @@ impl EncryptedNode {
         self.0.path().join(name)
     }
 
-    fn run(&self, line: &str) -> Result<(), String> {
+    fn run(&self, line: &str) -> Result<String, String> {
         let mut command = Command::new(env!("CARGO_BIN_EXE_skep"));
         command.args(line.split(' ')).args(["--config", "skep.toml"]).current_dir(&self.0);
         let output = command.output().unwrap();
-        if output.status.success() { Ok(()) } else { Err(said(&output.stderr)) }
+        if output.status.success() { Ok(said(&output.stdout)) } else { Err(said(&output.stderr)) }
     }
 
     fn refuses_unchanged(&self, line: &str, why: &str) {
@@ -80,6 +80,18 @@ fn a_wrong_or_missing_key_is_named_and_changes_nothing() {
     node.refuses_unchanged("key import --sheet wrong", "encrypted with another master key");
     node.run("key import --sheet sheet").unwrap();
     node.run("backup more --offline").unwrap();
+}
+
+#[test]
+fn the_saved_output_of_init_replaces_a_damaged_key_file() {
+    let node = EncryptedNode::new();
+    let key = fs::read(node.path("key")).unwrap();
+    fs::write(node.path("key"), &key[..30]).unwrap();
+    let error = node.run("key import --sheet printed").unwrap_err();
+    assert!(error.contains("if it is damaged"), "{error}");
+    fs::remove_file(node.path("key")).unwrap();
+    node.run("key import --sheet printed").unwrap();
+    assert_eq!(fs::read(node.path("key")).unwrap(), key);
 }
 
 #[test]

@@ -94,9 +94,7 @@ impl TargetAccess {
 
 pub(super) fn read_sheet(file: &Path) -> Result<MasterKey, CliError> {
     let text = zeroize::Zeroizing::new(read_text(file)?);
-    // A saved output of `skep init` has other lines around the sheet.
-    let start = text.find("skep-master-key").unwrap_or(0);
-    Ok(MasterKey::parse(&text.as_bytes()[start..], &file.display().to_string())?)
+    Ok(MasterKey::parse(text.as_bytes(), &file.display().to_string())?)
 }
 
 fn read_text(file: &Path) -> Result<String, CliError> {
