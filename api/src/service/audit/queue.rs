@@ -21,6 +21,7 @@ use tokio::time::Instant;
 use super::allowance::{LineSource, allowances};
 use super::refused_item;
 use crate::error_code::RefusedItem;
+use crate::request::read_ids;
 use crate::{limits, metrics};
 
 /// The time for looking up the items of one batch. After it, lines are written without them.
@@ -115,6 +116,8 @@ impl AuditQueue {
             self.write_some(AuditLane { group: GroupId::SYSTEM, is_bulk }, deadline).await;
         }
         self.drain(|group| *group != GroupId::SYSTEM, deadline).await;
+        // A request must find these lines, and those of the write that it has waited for.
+        read_ids::forget();
     }
 
     /// Writes only the queued reads.
