@@ -17,8 +17,6 @@ const LIMIT_MIN: u64 = 4_096;
 const SEGMENTS_MIN: usize = 16;
 /// The descriptors that all devices together get, if that is at most a quarter of the limit.
 const DEVICE_FILES_MIN: usize = 2_048;
-/// The number of connections that feeds leave, however many of those are wanted.
-const CONNECTIONS_MIN: usize = 128;
 /// The sockets that clients can hold without a slot for a connection or a feed.
 const OTHER_SOCKETS: usize = ANONYMOUS_SOCKETS + STRANGERS_MAX;
 
@@ -34,7 +32,7 @@ pub(super) fn make_room_for(
     let limit = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
     let room = sockets_within(limit)?;
     if limits.connections_max + later.feeds_max > room {
-        later.feeds_max = later.feeds_max.min(room - CONNECTIONS_MIN);
+        later.feeds_max = later.feeds_max.min(feeds_within(room, limits.connections_max));
         limits.connections_max = limits.connections_max.min(room - later.feeds_max);
         tracing::warn!(
             limit,
@@ -45,6 +43,11 @@ pub(super) fn make_room_for(
         );
     }
     Ok(())
+}
+
+/// Returns the most feeds among `room` sockets. Connections keep up to an eighth of those.
+fn feeds_within(room: usize, connections: usize) -> usize {
+    room - connections.min(room / 8)
 }
 
 /// Returns how many segments each of a node's devices may keep open.
@@ -72,14 +75,23 @@ fn sockets_within(limit: u64) -> Result<usize, NodeStartError> {
 mod tests {
     use skep_api::limits::{CONNECTIONS, FEEDS_OPEN};
 
-    use super::{CONNECTIONS_MIN, LIMIT_MIN, OTHER_SOCKETS, sockets_within};
+    use super::{LIMIT_MIN, OTHER_SOCKETS, feeds_within, sockets_within};
 
     #[test]
     fn clients_leave_descriptors_for_the_storage() {
         assert!(sockets_within(LIMIT_MIN - 1).is_err());
         let fewest = sockets_within(LIMIT_MIN).expect("the lowest limit suffices");
-        assert!(fewest >= CONNECTIONS_MIN + FEEDS_OPEN && fewest + OTHER_SOCKETS <= 2_048);
+        assert!(fewest >= 128 + FEEDS_OPEN && fewest + OTHER_SOCKETS <= 2_048);
         assert!(sockets_within(16_384).is_ok_and(|fit| fit >= CONNECTIONS + FEEDS_OPEN));
         assert!(sockets_within(80_000).is_ok_and(|fit| fit + OTHER_SOCKETS == 50_000));
+    }
+
+    #[test]
+    fn a_generous_limit_on_feeds_leaves_room_for_connections() {
+        let room = |limit| sockets_within(limit).expect("the limit suffices");
+        let feeds = |limit| feeds_within(room(limit), CONNECTIONS);
+        assert_eq!(room(262_144) - feeds(262_144), CONNECTIONS);
+        assert!(feeds(20_000) > 10_000 && room(20_000) - feeds(20_000) > 1_000);
+        assert!(feeds(LIMIT_MIN) >= FEEDS_OPEN);
     }
 }
