@@ -99,7 +99,10 @@ mod tests {
     #[test]
     fn a_full_name_selects_only_its_row() {
         let selected = |filter| super::selected(crate::scale::row_names(false), Some(filter));
-        assert_eq!(selected("3n, idle").unwrap(), ["3n/get/2k/c64", "3n/mixed/2k/c64", "idle"]);
+        assert_eq!(
+            selected("3n, idle").unwrap(),
+            ["3n/get/2k/c64", "3n/mixed/2k/c64", "3n/indexed-mixed/2k/c64", "idle"]
+        );
         assert_eq!(selected("16k").unwrap(), ["12n-2+1/mixed/16k/c64", "12n/mixed/16k/c64"]);
         assert!(selected("7n").unwrap_err().to_string().contains("idle, footprint"));
     }

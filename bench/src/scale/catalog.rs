@@ -42,10 +42,11 @@ pub(super) enum RequestMix {
     MixedIndexed,
 }
 
-const GET: ScaleLoad = ScaleLoad { mix: RequestMix::Gets, file_bytes: 2 << 10, connections: 64 };
-const MIXED: ScaleLoad = ScaleLoad { mix: RequestMix::Mixed, ..GET };
+pub(super) const GET: ScaleLoad =
+    ScaleLoad { mix: RequestMix::Gets, file_bytes: 2 << 10, connections: 64 };
+pub(super) const MIXED: ScaleLoad = ScaleLoad { mix: RequestMix::Mixed, ..GET };
 const MIXED_16K: ScaleLoad = ScaleLoad { file_bytes: 16 << 10, ..MIXED };
-const INDEXED: ScaleLoad = ScaleLoad { mix: RequestMix::MixedIndexed, ..GET };
+pub(super) const INDEXED: ScaleLoad = ScaleLoad { mix: RequestMix::MixedIndexed, ..GET };
 const FEW_GET: ScaleLoad = ScaleLoad { connections: 8, ..GET };
 const FEW_MIXED: ScaleLoad = ScaleLoad { connections: 8, ..MIXED };
 const LARGE_GET: ScaleLoad = ScaleLoad { file_bytes: 4 << 20, connections: 4, ..GET };
@@ -69,7 +70,7 @@ const TWELVE: ClusterShape = ClusterShape {
     name: "12n",
     nodes: 12,
     store: ScaledStore::Skep(&["--spread"]),
-    loads: &[GET, MIXED],
+    loads: &[GET, MIXED, INDEXED],
 };
 
 /// The plot shows the first four.
@@ -93,15 +94,15 @@ pub(super) const SHAPES: [ClusterShape; 8] = [
         loads: &[GET, MIXED, LARGE_GET, LARGE_PUT],
         ..TWELVE
     },
-    ClusterShape { name: "12n-unspread", store: ScaledStore::Skep(&[]), ..TWELVE },
-    ClusterShape { name: "3n", nodes: 3, ..TWELVE },
-    ClusterShape { name: "6n", nodes: 6, ..TWELVE },
     ClusterShape {
-        name: "3n-to-12n",
-        store: ScaledStore::GrownSkep,
-        loads: &[GET, MIXED, INDEXED],
+        name: "12n-unspread",
+        store: ScaledStore::Skep(&[]),
+        loads: &[GET, MIXED],
         ..TWELVE
     },
+    ClusterShape { name: "3n", nodes: 3, ..TWELVE },
+    ClusterShape { name: "6n", nodes: 6, ..TWELVE },
+    ClusterShape { name: "3n-to-12n", store: ScaledStore::GrownSkep, ..TWELVE },
 ];
 
 /// The least multiples of three nodes' rate.

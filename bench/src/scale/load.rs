@@ -40,6 +40,10 @@ pub(super) struct LoadPair {
     pub(super) generator_use: f64,
     /// The largest node's part of the whole search index, if there is one.
     pub(super) index_share: Option<f64>,
+    /// The number of Raft groups of the scaled cluster.
+    pub(super) groups: Option<usize>,
+    /// The length of all rounds together, by the slowed clock.
+    pub(super) seconds: Option<f64>,
 }
 
 /// The figures of one cluster. Times are those of the slowed clock.
@@ -118,6 +122,8 @@ pub(super) async fn measure(
             base: rates(&base, &window, &base_before).await?,
             generator_use: window.uses[&std::process::id()],
             index_share: None,
+            groups: scaled.subject.groups,
+            seconds: Some(seconds(&window.time) / f64::from(SLOWDOWN)),
         })
     }
     .await;

@@ -31,6 +31,8 @@ pub(super) struct ScaleSubject {
     servers: SubjectServers,
     pub(super) side: Side,
     pub(super) users: Vec<BenchUser>,
+    /// The number of Skep's Raft groups.
+    pub(super) groups: Option<usize>,
     /// Missing if the store's clock cannot be slowed.
     pub(super) preload: Option<Arc<Preload>>,
     /// The sizes of the files that are ready to be read.
@@ -62,10 +64,10 @@ impl ScaleSubject {
         for _node in first_nodes..nodes {
             cluster.add_node().await?;
         }
-        cluster.wait_calm().await?;
+        let groups = cluster.wait_calm().await?["groups"].as_array().map(Vec::len);
         let side = cluster.side();
         let servers = SubjectServers::Skep(cluster);
-        Ok(Self { servers, side, users, preload, prepared: BTreeSet::new() })
+        Ok(Self { servers, side, users, groups, preload, prepared: BTreeSet::new() })
     }
 
     async fn start_rival(options: &RunOptions, rival: Rival, nodes: u16) -> Result<Self, Fault> {
@@ -84,7 +86,7 @@ impl ScaleSubject {
         }
         tokio::time::sleep(BUCKETS_KNOWN).await;
         let servers = SubjectServers::Rival { _running: cluster };
-        Ok(Self { servers, side, users, preload, prepared: BTreeSet::new() })
+        Ok(Self { servers, side, users, groups: None, preload, prepared: BTreeSet::new() })
     }
 
     pub(super) fn is_skep(&self) -> bool {
