@@ -34,6 +34,8 @@ pub(super) enum ConnectorError {
     NobodyAllowed,
     #[error("Directory: there is no enabled directory named {0}")]
     NoDirectory(String),
+    #[error("DirectoryAttribute: no user has {0}, or the service account cannot read it")]
+    UnseenAttribute(String),
     #[error("the directory failed: {0}")]
     Directory(#[source] Box<ldap3::LdapError>),
     #[error("the entry {dn} has no readable {attribute}")]

@@ -174,8 +174,18 @@ impl LdapDirectory {
         Ok(if found.len() == 1 { found.pop() } else { None })
     }
 
-    /// Reads all users in pages.
+    /// Returns true if the service account can read an attribute of at least one user.
+    pub(super) async fn shows(&self, attribute: &str) -> Result<bool, ConnectorError> {
+        let users = self.read_users(vec![attribute.to_owned()]).await?;
+        Ok(users.iter().any(|user| !user.values(attribute).is_empty()))
+    }
+
     pub(super) async fn users(&self) -> Result<Vec<LdapEntry>, ConnectorError> {
+        self.read_users(self.schema.user_attributes()).await
+    }
+
+    /// Reads some attributes of all users, in pages.
+    async fn read_users(&self, wanted: Vec<String>) -> Result<Vec<LdapEntry>, ConnectorError> {
         let (base, filter) = (&self.schema.base, self.schema.users());
         let mut entries = Vec::new();
         let mut cookie = Vec::new();
@@ -183,8 +193,7 @@ impl LdapDirectory {
         for _page in 0..DIRECTORY_ENTRIES {
             let mut ldap = self.connection.handle(DIRECTORY_SEARCH_WAIT);
             ldap.with_controls(PagedResults { size: DIRECTORY_PAGE.into(), cookie });
-            let wanted = self.schema.user_attributes();
-            let search = ldap.search(base, Scope::Subtree, &filter, wanted);
+            let search = ldap.search(base, Scope::Subtree, &filter, wanted.clone());
             let found = self.connection.run(Box::pin(search)).await?;
             cookie = next_page(&found.1)?;
             let page = complete(found, base)?;

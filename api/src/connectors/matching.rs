@@ -8,14 +8,15 @@
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::UserRecord;
 
-use super::Connector;
 use super::accounts::{ConnectorAccounts, no_access};
 use super::error::ConnectorError;
-use super::ldap::LdapDirectory;
+use super::ldap::{DirectoryUse, LdapDirectory};
 use super::person::one_line;
 use super::settings::ConnectorSettings;
-use crate::app::App;
+use super::{Connector, contained};
+use crate::app::{App, Caller};
 use crate::error_code::{ErrorCode, Failure};
+use crate::limits;
 use crate::request::context::RequestContext;
 
 /// All that counts of a provider's claims, if it signs in the accounts of a directory.
@@ -70,6 +71,28 @@ pub(super) fn problem_of(
 ) -> Result<Option<ConnectorError>, Failure> {
     let is_missing = provider.has_directory() && directory_of(view, provider)?.is_none();
     Ok((is_missing && !provider.disabled).then(|| no_directory(provider)))
+}
+
+/// Fails if no entry shows the attribute, since nobody could then sign in. The directory's own
+/// test covers the default, which is its id.
+pub(super) async fn test_attribute(
+    caller: &Caller,
+    provider: &ConnectorSettings,
+) -> Result<(), Failure> {
+    let attribute = provider.directory_attribute.trim();
+    if attribute.is_empty() || provider.disabled {
+        return Ok(());
+    }
+    let connector = directory_of(caller.view(), provider)?;
+    let connector = connector.ok_or_else(|| no_directory(provider).in_full())?;
+    let secret = connector.secret(caller.service())?;
+    let test = async {
+        let directory =
+            LdapDirectory::open(&connector.settings, &secret, DirectoryUse::ReadAll).await?;
+        let is_shown = directory.shows(attribute).await?;
+        if is_shown { Ok(()) } else { Err(ConnectorError::UnseenAttribute(attribute.to_owned())) }
+    };
+    contained(limits::DIRECTORY_READ_WAIT, Box::pin(test)).await.map_err(ConnectorError::in_full)
 }
 
 fn directory_of(

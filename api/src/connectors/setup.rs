@@ -95,6 +95,7 @@ impl ConnectorDraft {
             };
             let tested = contained(limits::CONNECTOR_SIGN_IN_WAIT, Box::pin(test)).await;
             tested.map_err(ConnectorError::in_full)?;
+            matching::test_attribute(caller, &self.settings).await?;
             return Ok(ConnectorTestReport::default());
         }
         self.choose_group_filter(caller, name)?;

@@ -64,9 +64,18 @@ pub(super) fn entry(
     settings: &ConnectorSettings,
 ) -> Result<EntryClaim, ConnectorError> {
     let name = settings.directory_claim.trim();
-    let value = claim(claims, name).as_str().filter(|it| !it.is_empty());
+    let value = single_value(claim(claims, name)).filter(|it| !it.is_empty());
     let value = value.ok_or_else(|| ConnectorError::MissingClaim(name.to_owned()))?;
-    Ok(EntryClaim { value: value.to_owned(), domain: domain(claims, settings).to_owned() })
+    Ok(EntryClaim { value, domain: domain(claims, settings).to_owned() })
+}
+
+/// Reads a text or a whole number, which may be the only item of a list.
+fn single_value(claim: &Value) -> Option<String> {
+    let value = match claim.as_array().map(Vec::as_slice) {
+        Some([only]) => only,
+        _ => claim,
+    };
+    value.as_str().map(str::to_owned).or_else(|| value.as_u64().map(|number| number.to_string()))
 }
 
 pub(super) fn person(

@@ -68,11 +68,15 @@ async fn a_claim_must_fit_exactly_one_entry_that_is_admitted() {
     for number in ["cy", "nobody", "a*", " ana", "ａna", "ana)(uid=*", &"a".repeat(999)] {
         assert_eq!(provider.sign_in(json!({"number": number})).await, 403, "{number}");
     }
-    for number in [Value::Null, json!(""), json!(["ana", "bob"])] {
+    for number in [Value::Null, json!(""), json!(["ana", "bob"]), json!(7.5)] {
         assert_eq!(provider.sign_in(json!({"number": number})).await, 401, "{number}");
     }
     assert_eq!(provider.sign_in(json!({"number": "ANA", "userinfo": null})).await, 200);
     assert_eq!(provider.sign_in(json!({"userinfo": {"sub": "1", "number": "ana"}})).await, 200);
+    directory.set("bob", "employeeNumber", &["7"]).await;
+    for number in [json!(7), json!(["7"])] {
+        assert_eq!(provider.sign_in(json!({"number": number})).await, 200, "{number}");
+    }
 
     provider.configure(matched(&json!({"AllowedDomains": ["example.org"]}))).await;
     assert_eq!(provider.sign_in(json!({"number": "ana"})).await, 403);
@@ -127,6 +131,11 @@ async fn settings_that_are_unsafe_or_would_be_ignored_are_refused() {
     ] {
         let draft = provider.draft(&matched(&wrong));
         assert_eq!(provider.node.status_as(&admin, "PUT", CONNECTOR, draft).await, 400, "{wrong}");
+    }
+    let test = format!("{CONNECTOR}/test");
+    for (attribute, status) in [("employeenumber", 200), ("employeNumber", 400)] {
+        let draft = provider.draft(&matched(&json!({"DirectoryAttribute": attribute})));
+        assert_eq!(provider.node.status_as(&admin, "POST", &test, draft).await, status);
     }
     provider.node.stop().await;
 }
