@@ -37,6 +37,11 @@ pub(crate) fn check_all(service: &Service) -> Result<(), Failure> {
     if is_restoring(service) { Err(refusal()) } else { Ok(()) }
 }
 
+/// Returns true if a failure lasts until the operator has brought the contents back.
+pub(in crate::service) fn is_refusal(failure: &Failure) -> bool {
+    *failure == refusal()
+}
+
 async fn check_rest(
     service: &Service,
     datasource: DatasourceId,

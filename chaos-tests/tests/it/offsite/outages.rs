@@ -57,6 +57,12 @@ async fn downloads_and_backups_wait_for_a_fill_that_reads_by_the_pack() {
     let early = client.request(Method::GET, "/dav/common-files/0").send().await.unwrap();
     assert_eq!(early.status(), 503);
     assert!(early.text().await.unwrap().contains("being restored"));
+    // A job that retried would still be running when this request gives up.
+    let moved = client.request(Method::from_bytes(b"MOVE").unwrap(), "/dav/common-files/0");
+    let moved = moved.header("Destination", "/dav/personal-files/0");
+    let moved = moved.timeout(Duration::from_secs(50)).send().await.unwrap();
+    assert_eq!(moved.status(), 503);
+    assert!(moved.text().await.unwrap().contains("being restored"));
     bucket.lock().unwrap().requests = 0;
     site.refuses(&format!("backup run {TARGET}"), "the restore is unfinished");
     site.refuses(&format!("backup schedule {TARGET}"), "the restore is unfinished");

@@ -214,4 +214,5 @@ pub(super) async fn is_committed(
 /// Returns true if the commit may succeed after the file is written again.
 fn is_transient(failure: &Failure) -> bool {
     matches!(failure.code, ErrorCode::Unavailable | ErrorCode::TooBusy | ErrorCode::Unknown)
+        && !unrestored::is_refusal(failure)
 }
