@@ -17,7 +17,7 @@ tokio::task_local! {
 pub(crate) fn install() {
     static INSTALLED: Once = Once::new();
     INSTALLED.call_once(|| {
-        assert!(metrics::set_global_recorder(CallRecorder).is_ok(), "no other recorder")
+        assert!(metrics::set_global_recorder(CallRecorder).is_ok(), "no other recorder");
     });
 }
 
