@@ -16,6 +16,7 @@ use super::rows::LEAVING;
 use super::{DatasourceCounters, RESPONSE_TIMEOUT, StatusSource};
 use crate::admin_rpc::wire::ListWorkersRequest;
 use crate::admin_rpc::wire::admin_client::AdminClient;
+use crate::backup::offsite::status::UNFINISHED_RESTORE;
 use crate::cluster_map::ClusterMap;
 
 /// Returns the status of this node's workers.
@@ -98,6 +99,10 @@ pub(super) fn sum_up(
         && status.nodes.iter().all(|node| node.state != LEAVING)
         && status.devices.iter().all(|device| device.state != LEAVING);
     status.progress = ProgressStatus::of_cluster(&status.workers).filter(|_| !status.settled);
+    // Until a restore has ended, resumed workers would take its missing contents for damage.
+    if status.warnings.iter().any(|warning| warning == UNFINISHED_RESTORE) {
+        return;
+    }
     for WorkerStatus { name, node, state, .. } in &status.workers {
         if *node == status.answered_by && state == WorkerState::Paused.as_str() {
             let advice = format!("`skep worker resume {name}` lets it continue");

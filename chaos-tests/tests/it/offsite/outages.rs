@@ -56,6 +56,7 @@ async fn downloads_and_backups_wait_for_a_fill_that_reads_by_the_pack() {
     assert!(client.get("/common-files/inline").await.unwrap().unwrap() == contents(100));
     let early = client.request(Method::GET, "/dav/common-files/0").send().await.unwrap();
     assert_eq!(early.status(), 503);
+    assert!(!site.run("status --json").contains("worker resume"));
     assert!(early.text().await.unwrap().contains("being restored"));
     // A job that retried would still be running when this request gives up.
     let moved = client.request(Method::from_bytes(b"MOVE").unwrap(), "/dav/common-files/0");
