@@ -82,10 +82,12 @@ async fn play_all(world: &World, steps: &[Step], outcome: &mut Outcome) -> Resul
 #[expect(clippy::print_stdout, reason = "a long run reports each failure at once")]
 fn run_seed(settings: &Settings, seed: u64) -> Outcome {
     let steps = settings.replay.clone().unwrap_or_else(|| generator::draw(seed, settings.steps));
+    let bytes = settings::content_bytes(seed);
+    steps::CONTENT_BYTES.set(bytes);
     let outcome = run(settings, &steps);
     if let Some(fault) = outcome.fault.clone() {
         let failure = shrinking::Failure { steps: steps[..outcome.begun].to_vec(), fault };
-        println!("SKEP_SEED={seed} fails. {}", failure.shrunk(settings));
+        println!("SKEP_SEED={seed} SKEP_RANDOM_BYTES={bytes} fails. {}", failure.shrunk(settings));
     }
     outcome
 }

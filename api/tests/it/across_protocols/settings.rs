@@ -57,6 +57,11 @@ pub(super) fn seeds() -> Box<dyn Iterator<Item = u64> + Send> {
     }
 }
 
+/// Returns the size of a seed's contents. Odd seeds store shards, and even ones stay inline.
+pub(super) fn content_bytes(seed: u64) -> usize {
+    variable("SKEP_RANDOM_BYTES").unwrap_or(if seed % 2 == 1 { 5000 } else { 14 })
+}
+
 fn variable<T: FromStr>(name: &str) -> Option<T> {
     let text = std::env::var(name).ok()?;
     Some(text.parse().unwrap_or_else(|_| panic!("{name} cannot be {text:?}")))

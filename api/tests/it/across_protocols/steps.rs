@@ -1,5 +1,6 @@
 //! People's actions. No step refers to another, so any part of a list of steps can be played.
 
+use std::cell::Cell;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -142,13 +143,19 @@ impl fmt::Display for Step {
     }
 }
 
-/// The bytes of one write. All contents differ, and have the same size.
+thread_local! {
+    /// The size of the contents in the run that this thread plays.
+    pub(super) static CONTENT_BYTES: Cell<usize> = const { Cell::new(0) };
+}
+
+/// The bytes of one write. All contents of a run differ, and have the same size.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Content(pub(super) u32);
 
 impl Content {
     pub(super) fn text(self) -> String {
-        format!("content#{:06}", self.0)
+        let mark = format!("content#{:06}", self.0);
+        format!("{mark:.>width$}", width = CONTENT_BYTES.get())
     }
 
     /// Finds the contents in any answer, such as an uncompressed archive.
