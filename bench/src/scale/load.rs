@@ -18,6 +18,9 @@ use crate::workload::as_f64;
 
 /// The unmeasured start of a load, which opens the connections and fills the queues.
 const WARM_UP: Duration = Duration::from_secs(3);
+/// The sizes of files for which twelve nodes open thousands of shard connections.
+const SHORT_FILE_BYTES: Range<u64> = 4097..128 << 10;
+const WARM_UP_OF_POOLS: Duration = Duration::from_secs(45);
 /// The longest wait for further requests, before and after the rounds.
 const TURN_MAX: Duration = Duration::from_secs(10);
 
@@ -106,7 +109,8 @@ pub(super) async fn measure(
         let scaled_before = counters(scaled.subject).await?;
         let held = shares.hold(&pids)?;
         let steer = async {
-            sleep(WARM_UP).await;
+            let fills_pools = SHORT_FILE_BYTES.contains(&load.file_bytes);
+            sleep(if fills_pools { WARM_UP_OF_POOLS } else { WARM_UP }).await;
             wait_for_turn([&scaled, &base]).await;
             let window = watch(subjects, &pids, round, rounds).await?;
             // The last round's requests must end under the same conditions.
