@@ -73,7 +73,10 @@ pub enum TlsError {
 /// Returns the cryptography provider for all TLS connections.
 #[expect(deprecated, reason = "all TLS uses ring")]
 pub(crate) fn provider() -> Arc<CryptoProvider> {
-    Arc::new(rustls::crypto::ring::default_provider())
+    let mut provider = rustls::crypto::ring::default_provider();
+    // `rustls` offers P-384 first, which then takes most of a handshake's time.
+    provider.kx_groups.sort_by_key(|group| group.name() != rustls::NamedGroup::X25519);
+    Arc::new(provider)
 }
 
 /// Generates the key of a node or of the authority.

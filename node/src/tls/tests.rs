@@ -204,3 +204,9 @@ fn new_keys_use_the_fast_curve() {
     assert_eq!(of_node.algorithm(), &rcgen::PKCS_ECDSA_P256_SHA256);
     assert_eq!(of_authority.algorithm(), &rcgen::PKCS_ECDSA_P256_SHA256);
 }
+
+#[test]
+fn nodes_offer_the_fast_key_exchange_first() {
+    let client = tls(&node(&authority(), 1)).client_config(Expected::AnyNode, Alpn::Control);
+    assert_eq!(client.unwrap().crypto_provider().kx_groups[0].name(), rustls::NamedGroup::X25519);
+}
