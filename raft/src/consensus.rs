@@ -35,6 +35,7 @@ pub(crate) mod requests;
 pub(crate) mod transport;
 
 pub use context::Leadership;
+pub(crate) use housekeeping::expiring::Expiring;
 pub use placement::voter_count::{VoterTargets, voters_wanted};
 pub use requests::early_read::EarlyRead;
 pub use requests::gateway_calls::MetadataService;

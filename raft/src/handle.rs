@@ -1,6 +1,7 @@
 //! [`Metadata`], the only entry point to the replicated metadata. This file has its commands and
 //! queries.
 
+mod expiry;
 mod lifecycle;
 mod new_cluster;
 mod observation;

@@ -3,6 +3,7 @@
 mod collecting;
 mod compaction;
 mod due_rows;
+pub(crate) mod expiring;
 mod note_index;
 mod pruning;
 mod sweep_step;

@@ -367,6 +367,10 @@ pub const META_PRUNE_STEPS_MAX: usize = 500;
 pub const PRUNING_STEPS_MAX: usize = 100;
 /// The time after which a sweep starts no further step of one kind.
 pub const SWEEP_TIME_MAX: Duration = Duration::from_secs(2);
+/// The time in each round of upkeep during which a leader carries out lifecycle rules.
+pub(crate) const EXPIRY_TURN: Duration = Duration::from_millis(100);
+/// The number of expiries that a leader proposes at once.
+pub(crate) const EXPIRIES_AT_ONCE: usize = 32;
 /// The minimum interval between checks for condemned contents.
 pub const COLLECT_INTERVAL_MIN: Duration = Duration::from_secs(1);
 /// The maximum interval between checks for condemned contents.

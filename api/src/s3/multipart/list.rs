@@ -13,7 +13,7 @@ use crate::s3::call::Call;
 use crate::s3::checksum::{hex, kind_name, with_checksum};
 use crate::s3::failure::S3Result;
 use crate::s3::list::{ListOptions, roots, sent_key};
-use crate::s3::xml;
+use crate::s3::{lifecycle, xml};
 use crate::service::content::multipart;
 
 pub(in crate::s3) async fn uploads(call: &Call) -> S3Result {
@@ -90,6 +90,7 @@ pub(in crate::s3) async fn parts(call: &Call) -> S3Result {
     let limit = ListOptions::of(call, "max-parts")?.limit();
     let after = call.parameters.number("part-number-marker")?.unwrap_or(0);
     let upload = find(call).await?;
+    let headers = lifecycle::abort_headers(call, upload.record.opened_at).await;
     let mut stored = multipart::parts(&call.caller, &upload).await?;
     stored.retain(|part| part.name.parse().is_ok_and(|number: usize| number > after));
     let page = stored.iter().take(limit).map(|part| Part {
@@ -101,7 +102,7 @@ pub(in crate::s3) async fn parts(call: &Call) -> S3Result {
     });
     let (page, algorithm) = (page.collect::<Vec<_>>(), algorithm_of(&upload));
     let kind = kind_name(upload.record.options.is_some_and(|options| options.is_composite));
-    Ok(xml::response(&ListPartsOutput {
+    let mut response = xml::response(&ListPartsOutput {
         bucket: Some(call.address.bucket.clone()),
         key: Some(call.address.key.clone()),
         upload_id: Some(hex(&upload.record.id)),
@@ -116,7 +117,9 @@ pub(in crate::s3) async fn parts(call: &Call) -> S3Result {
         is_truncated: Some((1..stored.len()).contains(&limit)),
         parts: Some(page),
         ..ListPartsOutput::default()
-    }))
+    });
+    response.headers_mut().extend(headers);
+    Ok(response)
 }
 
 fn initiator(call: &Call) -> Initiator {

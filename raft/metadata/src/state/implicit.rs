@@ -5,14 +5,15 @@
 //! cleanup races with a write. It stays if anything is attached to it.
 
 use bytes::Bytes;
-use skep_placement::ids::EntryId;
+use skep_placement::ids::{DatasourceId, EntryId, RecordId};
 
 use crate::keys::{CurrentKey, EntryMetaKey, LockKey, NoteUserKey, StateKey, SumsKey};
 use crate::state::path::{self, Located};
 use crate::state::rejection::{Stop, invalid};
 use crate::state::transaction::Transaction;
-use crate::state::{bin_role, lock, read, root, tree};
+use crate::state::{bin_role, lineage, lock, read, rights, root, tree};
 use crate::store::{Direction, ReadState, StateError};
+use crate::system_view::SystemView;
 use crate::wire::meta::v1::{Change, CurrentRecord, EntryPath};
 
 /// The namespace of the note that holds the properties of a folder's key.
@@ -69,8 +70,57 @@ pub(crate) fn set(
     let (_, place) = tree::by_id(transaction, folder)?;
     let key = CurrentKey::new(read::stored_id(&place.parent, "a parent id")?, &place.name);
     let current = read::expect(transaction.state(), &key)?;
-    transaction.put(&key, &CurrentRecord { implicit, ..current });
+    transaction.put(&key, &CurrentRecord { implicit, object_id: 0, ..current });
     Ok(())
+}
+
+/// The folders of a workspace that a share, a grant or a policy names. They outlive their last key,
+/// because the next write would recreate them without those.
+#[derive(Debug)]
+pub struct NamedFolders<'a> {
+    view: &'a SystemView,
+    datasource: DatasourceId,
+    entries: Vec<Bytes>,
+}
+
+impl<'a> NamedFolders<'a> {
+    /// Reads the grants and policies of a workspace.
+    ///
+    /// # Errors
+    /// The store has failed or is corrupt.
+    pub fn of(
+        view: &'a SystemView,
+        datasource: DatasourceId,
+        workspace: RecordId,
+    ) -> Result<Self, StateError> {
+        let mut entries = rights::restrictions(view)?.entries;
+        entries
+            .extend(view.grants_on(workspace)?.into_iter().flat_map(|it| it.at).map(|it| it.entry));
+        Ok(Self { view, datasource, entries })
+    }
+
+    /// Returns a key's parents, which are given from the deepest up, until the first named one.
+    ///
+    /// # Errors
+    /// The store has failed or is corrupt.
+    pub fn removable(
+        &self,
+        parents: impl Iterator<Item = Bytes>,
+    ) -> Result<Vec<Bytes>, StateError> {
+        let mut removable = Vec::new();
+        for folder in parents {
+            if self.contains(&folder)? {
+                break;
+            }
+            removable.push(folder);
+        }
+        Ok(removable)
+    }
+
+    pub(crate) fn contains(&self, folder: &[u8]) -> Result<bool, StateError> {
+        Ok(self.view.is_root(self.datasource, EntryId::try_from(folder).unwrap_or_default())?
+            || self.entries.iter().any(|entry| lineage::are_related(entry, folder)))
+    }
 }
 
 /// Deletes the empty implicit folders at the end of a chain, as far as they are in `removable`.

@@ -10,6 +10,7 @@ use skep_metadata::wire::meta::v1::{
 use tokio::time::Instant;
 
 use super::compaction::LogCompaction;
+use super::expiring::Expiring;
 use super::sweep_step::{propose, turns};
 use super::{collecting, due_rows, pruning};
 use crate::consensus::context::Context;
@@ -60,6 +61,7 @@ pub(crate) async fn run(context: Arc<Context>, replica: Arc<Replica>) {
             sweeps.run(&context, &replica).await;
         } else {
             sweeps.queue.set(0);
+            sweeps.expiring = Expiring::default();
         }
     }
 }
@@ -102,6 +104,7 @@ struct Sweeps {
     uploads: Instant,
     pruning: Instant,
     collecting: Instant,
+    expiring: Expiring,
     /// The point at which the sweep of the recycle bins continues.
     bins_after: bytes::Bytes,
     /// The number of rows that were still due after the last pruning sweep, for the worker's
@@ -120,6 +123,7 @@ impl Sweeps {
             uploads: now + context.options.upload_sweep_interval,
             pruning: now + context.options.prune_sweep_interval,
             bins_after: bytes::Bytes::new(),
+            expiring: Expiring::default(),
             queue: context.workers.get(WorkerName::Pruning).queue_part(0),
             collecting: now + collecting::interval(context.options.collect_after),
         }
@@ -153,6 +157,12 @@ impl Sweeps {
             self.pruning = now + context.options.prune_sweep_interval;
             pruning::run(context, replica, datasource, &mut self.bins_after).await;
             self.queue.set(due_rows::count(context, replica).await);
+            self.expiring.plan(context, replica).await;
+        }
+        if self.expiring.has_work()
+            && let GroupKind::Datasource(datasource) = replica.kind
+        {
+            self.expiring.run(context, replica, datasource).await;
         }
         if now >= self.collecting && matches!(replica.kind, GroupKind::Datasource(_)) {
             self.collecting = now + collecting::interval(context.options.collect_after);

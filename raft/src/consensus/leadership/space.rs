@@ -170,7 +170,9 @@ fn is_allowed_tree_command(what: &tree_command::What) -> bool {
     use skep_metadata::wire::meta::v1::key_command::What as Key;
     use tree_command::What;
     match what {
-        What::Key(key) => matches!(key.what, Some(Key::Remove(_) | Key::RemoveRoot(_))),
+        What::Key(key) => {
+            matches!(key.what, Some(Key::Remove(_) | Key::Expire(_) | Key::RemoveRoot(_)))
+        }
         What::DeleteEntry(_)
         | What::DeleteVersion(_)
         | What::RemoveLock(_)
