@@ -5,9 +5,11 @@
 //!
 //! The [`generator`] draws [`steps`], which state what people intend. The [`player`] sends each one
 //! through the [`protocols`], tells the [`oracle`] what was acknowledged, and runs the [`checks`].
+//! Some seeds play in the [`bucket`] alone.
 //! `docs/developing/testing.md` lists the variables, and says how to add a step.
 
 mod apps;
+mod bucket;
 mod checks;
 mod generator;
 mod leavers;
@@ -27,6 +29,7 @@ mod world;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Mutex;
 
+use bucket::player::BucketPlayer;
 use checks::{Fault, Property};
 use player::Player;
 use settings::Settings;
@@ -70,10 +73,23 @@ fn run(settings: &Settings, steps: &[Step]) -> Outcome {
 }
 
 async fn play_all(world: &World, steps: &[Step], outcome: &mut Outcome) -> Result<(), Fault> {
+    if let [Step::InBucket(_), ..] = steps {
+        return Box::pin(play_in_bucket(world, steps, outcome)).await;
+    }
     let mut player = Player::new(world).await;
     for step in steps {
         outcome.begun += 1;
         outcome.acknowledged += usize::from(player.play(*step).await?);
+    }
+    player.finish().await
+}
+
+async fn play_in_bucket(world: &World, steps: &[Step], outcome: &mut Outcome) -> Result<(), Fault> {
+    let mut player = BucketPlayer::new(world);
+    for step in steps {
+        let Step::InBucket(action) = *step else { panic!("{step} belongs to another kind of run") };
+        outcome.begun += 1;
+        outcome.acknowledged += usize::from(player.play(action).await?);
     }
     player.finish().await
 }

@@ -7,7 +7,8 @@ use super::oracle::Tree;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Property {
-    /// No request gets a server error, and none of the administrator is refused.
+    /// No request gets a server error, and none of the administrator is refused. In the runs of the
+    /// bucket, a change is acknowledged exactly if it is allowed.
     Answers,
     /// Nobody reads bytes that they were never given.
     Readers,
@@ -25,6 +26,12 @@ pub(super) enum Property {
     Shares,
     /// A leaver's files and versions reach the heir, or are listed as a home without an owner.
     Inheritance,
+    /// A bucket lists and serves exactly the versions and markers that nothing has ended.
+    Versions,
+    /// No request ends a held version, or weakens its hold.
+    Holds,
+    /// Anybody gets the current objects below a public prefix.
+    Public,
     /// Each snapshot can be read at its instant.
     Past,
     /// Each snapshot can be restored.

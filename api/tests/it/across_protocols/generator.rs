@@ -3,6 +3,7 @@
 
 mod departure;
 
+use super::bucket;
 use super::places::{Name, Spot, View};
 use super::protocols::Protocol;
 use super::recipes::Recipe;
@@ -19,25 +20,30 @@ impl Dice {
         usize::try_from(mixed >> 32).expect("32 bits fit") % bound
     }
 
-    fn one_in(&mut self, cases: usize) -> bool {
+    pub(super) fn one_in(&mut self, cases: usize) -> bool {
         self.below(cases) == 0
     }
 
-    fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
+    pub(super) fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
         choices[self.below(choices.len())]
     }
 
-    fn pick_except<T: Copy + PartialEq>(&mut self, choices: &[T], except: T) -> T {
+    pub(super) fn pick_except<T: Copy + PartialEq>(&mut self, choices: &[T], except: T) -> T {
         self.pick(&Vec::from_iter(choices.iter().copied().filter(|it| *it != except)))
     }
 }
 
 /// Above this seed, every third run ends with a departure.
 const DEPARTURES_ABOVE: u64 = 100;
+/// Above this seed, another third of the runs plays with the settings of the bucket.
+const BUCKETS_ABOVE: u64 = 200;
 
 /// Returns about `count` steps, or more.
 pub(super) fn draw(seed: u64, count: usize) -> Vec<Step> {
     let mut dice = Dice(seed);
+    if seed > BUCKETS_ABOVE && seed % 3 == 1 {
+        return bucket::generator::draw(dice, count);
+    }
     let mut steps = Vec::new();
     let has_departure = seed > DEPARTURES_ABOVE && seed.is_multiple_of(3);
     let count = if has_departure { count / 2 } else { count };

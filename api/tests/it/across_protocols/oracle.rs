@@ -253,7 +253,7 @@ impl Oracle {
     }
 }
 
-fn set_member<T: Ord>(set: &mut BTreeSet<T>, value: T, is_member: bool) {
+pub(super) fn set_member<T: Ord>(set: &mut BTreeSet<T>, value: T, is_member: bool) {
     if is_member {
         set.insert(value);
     } else {

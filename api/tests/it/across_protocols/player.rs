@@ -22,7 +22,7 @@ use super::steps::{Content, Step, User};
 use super::world::World;
 
 /// True if a step was acknowledged, and false if it was refused or had nothing to act on.
-type Played = Result<bool, Fault>;
+pub(super) type Played = Result<bool, Fault>;
 
 pub(super) struct Player<'a> {
     world: &'a World,
@@ -109,6 +109,7 @@ impl<'a> Player<'a> {
             Step::Prune => self.prune().await,
             Step::Purge => self.purge().await,
             Step::Wait { pause } => self.wait(pause).await,
+            Step::InBucket(_) => panic!("{step} belongs to another kind of run"),
         }
     }
 

@@ -4,6 +4,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use http::Request;
 use http::request::Builder;
+use percent_encoding::{CONTROLS, utf8_percent_encode};
 use ring::hmac;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -147,7 +148,9 @@ impl<'a> Client<'a> {
                 let wanted = json!({"nodes": [from], "target": to});
                 return self.job(&method.to_lowercase(), &wanted).await["Status"] == "Finished";
             }
-            (Protocol::S3, Transfer::Copy) => self.presigned("PUT", to, Some(from)),
+            (Protocol::S3, Transfer::Copy) => {
+                self.presigned("PUT", to, Some(("x-amz-copy-source", &escaped(from))))
+            }
             _ => self
                 .request(method, &self.dav_url(from))
                 .header("destination", escaped(&self.dav_url(to)))
@@ -250,26 +253,36 @@ impl<'a> Client<'a> {
         Request::builder().method(method).uri(escaped(url)).header("authorization", bearer)
     }
 
-    fn presigned(&self, method: &str, address: &str, source: Option<&str>) -> Builder {
+    pub(super) fn presigned(
+        &self,
+        method: &str,
+        address: &str,
+        header: Option<(&str, &str)>,
+    ) -> Builder {
         let address = escaped(address);
         let mut request = Request::builder().method(method);
         let expires = (now_micros() / 1_000_000 + 600).to_string();
         let mut headers = String::new();
-        if let Some(source) = source.map(escaped) {
-            request = request.header("x-amz-copy-source", &source);
-            headers = format!("x-amz-copy-source:{source}\n");
+        if let Some((name, value)) = header {
+            request = request.header(name, value);
+            headers = format!("{name}:{value}\n");
         }
         let slash = if address.contains('/') { "" } else { "/" };
         let signed = format!("{method}\n\n\n{expires}\n{headers}/{address}{slash}");
-        let secret = self.account.secret_key.as_bytes();
-        let key = hmac::Key::new(hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, secret);
         let signature = form_urlencoded::Serializer::new(String::new())
             .append_pair("AWSAccessKeyId", &self.account.access_key)
             .append_pair("Expires", &expires)
-            .append_pair("Signature", &STANDARD.encode(hmac::sign(&key, signed.as_bytes())))
+            .append_pair("Signature", &self.signature(&signed))
             .finish();
         let separator = if address.contains('?') { '&' } else { '?' };
         request.uri(format!("/{address}{separator}{signature}"))
+    }
+
+    /// Signs a text by Signature Version 2.
+    pub(super) fn signature(&self, text: &str) -> String {
+        let secret = self.account.secret_key.as_bytes();
+        let key = hmac::Key::new(hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, secret);
+        STANDARD.encode(hmac::sign(&key, text.as_bytes()))
     }
 
     pub(super) async fn send(&self, request: Builder, body: &str) -> TestResponse {
@@ -278,9 +291,9 @@ impl<'a> Client<'a> {
     }
 }
 
-/// Escapes the space in a name such as `scan (2).txt`, which a recycle bin gives.
+/// Escapes accents, and the space in a name such as `scan (2).txt`, which a recycle bin gives.
 pub(super) fn escaped(url: &str) -> String {
-    url.replace(' ', "%20")
+    utf8_percent_encode(url, CONTROLS).to_string().replace(' ', "%20")
 }
 
 /// Returns the texts of the XML elements with a name, or none if the request was refused.

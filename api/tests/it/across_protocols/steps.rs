@@ -5,6 +5,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use super::bucket::steps::Action;
 use super::places::{Spot, View};
 use super::protocols::Protocol;
 use super::recipes::Recipe;
@@ -135,6 +136,8 @@ pub(super) enum Step {
     Purge,
     /// The clock moves forward.
     Wait { pause: Pause },
+    /// Either all steps of a run are of this kind, or none.
+    InBucket(Action),
 }
 
 impl fmt::Display for Step {

@@ -3,12 +3,16 @@
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::fmt;
+use std::net::Ipv4Addr;
 use std::time::{Duration, Instant};
 
 use axum::body::{Body, to_bytes};
 use http::request::Builder;
 use serde_json::{Value, json};
 use skep_api::app::AppOptions;
+use skep_api::auth::rights::Authorized;
+use skep_api::request::context::RequestContext;
+use skep_api::service::{KeySetup, set_up_key};
 use skep_metadata::wire::meta::v1::{
     ClusterCommand, CreateDatasource, Profile, cluster_command, command,
 };
@@ -189,6 +193,43 @@ impl World {
             let person = self.users.borrow()[&user].person.clone();
             let account = Account::issue(&self.node, &self.admin.person, &person).await;
             self.users.borrow_mut().insert(user, account);
+        }
+    }
+
+    pub(super) async fn deny(&self, role: &str, uuid: &str) {
+        let row = json!({"RoleID": role, "NodeID": uuid, "Action": {"Name": "deny", "Value": "1"}});
+        self.administer("PUT", "/a/acl", row).await;
+    }
+
+    /// Runs `skep s3-key create --bucket`.
+    pub(super) async fn key_for_bucket(&self, user: User) -> Account {
+        let mut setup = KeySetup::default();
+        setup.login = user.login();
+        setup.bucket = Some(Area::Bucket.slug());
+        let proof = Authorized::operator(&self.node.metadata.system_stale()).expect("an operator");
+        let context = RequestContext::new("key".into(), Ipv4Addr::LOCALHOST.into());
+        let made = Box::pin(set_up_key(&self.node.app, proof, setup, &context)).await;
+        let (access_key, token) = made.expect("a key");
+        let person = self.users.borrow()[&user].person.clone();
+        Account { person, access_key, secret_key: token.secret.expose().to_owned() }
+    }
+
+    pub(super) async fn purge(&self, datasource: &str) {
+        let mut cursor = String::new();
+        loop {
+            let wanted = json!({"Datasource": datasource, "Confirm": true, "Cursor": cursor});
+            cursor = text_of(&self.administer("POST", "/a/skep/purge", wanted).await["Cursor"]);
+            if cursor.is_empty() {
+                break;
+            }
+        }
+    }
+
+    /// Carries out the lifecycle rules. A second pass finds the markers that have become lone.
+    pub(super) async fn expire_objects(&self) {
+        for _ in 0..2 {
+            let pass = async || self.node.metadata.expire_objects().await;
+            self.node.eventually("a whole pass of expiry", pass).await;
         }
     }
 

@@ -1,6 +1,7 @@
 //! Every acknowledged state comes back within the history.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 use serde_json::json;
 use skep_api::service::instant;
@@ -11,7 +12,7 @@ use crate::across_protocols::generator::Dice;
 use crate::across_protocols::leavers::OperatorPath;
 use crate::across_protocols::oracle::{Oracle, Tree};
 use crate::across_protocols::places::{Area, Place};
-use crate::across_protocols::protocols::{Protocol, Selector};
+use crate::across_protocols::protocols::{Protocol, Selector, Transfer};
 use crate::across_protocols::retention::Retention;
 use crate::across_protocols::snapshot::{self, Snapshot};
 use crate::across_protocols::steps::User;
@@ -62,6 +63,31 @@ pub(in crate::across_protocols) async fn check_reads(
             let is_taken = got.is_empty() && retention.may_lack(area, content);
             Property::Past.require(got == [content] || is_taken, || {
                 format!("step {step} left {content:?} at {at}, but its instant yields {got:?}")
+            })?;
+        }
+    }
+    Ok(())
+}
+
+/// Copies each content out of the past, which is how it returns where restores are refused.
+pub(in crate::across_protocols) async fn check_copies(
+    world: &World,
+    snapshots: &[Snapshot],
+    retention: &Retention,
+) -> Result<(), Fault> {
+    let admin = world.admin(Protocol::Dav);
+    let mut copied = BTreeSet::new();
+    for State { instant, area, tree, .. } in states(world, snapshots) {
+        for (at, content) in tree {
+            if retention.may_lack(area, content) || !copied.insert(content) {
+                continue;
+            }
+            let from = format!("{}@{}/{}", area.slug(), instant::show(instant), at.names.join("/"));
+            let to = format!("{}/copy-{}", Area::Common.slug(), content.0);
+            admin.transfer(Transfer::Copy, &from, &to).await;
+            let got = admin.read(&to, &Selector::Current).await;
+            Property::Restore.require(got == [content], || {
+                format!("{from} had {content:?}, its copy {got:?}")
             })?;
         }
     }

@@ -12,7 +12,7 @@ use crate::across_protocols::oracle::Reader;
 use crate::across_protocols::places::{Area, BIN, Place, Spot, View};
 use crate::across_protocols::protocols::{Protocol, elements};
 use crate::across_protocols::steps::{Actor, Pause, User};
-use crate::people_fixtures::{new_uuid, text_of};
+use crate::people_fixtures::new_uuid;
 use crate::shares::{TestShare, cell_request, link_request};
 
 impl Player<'_> {
@@ -64,12 +64,7 @@ impl Player<'_> {
 
     async fn add_denial(&mut self, place: &Place, role: &str, members: &[User]) -> Played {
         let Some(uuid) = self.world.uuid(place).await else { return Ok(false) };
-        let row = json!({
-            "RoleID": role,
-            "NodeID": uuid,
-            "Action": {"Name": "deny", "Value": "1"},
-        });
-        self.world.administer("PUT", "/a/acl", row).await;
+        self.world.deny(role, &uuid).await;
         for &whom in members {
             self.denials.entry(whom).or_default().insert(uuid.clone());
             self.oracle.deny(place, whom);
@@ -137,15 +132,7 @@ impl Player<'_> {
         // Afterwards the purge would excuse what had been lost before it.
         self.check_past().await?;
         for datasource in ["pydiods1", "personal", "buckets"] {
-            let mut cursor = String::new();
-            loop {
-                let wanted = json!({"Datasource": datasource, "Confirm": true, "Cursor": cursor});
-                let purged = self.world.administer("POST", "/a/skep/purge", wanted).await;
-                cursor = text_of(&purged["Cursor"]);
-                if cursor.is_empty() {
-                    break;
-                }
-            }
+            self.world.purge(datasource).await;
         }
         self.retention.purge();
         Ok(true)
