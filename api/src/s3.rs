@@ -1,7 +1,6 @@
 //! S3, on the port of the other protocols. A bucket is a workspace, and an object is a file.
 //!
-//! `s3s` judges unusual signatures and writes the XML answers. It never sees a body, because it
-//! would buffer chunks and forms, and check neither their end nor their digests.
+//! `s3s` supplies the error codes and writes the XML answers. It never sees a request.
 //!
 //! Invariant: an acknowledged key is listed and read back exactly as it was written. A request for
 //! something that Skep cannot keep is refused.
@@ -18,19 +17,29 @@ mod chunked;
 mod conditions;
 mod copy;
 mod delete;
+mod encryption;
 mod failure;
+mod fixed_settings;
+mod form;
 mod get;
 mod left_out;
+mod lifecycle;
 mod list;
 mod multipart;
 mod object;
+mod object_lock;
+mod operation;
+mod policy;
 mod properties;
+mod public;
 mod put;
 mod sign_in;
 mod signature_v2;
 mod signature_v4;
 mod tags;
 mod thumbnail;
+mod version_id;
+mod versioning;
 mod versions;
 mod xml;
 
@@ -55,6 +64,7 @@ use self::call::{Call, Parameters, set_header};
 use self::cec_retries::CecAttempt;
 pub(crate) use self::cec_retries::CecRetries;
 use self::failure::{S3Result, refuse};
+use self::operation::{OnBucket, OnObject, Operation};
 use self::sign_in::Authenticated;
 use crate::app::App;
 use crate::request::context::{RequestContext, Transport};
@@ -97,78 +107,101 @@ async fn answer(
     if app.service().metadata().level() < Level::TWO {
         return refuse(Code::NotImplemented, "S3 works once the cluster's upgrade is finished");
     }
-    if left_out::is_form(&parts.method, &parts.headers) {
-        return refuse(Code::NotImplemented, "Skep takes no forms; presign a PUT instead");
+    if operation::is_form(&parts.method, &parts.headers) {
+        return boxed(|| form::upload(app, address, parts, body, context)).await;
     }
-    let parameters = Parameters::of(&parts.uri)?;
+    let mut parameters = Parameters::of(&parts.uri)?;
     let Authenticated { caller, credential, signer } =
         sign_in::sign_in(app, &mut parts, &parameters, &address, context).await?;
     body.signer = signer;
+    let address = address.resolved_for(&caller)?;
     if let Some(attempt) = parts.extensions.get::<Arc<CecAttempt>>() {
         attempt.admit(caller.identity().user)?;
     }
+    // A presigned URL has all its headers only now.
+    let operation = Operation::of(&parts, &parameters, &address);
+    if parts.method.is_safe() {
+        parameters.drop_empty_options();
+    }
     let Parts { method, uri, headers, extensions, .. } = parts;
     let is_https = app.is_https(extensions.get::<Transport>().is_some_and(|it| it.secure));
-    let call = Call { caller, credential, method, uri, is_https, headers, parameters, address };
-    left_out::check(&call)?;
+    let call =
+        Call { caller, credential, operation, method, uri, is_https, headers, parameters, address };
+    if public::is_visit(&call)? {
+        return boxed(|| public::answer(call)).await;
+    }
+    perform(&call, body).await
+}
+
+async fn perform(call: &Call, body: &mut RequestBody) -> S3Result {
+    left_out::check(call)?;
     call.check_owner()?;
-    if !call.address.key.is_empty() {
-        on_object(&call, body).await
-    } else if !call.address.bucket.is_empty() {
-        Box::pin(on_bucket(&call, body)).await
-    } else if call.method == Method::GET {
-        buckets::list(&call)
-    } else {
-        left_out::operation(&call)
+    match call.operation {
+        Operation::Object(operation) => {
+            Ok(encryption::announced(call, on_object(operation, call, body).await?))
+        }
+        Operation::Bucket(operation) => Box::pin(on_bucket(operation, call, body)).await,
+        Operation::ListBuckets => buckets::list(call),
+        Operation::CreateBucket => boxed(|| buckets::create(call, body)).await,
+        Operation::LeftOut => left_out::operation(call),
     }
 }
 
-async fn on_bucket(call: &Call, body: &mut RequestBody) -> S3Result {
-    let operation = (call.method.as_str(), call.parameters.subresource());
-    if operation == ("PUT", "") {
-        return Box::pin(buckets::create(call, body)).await;
-    }
+async fn on_bucket(operation: OnBucket, call: &Call, body: &mut RequestBody) -> S3Result {
     call.address.check_bucket(&call.caller)?;
     match operation {
-        ("HEAD", "") => buckets::head(call),
-        ("DELETE", "") => Box::pin(buckets::delete(call)).await,
-        ("GET", "") if call.parameters.get("list-type") == Some("2") => list::second(call).await,
-        ("GET", "") => list::first(call).await,
-        ("GET", "location") => buckets::location(call),
-        ("GET", "versions") => versions::list(call).await,
-        ("GET", "uploads") => multipart::list::uploads(call).await,
-        ("POST", "delete") => delete::many(call, body).await,
-        ("GET" | "PUT", "acl") => left_out::acl(call, body).await,
-        ("GET", _) => left_out::setting(call),
-        _ => left_out::operation(call),
+        OnBucket::Head => buckets::head(call),
+        OnBucket::Delete => Box::pin(buckets::delete(call)).await,
+        OnBucket::ListObjects => list::first(call).await,
+        OnBucket::ListObjectsV2 => list::second(call).await,
+        OnBucket::ListVersions => versions::list(call).await,
+        OnBucket::ListUploads => multipart::list::uploads(call).await,
+        OnBucket::DeleteObjects => delete::many(call, body).await,
+        OnBucket::GetLocation => buckets::location(call),
+        OnBucket::GetAcl | OnBucket::PutAcl => left_out::acl(call, body).await,
+        OnBucket::GetPolicy => policy::get(call),
+        OnBucket::PutPolicy => boxed(|| policy::put(call, body)).await,
+        OnBucket::DeletePolicy => boxed(|| policy::delete(call)).await,
+        OnBucket::GetPolicyStatus => policy::status(call),
+        OnBucket::GetLifecycle => boxed(|| lifecycle::get(call)).await,
+        OnBucket::PutLifecycle => boxed(|| lifecycle::put(call, body)).await,
+        OnBucket::DeleteLifecycle => boxed(|| lifecycle::delete(call)).await,
+        OnBucket::GetVersioning => boxed(|| versioning::get(call)).await,
+        OnBucket::PutVersioning => boxed(|| versioning::put(call, body)).await,
+        OnBucket::GetObjectLock => boxed(|| object_lock::get_configuration(call)).await,
+        OnBucket::PutObjectLock => boxed(|| object_lock::put_configuration(call, body)).await,
+        OnBucket::GetEncryption => Ok(encryption::get(call)),
+        OnBucket::PutEncryption => boxed(|| encryption::put(call, body)).await,
+        OnBucket::DeleteEncryption => Ok(encryption::delete()),
+        OnBucket::LeftOut => boxed(|| fixed_settings::answer(call, body)).await,
     }
 }
 
-async fn on_object(call: &Call, body: &mut RequestBody) -> S3Result {
+async fn on_object(operation: OnObject, call: &Call, body: &mut RequestBody) -> S3Result {
     call.address.check_bucket(&call.caller)?;
-    let is_copy = call.method == Method::PUT && call.headers.contains_key(copy::SOURCE);
     // The futures are boxed, so that a download does not pay for their size.
-    match (call.method.as_str(), call.parameters.subresource()) {
-        ("GET" | "HEAD", "") if thumbnail::is_wanted(call) => Box::pin(thumbnail::get(call)).await,
-        ("GET" | "HEAD", "") => get::object(call).await,
-        ("PUT", "") if call.parameters.get("partNumber").is_some() => {
-            refuse(Code::InvalidArgument, "a part needs an uploadId")
-        }
-        ("PUT", "") if is_copy => Box::pin(copy::object(call)).await,
-        ("PUT", "") => boxed(|| put::object(call, body)).await,
-        ("DELETE", "") => Box::pin(delete::one(call)).await,
-        ("POST", "uploads") => Box::pin(multipart::create(call)).await,
-        ("PUT", "uploadId") if is_copy => Box::pin(multipart::copy_part(call)).await,
-        ("PUT", "uploadId") => Box::pin(multipart::put_part(call, body)).await,
-        ("GET", "uploadId") => Box::pin(multipart::list::parts(call)).await,
-        ("POST", "uploadId") => Box::pin(multipart::complete::upload(call, body)).await,
-        ("DELETE", "uploadId") => Box::pin(multipart::abort(call)).await,
-        ("GET", "attributes") => Box::pin(get::attributes(call)).await,
-        ("GET", "tagging") => Box::pin(tags::get(call)).await,
-        ("PUT", "tagging") => Box::pin(tags::put(call, body)).await,
-        ("DELETE", "tagging") => Box::pin(tags::delete(call)).await,
-        ("GET" | "PUT", "acl") => Box::pin(left_out::acl(call, body)).await,
-        _ => left_out::operation(call),
+    match operation {
+        OnObject::Get if thumbnail::is_wanted(call) => Box::pin(thumbnail::get(call)).await,
+        OnObject::Get => get::object(call).await,
+        OnObject::Put => boxed(|| put::object(call, body)).await,
+        OnObject::Copy => Box::pin(copy::object(call)).await,
+        OnObject::Delete => Box::pin(delete::one(call)).await,
+        OnObject::CreateUpload => Box::pin(multipart::create(call)).await,
+        OnObject::PutPart => Box::pin(multipart::put_part(call, body)).await,
+        OnObject::CopyPart => Box::pin(multipart::copy_part(call)).await,
+        OnObject::ListParts => Box::pin(multipart::list::parts(call)).await,
+        OnObject::CompleteUpload => Box::pin(multipart::complete::upload(call, body)).await,
+        OnObject::AbortUpload => Box::pin(multipart::abort(call)).await,
+        OnObject::GetAttributes => Box::pin(get::attributes(call)).await,
+        OnObject::GetTags => Box::pin(tags::get(call)).await,
+        OnObject::PutTags => Box::pin(tags::put(call, body)).await,
+        OnObject::DeleteTags => Box::pin(tags::delete(call)).await,
+        OnObject::GetAcl | OnObject::PutAcl => Box::pin(left_out::acl(call, body)).await,
+        OnObject::GetRetention => boxed(|| object_lock::get_retention(call)).await,
+        OnObject::PutRetention => boxed(|| object_lock::put_retention(call, body)).await,
+        OnObject::GetLegalHold => boxed(|| object_lock::get_legal_hold(call)).await,
+        OnObject::PutLegalHold => boxed(|| object_lock::put_legal_hold(call, body)).await,
+        OnObject::LeftOut => left_out::operation(call),
     }
 }
 

@@ -11,6 +11,10 @@ pub const S3_SCOPE_BYTES: usize = 128;
 pub const S3_URL_LIFETIME: Duration = Duration::from_secs(7 * 24 * 3_600);
 /// The most by which the clock of a client that signs may be wrong.
 pub const S3_CLOCK_SKEW: Duration = Duration::from_secs(15 * 60);
+/// The maximum length of the key in the path of a signed request.
+pub(crate) const S3_PATH_KEY_BYTES: usize = 1_024;
+/// The maximum number of bytes before the file of a form, and after it.
+pub(crate) const S3_FORM_FIELDS_BYTES: usize = 20 * 1024;
 /// The maximum size of an XML body.
 pub const S3_XML_BYTES: usize = 4 * 1024 * 1024;
 /// The maximum number of elements, comments and CDATA sections for each key or part that an XML
@@ -38,3 +42,7 @@ pub const S3_TAG_VALUE_CHARACTERS: usize = 256;
 pub const S3_PART_BYTES_MIN: u64 = 5 * 1024 * 1024;
 /// The maximum length of a line between the chunks of a body, and of its whole trailer.
 pub const S3_CHUNK_LINE_BYTES: usize = 1024;
+/// The maximum size of a bucket's policy.
+pub(crate) const S3_POLICY_BYTES: usize = 20 * 1024;
+/// The maximum number of keys and prefixes in a bucket's policy.
+pub(crate) const S3_POLICY_PATTERNS: usize = 200;

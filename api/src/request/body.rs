@@ -192,6 +192,11 @@ impl BodyBuffer {
         self.whole.freeze()
     }
 
+    /// Returns the bytes read so far, and the unread rest.
+    pub(crate) fn into_parts(self) -> (Bytes, ByteStream) {
+        (self.whole.freeze(), self.pieces)
+    }
+
     async fn next(&mut self, ends_at: Instant, wait: Duration) -> Result<Option<Bytes>, Failure> {
         match timeout_at(ends_at, self.pieces.next()).await {
             Ok(piece) => Ok(piece.transpose()?),

@@ -19,6 +19,8 @@ use super::call::{Call, header, number};
 use super::checksum::{Algorithm, ObjectChecksum, hex, md5};
 use super::chunked::{self, ChunkSigner, Trailer};
 use super::failure::{S3Failure, S3Result, refuse};
+use super::form::FormFile;
+use super::operation::{OnObject, Operation};
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::charged_response::charged_piece;
 use crate::limits;
@@ -65,6 +67,8 @@ pub(super) struct RequestBody {
     /// True while the client waits for `100 Continue`, which is sent when the body is first read.
     is_held_back: Arc<AtomicBool>,
     pub(super) signer: Option<ChunkSigner>,
+    /// Present if the body is a form, of which only the file is stored.
+    pub(super) form_file: Option<Box<FormFile>>,
     fault: Arc<OnceLock<S3Failure>>,
 }
 
@@ -73,7 +77,14 @@ impl RequestBody {
         let expects = header(headers, "expect").is_some_and(|it| it.starts_with("100"));
         let is_held_back = Arc::new(AtomicBool::new(expects));
         let unread = (!body.is_end_stream()).then_some(body);
-        Self { unread, leftover: None, is_held_back, signer: None, fault: Arc::default() }
+        Self {
+            unread,
+            leftover: None,
+            is_held_back,
+            signer: None,
+            form_file: None,
+            fault: Arc::default(),
+        }
     }
 
     /// Returns the reason why the body was refused. A write only knows that it has ended early.
@@ -93,6 +104,17 @@ impl RequestBody {
         Ok(())
     }
 
+    /// Reads more than `bytes` bytes, if there are that many, before the caller is known.
+    pub(super) async fn read_start(&mut self, bytes: usize) -> S3Result<Bytes> {
+        self.is_held_back.store(false, Ordering::Relaxed);
+        let body = streamed(self.unread.take().unwrap_or_default());
+        let mut buffer = BodyBuffer::new(body.fuse().boxed());
+        buffer.read(bytes).await?;
+        let (start, rest) = buffer.into_parts();
+        self.unread = Some(Body::from_stream(rest));
+        Ok(start)
+    }
+
     /// Starts to read the body. This may wait for memory, so the caller needs a new deadline.
     pub(super) async fn open(&mut self, call: &Call) -> S3Result<Payload> {
         let hash = call.header(PAYLOAD_HASH).unwrap_or("UNSIGNED-PAYLOAD").to_owned();
@@ -102,7 +124,9 @@ impl RequestBody {
         let (expected_md5, algorithm) = (sent_md5(call)?, Algorithm::sent_in(&call.headers)?);
         let (body, remote) = (self.unread.take().unwrap_or_default(), call.caller.context().remote);
         let buffers = call.caller.app().upload_buffers();
-        let (raw, leftover) = buffers.open(body, remote, limits::UPLOAD_BUFFER_BYTES).await?;
+        let is_form = self.form_file.is_some();
+        let charge = if is_form { limits::FORM_BUFFER_BYTES } else { limits::UPLOAD_BUFFER_BYTES };
+        let (raw, leftover) = buffers.open(body, remote, charge).await?;
         self.leftover = Some(leftover);
         let is_held_back = Arc::clone(&self.is_held_back);
         let raw = raw.inspect_ok(move |piece| {
@@ -110,7 +134,9 @@ impl RequestBody {
         });
         let mut bytes: CheckedBytes = raw.map_err(|it| S3Failure::from(Failure::from(it))).boxed();
         let (trailer, checksum) = (Trailer::default(), Arc::<OnceLock<String>>::default());
-        if is_chunked {
+        if let Some(file) = self.form_file.take() {
+            bytes = file.cut_from(bytes);
+        } else if is_chunked {
             bytes = chunked::decode(bytes, self.signer.take(), Arc::clone(&trailer));
         } else if hash != "UNSIGNED-PAYLOAD" {
             bytes = digested(bytes, Algorithm::Sha256, move |found| check_hash(&found, &hash));
@@ -159,7 +185,7 @@ impl RequestBody {
 
 /// Returns true for the request whose checksum describes the object instead of the body.
 fn is_completion(call: &Call) -> bool {
-    call.method == http::Method::POST && call.parameters.subresource() == "uploadId"
+    call.operation == Operation::Object(OnObject::CompleteUpload)
 }
 
 /// Passes bytes on, and calls `at_end` with their checksum before the stream ends.

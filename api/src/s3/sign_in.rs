@@ -13,7 +13,7 @@ use s3s::S3ErrorCode as Code;
 use super::call::{Parameters, header, set_header};
 use super::chunked::ChunkSigner;
 use super::failure::{S3Failure, S3Result, refuse};
-use super::signature_v4::SignatureV4;
+use super::signature_v4::{self, SignatureV4};
 use super::{Address, signature_v2};
 use crate::app::{App, Caller, KeyPair};
 use crate::auth::authenticator::looks_like_token;
@@ -21,9 +21,8 @@ use crate::auth::credentials::Credentials;
 use crate::auth::signing_keys::SigningKey;
 use crate::request::context::RequestContext;
 use crate::secret::Secret;
+use crate::service::sign_in::key_setup::CELLS_KEY;
 
-/// The access key of those of Cells' clients that send their token elsewhere.
-const CELLS_KEY: &str = "gateway";
 const CELLS_SECRET: &str = "gatewaysecret";
 pub(super) const CELLS_TOKEN_PARAMETER: &str = "pydio_jwt";
 
@@ -31,6 +30,7 @@ pub(super) const CELLS_TOKEN_PARAMETER: &str = "pydio_jwt";
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Credential {
     KeyPair,
+    /// A token, or nothing for the visitor of a public bucket.
     Token,
 }
 
@@ -53,13 +53,16 @@ pub(super) async fn sign_in(
     let signature = SignatureV4::of(parts, parameters)?;
     let access_key = signature.as_ref().map(|it| it.access_key.as_str());
     let Some(access_key) = access_key.or_else(|| parameters.get("AWSAccessKeyId")) else {
-        let caller = by_token(app, sent_token(parts, parameters), context).await?;
+        let caller = match sent_token(parts, parameters) {
+            None => Box::pin(super::public::admit(app, &parts.method, address, context)).await?,
+            token => by_token(app, token, context).await?,
+        };
         return Ok(Authenticated { caller, credential: Credential::Token, signer: None });
     };
     let is_pair = access_key != CELLS_KEY && !looks_like_token(&Secret::new(access_key.to_owned()));
     let pair = if is_pair { Some(app.key_pair(access_key, context).await?) } else { None };
     let signer = if let Some(signature) = &signature {
-        let key = verify(app, signature, pair.as_ref(), parts, parameters).await?;
+        let key = verify(app, signature, pair.as_ref(), parts, parameters)?;
         add_headers_of_query(parts, parameters);
         signature.chunk_signer(parts, &key)
     } else {
@@ -68,7 +71,10 @@ pub(super) async fn sign_in(
         None
     };
     let caller = match pair {
-        Some(pair) => app.caller_by_key_pair(pair, context).await?,
+        Some(pair) => {
+            let context = address.context_for(&pair.record, context);
+            app.caller_by_key_pair(pair, &context).await?
+        }
         None if access_key == CELLS_KEY => {
             by_token(app, sent_token(parts, parameters), context).await?
         }
@@ -78,12 +84,48 @@ pub(super) async fn sign_in(
     Ok(Authenticated { caller, credential, signer })
 }
 
+/// The signature of a form's policy.
+#[derive(Clone, Copy)]
+pub(super) enum FormSignature<'a> {
+    V4 { credential: &'a str, signature: &'a str },
+    V2 { access_key: &'a str, signature: &'a str },
+}
+
+/// Returns the owner of the key pair that has signed a policy, which is still in base64.
+pub(super) async fn by_form(
+    app: &App,
+    signature: FormSignature<'_>,
+    policy: &str,
+    address: &Address,
+    context: &RequestContext,
+) -> S3Result<Caller> {
+    let (access_key, scope) = match signature {
+        FormSignature::V4 { credential, .. } => signature_v4::split_credential(credential)?,
+        FormSignature::V2 { access_key, .. } => (access_key, ""),
+    };
+    let pair = app.key_pair(access_key, context).await?;
+    let secret = secret_of(app, Some(&pair))?;
+    let is_right = match signature {
+        FormSignature::V4 { signature, .. } => {
+            signature_v4::is_right(&SigningKey::derive(secret.expose(), scope), policy, signature)
+        }
+        FormSignature::V2 { signature, .. } => {
+            signature_v2::is_right(secret.expose(), policy, signature)
+        }
+    };
+    if !is_right {
+        return refuse(Code::SignatureDoesNotMatch, "the signature does not match the policy");
+    }
+    let context = address.context_for(&pair.record, context);
+    Ok(app.caller_by_key_pair(pair, &context).await?)
+}
+
 /// Verifies a signature, and returns the key that has made it.
-async fn verify(
+fn verify(
     app: &App,
     signature: &SignatureV4,
     pair: Option<&KeyPair>,
-    parts: &Parts,
+    parts: &mut Parts,
     parameters: &Parameters,
 ) -> S3Result<Arc<SigningKey>> {
     let sealed = pair.map(|pair| &pair.record.s3_sealed_secret);
@@ -93,9 +135,7 @@ async fn verify(
         Some(key) => key,
         None => SigningKey::derive(secret_of(app, pair)?.expose(), &signature.scope),
     };
-    if !signature.is_right_as_usual(parts, parameters, &key) {
-        Box::pin(signature.verify(parts, secret_of(app, pair)?.expose())).await?;
-    }
+    signature.verify(parts, parameters, &key)?;
     if is_new && let Some(sealed) = sealed {
         app.signing_keys().remember(sealed, &key);
     }

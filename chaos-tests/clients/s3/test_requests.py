@@ -7,13 +7,14 @@ from contextlib import closing
 from email.header import decode_header
 from hashlib import sha256
 from http.client import HTTPConnection
+from urllib.parse import quote
 
 from botocore.auth import SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 from bucket_case import ACCESS, CLIENT, ENDPOINT, SECRET, BucketCase, connect
 
-SIGNER = SigV4Auth(Credentials(ACCESS, SECRET), "s3", "anywhere")
+SIGNER = SigV4Auth(Credentials(ACCESS, SECRET), "s3", "US")
 
 
 def connected():
@@ -97,9 +98,17 @@ class Requests(BucketCase):
             request.headers[name] = ""
             self.assertEqual(result(request), "AccessDenied")
 
+    def test_every_character_is_signed_as_boto3_does(self):
+        text = "".join(map(chr, range(1, 128))) + "ä"
+        with self.refused(404, "NoSuchKey"):
+            self.s3.get_object(Key=text)
+        self.put("a")
+        query = "&".join(f"a{it}={it}" for it in [quote(one, safe="") for one in text])
+        self.assertEqual(result(signed("GET", f"/{self.bucket}/a?download&{query}")), "a")
+
     def test_presigned_urls_of_both_versions(self):
         key = {"Bucket": self.bucket, "Key": "a b+é"}
-        for client in [CLIENT, connect(signature_version="s3v4")]:
+        for client in [CLIENT, connect(signature_version="s3v4", region_name="US")]:
             put = client.generate_presigned_url("put_object", key)
             get = client.generate_presigned_url("get_object", {"ResponseContentType": "x/y", **key})
             self.assertEqual(send("PUT", put, "text").result, "")
@@ -107,6 +116,7 @@ class Requests(BucketCase):
             self.assertEqual(send("PUT", put, headers=copy).status, 403)
             self.assertEqual(send("DELETE", get).result, "SignatureDoesNotMatch")
             self.assertEqual(send("GET", get).result, "text")
+            self.assertEqual(send("GET", get, headers={"X-Amz-Cf-Id": "1"}).result, "text")
             preflight = send("OPTIONS", put, headers={"Access-Control-Request-Method": "PUT"})
             self.assertEqual(preflight.headers["Access-Control-Allow-Origin"], "*")
             listing = client.generate_presigned_url("list_objects", {"Bucket": self.bucket})
@@ -124,7 +134,7 @@ class Requests(BucketCase):
         self.assertEqual(send("GET", f"{url}&pydio_jwt={token}").result, "text")
         self.assertEqual(send("GET", url, headers={"X-Pydio-Bearer": token}).result, "text")
         by_host = signed("GET", "/", headers={"Host": f"{self.bucket}.localhost"})
-        self.assertIn("<Key>é</Key>", result(by_host))
+        self.assertIn("<Key>e\u0301</Key>", result(by_host))
 
     def test_thumbnails_of_cells_clients(self):
         pixel = b"GIF89a\1\0\1\0\x80\0\0\x20\x40\x60\0\0\0,\0\0\0\0\1\0\1\0\0\2\2D\1\0;"
@@ -181,8 +191,8 @@ class Requests(BucketCase):
         for request, body, code in [
             (signed("PUT", f"{path}/a", "0" * 64), "x", "XAmzContentSHA256Mismatch"),
             (signed("PUT", f"{path}/a?unknown"), "x", "NotImplemented"),
-            (signed("POST", path, headers=form), "--x", "NotImplemented"),
-            (AWSRequest("POST", path, form), "--x", "NotImplemented"),
+            (signed("POST", path, headers=form), "--x", "MalformedPOSTRequest"),
+            (AWSRequest("POST", path, form), "--x", "MalformedPOSTRequest"),
             (signed("PATCH", f"{path}/a"), "x", "MethodNotAllowed"),
             (signed("GET", "/?max-buckets=0"), None, "InvalidArgument"),
             (delete, f"<Delete>{one}", "MalformedXML"),

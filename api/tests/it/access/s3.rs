@@ -13,9 +13,19 @@ use crate::harness::TestResponse;
 use crate::people_fixtures::{Person, text_of};
 
 mod data_bucket;
+mod encryption;
+mod exact_keys;
+mod forms;
+mod key_setup;
 mod left_out;
+mod lifecycle;
+mod object_lock;
+mod overview;
 mod pins;
+mod public;
+mod signatures;
 mod signed_chunks;
+mod versioning;
 mod xml;
 
 impl Office {
