@@ -121,6 +121,7 @@ mod examples;
         rest::security::chart::chart_audit,
         rest::page::start,
         rest::page::bins::list_bins,
+        rest::page::buckets::list_buckets,
         rest::page::item_path::item_path,
         rest::page::organisation::get_organisation,
         rest::page::organisation::put_organisation,

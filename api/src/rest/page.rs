@@ -7,6 +7,7 @@ use crate::exchange::route_table::{RouteTable, get, post};
 use crate::exchange::wire::{RestRequest, RestResult, answer};
 
 pub(crate) mod bins;
+pub(crate) mod buckets;
 pub(crate) mod downloads;
 pub(crate) mod item_path;
 pub(crate) mod listing;
@@ -24,6 +25,7 @@ pub(crate) fn routes() -> RouteTable {
             get(organisation::get_organisation).put(organisation::put_organisation),
         )
         .route("/skep/bins", get(bins::list_bins))
+        .route("/skep/buckets", get(buckets::list_buckets))
         .route("/skep/path/{uuid}", get(item_path::item_path))
         .route("/skep/list/{*path}", get(listing::list))
         .route("/skep/recent/{*path}", get(listing::recent))

@@ -2,8 +2,14 @@
 //! *implicit*: created only because other keys lead through it.
 
 pub(crate) mod buckets;
+pub(crate) mod holds;
 mod listing;
+pub(crate) mod overview;
+pub(crate) mod public;
 mod removal;
+pub(crate) mod rules;
+pub(crate) mod spelling;
+pub(crate) mod versioned;
 
 use std::collections::BTreeMap;
 
@@ -46,19 +52,62 @@ struct FolderKeyNote {
     tags: BTreeMap<String, String>,
 }
 
-/// Returns a folder that is a key, with the key's properties.
+/// A version of a folder's key.
+pub(crate) struct FolderKey {
+    pub(crate) record: CurrentRecord,
+    pub(crate) properties: VersionProperties,
+    /// Its id in a versioned bucket. It is absent for a current `null` that was not asked for.
+    pub(crate) id: Option<u64>,
+}
+
+/// Returns a version of a folder's key, or the current one.
 pub(crate) async fn folder(
     caller: &Caller,
     object: &ObjectPath,
-) -> Result<(CurrentRecord, VersionProperties), Failure> {
-    let missing = || Failure::not_found(&object.path.to_string());
-    let record = current(caller, object).await?.ok_or_else(missing)?;
+    version: Option<VersionId>,
+) -> Result<FolderKey, Failure> {
+    let mut record = None;
+    if version.is_none() {
+        record = current(caller, object).await?;
+        // Clients often probe for absent folders, so no second query looks for a marker.
+        if record.is_none() {
+            return Err(Failure::not_found(&object.path.to_string()));
+        }
+    }
+    if record.as_ref().is_none_or(|it| it.object_id != 0)
+        && let Some(found) = versioned::find(caller, object, version).await?
+    {
+        let id = Some(versioned::existing(object, version, found.version)?);
+        let properties = properties_in(&found.note_json);
+        return Ok(FolderKey { record: found.record.unwrap_or_default(), properties, id });
+    }
+    if !versioned::is_null(version) {
+        return Err(Failure::new(ErrorCode::VersionNotFound, "a folder has no versions"));
+    }
+    if record.is_none() {
+        record = current(caller, object).await?;
+    }
+    let record = record.ok_or_else(|| Failure::not_found(&object.path.to_string()))?;
     let (proof, request) = (caller.at::<ReadTree>(&object.path)?, StatRequest { with_meta: true });
     let entry = caller.service().stat(proof, request, caller.context()).await?;
     let note = entry.meta.iter().find(|note| note.namespace == KEY_NOTE);
-    let note: Option<FolderKeyNote> = note.and_then(|note| serde_json::from_str(&note.json).ok());
-    let FolderKeyNote { metadata, headers, tags } = note.unwrap_or_default();
-    Ok((record, VersionProperties { metadata, headers, tags, ..VersionProperties::default() }))
+    let properties = properties_in(note.map_or("", |note| &note.json));
+    Ok(FolderKey { record, properties, id: None })
+}
+
+fn properties_in(note: &str) -> VersionProperties {
+    let FolderKeyNote { metadata, headers, tags } = serde_json::from_str(note).unwrap_or_default();
+    VersionProperties { metadata, headers, tags, ..VersionProperties::default() }
+}
+
+fn note_of(properties: VersionProperties) -> String {
+    let VersionProperties { metadata, headers, tags, .. } = properties;
+    let note = FolderKeyNote { metadata, headers, tags };
+    if note == FolderKeyNote::default() {
+        String::new()
+    } else {
+        serde_json::json!(note).to_string()
+    }
 }
 
 /// Makes a folder a key, and creates it if it is missing.
@@ -75,9 +124,6 @@ pub(crate) async fn put_folder(
     if place.is_root_folder() {
         return service.stat(caller.at(&object.path)?, StatRequest::default(), context).await;
     }
-    let VersionProperties { metadata, headers, tags, .. } = properties;
-    let note = Some(FolderKeyNote { metadata, headers, tags });
-    let note = note.filter(|note| *note != FolderKeyNote::default());
     let put = key_command::What::PutFolder(PutFolderKey {
         create: Some(CreateFolder {
             path: Some(place.entry()),
@@ -87,7 +133,9 @@ pub(crate) async fn put_folder(
             existing_ok: true,
             ..CreateFolder::default()
         }),
-        note_json: note.map(|note| serde_json::json!(note).to_string()).unwrap_or_default(),
+        hold: properties.hold.as_deref().copied(),
+        note_json: note_of(properties),
+        object_id: None,
         must_not_exist: condition.is_some_and(|condition| condition.must_not_exist),
     });
     entry_of(service.propose_tree(&proof, on_keys(put), context).await?, place)
@@ -102,25 +150,33 @@ pub(crate) async fn check_file_fits(caller: &Caller, object: &ObjectPath) -> Res
     refuse_early(&proof, &request, &found).map(drop)
 }
 
-/// Replaces the tags of a version, or of the current one.
+/// Replaces the tags of a version, or of the current one. Returns its id in a versioned bucket.
 pub(crate) async fn set_tags(
     caller: &Caller,
     object: &ObjectPath,
     version: Option<VersionId>,
     tags: BTreeMap<String, String>,
-) -> Result<(), Failure> {
-    if object.is_folder {
-        if version.is_some() {
-            return Err(Failure::new(ErrorCode::VersionNotFound, "a folder has no versions"));
-        }
-        let properties = VersionProperties { tags, ..folder(caller, object).await?.1 };
-        return put_folder(caller, object, properties, None).await.map(drop);
-    }
+) -> Result<Option<u64>, Failure> {
     let proof = caller.at::<WriteContent>(&object.path)?;
-    let version = version.map(|version| id_bytes(version.0)).unwrap_or_default();
-    let tag =
-        key_command::What::Tag(TagVersion { path: Some(proof.subject().entry()), version, tags });
-    caller.service().propose_tree(&proof, on_keys(tag), caller.context()).await.map(drop)
+    let path = Some(proof.subject().entry());
+    let tag = if object.is_folder {
+        let found = folder(caller, object, version).await?;
+        let properties = VersionProperties { tags, ..found.properties };
+        if found.id.is_none() && versioned::find(caller, object, version).await?.is_none() {
+            return put_folder(caller, object, properties, None).await.map(|it| it.object_id);
+        }
+        key_command::What::PutFolder(PutFolderKey {
+            create: Some(CreateFolder { path, ..CreateFolder::default() }),
+            note_json: note_of(properties),
+            object_id: Some(found.record.object_id),
+            ..PutFolderKey::default()
+        })
+    } else {
+        let version = version.map(|version| id_bytes(version.0)).unwrap_or_default();
+        key_command::What::Tag(TagVersion { path, version, tags })
+    };
+    let done = caller.service().propose_tree(&proof, on_keys(tag), caller.context()).await?.done;
+    done.object.map(|found| versioned::existing(object, version, Some(found))).transpose()
 }
 
 fn on_keys(what: key_command::What) -> tree_command::What {

@@ -682,6 +682,14 @@ export interface components {
             requests: number;
             state: string;
         };
+        PublicBucket: {
+            Author: string;
+            Ended: boolean;
+            Listable: string[];
+            Readable: string[];
+            Slug: string;
+            Uuid: string;
+        };
         QuotaStatus: {
             available: boolean;
             kind: string;
@@ -728,6 +736,7 @@ export interface components {
         restListSharedResourcesResponse: {
             Limit: number;
             Offset: number;
+            PublicBuckets?: components["schemas"]["PublicBucket"][];
             Resources: components["schemas"]["ListSharedResourcesResponseSharedResource"][];
             Total: number;
         };
@@ -891,6 +900,19 @@ export interface components {
         };
         skepBins: {
             Bins: components["schemas"]["skepBin"][];
+        };
+        skepBucket: {
+            IsPublic: boolean;
+            Name: string;
+            Rules?: components["schemas"]["skepBucketRules"] | null;
+        };
+        skepBucketRules: {
+            IsExpiring: boolean;
+            IsLocked: boolean;
+            IsVersioned: boolean;
+        };
+        skepBuckets: {
+            Buckets: components["schemas"]["skepBucket"][];
         };
         skepCellPreview: {
             Access: number;

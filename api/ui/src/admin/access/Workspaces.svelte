@@ -1,5 +1,5 @@
 <script lang="ts">
-  import { query } from '../../core/api';
+  import { get, query } from '../../core/api';
   import { liveResource } from '../../core/changes.svelte';
   import { formatBytes } from '../../core/format';
   import { openDialog } from '../../core/overlays.svelte';
@@ -13,6 +13,7 @@
   import { useCluster } from '../cluster/cluster';
   import { asking, editing } from '../menu';
   import AccessPanel from './AccessPanel.svelte';
+  import BucketSettings from './BucketSettings.svelte';
   import WorkspaceDialog from './WorkspaceDialog.svelte';
   import { ACCESS, settingsOf, workspacePath, type Workspace } from './workspaces';
 
@@ -20,6 +21,11 @@
   const workspaces = liveResource((signal) =>
     query<Schema<'restWorkspaceCollection'>>('/a/workspace', {}, { signal }),
   );
+  // A request of its own, so that the list does not wait for a silent datasource.
+  const buckets = liveResource((signal) =>
+    get<Schema<'skepBuckets'>>('/a/skep/buckets', { signal }),
+  );
+  const bucketsByName = $derived(new Map(buckets.value?.Buckets.map((it) => [it.Name, it])));
   let chosenId = $state<string>();
   const chosen = $derived(workspaces.value?.Workspaces.find(({ UUID }) => UUID === chosenId));
 
@@ -54,12 +60,20 @@
     {#snippet children({ Workspaces })}
       <Table
         label={t`Workspaces`}
-        columns={[t`Workspace`, t`All colleagues`, t`Quota`, t`Recycle bin`, t`Versioning`]}
+        columns={[
+          t`Workspace`,
+          t`All colleagues`,
+          t`Quota`,
+          t`Recycle bin`,
+          t`Versioning`,
+          ...(bucketsByName.size ? [t`S3 bucket`] : []),
+        ]}
         rows={Workspaces.filter(({ Scope }) => Scope === 'ADMIN')}
         {menu}
       >
         {#snippet cells(workspace)}
           {const settings = $derived(settingsOf(workspace))}
+          {const bucket = $derived(bucketsByName.get(workspace.Slug))}
           <td>
             <button class="row-link" onclick={() => (chosenId = workspace.UUID)}>
               {workspace.Label}<span class="detail">{workspace.Slug}</span>
@@ -69,11 +83,15 @@
             {settings.QUOTA ? formatBytes(settings.QUOTA) : t`No limit`}
           </td><td>{settings.SKIP_RECYCLE ? t`Off` : t`On`}</td>
           <td>
-            {#each new Set(workspace.RootDatasources) as name (name)}
-              {cluster.value?.status.datasources.find((row) => row.name === name)?.policy}
-              <span class="detail">{t`from the datasource ${name}`}</span>
-            {/each}
+            {#if bucket?.Rules?.IsVersioned}{t`By the rules of the bucket`}{:else}
+              {#each new Set(workspace.RootDatasources) as name (name)}
+                {cluster.value?.status.datasources.find((row) => row.name === name)?.policy}
+                <span class="detail">{t`from the datasource ${name}`}</span>
+              {/each}{/if}
           </td>
+          {#if bucketsByName.size}<td>
+              {#if bucket}<BucketSettings {bucket} />{/if}
+            </td>{/if}
         {/snippet}
       </Table>
     {/snippet}
