@@ -49,6 +49,10 @@ pub(crate) struct LaterOptions {
     /// Compare an encrypted cluster with a plain one
     #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "before", "target"])]
     pub(crate) encryption: bool,
+    /// Compare a versioned bucket with a plain one
+    #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "before", "target"])]
+    #[arg(conflicts_with_all = ["ageing", "sockets", "encryption", "backup"])]
+    pub(crate) versioning: bool,
     /// Measure backups to MinIO, whose program is in this folder, and restores from it
     #[arg(long, value_name = "DIR", conflicts_with_all = ["before", "target", "long"])]
     #[arg(conflicts_with_all = ["scale", "rivals", "counts", "delay", "encryption"])]

@@ -41,6 +41,7 @@ mod sockets;
 mod study;
 pub mod svg;
 pub mod table;
+mod versioning;
 pub mod work_folder;
 pub mod workload;
 

@@ -7,7 +7,7 @@ use super::{list, supervised};
 use crate::cli::{LaterOptions, RunOptions};
 use crate::fault::Fault;
 use crate::study::Study;
-use crate::{ageing, backup, counts, delay, encryption, rivals, scale, sockets};
+use crate::{ageing, backup, counts, delay, encryption, rivals, scale, sockets, versioning};
 
 /// Runs the study that the options ask for, or else the usual rows.
 pub(crate) fn run(options: &RunOptions, later: &LaterOptions) -> Result<ExitCode, Fault> {
@@ -27,6 +27,12 @@ pub(crate) fn run(options: &RunOptions, later: &LaterOptions) -> Result<ExitCode
         let options = &with_few_rows(options, &encryption::row_names());
         return conduct(options, encryption::row_names(), async |rows| {
             encryption::study(options, rows).await
+        });
+    }
+    if later.versioning {
+        let options = &with_few_rows(options, &versioning::row_names());
+        return conduct(options, versioning::row_names(), async |rows| {
+            versioning::study(options, rows).await
         });
     }
     if later.ageing {

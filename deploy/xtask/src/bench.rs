@@ -145,6 +145,7 @@ pub(crate) fn described(root: &Path) -> Result<String, Fault> {
             ":!bench/RIVALS.md",
             ":!bench/SCALING.md",
             ":!bench/SOCKETS.md",
+            ":!bench/VERSIONING.md",
             ":!bench/results",
             ":!chaos-tests/RESULTS.md",
             ":!chaos-tests/runs.jsonl",

@@ -39,6 +39,10 @@ pub(crate) struct BenchOptions {
     /// Compare an encrypted cluster with a plain one instead; writes bench/ENCRYPTION.md
     #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "compare", "target"])]
     pub(crate) encryption: bool,
+    /// Compare a versioned bucket with a plain one instead; writes bench/VERSIONING.md
+    #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "compare", "target"])]
+    #[arg(conflicts_with_all = ["ageing", "sockets", "encryption", "backup"])]
+    pub(crate) versioning: bool,
     /// Measure backups to MinIO and restores instead; needs micromamba and writes bench/BACKUP.md
     #[arg(long, conflicts_with_all = ["compare", "target", "long"])]
     #[arg(conflicts_with_all = ["scale", "rivals", "counts", "delay", "encryption"])]
@@ -141,6 +145,7 @@ impl BenchOptions {
             ("--sockets", self.sockets),
             ("--counts", self.counts),
             ("--encryption", self.encryption),
+            ("--versioning", self.versioning),
         ];
         words.extend(flags.iter().filter(|(_, given)| *given).map(|(name, _)| (*name).to_owned()));
         words
