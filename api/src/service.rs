@@ -58,6 +58,7 @@ mod system_turns;
 pub mod workspaces;
 
 pub use self::sign_in::key_pairs::KeyPairOwner;
+pub use self::sign_in::key_setup::{KeySetup, set_up_key};
 
 // These paths are part of release 0.1.0.
 pub use self::cluster::datasources;

@@ -6,6 +6,7 @@ use skep_metadata::wire::meta::v1::{TokenKind, UserRecord};
 
 use super::{App, Caller};
 use crate::auth::authenticator::{SignInContext, SignedIn};
+use crate::auth::rights::{Administer, Authorized, Cluster};
 use crate::auth::steps;
 use crate::auth::ticket::{self, Ticket};
 use crate::connectors::check_confirmed;
@@ -88,6 +89,20 @@ impl App {
             login => by_login(&view, login)?,
         };
         self.caller_for(SignedIn::operator_for(&user)?, view, context).await
+    }
+
+    /// Returns a caller for the holder of a proof. An operator has no account to decide by, and so
+    /// borrows an administrator's.
+    pub(crate) async fn administrator_of(
+        &self,
+        proof: &Authorized<Administer, Cluster>,
+        context: &RequestContext,
+    ) -> Result<Caller, Failure> {
+        if proof.who().is_operator() {
+            return self.operator_caller(&OperatorCall(String::new()), context).await;
+        }
+        let view = self.service().metadata().system(context.deadline()).await?;
+        self.caller_for(SignedIn::clone(proof.who()), view, context).await
     }
 }
 

@@ -16,6 +16,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::conditions;
 use crate::service::files::transfer::{TransferRequest, Transferred};
 use crate::service::files::tree::{DeleteRequest, StatRequest, is_folder};
+use crate::service::objects::spelling;
 use crate::service::paths::user_path::UserPath;
 
 /// The `Depth` header.
@@ -68,6 +69,7 @@ pub(crate) async fn copy(
             false
         }
     };
+    transfer.to = spelling::checked_target(caller, from, transfer.to).await?;
     let (source, target) = (caller.at::<ReadContent>(from)?, caller.at::<WriteTree>(&transfer.to)?);
     let done = caller
         .service()
@@ -94,6 +96,7 @@ pub(super) async fn rename(
     if depth(&parts.headers)? != Depth::Infinity {
         require_file(caller, from, &mut transfer.request.condition).await?;
     }
+    transfer.to = spelling::checked_target(caller, from, transfer.to).await?;
     let (source, target) = (caller.at::<WriteTree>(from)?, caller.at::<WriteTree>(&transfer.to)?);
     let done = caller
         .service()

@@ -409,7 +409,7 @@ mod tests {
     #[test]
     fn only_a_retry_has_the_same_idempotency_record() {
         let folder = |name: &str, entry: u8| {
-            let path = EntryPath { base: vec![0; 16].into(), names: vec![name.to_owned()] };
+            let path = EntryPath::new(vec![0; 16].into(), vec![name.to_owned()]);
             let create = CreateFolder {
                 path: Some(path),
                 entry: vec![entry; 16].into(),

@@ -10,6 +10,7 @@ use axum::extract::Request;
 use http::Version;
 use http::header::{CONTENT_TYPE, HOST, HeaderName, USER_AGENT};
 use percent_encoding::percent_decode_str;
+use skep_metadata::state::name::composed;
 use skep_metadata::wire::meta::v1::RequestFacts;
 
 use super::app_call::AppCall;
@@ -85,7 +86,8 @@ fn equivalent(request: &Request) -> (&str, Cow<'_, str>) {
 
 /// Returns a decoded path in the form that the facts have.
 pub(crate) fn path_fact(path: &str) -> String {
-    let mut path = Cow::Borrowed(path);
+    // A rule covers all spellings of a name.
+    let mut path = composed(path);
     // Collapse repeated slashes. Otherwise a client could pad the path until the part that a rule
     // tests is cut off by the length limit.
     while path.contains("//") {

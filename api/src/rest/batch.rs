@@ -5,6 +5,7 @@ use std::time::Duration;
 use axum::extract::State;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::Precondition;
 use utoipa::ToSchema;
 
@@ -19,6 +20,7 @@ use crate::exchange::wire::{RestRequest, RestResult, answer, number};
 use crate::limits;
 use crate::service::files::batch::{Step, check_step_count};
 use crate::service::files::tree::same_entry;
+use crate::service::objects::spelling;
 use crate::service::paths::user_path::UserPath;
 
 /// A batch of changes to one datasource.
@@ -93,7 +95,7 @@ pub(crate) async fn batch(State(_app): State<App>, request: RestRequest) -> Rest
     let mut places = Vec::with_capacity(message.operations.len());
     let (mut tree, mut content) = (caller.proofs::<WriteTree>(), caller.proofs::<WriteContent>());
     for (place, operation) in message.operations.iter().enumerate() {
-        let step = step_of(&mut tree, &mut content, operation)
+        let step = step_of(caller.view(), &mut tree, &mut content, operation)
             .map_err(|failure| failure.at(&format!("Operations[{place}]")))?;
         places.push(step.final_place().clone());
         steps.push(step);
@@ -111,6 +113,7 @@ fn wait_for(steps: usize) -> Duration {
 }
 
 fn step_of(
+    view: &SystemView,
     tree: &mut Proofs<'_, WriteTree>,
     content: &mut Proofs<'_, WriteContent>,
     operation: &BatchOperation,
@@ -129,12 +132,12 @@ fn step_of(
             recursive: operation.recursive,
             condition,
         }),
-        "MOVE" => Ok(Step::Move {
-            from: tree.at(&path)?,
-            to: Box::new(tree.at(&operation.target.parse()?)?),
-            overwrite: operation.overwrite,
-            condition,
-        }),
+        "MOVE" => {
+            let from = tree.at(&path)?;
+            let target = spelling::target(view, from.subject(), operation.target.parse()?)?;
+            let to = Box::new(tree.at(&target)?);
+            Ok(Step::Move { from, to, overwrite: operation.overwrite, condition })
+        }
         "DELETE" => Ok(Step::Delete {
             at: tree.at(&path)?,
             permanently: operation.remove_permanently,

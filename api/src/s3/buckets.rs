@@ -12,10 +12,11 @@ use super::address::JOINT_BUCKETS;
 use super::body::RequestBody;
 use super::call::Call;
 use super::failure::{S3Failure, S3Result, refuse};
+use super::object_lock;
 use super::xml;
 use super::xml::request::{self, SentRegion};
 use crate::error_code::ErrorCode;
-use crate::service::objects::buckets;
+use crate::service::objects::{buckets, holds};
 
 /// The region of a bucket that was created without one. Regions have no effect.
 pub(super) const REGION: &str = "us-east-1";
@@ -27,10 +28,12 @@ pub(super) fn list(call: &Call) -> S3Result {
         return refuse(Code::InvalidArgument, "max-buckets must be at least 1");
     }
     let mut workspaces = call.caller.workspaces()?;
+    let own = call.caller.who().token(call.caller.view())?;
     workspaces.retain(|workspace| {
         let name = workspace.slug.as_str();
         check_bucket_name(name)
-            && !JOINT_BUCKETS.contains(&name)
+            && (!JOINT_BUCKETS.contains(&name)
+                || own.as_ref().is_some_and(|it| it.s3_bucket == name))
             && name.starts_with(sent.text("prefix"))
             && name > sent.text("continuation-token")
             && sent.get("bucket-region").is_none_or(|it| it == region_of(workspace))
@@ -50,17 +53,25 @@ pub(super) fn list(call: &Call) -> S3Result {
 }
 
 pub(super) async fn create(call: &Call, body: &mut RequestBody) -> S3Result {
+    let wants_lock = object_lock::is_wanted(call)?;
+    let response = ensure(call, body).await?;
+    if wants_lock {
+        let locked = Box::pin(holds::lock_new(&call.caller, &call.address.bucket)).await;
+        locked
+            .map_err(S3Failure::mapping(ErrorCode::AlreadyExists, Code::BucketAlreadyOwnedByYou))?;
+    }
+    Ok(response)
+}
+
+async fn ensure(call: &Call, body: &mut RequestBody) -> S3Result {
     let (name, text) = (&call.address.bucket, body.read(call).await?);
     let SentRegion(region) =
         if text.is_empty() { SentRegion(String::new()) } else { request::parse(text).await? };
     if call.address.is_joint() || buckets::is_writable(&call.caller, name)? {
         return Ok(StatusCode::OK.into_response());
     }
-    if !check_bucket_name(name) || name.contains(".-") || name.contains("-.") {
-        let why = "a bucket's name has 3 to 63 lower-case letters, digits, dashes and dots, like \
-                   the name of a host";
-        return refuse(Code::InvalidBucketName, why);
-    }
+    buckets::check_name(name)
+        .map_err(S3Failure::mapping(ErrorCode::NameInvalid, Code::InvalidBucketName))?;
     let created = buckets::create(&call.caller, name, &region).await;
     created.map_err(S3Failure::mapping(ErrorCode::AlreadyExists, Code::BucketAlreadyExists))?;
     Ok([(LOCATION, format!("/{name}"))].into_response())

@@ -8,12 +8,12 @@ use s3s::dto::{ChecksumType, CopyObjectResult, ETag};
 use skep_metadata::wire::meta::v1::{CurrentRecord, Entry, VersionProperties};
 
 use super::body::Payload;
-use super::call::{self, Call, set_header};
+use super::call::Call;
 use super::checksum::{Algorithm, ObjectChecksum, with_checksum};
 use super::failure::{S3Failure, S3Result, refuse};
 use super::object::{StoredObject, etag_of};
 use super::put::ObjectWrite;
-use super::{Address, conditions, properties, xml};
+use super::{Address, conditions, encryption, lifecycle, properties, version_id, xml};
 use crate::exchange::conditions::ReadDecision;
 use crate::service::content::OpenRequest;
 
@@ -21,6 +21,7 @@ pub(super) const SOURCE: &str = "x-amz-copy-source";
 
 pub(super) async fn object(call: &Call) -> S3Result {
     let mut source = open_source(call).await?;
+    let headers = source_header(call, &source);
     let had = ObjectChecksum::of_record(&source.properties.checksum).map(|it| it.algorithm);
     let wanted = call.header("x-amz-checksum-algorithm").map(Algorithm::named).transpose()?.or(had);
     let mut write = ObjectWrite::prepare(call, properties_of_copy(call, &source)?).await?;
@@ -32,25 +33,32 @@ pub(super) async fn object(call: &Call) -> S3Result {
         let put =
             caller.service().put_shared(proof, *file, request, extras, caller.context()).await;
         let entry = put.map_err(S3Failure::of_write)?.entry;
-        return Ok(copied(call, entry, source.properties.multipart_etag));
+        return Ok(copied(headers, entry, source.properties.multipart_etag));
     }
     write.extras.properties.multipart_etag.clear();
     let size = source.size();
     let payload = Payload::new(source.read(&caller, 0, size).await?, Some(size));
     let payload = wanted.into_iter().fold(payload, Payload::computing);
-    Ok(copied(call, write.store(call, payload).await?, String::new()))
+    Ok(copied(headers, write.store(call, payload).await?, String::new()))
 }
 
 /// Opens the source of a copy, if the security policies and the request's conditions allow it.
 pub(super) async fn open_source(call: &Call) -> S3Result<StoredObject> {
     let (address, version) = source_of(call);
+    let address = address.resolved_for(&call.caller)?;
     if address.key.is_empty() {
         return refuse(Code::InvalidArgument, format!("{SOURCE} must name a bucket and a key"));
     }
     let caller = call.caller.as_if("GET", &address.gate_path())?;
     address.check_bucket(&caller)?;
-    let request = OpenRequest { version: call::version(version)?, ..OpenRequest::default() };
-    let source = StoredObject::open(&caller, &address, request).await?;
+    let request =
+        OpenRequest { version: version_id::parse(&caller, version)?, ..OpenRequest::default() };
+    let source = match StoredObject::open(&caller, &address, request).await {
+        Err(S3Failure { code: Code::MethodNotAllowed, .. }) => {
+            return refuse(Code::InvalidRequest, "the source of a copy cannot be a delete marker");
+        }
+        opened => opened?,
+    };
     match conditions::of_read(&call.headers, "x-amz-copy-source-", source.validators())? {
         ReadDecision::Proceed => Ok(source),
         ReadDecision::NotModified | ReadDecision::Failed => conditions::failed(&source.etag),
@@ -74,10 +82,13 @@ fn properties_of_copy(call: &Call, source: &StoredObject) -> S3Result<VersionPro
     let (sent, mut copy) = (properties::sent_in(&call.headers)?, source.properties.clone());
     let (address, version) = source_of(call);
     let changes = version.or_else(|| call.header("x-amz-checksum-algorithm")).is_some()
+        || call.headers.contains_key(encryption::HEADER)
         || call.headers.contains_key("x-amz-storage-class");
     if replaces("x-amz-metadata-directive")? {
         (copy.metadata, copy.headers) = (sent.metadata, sent.headers);
-    } else if !changes && address.gate_path() == call.address.gate_path() {
+    } else if !changes
+        && address.resolved_for(&call.caller)?.gate_path() == call.address.gate_path()
+    {
         return refuse(Code::InvalidRequest, "a copy onto itself must replace the metadata");
     }
     if replaces("x-amz-tagging-directive")? {
@@ -86,7 +97,9 @@ fn properties_of_copy(call: &Call, source: &StoredObject) -> S3Result<VersionPro
     Ok(copy)
 }
 
-fn copied(call: &Call, entry: Entry, multipart_etag: String) -> Response {
+fn copied(mut headers: HeaderMap, entry: Entry, multipart_etag: String) -> Response {
+    headers.extend(version_id::of_write(entry.object_id));
+    lifecycle::announce(&mut headers, &entry);
     let Entry { md5, version, mtime, checksum, .. } = entry;
     let etag = etag_of(&CurrentRecord { md5, version, multipart_etag, ..CurrentRecord::default() });
     let result = CopyObjectResult {
@@ -96,14 +109,10 @@ fn copied(call: &Call, entry: Entry, multipart_etag: String) -> Response {
         last_modified: Some(xml::date(mtime)),
         ..CopyObjectResult::default()
     };
-    (source_header(call), xml::response(&with_checksum!(result, &checksum))).into_response()
+    (headers, xml::response(&with_checksum!(result, &checksum))).into_response()
 }
 
-/// Returns the header that repeats the version of the source, if the request names one.
-pub(super) fn source_header(call: &Call) -> HeaderMap {
-    let mut headers = HeaderMap::new();
-    if let Some(version) = source_of(call).1 {
-        set_header(&mut headers, "x-amz-copy-source-version-id", version);
-    }
-    headers
+/// Returns the header that names the version of the source.
+pub(super) fn source_header(call: &Call, source: &StoredObject) -> HeaderMap {
+    version_id::header("x-amz-copy-source-version-id", source.id, source_of(call).1)
 }

@@ -36,7 +36,9 @@ pub(super) async fn first(call: &Call) -> S3Result {
     let page = options.page(call, marker).await?;
     Ok(xml::response(&ListObjectsOutput {
         name: Some(call.address.bucket.clone()),
-        prefix: Some(options.encoded(&options.prefix, ENCODED_AT_LEAST)),
+        prefix: Some(
+            options.encoded(&[options.slashes, &*options.prefix].concat(), ENCODED_AT_LEAST),
+        ),
         marker: Some(options.shown(marker)),
         max_keys: options.asked.try_into().ok(),
         is_truncated: Some(page.more),
@@ -80,6 +82,9 @@ pub(super) async fn second(call: &Call) -> S3Result {
 
 pub(super) struct ListOptions<'a> {
     pub(super) prefix: Cow<'a, str>,
+    /// The slashes that the prefix has lost. Listed keys get them back, because a sync cuts its
+    /// prefix off each key, and would delete what it then fails to recognise.
+    slashes: &'a str,
     pub(super) delimiter: &'a str,
     /// The page size that the client has asked for, which may exceed the limit.
     pub(super) asked: usize,
@@ -96,7 +101,13 @@ impl<'a> ListOptions<'a> {
         };
         let asked = sent.number(size_parameter)?.unwrap_or(limits::S3_PAGE_KEYS);
         let prefix = sent_key(call, "prefix");
-        Ok(Self { prefix, delimiter: sent.text("delimiter"), asked, encoding })
+        Ok(Self {
+            prefix,
+            slashes: slashes_of_prefix(call),
+            delimiter: sent.text("delimiter"),
+            asked,
+            encoding,
+        })
     }
 
     pub(super) fn limit(&self) -> usize {
@@ -105,23 +116,30 @@ impl<'a> ListOptions<'a> {
 
     /// Reads the keys and common prefixes that sort after `after`.
     pub(super) async fn page(&self, call: &Call, after: &str) -> S3Result<KeyPage> {
+        self.page_from(call, KeysQuery { after: after.to_owned(), ..KeysQuery::default() }).await
+    }
+
+    /// Reads the page that begins where `start` says.
+    pub(super) async fn page_from(&self, call: &Call, start: KeysQuery) -> S3Result<KeyPage> {
         let query = KeysQuery {
             prefix: self.prefix.to_string(),
             delimiter: self.delimiter.to_owned(),
-            after: after.to_owned(),
             limit: self.limit().try_into().unwrap_or(u32::MAX),
-            ..KeysQuery::default()
+            ..start
         };
         let page = Box::pin(objects::list(&call.caller, roots(call)?, query)).await?;
         Ok(KeyPage { more: page.more && self.asked > 0, ..page })
     }
 
     pub(super) fn shown(&self, key: &str) -> String {
-        self.encoded(key, ENCODED)
+        if self.slashes.is_empty() || key.is_empty() {
+            return self.encoded(key, ENCODED);
+        }
+        self.encoded(&[self.slashes, key].concat(), ENCODED)
     }
 
     pub(super) fn shown_if_any(&self, key: &str) -> Option<String> {
-        (!key.is_empty()).then(|| self.shown(key))
+        (!key.is_empty()).then(|| self.encoded(key, ENCODED))
     }
 
     fn encoded(&self, key: &str, set: &'static AsciiSet) -> String {
@@ -160,7 +178,13 @@ impl<'a> ListOptions<'a> {
 
 /// Returns a prefix or a marker, which a client may have copied from an earlier page.
 pub(super) fn sent_key<'a>(call: &'a Call, parameter: &str) -> Cow<'a, str> {
-    stand_in::decode(call.parameters.text(parameter))
+    let sent = call.parameters.text(parameter);
+    stand_in::decode(sent.strip_prefix(slashes_of_prefix(call)).unwrap_or(sent))
+}
+
+fn slashes_of_prefix(call: &Call) -> &str {
+    let prefix = call.parameters.text("prefix");
+    &prefix[..call.address.ignored_slashes(prefix)]
 }
 
 /// Returns the readable roots that a listing covers.
@@ -205,8 +229,8 @@ fn only_workspace(call: &Call) -> S3Result<Option<String>> {
         Ok(workspace) => Ok(Some(workspace.slug.clone())),
         Err(failure) if matches!(failure.code, ErrorCode::NotFound | ErrorCode::Forbidden) => {
             let why = "data is not a bucket of its own, but shows all your workspaces. Name one, \
-                       as in data/personal-files/, or give your bucket another name. To list all \
-                       workspaces, use the bucket io";
+                       as in data/personal-files/, or get a key from `skep s3-key create --bucket \
+                       data`. To list all workspaces, use the bucket io";
             refuse(Code::InvalidRequest, why)
         }
         Err(failure) => Err(failure.into()),

@@ -49,7 +49,7 @@ impl TextSource {
             None => entry.size.min(limits::TEXT_BYTES_MAX as u64),
         };
         let range = ContentQuery {
-            path: Some(EntryPath { base: entry.entry.clone(), names: Vec::new() }),
+            path: Some(EntryPath::new(entry.entry.clone(), Vec::new())),
             version: entry.version.clone(),
             length,
             ..ContentQuery::default()

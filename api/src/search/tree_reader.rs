@@ -186,5 +186,5 @@ fn id_of(id: &Bytes) -> EntryId {
 }
 
 fn by_id(entry: EntryId) -> Option<EntryPath> {
-    Some(EntryPath { base: id_bytes(entry.0), names: Vec::new() })
+    Some(EntryPath::new(id_bytes(entry.0), Vec::new()))
 }

@@ -9,6 +9,7 @@ mod families;
 pub(crate) mod id_token;
 mod issue;
 pub(crate) mod key_pairs;
+pub(crate) mod key_setup;
 mod mailed;
 pub(crate) mod oauth;
 mod rsa_key;

@@ -130,10 +130,10 @@ async fn lock_conflict_is_audited_once() {
     let node = Node::start().await;
     assert!(node.dav("PUT", "/dav/common-files/f", &[], "one").await.status.is_success());
     let lock = SetLock {
-        path: Some(EntryPath {
-            base: vec![0; 16].into(),
-            names: vec!["common-files".to_owned(), "f".to_owned()],
-        }),
+        path: Some(EntryPath::new(
+            vec![0; 16].into(),
+            vec!["common-files".to_owned(), "f".to_owned()],
+        )),
         token: vec![9; 16].into(),
         lifetime_seconds: 600,
         kind: LockKind::Webdav.into(),

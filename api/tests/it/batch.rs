@@ -106,7 +106,7 @@ async fn make_pause(node: &Node, who: &Person) {
     node.mkdir("common-files/noted").await;
     let folder = id_bytes(&text_of(&node.stat(&who.token, "common-files/noted").await["Uuid"]));
     let note = |namespace: &str, bytes: usize| SetMeta {
-        path: Some(EntryPath { base: folder.clone().into(), names: Vec::new() }),
+        path: Some(EntryPath::new(folder.clone().into(), Vec::new())),
         namespace: namespace.to_owned(),
         json: "1".repeat(bytes),
         ..SetMeta::default()

@@ -81,7 +81,7 @@ async fn the_names_of_notes_count_towards_the_size_of_a_page() {
     }
     let folder = node.stat(&token, "common-files/noted").await;
     let id = uuid::Uuid::parse_str(folder["Uuid"].as_str().expect("an id")).expect("a UUID");
-    let path = Some(EntryPath { base: id.as_bytes().to_vec().into(), names: Vec::new() });
+    let path = Some(EntryPath::new(id.as_bytes().to_vec().into(), Vec::new()));
     let list = query::What::List(ListQuery { path, with_meta: true, ..ListQuery::default() });
     let deadline = Instant::now() + Duration::from_secs(60);
     let found =

@@ -317,7 +317,7 @@ async fn a_job_does_not_follow_its_source_into_another_workspace() {
 async fn staged_path(node: &Node) -> EntryPath {
     let audit = node.audit(COMMON).await;
     let hidden = audit.into_iter().find(|record| record.action == "begin-copy").expect("a job");
-    EntryPath { base: hidden.entry, names: vec!["item".to_owned()] }
+    EntryPath::new(hidden.entry, vec!["item".to_owned()])
 }
 
 async fn has_staged_copy(node: &Node) -> bool {
@@ -411,7 +411,7 @@ async fn resume_linked_move(method: &str, body: &'static str, message: &str) {
 
     // Link the copy by hand, so that the job resumes just before it removes the source.
     let names = vec!["common-files".to_owned(), "dir".to_owned()];
-    let to = Some(EntryPath { base: EntryId::ROOT.0.to_vec().into(), names });
+    let to = Some(EntryPath::new(EntryId::ROOT.0.to_vec().into(), names));
     let link = MoveEntry { from: Some(staged_path(&node).await), to, ..MoveEntry::default() };
     node.propose_tree_command(tree_command::What::MoveEntry(link)).await;
     let answer = node.dav(method, "/dav/personal-files/dir", &[], body).await;

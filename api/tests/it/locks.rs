@@ -456,10 +456,10 @@ async fn content_lock_blocks_webdav_and_can_be_listed_and_broken() {
     let view = node.metadata.system(Instant::now() + Duration::from_secs(4)).await.expect("a view");
     let id = view.user_by_login("bob").expect("readable").expect("bob is there").id;
     let lock = SetLock {
-        path: Some(EntryPath {
-            base: vec![0; 16].into(),
-            names: vec!["common-files".to_owned(), "f.txt".to_owned()],
-        }),
+        path: Some(EntryPath::new(
+            vec![0; 16].into(),
+            vec!["common-files".to_owned(), "f.txt".to_owned()],
+        )),
         token: vec![9; 16].into(),
         lifetime_seconds: 600,
         kind: LockKind::Content.into(),

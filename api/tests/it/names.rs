@@ -39,7 +39,7 @@ async fn new_names_are_composed_and_counted_in_characters() {
 async fn store_verbatim(node: &Node, names: &[&str]) {
     let path = |base: u8, names: &[&str]| {
         let names = names.iter().map(|name| (*name).to_owned()).collect();
-        Some(EntryPath { base: vec![base; 16].into(), names })
+        Some(EntryPath::new(vec![base; 16].into(), names))
     };
     let folder = |id: u8, names: &[&str]| {
         let (entry, path) = (vec![id; 16].into(), path(90, names));

@@ -45,9 +45,10 @@ class Objects(BucketCase):
             self.read("a", Range="bytes=9-")
 
     def test_a_key_is_kept_exactly_or_refused(self):
-        kept = [" ", '"&<', "%41+", "a/b", "a/recycle_bin/c", "back\\slash:", "dot.", "é" * 255]
+        kept = [" ", '"&<', "%41+", "a/b", "a/recycle_bin/c", "back\\slash:", "dot.", "e\u0301",
+                "é", "é" * 255]
         self.put(*kept)
-        for key in ["a", "a/b/", "a/b/c", "x//y", "/x", "x/../y", "e\u0301", "x" * 256,
+        for key in ["a", "a/b/", "a/b/c", "x//y", "/", "x/../y", "x" * 256,
                     "line\n", "recycle_bin/x"]:
             with self.subTest(key):
                 with self.refused(400, "InvalidArgument"):

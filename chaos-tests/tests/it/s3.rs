@@ -1,6 +1,7 @@
 //! Runs real S3 clients against real nodes. Their scripts are in `clients/s3`.
 
 mod completion;
+mod from_minio;
 mod restic;
 
 use std::path::Path;

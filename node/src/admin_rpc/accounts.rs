@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use skep_api::auth::secret::Secret;
 use skep_api::auth::token::access_key_hash;
-use skep_api::service::KeyPairOwner;
 use skep_api::service::identity::{PasswordReset, UserChange, UserRequest};
 use skep_api::service::sessions::{NewToken, TokenRequest};
+use skep_api::service::{KeyPairOwner, KeySetup, set_up_key};
 use skep_placement::ids::RecordId;
 use tonic::Status;
 
@@ -128,6 +128,7 @@ impl AdminParts {
             expires_at: token.expires_at,
             scopes: token.scopes,
             access_key: token.s3_access_key,
+            bucket: token.s3_bucket,
         });
         Ok(ListTokensReply { tokens: tokens.collect() })
     }
@@ -146,8 +147,18 @@ impl AdminParts {
     pub(super) async fn create_key_pair(
         &self,
         call: AdminCall,
-        request: CreateTokenRequest,
+        mut request: CreateTokenRequest,
     ) -> Result<CreateTokenReply, Status> {
+        if let Some(sent) = request.setup.take() {
+            let mut setup = KeySetup::default();
+            setup.login = sent.login;
+            setup.chosen = sent.access_key.map(|key| (key, Secret::new(sent.secret)));
+            setup.bucket = sent.bucket;
+            setup.token = token_request(request);
+            let made = Box::pin(set_up_key(&self.app, call.proof()?, setup, &call.context));
+            let (access_key, token) = made.await.map_err(status)?;
+            return Ok(CreateTokenReply { access_key, ..token_reply(&token) });
+        }
         let user = user_id(&call, &request.login)?;
         let (service, wanted) = (self.app.service(), token_request(request));
         let owner = KeyPairOwner::User(call.proof()?, user);

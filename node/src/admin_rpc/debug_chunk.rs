@@ -77,7 +77,7 @@ impl AdminParts {
     ) -> Result<ChunkListing, Status> {
         let names: Vec<String> =
             request.path.split('/').filter(|name| !name.is_empty()).map(str::to_owned).collect();
-        let path = meta::EntryPath { base: bytes::Bytes::from_static(&[0; 16]), names };
+        let path = meta::EntryPath::new(bytes::Bytes::from_static(&[0; 16]), names);
         let chunks_max =
             if request.limit == 0 { CHUNKS_DEFAULT } else { request.limit.min(CHUNKS_MAX) };
         let query =

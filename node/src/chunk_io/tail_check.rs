@@ -137,9 +137,10 @@ impl<'a> TailCheck<'a> {
     /// current version.
     async fn check_file(&mut self, path: &str, file: &meta::Entry) -> Result<(), TailError> {
         let query = Query::Versions(meta::VersionsQuery {
-            path: Some(meta::EntryPath { base: file.entry.clone(), names: Vec::new() }),
+            path: Some(meta::EntryPath::new(file.entry.clone(), Vec::new())),
             before: file.version_number + 1,
             limit: TAIL_PAGE,
+            ..Default::default()
         });
         let Answer::Versions(page) = self.query(query).await? else { return Ok(()) };
         for version in page.versions {
@@ -158,10 +159,7 @@ impl<'a> TailCheck<'a> {
 
     async fn revert(&self, file: &meta::Entry, to: Bytes) -> Result<(), ProposeError> {
         let what = meta::tree_command::What::UseVersion(meta::UseVersion {
-            path: Some(meta::EntryPath {
-                base: file.parent.clone(),
-                names: vec![file.name.clone()],
-            }),
+            path: Some(meta::EntryPath::new(file.parent.clone(), vec![file.name.clone()])),
             version: System.new_id().to_vec().into(),
             of_version: to,
             description: "Reverted by skep recover".to_owned(),

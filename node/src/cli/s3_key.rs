@@ -1,19 +1,27 @@
 //! `skep s3-key`: the key pairs with which S3 clients sign their requests.
 
+use std::path::PathBuf;
+use std::time::Duration;
+
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
 use super::client::TargetNode;
 use super::errors::CliError;
+use super::init::read_secret;
 use super::output;
 use super::token::{TokenOptions, end, row};
-use crate::admin_rpc::wire::{AccessToken, DeleteTokenRequest, ListTokensRequest};
+use crate::admin_rpc::wire::{AccessToken, DeleteTokenRequest, KeyPairSetup, ListTokensRequest};
+
+/// The time for a creation. The first bucket waits for the voters of its datasource.
+const CREATE_TIMEOUT: Duration = Duration::from_secs(120);
 
 const AFTER_HELP: &str = "\
 An S3 key acts as its user. The endpoint is the address of any node, and each workspace is a bucket.
 
 Examples:
   skep s3-key create alice --label backup --json --config /etc/skep/skep.toml
+  skep s3-key create app --bucket media --access-key app --secret-file secret --config skep.toml
   skep s3-key list alice --config /etc/skep/skep.toml
   skep s3-key delete SKEP… --config /etc/skep/skep.toml";
 
@@ -35,6 +43,8 @@ enum S3KeyCommand {
         owner: KeyOwner,
         #[command(flatten)]
         options: TokenOptions,
+        #[command(flatten)]
+        setup: SetupOptions,
     },
     /// Revokes a key, and with it the URLs that it has signed.
     Delete {
@@ -56,10 +66,24 @@ struct KeyOwner {
     json: bool,
 }
 
+#[derive(Debug, Args)]
+struct SetupOptions {
+    /// Uses this access key instead of a random one. The command can then be repeated.
+    #[arg(long, value_name = "KEY", requires = "secret_file")]
+    access_key: Option<String>,
+    /// A file whose first line is the secret of that key.
+    #[arg(long, value_name = "FILE", requires = "access_key")]
+    secret_file: Option<PathBuf>,
+    /// Creates this bucket if it is missing, and lets the user write there. The key reaches only
+    /// this bucket, and may configure it.
+    #[arg(long, value_name = "NAME", conflicts_with = "scope")]
+    bucket: Option<String>,
+}
+
 pub(super) fn run(arguments: &S3KeyArguments) -> Result<(), CliError> {
     match &arguments.command {
         S3KeyCommand::List(owner) => list(owner),
-        S3KeyCommand::Create { owner, options } => create(owner, options),
+        S3KeyCommand::Create { owner, options, setup } => create(owner, options, setup),
         S3KeyCommand::Delete { target, key } => {
             let request = DeleteTokenRequest { id: key.clone() };
             target.with_admin(async |admin| {
@@ -98,19 +122,35 @@ fn described(key: &AccessToken) -> Value {
         "created": output::moment(key.created_at),
         "expires": end(key.expires_at),
         "scopes": key.scopes,
+        "bucket": key.bucket,
     })
 }
 
-fn create(owner: &KeyOwner, options: &TokenOptions) -> Result<(), CliError> {
-    let request = options.request(&owner.login);
+fn create(owner: &KeyOwner, options: &TokenOptions, setup: &SetupOptions) -> Result<(), CliError> {
+    let mut request = options.request(&owner.login);
+    if setup.access_key.is_some() || setup.bucket.is_some() {
+        let secret = setup.secret_file.as_deref().map(read_secret).transpose()?.unwrap_or_default();
+        request.setup = Some(KeyPairSetup {
+            login: std::mem::take(&mut request.login),
+            access_key: setup.access_key.clone(),
+            // Editors on Windows begin a file with a byte order mark.
+            secret: secret.trim_start_matches('\u{feff}').to_owned(),
+            bucket: setup.bucket.clone(),
+        });
+    }
     let made = owner.target.with_admin(async |admin| {
-        admin.ask(async |calls| calls.create_key_pair(request).await).await
+        admin
+            .call_with_timeout(CREATE_TIMEOUT, async |calls| calls.create_key_pair(request).await)
+            .await
     })?;
     let (access, secret, expires) = (made.access_key, made.secret, end(made.expires_at));
     if owner.json {
         let key =
             json!({"access_key": access, "secret_key": secret, "id": made.id, "expires": expires});
         output::line(key.to_string());
+    } else if setup.access_key.is_some() {
+        output::note(&format!("the key is ready (expires: {expires})"));
+        output::line(format!("AWS_ACCESS_KEY_ID={access}"));
     } else {
         output::note(&format!(
             "created a key (expires: {expires}); its secret is shown only once:"

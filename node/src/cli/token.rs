@@ -80,6 +80,7 @@ impl TokenOptions {
             label: self.label.clone(),
             lifetime_seconds: self.days * 24 * 3600,
             scopes: self.scope.clone(),
+            setup: None,
         }
     }
 }

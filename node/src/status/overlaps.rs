@@ -60,7 +60,7 @@ async fn follow_moves(
     for some in roots.chunks_mut(PAGE_MAX) {
         let mut asked = meta::LocateManyQuery { without_names: true, ..Default::default() };
         for root in &*some {
-            asked.paths.push(meta::EntryPath { base: root.entry.clone(), names: Vec::new() });
+            asked.paths.push(meta::EntryPath::new(root.entry.clone(), Vec::new()));
         }
         let question =
             meta::Query { what: Some(meta::query::What::LocateMany(asked)), reach: None };

@@ -178,7 +178,7 @@ fn quota_query(
     let home = user.map(|user| home_name(RecordId::try_from(user.id.as_ref()).unwrap_or_default()));
     Some(QuotaQuery {
         group: GroupId::from(DatasourceId(root.datasource)),
-        path: meta::EntryPath { base: root.entry.clone(), names: home.into_iter().collect() },
+        path: meta::EntryPath::new(root.entry.clone(), home.into_iter().collect()),
         row: QuotaStatus {
             kind: kind.to_owned(),
             workspace: workspace.slug.clone(),

@@ -11,13 +11,16 @@ mod contained;
 mod content;
 mod deleted;
 mod diff;
+mod expiry;
 mod feed;
 mod list;
 mod list_keys;
+mod list_versions;
 mod locate;
 mod locks;
 mod meta;
 mod multipart;
+mod object;
 mod orphans;
 mod past;
 mod people;
@@ -31,11 +34,12 @@ mod walk;
 
 use skep_placement::ids::{ChunkId, EntryId};
 
+pub use self::expiry::ExpirySweep;
 use crate::keys::{
     AppliedIndexKey, ByIdKey, ChunkKey, DownloadCountKey, RightsIndexKey, ScrubKey, StampKey,
     TimeGapsKey, TotalsKey,
 };
-use crate::state::path::{Located, Lookup};
+use crate::state::path::{Located, Lookup, PathStart};
 use crate::state::reach::{self, Sight, Trail};
 use crate::state::rights::bits;
 use crate::state::{GroupKind, allowance, entry, idempotent, limits, read, tree};
@@ -114,6 +118,9 @@ fn find(sight: &Sight<'_>, query: &Query) -> Result<Found, StateError> {
         Some(What::LocateMany(query)) => locate::many(sight, query),
         Some(What::LocateByPrefix(prefix)) => locate::by_prefix(sight, prefix),
         Some(What::Walk(query)) => walk::walk(sight, query),
+        Some(What::RootRules(root)) => object::rules(state, root),
+        Some(What::Object(query)) => object::version(sight, query).map(Found::Object),
+        Some(What::Keys(query)) if query.with_versions => list_versions::list(sight, query),
         Some(What::Keys(query)) => list_keys::list(sight, query),
         Some(What::Multipart(query)) => multipart::answer(state, query).map(Found::Multipart),
         Some(What::PathChanges(pin)) => Ok(crate::state::path_pin::changes(state, pin)?
@@ -188,11 +195,13 @@ fn deepest_folder(
     sight: &Sight<'_>,
     path: Option<&EntryPath>,
 ) -> Result<Option<EntryId>, StateError> {
-    let Some(EntryPath { base, names }) = path else { return Ok(None) };
-    let (Ok(base), Some((_, way))) = (EntryId::try_from(base.as_ref()), names.split_last()) else {
+    let Some(path) = path else { return Ok(None) };
+    let (Ok(base), Some((_, way))) =
+        (EntryId::try_from(path.base.as_ref()), path.names.split_last())
+    else {
         return Ok(None);
     };
-    Ok(match sight.look_up(base, way, bits::ALL)? {
+    Ok(match sight.look_up(PathStart::of(base, path), way, bits::ALL)? {
         Lookup::Found(folder) | Lookup::Missing { folder, .. } => {
             folder.is_folder().then_some(folder.entry)
         }
@@ -216,7 +225,7 @@ fn look_up(
 ) -> Result<Result<Located, Absence>, StateError> {
     let Some(path) = path else { return Ok(Err(absence(0))) };
     let Ok(base) = EntryId::try_from(path.base.as_ref()) else { return Ok(Err(absence(0))) };
-    Ok(match sight.look_up(base, &path.names, bits::READ)? {
+    Ok(match sight.look_up(PathStart::of(base, path), &path.names, bits::READ)? {
         Lookup::Found(located) => Ok(located),
         Lookup::Missing { at, .. } => Err(absence(at)),
         Lookup::NoBase => Err(absence(0)),

@@ -20,7 +20,7 @@ pub fn recreate_parents(
     let successor = |folder: &Bytes| Bytes::copy_from_slice(&lineage::successor(folder, draw()));
     let mut parents: Vec<Bytes> = former.iter().map(successor).collect();
     let entry = parents.pop()?;
-    let path = EntryPath { base: path.base.clone(), names: path.names.split_last()?.1.to_vec() };
+    let path = EntryPath { names: path.names.split_last()?.1.to_vec(), ..path.clone() };
     Some(What::CreateFolder(CreateFolder {
         path: Some(path),
         entry,

@@ -51,10 +51,10 @@ impl Metadata {
     /// Creates the root folder of the common files workspace. Its datasource has only just been
     /// created, so this retries until the group is available.
     async fn make_common_folder(&self, workspace: Bytes, entry: Bytes) -> Result<(), ProposeError> {
-        let path = EntryPath {
-            base: Bytes::copy_from_slice(&EntryId::ROOT.0),
-            names: vec![COMMON_FOLDER.to_owned()],
-        };
+        let path = EntryPath::new(
+            Bytes::copy_from_slice(&EntryId::ROOT.0),
+            vec![COMMON_FOLDER.to_owned()],
+        );
         let root_of = Some(RootOf { workspace, slug: COMMON_FOLDER.to_owned() });
         let folder = CreateFolder {
             path: Some(path),

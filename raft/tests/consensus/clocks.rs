@@ -100,7 +100,7 @@ fn is_right(stamp: u64) -> bool {
 }
 
 fn path(name: &str) -> Option<EntryPath> {
-    Some(EntryPath { base: Bytes::from(vec![0; 16]), names: vec![name.to_owned()] })
+    Some(EntryPath::new(Bytes::from(vec![0; 16]), vec![name.to_owned()]))
 }
 
 /// Proposes a tree command as the given user.

@@ -38,7 +38,7 @@ impl CommandGenerator {
                 ["a", "b", "c", "d"][usize::try_from(self.below(4)).expect("below four")].to_owned()
             })
             .collect();
-        Some(EntryPath { base: Bytes::from(vec![0; 16]), names })
+        Some(EntryPath::new(Bytes::from(vec![0; 16]), names))
     }
 
     /// Generates a change to a small tree, which may be rejected.
@@ -226,7 +226,7 @@ async fn propose_during_failover(
 }
 
 async fn walked(metadata: &Metadata, root: &Bytes) -> Replayed {
-    let path = Some(EntryPath { base: root.clone(), names: Vec::new() });
+    let path = Some(EntryPath::new(root.clone(), Vec::new()));
     let (mut found, mut after) = (Replayed::default(), Some(Vec::new()));
     while let Some(names) = after {
         let walk = Query {

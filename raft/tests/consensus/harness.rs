@@ -640,7 +640,7 @@ pub(crate) fn init() -> InitCluster {
 
 /// Builds a command that would be rejected if it were applied a second time.
 pub(crate) fn create_folder(name: &str, number: u128) -> Command {
-    let path = EntryPath { base: Bytes::from(vec![0; 16]), names: vec![name.to_owned()] };
+    let path = EntryPath::new(Bytes::from(vec![0; 16]), vec![name.to_owned()]);
     let create = CreateFolder {
         path: Some(path),
         entry: Bytes::copy_from_slice(&(number + 1).to_be_bytes()),
@@ -665,7 +665,7 @@ pub(crate) async fn has_folder(
     name: &str,
     deadline: Instant,
 ) -> Result<bool, skep_raft::errors::QueryError> {
-    let path = EntryPath { base: Bytes::from(vec![0; 16]), names: vec![name.to_owned()] };
+    let path = EntryPath::new(Bytes::from(vec![0; 16]), vec![name.to_owned()]);
     let stat = Query {
         what: Some(query::What::Stat(StatQuery { path: Some(path), ..Default::default() })),
         reach: None,

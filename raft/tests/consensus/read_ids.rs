@@ -38,7 +38,7 @@ async fn every_node_reads_a_write_as_soon_as_it_is_acknowledged() {
         for attempt in 0..1_000 {
             let (name, number) = (format!("early{id}-{attempt}"), 1_000 * id.0 + attempt);
             make_folder(cluster.node(1), &name, number.into(), later()).await.unwrap();
-            let path = Some(EntryPath { base: Bytes::from(vec![0; 16]), names: vec![name] });
+            let path = Some(EntryPath::new(Bytes::from(vec![0; 16]), vec![name]));
             let what = Some(query::What::Stat(StatQuery { path, ..StatQuery::default() }));
             let read = node.metadata.begin_read(DATA).unwrap();
             answered = read.finish(Query { what, ..Query::default() }, later()).await;
@@ -60,7 +60,7 @@ async fn one_read_serves_lookups_and_scans_that_never_go_back() {
         let name = format!("f{number}");
         make_folder(cluster.node(1), &name, number.into(), later()).await.unwrap();
         let read = cluster.node(1 + number % 4).metadata.begin_read(DATA).unwrap();
-        let path = Some(EntryPath { base: Bytes::from(vec![0; 16]), names: vec![name] });
+        let path = Some(EntryPath::new(Bytes::from(vec![0; 16]), vec![name]));
         let list = query::What::List(ListQuery { path: path.clone(), ..ListQuery::default() });
         let stat = query::What::Stat(StatQuery { path, ..StatQuery::default() });
         let mut seen = 0;

@@ -10,7 +10,7 @@ use skep_raft::errors::ProposeError;
 use super::harness::{Cluster, DATA, Settings, has_folder, later, make_folder, soon, until};
 
 fn delete(name: &str) -> Command {
-    let path = EntryPath { base: Bytes::from(vec![0; 16]), names: vec![name.to_owned()] };
+    let path = EntryPath::new(Bytes::from(vec![0; 16]), vec![name.to_owned()]);
     let delete = DeleteEntry { path: Some(path), permanently: true, ..DeleteEntry::default() };
     let tree = TreeCommand { what: Some(tree_command::What::DeleteEntry(delete)) };
     Command { what: Some(command::What::Tree(tree)), ..Command::default() }
@@ -63,7 +63,7 @@ async fn an_account_gets_no_more_room_than_a_quorum_has_even_from_a_new_leader()
     until("the room is measured", || async { metadata.room_bytes() > 1 << 30 }).await;
     // The group rejects this command, so it takes room only in the log.
     let is_admitted = |account: u8| async move {
-        let path = Some(EntryPath { base: Bytes::new(), names: Vec::new() });
+        let path = Some(EntryPath::new(Bytes::new(), Vec::new()));
         let note = SetMeta { path, json: "1".repeat(1 << 20), ..SetMeta::default() };
         let tree = TreeCommand { what: Some(tree_command::What::SetMeta(note)) };
         let (account, what) = (vec![account; 16].into(), Some(command::What::Tree(tree)));

@@ -4,6 +4,7 @@
 
 use bytes::Bytes;
 use futures_util::{StreamExt, stream};
+use skep_metadata::state::object_id;
 use skep_metadata::wire::meta::v1::{ContentQuery, Entry, EntryPath, query};
 
 use crate::auth::rights::{Authorized, PreviewContent};
@@ -23,8 +24,9 @@ pub(in crate::service) fn with_rights_checks(
     file: &Entry,
     context: RequestContext,
 ) -> ByteStream {
+    let object = file.object_id;
     let file = file.entry.clone();
-    let download = CheckedDownload { bytes, service, proof, file, context, is_due: false };
+    let download = CheckedDownload { bytes, service, proof, file, object, context, is_due: false };
     Box::pin(stream::try_unfold(Box::new(download), CheckedDownload::next))
 }
 
@@ -33,6 +35,8 @@ struct CheckedDownload {
     service: Service,
     proof: Authorized<PreviewContent, Place>,
     file: Bytes,
+    /// The id of the version if it is in a versioned bucket.
+    object: Option<u64>,
     context: RequestContext,
     /// True from a renewal of the proof until the file has been checked against it.
     is_due: bool,
@@ -74,14 +78,18 @@ impl CheckedDownload {
         // The file may have been renamed, so only its Raft group can tell whether the caller's
         // rights still cover it.
         let (place, at) = (self.proof.subject(), self.proof.subject().instant());
-        let by_id = EntryPath { base: self.file.clone(), names: Vec::new() };
-        let path = Some(if at == 0 { by_id } else { place.entry() });
-        let question = query::What::Content(ContentQuery {
-            path,
-            at,
-            chunks_max: 1,
-            ..ContentQuery::default()
-        });
+        let by_id = EntryPath::new(self.file.clone(), Vec::new());
+        let by_key = Some(place.entry());
+        let path = if at == 0 { Some(by_id) } else { by_key.clone() };
+        let checked = self.ask(ContentQuery { path, at, ..ContentQuery::default() }).await;
+        // In a versioned bucket, the version outlives its file.
+        let Some(id) = self.object.filter(|_| checked.is_err()) else { return checked };
+        let version = object_id::to_version(id).0.to_vec().into();
+        self.ask(ContentQuery { path: by_key, version, ..ContentQuery::default() }).await
+    }
+
+    async fn ask(&mut self, wanted: ContentQuery) -> Result<(), Failure> {
+        let question = query::What::Content(ContentQuery { chunks_max: 1, ..wanted });
         self.service.ask(&mut self.proof, question, &self.context.continued()).await.map(drop)
     }
 }

@@ -27,7 +27,7 @@ impl Service {
         }
         let mut proof = proof.into_reading();
         let question = query::What::Content(ContentQuery {
-            path: Some(EntryPath { base: id_bytes(file.0), names: Vec::new() }),
+            path: Some(EntryPath::new(id_bytes(file.0), Vec::new())),
             version: id_bytes(version.0),
             chunks_max: limits::CHUNKS_PER_PAGE,
             was_listed: self.metadata().level() >= Level::TWO,

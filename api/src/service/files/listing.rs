@@ -284,7 +284,7 @@ impl FolderReader {
         let limit = self.left.unwrap_or(limits::PAGE_ENTRIES).min(limits::PAGE_ENTRIES);
         let is_first = self.folder.entry.is_empty();
         let members_at = if is_first { 0 } else { self.members_at };
-        let by_id = EntryPath { base: self.folder.entry.clone(), names: Vec::new() };
+        let by_id = EntryPath::new(self.folder.entry.clone(), Vec::new());
         let question = ListQuery {
             path: Some(if members_at == 0 { self.place().entry() } else { by_id }),
             members_at,

@@ -59,7 +59,7 @@ struct HintCache {
 
 impl PageKey {
     pub(crate) fn of(place: &Place, kind: i32, offset: u64) -> Self {
-        let EntryPath { base, names } = place.entry();
+        let EntryPath { base, names, .. } = place.entry();
         let (base, path) = (base.to_vec(), names.join("/"));
         Self { group: place.group().0, base, path, at: place.instant(), kind, offset }
     }

@@ -56,7 +56,7 @@ impl Service {
             .collect();
         let parents: Vec<_> = parents
             .into_iter()
-            .map(|(base, names)| EntryPath { base: base.clone(), names: names.to_vec() })
+            .map(|(base, names)| EntryPath::new(base.clone(), names.to_vec()))
             .collect();
         if parents.is_empty() {
             return Ok(Vec::new());

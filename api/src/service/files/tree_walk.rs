@@ -45,7 +45,7 @@ impl<A: Action> TreeWalk<A> {
         place.refuse_top_level()?;
         let (path, members_at) =
             match self.pinned.clone().filter(|_| service.can_pin_members(place)) {
-                Some((base, stamp)) => (EntryPath { base, names: Vec::new() }, stamp),
+                Some((base, stamp)) => (EntryPath::new(base, Vec::new()), stamp),
                 None => (place.entry(), 0),
             };
         let (path, at) = (Some(path), place.instant());

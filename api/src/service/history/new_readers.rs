@@ -94,10 +94,10 @@ impl Service {
         count: usize,
         context: &RequestContext,
     ) -> Result<Vec<Option<Entry>>, Failure> {
-        let EntryPath { base, names } = place.entry();
+        let EntryPath { base, names, .. } = place.entry();
         let paths: Vec<EntryPath> = (1..=count)
             .map(|depth| names.iter().take(depth).cloned().collect())
-            .map(|names| EntryPath { base: base.clone(), names })
+            .map(|names| EntryPath::new(base.clone(), names))
             .collect();
         self.entries_at(place, &paths, &context.continued()).await
     }

@@ -25,6 +25,7 @@ use crate::service::collected_size::CollectedSize;
 use crate::service::content::may_hold;
 use crate::service::files::transfer::{TransferRequest, Transferred};
 use crate::service::files::tree::{StatRequest, absent_or_fault, is_folder};
+use crate::service::objects::spelling;
 use crate::service::paths::place::Place;
 use crate::service::{Service, id_bytes, required};
 
@@ -268,8 +269,13 @@ impl Service {
         steps.push(self.recreate_step(path, item.clone(), was, with_hidden));
         for walked in below.iter().filter(|walked| !walked.is_of_bin()) {
             let Some(entry) = &walked.entry else { continue };
-            let path = EntryPath { base: item.clone(), names: walked.names.clone() };
-            steps.push(self.recreate_step(path, id_for(entry), entry, with_hidden));
+            let path = EntryPath::new(item.clone(), walked.names.clone());
+            steps.push(self.recreate_step(
+                spelling::as_stored(self, path),
+                id_for(entry),
+                entry,
+                with_hidden,
+            ));
         }
         Ok((steps, at))
     }

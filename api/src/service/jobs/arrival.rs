@@ -82,11 +82,7 @@ impl ArrivedItem<'_> {
         for walked in &page.entries {
             let copy = match linked.next_if(|copy| copy.names == walked.names) {
                 Some(copy) => copy.entry,
-                None => {
-                    self.to
-                        .stat(EntryPath { base: root.clone(), names: walked.names.clone() })
-                        .await?
-                }
+                None => self.to.stat(EntryPath::new(root.clone(), walked.names.clone())).await?,
             };
             if let (Some(source), Some(copy)) = (&walked.entry, copy)
                 && lineage::are_related(&source.entry, &copy.entry)

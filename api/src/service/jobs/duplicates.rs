@@ -18,6 +18,7 @@ use super::staged_copy::staged_root;
 use super::unrestricted::Unrestricted;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
+use crate::service::objects::spelling;
 use crate::service::{Service, id_bytes};
 
 /// Returns true if both sides have been visible for long enough that a person may have acted on it.
@@ -63,7 +64,8 @@ pub(super) async fn return_source(
     {
         return Ok(false);
     }
-    let place = EntryPath { base: id_bytes(route.parent), names: vec![route.name.clone()] };
+    let place = EntryPath::new(id_bytes(route.parent), vec![route.name.clone()]);
+    let place = spelling::as_stored(service, place);
     let back = MoveEntry { from: Some(hidden), to: Some(place), ..MoveEntry::default() };
     match from.change(tree_command::What::MoveEntry(back)).await {
         // Its user has moved on. The history still has the source.
@@ -82,7 +84,7 @@ pub(super) fn copy_deleted() -> Failure {
 }
 
 pub(super) fn by_id(entry: &[u8]) -> EntryPath {
-    EntryPath { base: Bytes::copy_from_slice(entry), names: Vec::new() }
+    EntryPath::new(Bytes::copy_from_slice(entry), Vec::new())
 }
 
 /// Returns true if the linked copy has at most been changed, renamed or moved in its datasource.

@@ -22,6 +22,7 @@ use crate::service::history::new_readers::{CheckedParents, is_own_past};
 use crate::service::history::recycle::{bin_root, note_of_place};
 use crate::service::history::restore::{RestoreSettings, Restored};
 use crate::service::id_bytes;
+use crate::service::objects::spelling;
 use crate::service::paths::place::Place;
 use crate::service::paths::user_path::UserPath;
 
@@ -72,7 +73,7 @@ impl TransferEndpoints {
         }
         let who = Arc::new(SignedIn::of_job(&view, &running.job)?);
         let from = Place::find(&view, &who, node.parse()?)?;
-        let to = Place::find(&view, &who, target.clone())?;
+        let to = Place::find(&view, &who, spelling::target(&view, &from, target.clone())?)?;
         check_copy(&from, &to)?;
         let removal = match kind {
             JobKind::Move => {

@@ -134,7 +134,7 @@ impl HomeMove {
 }
 
 async fn exists(caller: &Caller, part: u64, names: Vec<String>) -> Result<bool, Failure> {
-    let path = EntryPath { base: id_bytes(EntryId::ROOT.0), names };
+    let path = EntryPath::new(id_bytes(EntryId::ROOT.0), names);
     Ok(Unrestricted::new(caller.service(), DatasourceId(part)).stat(path).await?.is_some())
 }
 

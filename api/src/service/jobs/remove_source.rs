@@ -124,7 +124,7 @@ fn removal_steps(place: EntryPath, running: &ClaimedJob, position: &JobPosition)
 
 /// Returns the path at which a move hides the source of an item.
 pub(super) fn hidden_source_path(job: RecordId, item: usize) -> EntryPath {
-    EntryPath { base: id_bytes(derived_id(job, item, "left", b"")), names: vec!["left".to_owned()] }
+    EntryPath::new(id_bytes(derived_id(job, item, "left", b"")), vec!["left".to_owned()])
 }
 
 fn hidden(running: &ClaimedJob, position: &JobPosition) -> Bytes {

@@ -50,7 +50,7 @@ const FILES_AT_ONCE: usize = 4;
 
 /// Returns the path at which a job stages an item.
 pub(super) fn staged_path(job: RecordId, item: usize) -> EntryPath {
-    EntryPath { base: id_bytes(derived_id(job, item, "hidden", b"")), names: vec![ITEM.to_owned()] }
+    EntryPath::new(id_bytes(derived_id(job, item, "hidden", b"")), vec![ITEM.to_owned()])
 }
 
 /// Returns the id of an entry that is staged for `source`. For a move, the id keeps the source's
@@ -112,7 +112,7 @@ impl<'a> StagedCopy<'a> {
         let (place, position) = (endpoints.source.subject(), running.position());
         let (source_root, source_instant) = match place.instant() {
             0 => (
-                EntryPath { base: source.entry.clone(), names: Vec::new() },
+                EntryPath::new(source.entry.clone(), Vec::new()),
                 if is_folder(source) { position.at } else { 0 },
             ),
             // An instant in the future could still change, so it stands for the start of the work.

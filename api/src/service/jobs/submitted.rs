@@ -80,9 +80,11 @@ impl StoredConditions {
     /// Returns all conditions, for the command that makes the result visible.
     pub(crate) fn whole(&self) -> RequestConditions {
         let lists = self.lists.iter().map(|list| StateList {
-            path: list.base.as_ref().map(|base| EntryPath {
-                base: id_bytes(base.parse::<EntryId>().unwrap_or_default().0),
-                names: list.names.clone(),
+            path: list.base.as_ref().map(|base| {
+                EntryPath::new(
+                    id_bytes(base.parse::<EntryId>().unwrap_or_default().0),
+                    list.names.clone(),
+                )
             }),
             tests: list.tests.iter().map(test_of).collect(),
         });
@@ -163,8 +165,7 @@ mod tests {
 
     #[test]
     fn conditions_round_trip_through_job_parameters() {
-        let path =
-            EntryPath { base: vec![3; 16].into(), names: vec!["a".to_owned(), "ü".to_owned()] };
+        let path = EntryPath::new(vec![3; 16].into(), vec!["a".to_owned(), "ü".to_owned()]);
         let tests = vec![
             StateTest { negated: true, lock_token: vec![7; 16].into(), etag: String::new() },
             StateTest { etag: "v1".to_owned(), ..StateTest::default() },

@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use s3s::path::check_bucket_name;
 use skep_metadata::level::Level;
 use skep_metadata::state::policy;
 use skep_metadata::state::rights::{self, bits};
@@ -12,9 +13,9 @@ use skep_metadata::wire::meta::v1::{
     TreeCommand, WorkspaceRecord, answer, cluster_command, command, identity_command, key_command,
     part_command, query,
 };
-use skep_placement::ids::DatasourceId;
+use skep_placement::ids::{DatasourceId, EntryId, RecordId};
 
-use super::on_keys;
+use super::{holds, on_keys};
 use crate::app::Caller;
 use crate::auth::rights::WriteTree;
 use crate::error_code::{AuditRule, ErrorCode, Failure};
@@ -42,6 +43,34 @@ pub(crate) fn find(caller: &Caller, name: &str) -> Result<Arc<WorkspaceRecord>, 
     }
 }
 
+/// Returns true if a workspace was created as a bucket.
+pub(crate) fn is_bucket(workspace: &WorkspaceRecord) -> bool {
+    workspace.attributes.contains_key(MARK)
+}
+
+/// Returns a bucket whose settings the caller may change: as an administrator, or with a key that
+/// was made for it, while that can write there.
+pub(crate) fn configurable(caller: &Caller, name: &str) -> Result<Arc<WorkspaceRecord>, Failure> {
+    let workspace = find(caller, name)?;
+    if !is_bucket(&workspace) {
+        let why = format!("{name} was not created through S3, so it has no such settings");
+        return Err(Failure::new(ErrorCode::Forbidden, why));
+    }
+    let key = caller.who().token(caller.view())?;
+    let is_its_key =
+        key.is_some_and(|it| !it.s3_bucket.is_empty() && it.scopes == [scope_of(&workspace)]);
+    if !(is_its_key && is_writable(caller, name)?) {
+        let action = format!("configuring {name} without a key from `s3-key create --bucket`");
+        let _proof = caller.administer().map_err(|failure| failure.at(&action))?;
+    }
+    Ok(workspace)
+}
+
+/// Returns the scope of a key that is made for a bucket.
+pub(crate) fn scope_of(bucket: &WorkspaceRecord) -> String {
+    format!("node:{}:rw", record_id(&bucket.id))
+}
+
 /// Returns true if the workspace exists, and the caller may write somewhere in it.
 pub(crate) fn is_writable(caller: &Caller, name: &str) -> Result<bool, Failure> {
     let Some(workspace) = caller.view().shared_workspace_by_slug(name)? else { return Ok(false) };
@@ -66,6 +95,16 @@ fn rights_in(caller: &Caller, workspace: &WorkspaceRecord) -> Result<u32, Failur
     Ok(rights::rights_in(caller.view(), caller.identity(), caller.facts(), workspace)?)
 }
 
+/// Fails unless a new bucket can have this name.
+pub(crate) fn check_name(name: &str) -> Result<(), Failure> {
+    if !check_bucket_name(name) || name.contains(".-") || name.contains("-.") {
+        let why = "a bucket's name has 3 to 63 lower-case letters, digits, dashes and dots, like \
+                   the name of a host";
+        return Err(Failure::new(ErrorCode::NameInvalid, why));
+    }
+    Ok(())
+}
+
 /// Creates a workspace without a recycle bin, and lets the caller, an administrator, write there.
 pub(crate) async fn create(caller: &Caller, name: &str, region: &str) -> Result<(), Failure> {
     let taken = || Failure::new(ErrorCode::AlreadyExists, format!("the name {name} is taken"));
@@ -74,12 +113,8 @@ pub(crate) async fn create(caller: &Caller, name: &str, region: &str) -> Result<
     {
         return Err(taken());
     }
-    let proof = caller.administer().map_err(|failure| failure.at("creating a bucket"))?;
-    if caller.view().workspace_by_slug(name)?.is_none() {
-        Box::pin(ensure_datasource(caller)).await?;
-        or_existing(Box::pin(create_workspace(&refreshed(caller).await?, name, region)).await)?;
-    }
-    let caller = refreshed(caller).await?;
+    let _proof = caller.administer().map_err(|failure| failure.at("creating a bucket"))?;
+    let caller = ensure_workspace(caller, name, region).await?;
     if is_writable(&caller, name)? {
         return Ok(());
     }
@@ -87,9 +122,49 @@ pub(crate) async fn create(caller: &Caller, name: &str, region: &str) -> Result<
     if !attributes.contains_key(MARK) || !caller.view().grants_on(record_id(&id))?.is_empty() {
         return Err(taken());
     }
-    let (user, permission) = (id_bytes(caller.user().0), Permission::ReadWrite.into());
-    let grant = identity_command::What::PutGrant(PutGrant { user, workspace: id, permission });
-    caller.service().propose_identity(&proof, grant, caller.context()).await
+    let_write(&caller, caller.user(), record_id(&id)).await
+}
+
+/// Creates a bucket unless it exists, and lets a user write there.
+pub(crate) async fn provide(
+    caller: &Caller,
+    name: &str,
+    user: RecordId,
+) -> Result<WorkspaceRecord, Failure> {
+    check_name(name)?;
+    let caller = ensure_workspace(caller, name, "").await?;
+    let bucket = workspace_named(caller.view(), name)?;
+    if !is_bucket(&bucket) {
+        let why = format!("{name} is a workspace that was not created as a bucket");
+        return Err(Failure::new(ErrorCode::AlreadyExists, why));
+    }
+    let_write(&caller, user, record_id(&bucket.id)).await?;
+    Ok(bucket)
+}
+
+async fn let_write(caller: &Caller, user: RecordId, bucket: RecordId) -> Result<(), Failure> {
+    let grant = identity_command::What::PutGrant(PutGrant {
+        user: id_bytes(user.0),
+        workspace: id_bytes(bucket.0),
+        permission: Permission::ReadWrite.into(),
+    });
+    caller.service().propose_identity(&caller.administer()?, grant, caller.context()).await
+}
+
+/// Creates a workspace unless its name is taken. Returns a caller whose view has that name.
+async fn ensure_workspace(caller: &Caller, name: &str, region: &str) -> Result<Caller, Failure> {
+    if caller.view().workspace_by_slug(name)?.is_some() {
+        return refreshed(caller).await;
+    }
+    Box::pin(ensure_datasource(caller)).await?;
+    let created = Box::pin(create_workspace(&refreshed(caller).await?, name, region)).await;
+    let caller = refreshed(caller).await?;
+    match created {
+        Err(failure) if failure.code != ErrorCode::AlreadyExists => Err(failure),
+        Err(failure) if caller.view().workspace_by_slug(name)?.is_none() => Err(failure),
+        // A concurrent request may have been faster.
+        Ok(()) | Err(_) => Ok(caller),
+    }
 }
 
 async fn create_workspace(caller: &Caller, name: &str, region: &str) -> Result<(), Failure> {
@@ -98,6 +173,7 @@ async fn create_workspace(caller: &Caller, name: &str, region: &str) -> Result<(
     // A deleted workspace of this name may have left its files behind.
     let folder = format!("{name}.{}", service.draw_entry());
     let whole = datasource_named(caller.view(), DATASOURCE)?.whole();
+    check_uncovered(caller, whole)?;
     place_folder(caller, whole, &folder).await?;
     let caller = &refreshed(caller).await?;
     let request = WorkspaceRequest {
@@ -110,6 +186,22 @@ async fn create_workspace(caller: &Caller, name: &str, region: &str) -> Result<(
     service
         .create_workspace(caller.administer()?, caller.view(), request, caller.context())
         .await?;
+    Ok(())
+}
+
+/// Fails if a workspace shows the whole datasource, and so would show a new bucket to its users.
+fn check_uncovered(caller: &Caller, datasource: DatasourceId) -> Result<(), Failure> {
+    for workspace in &caller.view().admin_workspaces()? {
+        let mut roots = workspace.roots.iter().filter(|root| root.datasource == datasource.0);
+        if roots.any(|root| root.entry == EntryId::ROOT.0.as_slice()) {
+            let why = format!(
+                "no bucket can be created while the workspace {} shows all of the datasource \
+                 {DATASOURCE}; delete that workspace first",
+                workspace.slug
+            );
+            return Err(Failure::new(ErrorCode::BadRequest, why));
+        }
+    }
     Ok(())
 }
 
@@ -188,6 +280,9 @@ pub(crate) async fn delete(caller: &Caller, name: &str) -> Result<(), Failure> {
     service.propose(&proof, root.subject().group(), remove, caller.context()).await?;
     for upload in multipart::all_at(&caller.continued(), root.subject()).await? {
         multipart::abort(caller, &upload).await?;
+    }
+    if workspace.is_locked {
+        holds::mark(caller, &workspace, false).await?;
     }
     // The folder stays placed in its part, or no path would lead to its history.
     service.delete_workspace(proof, record_id(&workspace.id), &caller.context().continued()).await

@@ -90,7 +90,7 @@ pub(in crate::service) async fn matching(
         let mut after = Some(String::new());
         while let Some(name) = after.take() {
             let list = query::What::List(ListQuery {
-                path: Some(EntryPath { base: homes.entry.clone(), names: Vec::new() }),
+                path: Some(EntryPath::new(homes.entry.clone(), Vec::new())),
                 after: name,
                 limit: limits::PAGE_ENTRIES,
                 at,

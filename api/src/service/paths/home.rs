@@ -93,7 +93,7 @@ impl Service {
         for workspace in view.admin_workspaces()? {
             for root in workspace.roots.iter().filter(|root| root.folder_per_user) {
                 let names = vec![home_name(record_id(&user.id))];
-                let path = Some(EntryPath { base: root.entry.clone(), names });
+                let path = Some(EntryPath::new(root.entry.clone(), names));
                 let stat = query::What::Stat(StatQuery { path, ..StatQuery::default() });
                 let question = Query { what: Some(stat), reach: None };
                 let group = view.part_of_home(root, record_id(&user.id))?.into();

@@ -396,7 +396,9 @@ impl Place {
     /// The place in the datasource's tree.
     pub(crate) fn entry(&self) -> EntryPath {
         let names = self.root.names.iter().chain(self.space()).chain(self.below());
-        EntryPath { base: self.root.base.clone(), names: names.cloned().collect() }
+        let names: Vec<String> = names.cloned().collect();
+        let ordinary = names.len().saturating_sub(self.path.exact_count());
+        EntryPath::new(self.root.base.clone(), names).exact_after(ordinary)
     }
 
     /// Returns another place below the same root.
@@ -423,7 +425,7 @@ pub(crate) fn has_named_roots(workspace: &WorkspaceRecord) -> bool {
 }
 
 fn by_id(entry: &Bytes) -> EntryPath {
-    EntryPath { base: entry.clone(), names: Vec::new() }
+    EntryPath::new(entry.clone(), Vec::new())
 }
 
 #[cfg(test)]

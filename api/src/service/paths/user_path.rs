@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use skep_metadata::level::Level;
-use skep_metadata::state::name::composed;
+use skep_metadata::state::name::{composed, is_composed};
 use skep_metadata::system_view::SystemView;
 
 use super::name::{check_name, name_of};
@@ -16,6 +16,8 @@ use crate::limits;
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct UserPath {
     names: Arc<[String]>,
+    /// The index from which names are taken byte for byte. It is set only if that matters.
+    exact_from: Option<u16>,
 }
 
 impl std::str::FromStr for UserPath {
@@ -30,7 +32,7 @@ impl std::str::FromStr for UserPath {
         }
         check_size(trimmed.bytes().filter(|byte| *byte == b'/').count() + 1, trimmed.len())?;
         let names: Result<Vec<String>, Failure> = trimmed.split('/').map(name_of).collect();
-        Ok(Self { names: names.map_err(|failure| failure.at(&shortened(trimmed)))?.into() })
+        Ok(Self::new(names.map_err(|failure| failure.at(&shortened(trimmed)))?.into()))
     }
 }
 
@@ -41,6 +43,34 @@ impl std::fmt::Display for UserPath {
 }
 
 impl UserPath {
+    fn new(names: Arc<[String]>) -> Self {
+        Self { names, exact_from: None }
+    }
+
+    /// Returns a longer or shorter path, whose names are as exact as in this one.
+    fn with_names(&self, names: Arc<[String]>) -> Self {
+        match self.exact_from {
+            Some(first) => Self::new(names).exact_after(first.into()),
+            None => Self::new(names),
+        }
+    }
+
+    /// Takes the names below the workspace byte for byte, as the keys of a bucket need.
+    pub(crate) fn exact(self) -> Self {
+        self.exact_after(1)
+    }
+
+    /// Takes all but the first `count` names byte for byte.
+    pub(crate) fn exact_after(self, count: usize) -> Self {
+        let matters = self.names.iter().skip(count).any(|name| !is_composed(name));
+        Self { exact_from: u16::try_from(count).ok().filter(|_| matters), ..self }
+    }
+
+    /// Returns the number of names at the end that are taken byte for byte.
+    pub(crate) fn exact_count(&self) -> usize {
+        self.exact_from.map_or(0, |first| self.names.len().saturating_sub(first.into()))
+    }
+
     /// Validates names that have been decoded separately, and returns their path.
     pub(crate) fn of_names<'a>(
         decoded: impl Iterator<Item = Result<Cow<'a, str>, Failure>>,
@@ -55,7 +85,7 @@ impl UserPath {
                 names.push(name);
             }
         }
-        check_size(depth, bytes).map(|()| Self { names: names.into() })
+        check_size(depth, bytes).map(|()| Self::new(names.into()))
     }
 
     /// Returns true if the state machine treats these names alike at every level.
@@ -68,7 +98,7 @@ impl UserPath {
         if view.level()? >= Level::TWO || self.is_plain() {
             return Ok(self);
         }
-        let path = Self { names: self.names.iter().map(|it| composed(it).into_owned()).collect() };
+        let path = Self::new(self.names.iter().map(|it| composed(it).into_owned()).collect());
         path.names.iter().try_for_each(|name| check_name(name))?;
         if !path.is_plain() {
             let why = "a name has at most 255 bytes until the cluster's upgrade is finished";
@@ -95,19 +125,19 @@ impl UserPath {
     /// Returns the parent path, or `None` for the empty path.
     pub(crate) fn parent(&self) -> Option<Self> {
         let (_, rest) = self.names.split_last()?;
-        Some(Self { names: rest.into() })
+        Some(self.with_names(rest.into()))
     }
 
     /// Returns the path of the first `length` names.
     pub(crate) fn prefix(&self, length: usize) -> Self {
-        Self { names: self.names.iter().take(length).cloned().collect() }
+        self.with_names(self.names.iter().take(length).cloned().collect())
     }
 
     /// Validates `name` and returns the path of that child.
     pub(crate) fn child(&self, name: &str) -> Result<Self, Failure> {
         let mut names = self.names.to_vec();
         names.push(name_of(name)?);
-        Ok(Self { names: names.into() })
+        Ok(self.with_names(names.into()))
     }
 
     /// Appends several names, and copies the path only once.
@@ -116,7 +146,7 @@ impl UserPath {
         for name in below {
             names.push(name_of(name)?);
         }
-        Ok(Self { names: names.into() })
+        Ok(self.with_names(names.into()))
     }
 
     /// Returns true if the path is `other` or one of its descendants.

@@ -360,7 +360,7 @@ async fn ask(
 }
 
 fn home_path(homes: &WorkspaceRoot, user: &[u8]) -> EntryPath {
-    EntryPath { base: homes.entry.clone(), names: vec![home_name(record_id(user))] }
+    EntryPath::new(homes.entry.clone(), vec![home_name(record_id(user))])
 }
 
 fn folder_name(login: &str) -> String {
@@ -388,7 +388,7 @@ async fn move_home(
     for number in 1..=limits::NUMBERED_FOLDERS {
         let name = if number == 1 { stem.clone() } else { format!("{stem} ({number})") };
         let moved = if from.datasource == root.datasource {
-            let to = Some(EntryPath { base: home.clone(), names: vec![name] });
+            let to = Some(EntryPath::new(home.clone(), vec![name]));
             let moving = MoveEntry {
                 from: path_of(&step.user),
                 to,

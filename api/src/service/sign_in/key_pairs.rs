@@ -69,6 +69,13 @@ impl Service {
         request: TokenRequest,
         context: &RequestContext,
     ) -> Result<(String, NewToken), Failure> {
+        let (access_key, secret) = self.draw_key_pair();
+        let record = self.key_pair_record(user, &access_key, &secret);
+        Ok((access_key, self.put_personal(proof, view, (secret, record), request, context).await?))
+    }
+
+    /// Draws an access key and its secret.
+    pub(super) fn draw_key_pair(&self) -> (String, Secret) {
         // Both keys have Amazon's lengths, and no character that a URL or a shell would misread.
         let (mut public, mut private) = ([0_u8; 16], Zeroizing::new([0_u8; 30]));
         self.random().fill(&mut public);
@@ -76,12 +83,20 @@ impl Service {
         let letters = public.map(|byte| char::from(ACCESS_KEY_LETTERS[usize::from(byte % 32)]));
         let access_key = format!("SKEP{}", String::from_iter(letters));
         let secret = Secret::new(STANDARD.encode(private.as_slice()).replace(['+', '/'], "0"));
-        let record = TokenRecord {
-            hash: Bytes::copy_from_slice(&token::access_key_hash(&access_key)),
-            s3_access_key: access_key.clone(),
+        (access_key, secret)
+    }
+
+    pub(super) fn key_pair_record(
+        &self,
+        user: RecordId,
+        access_key: &str,
+        secret: &Secret,
+    ) -> TokenRecord {
+        TokenRecord {
+            hash: Bytes::copy_from_slice(&token::access_key_hash(access_key)),
+            s3_access_key: access_key.to_owned(),
             s3_sealed_secret: self.seal(PURPOSE, secret.expose().as_bytes()),
             ..self.draw_token(user, TokenKind::Personal).1
-        };
-        Ok((access_key, self.put_personal(proof, view, (secret, record), request, context).await?))
+        }
     }
 }

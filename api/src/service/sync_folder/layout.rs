@@ -300,7 +300,7 @@ impl<'a> Planner<'a> {
 
         let root = &home.roots[0];
         let part = self.view.part_of_home(root, self.user)?;
-        let path = Some(EntryPath { base: root.entry.clone(), names: vec![home_name(self.user)] });
+        let path = Some(EntryPath::new(root.entry.clone(), vec![home_name(self.user)]));
         let mut list = ListQuery { path, limit: limits::PAGE_ENTRIES, ..ListQuery::default() };
         let service = self.caller.service();
         let mut size = service.collected_size().for_listing();

@@ -163,7 +163,7 @@ impl Service {
         for depth in 1..=path.names().len() {
             let names = path.names().iter().take(depth).cloned().collect();
             let command = CreateFolder {
-                path: Some(EntryPath { base: id_bytes(EntryId::ROOT.0), names }),
+                path: Some(EntryPath::new(id_bytes(EntryId::ROOT.0), names)),
                 entry: id_bytes(self.draw_entry().0),
                 existing_ok: !has_own_folder,
                 root_of: (depth == path.names().len()).then(|| of.clone()),

@@ -29,7 +29,7 @@ async fn wait_for_reads(node: &Node, count: u64) {
 
 /// Returns the ETag of the job's hidden folder, which is the stamp of its last change.
 async fn hidden_folder_stamp(node: &Node) -> Option<u64> {
-    let path = Some(EntryPath { base: staged_path(node).await.base, names: Vec::new() });
+    let path = Some(EntryPath::new(staged_path(node).await.base, Vec::new()));
     let what = Some(query::What::Stat(StatQuery { path, ..StatQuery::default() }));
     let deadline = tokio::time::Instant::now() + limits::JOB_STEP_WAIT;
     let found = node.metadata.query(COMMON, Query { what, reach: None }, deadline).await;
@@ -49,7 +49,7 @@ async fn interrupted_move(node: &Node, token: &str) -> String {
     worker.stop().await;
     node.chunks.held.send_replace(false);
     let names = vec!["common-files".to_owned(), "dir".to_owned()];
-    let to = Some(EntryPath { base: EntryId::ROOT.0.to_vec().into(), names });
+    let to = Some(EntryPath::new(EntryId::ROOT.0.to_vec().into(), names));
     let link = MoveEntry { from: Some(staged_path(node).await), to, ..MoveEntry::default() };
     node.propose_tree_command(tree_command::What::MoveEntry(link)).await;
     job

@@ -62,7 +62,8 @@ pub(super) fn install_missing(options: &TestOptions) -> Result<(), Fault> {
             "create rclone --yes --quiet --override-channels --channel conda-forge --prefix";
         install(&rclone, "rclone", Command::new("micromamba").args(create.split(' ')));
         let create = create.replace("rclone", "minio-server");
-        install(&minio, "minio", Command::new("micromamba").args(create.split(' ')));
+        let both = create.replace("minio-server", "minio-server minio-client");
+        install(&minio, "mc", Command::new("micromamba").args(both.split(' ')));
         let create = create.replace("minio-server", "nginx");
         install(&nginx, "nginx", Command::new("micromamba").args(create.split(' ')));
         // Of Joplin's native modules, the command line needs only SQLite.

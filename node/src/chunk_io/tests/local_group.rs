@@ -140,7 +140,7 @@ pub(super) fn put(name: &str, chunks: &[meta::StoredChunk]) -> meta::Command {
 }
 
 fn path(name: &str) -> meta::EntryPath {
-    meta::EntryPath { base: vec![0; 16].into(), names: vec![name.to_owned()] }
+    meta::EntryPath::new(vec![0; 16].into(), vec![name.to_owned()])
 }
 
 fn tree(what: meta::tree_command::What) -> meta::Command {

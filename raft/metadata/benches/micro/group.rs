@@ -185,10 +185,7 @@ fn folder(names: &[&str], number: u64) -> Command {
 }
 
 pub(crate) fn path(names: &[&str]) -> EntryPath {
-    EntryPath {
-        base: vec![0; 16].into(),
-        names: names.iter().map(|name| (*name).to_owned()).collect(),
-    }
+    EntryPath::new(vec![0; 16].into(), names.iter().map(|name| (*name).to_owned()).collect())
 }
 
 pub(crate) fn file_name(number: u64) -> String {

@@ -9,8 +9,8 @@ use bytes::Bytes;
 use skep_placement::ids::EntryId;
 
 use super::audited_object::AuditedObject;
-use super::audited_settings;
 use super::rights_change::{Statements, workspace_of};
+use super::{audited_hold, audited_settings};
 use crate::command::{AuditDescription, about, about_refused_step, about_step, about_upload, hex};
 use crate::level::Level;
 use crate::state::audit::{put, shortened};
@@ -134,8 +134,9 @@ fn record_success(
         }
     } else if let Some(mut about) = about(command) {
         let after = AuditedState::of(transaction, command)?;
-        let mut record =
-            AuditRecord { detail: shortened(before.until(&after, level)), ..result(done) };
+        let detail =
+            audited_hold::detail(command, done).unwrap_or_else(|| before.until(&after, level));
+        let mut record = AuditRecord { detail: shortened(detail), ..result(done) };
         let objects = || after.object.iter().chain(&before.object);
         if let Some(object) = objects().next() {
             about.subject = object.subject(command, about.subject);
@@ -205,7 +206,7 @@ fn entry_id_at(
         return Ok(Bytes::new());
     };
     let Ok(base) = EntryId::try_from(path.base.as_ref()) else { return Ok(Bytes::new()) };
-    Ok(match path::look_up(transaction.state(), base, &path.names)? {
+    Ok(match path::look_up(transaction.state(), path::PathStart::of(base, path), &path.names)? {
         Lookup::Found(located) => Bytes::copy_from_slice(&located.entry.0),
         Lookup::Missing { .. } | Lookup::NoBase | Lookup::NotAFolder { .. } => Bytes::new(),
     })

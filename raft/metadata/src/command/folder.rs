@@ -103,7 +103,7 @@ pub(super) fn open_hidden(
     }
     let located = path::existing(
         transaction.state(),
-        Some(&crate::wire::meta::v1::EntryPath { base: command.entry.clone(), names: Vec::new() }),
+        Some(&crate::wire::meta::v1::EntryPath::new(command.entry.clone(), Vec::new())),
     )?;
     let shown = entry::show(transaction.state(), &located, false)?;
     Ok(Done { entry: Some(shown), created, ..Done::default() })

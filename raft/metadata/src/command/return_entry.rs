@@ -27,7 +27,7 @@ pub(super) fn apply(
     transaction: &mut Transaction<'_>,
     command: &ReturnEntry,
 ) -> Result<Done, Stop> {
-    let (id, _) = path::checked(command.path.as_ref())?;
+    let id = path::checked(command.path.as_ref())?.0.entry;
     let last = LastPlace::of(transaction.state(), id)?.ok_or_else(outdated)?;
     let changed_at = last.located.current.changed_at.max(last.unlinked_at);
     if changed_at > command.planned_at && changed_at != transaction.stamp() {

@@ -14,7 +14,7 @@ use crate::keys::{
     self, ByIdKey, CurrentKey, Descending, GoneKey, HistoryHorizonKey, HistoryKey, StateKey,
     SumsKey, TerminatedName,
 };
-use crate::state::path::Located;
+use crate::state::path::{Located, PathStart};
 use crate::state::reach::{Sight, Trail};
 use crate::state::rights::bits;
 use crate::state::{name, read};
@@ -230,7 +230,8 @@ pub(super) fn look_up(
                 return Ok(Err(not_a_folder(depth)));
             }
         }
-        let found = name::find(name, |name| member(sight.state, here.entry, name, at))?;
+        let spelling = PathStart::of(base, path).spelling(depth);
+        let found = name::find(name, spelling, |name| member(sight.state, here.entry, name, at))?;
         let Some((name, current)) = found else {
             return Ok(Err(absence(known)));
         };
@@ -334,6 +335,8 @@ pub(super) fn show(
         author: bytes::Bytes::new(),
         rights: None,
         visible_since: 0,
+        expiry: None,
+        object_id: None,
     })
 }
 

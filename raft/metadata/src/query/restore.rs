@@ -21,6 +21,7 @@ pub(super) use skipping::noted_path;
 
 use super::{Found, absent, look_up, not_a_folder, past, path_bytes};
 use crate::keys::ByIdKey;
+use crate::level::Level;
 use crate::state::path::{self, Located, Lookup};
 use crate::state::reach::{Sight, Trail};
 use crate::state::tree::bytes_of;
@@ -30,6 +31,9 @@ use crate::wire::meta::v1::{CurrentRecord, EntryPath, RestorePlan, RestoreQuery,
 
 pub(super) fn plan(sight: &Sight<'_>, query: &RestoreQuery) -> Result<Found, StateError> {
     let state = sight.state;
+    let is_exact = Level::of(state)? >= Level::THREE;
+    let respelled = if is_exact { with_exact_path(sight, query)? } else { None };
+    let query = respelled.as_ref().unwrap_or(query);
     let (was, trail) = match past::look_up(sight, query.path.as_ref(), query.at)? {
         Ok(found) => found,
         Err(absence) => return Ok(Found::Absence(absence)),
@@ -47,6 +51,7 @@ pub(super) fn plan(sight: &Sight<'_>, query: &RestoreQuery) -> Result<Found, Sta
     let mut planner = RestorePlanner {
         sight: *sight,
         query,
+        is_exact,
         root: root.entry,
         plan: RestorePlan::default(),
         open: Vec::new(),
@@ -64,9 +69,21 @@ pub(super) fn plan(sight: &Sight<'_>, query: &RestoreQuery) -> Result<Found, Sta
     planner.finish().map(Found::Restore)
 }
 
+/// Takes a path byte for byte if it existed so. Its composed form may now name another entry.
+fn with_exact_path(
+    sight: &Sight<'_>,
+    query: &RestoreQuery,
+) -> Result<Option<RestoreQuery>, StateError> {
+    let path = query.path.clone().map(EntryPath::exact);
+    let existed = path != query.path && past::look_up(sight, path.as_ref(), query.at)?.is_ok();
+    Ok(existed.then(|| RestoreQuery { path, ..query.clone() }))
+}
+
 struct RestorePlanner<'a> {
     sight: Sight<'a>,
     query: &'a RestoreQuery,
+    /// True if steps can ask for a name's exact bytes.
+    is_exact: bool,
     /// The root of the workspace.
     root: EntryId,
     plan: RestorePlan,
@@ -180,7 +197,8 @@ impl RestorePlanner<'_> {
     fn address_of(&self, past: &PastName<'_>) -> EntryPath {
         match past.folder.names {
             Some(_) => {
-                EntryPath { names: vec![past.name.to_owned()], ..path::of_id(past.folder.into) }
+                let path = EntryPath::new(bytes_of(past.folder.into), vec![past.name.to_owned()]);
+                if self.is_exact { path.exact() } else { path }
             }
             None => self.query.path.clone().unwrap_or_default(),
         }

@@ -5,7 +5,7 @@ use skep_placement::ids::EntryId;
 
 use crate::keys::{ByIdKey, Descending, GoneKey, HistoryKey, TerminatedName};
 use crate::state::path::{self, Lookup};
-use crate::state::{name, read, tree};
+use crate::state::{read, tree};
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::{CurrentRecord, EntryKind, EntryPath, FreedName};
 
@@ -43,7 +43,7 @@ pub(crate) fn predecessor(state: &dyn ReadState, path: &EntryPath) -> Result<Byt
     let Ok((base, names)) = path::checked(Some(path)) else { return Ok(Bytes::new()) };
     let last = match (path::look_up(state, base, names)?, names.last()) {
         (Lookup::Missing { folder, .. }, Some(name)) => {
-            last_file(state, folder.entry, &name::composed(name))?
+            last_file(state, folder.entry, &base.spelling(names.len() - 1).of_new(name))?
         }
         _ => None,
     };
@@ -72,7 +72,7 @@ pub(crate) fn partner(state: &dyn ReadState, path: &EntryPath) -> Result<Bytes, 
     let found = match (path::look_up(state, base, names)?, names.last()) {
         (Lookup::Found(file), _) => of(state, file.entry)?.map(|it| it.successor),
         (Lookup::Missing { folder, .. }, Some(name)) => {
-            former(state, folder.entry, &name::composed(name))?
+            former(state, folder.entry, &base.spelling(names.len() - 1).of_new(name))?
                 .map(|(entry, _)| tree::bytes_of(entry))
         }
         _ => None,

@@ -4,6 +4,8 @@
 //! stored in Unicode's composed form (NFC). The first format stored names as they were sent, so a
 //! lookup tries the exact bytes first.
 //!
+//! The keys of a bucket are the exception: their paths ask for the exact bytes only.
+//!
 //! At level 1 the gateway composes every name, so the second lookup never happens.
 
 use std::borrow::Cow;
@@ -23,14 +25,35 @@ use crate::wire::meta::v1::{CurrentRecord, RejectionCode};
 /// A stored name and its record.
 pub(crate) type Member<'a> = (Cow<'a, str>, CurrentRecord);
 
+/// The way in which a name that is not composed is found and stored.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Spelling {
+    /// It stands for its composed form, unless an entry has its exact bytes.
+    Composed,
+    /// It is a name of its own.
+    Exact,
+}
+
+impl Spelling {
+    /// Returns the name that a new entry gets.
+    pub(crate) fn of_new(self, name: &str) -> Cow<'_, str> {
+        match self {
+            Self::Composed => composed(name),
+            Self::Exact => Cow::Borrowed(name),
+        }
+    }
+}
+
+/// Returns true if a text is in NFC.
+#[must_use]
+pub fn is_composed(text: &str) -> bool {
+    text.is_ascii() || is_nfc(text)
+}
+
 /// Returns a name in NFC.
 #[must_use]
 pub fn composed(name: &str) -> Cow<'_, str> {
-    if name.is_ascii() || is_nfc(name) {
-        Cow::Borrowed(name)
-    } else {
-        Cow::Owned(name.nfc().collect())
-    }
+    if is_composed(name) { Cow::Borrowed(name) } else { Cow::Owned(name.nfc().collect()) }
 }
 
 /// Returns the form in which a new login is stored: composed, and in lower case.
@@ -67,19 +90,21 @@ pub(crate) fn member<'a>(
     state: &dyn ReadState,
     folder: EntryId,
     name: &'a str,
+    spelling: Spelling,
 ) -> Result<Option<Member<'a>>, StateError> {
-    find(name, |name| read::get(state, &CurrentKey::new(folder, name)))
+    find(name, spelling, |name| read::get(state, &CurrentKey::new(folder, name)))
 }
 
-/// Looks up the exact name, and then its composed form.
+/// Looks up the exact name, and then the one that a new entry would get.
 pub(crate) fn find(
     name: &str,
+    spelling: Spelling,
     get: impl Fn(&str) -> Result<Option<CurrentRecord>, StateError>,
 ) -> Result<Option<Member<'_>>, StateError> {
     if let Some(current) = get(name)? {
         return Ok(Some((Cow::Borrowed(name), current)));
     }
-    let Cow::Owned(other) = composed(name) else { return Ok(None) };
+    let Cow::Owned(other) = spelling.of_new(name) else { return Ok(None) };
     Ok(get(&other)?.map(|current| (Cow::Owned(other), current)))
 }
 
@@ -91,6 +116,7 @@ pub(crate) fn for_write(
     transaction: &Transaction<'_>,
     folder: &Located,
     name: &str,
+    spelling: Spelling,
 ) -> Result<String, Stop> {
     let invalid = |why: String| Err(refuse(RejectionCode::NameInvalid, why));
     if transaction.level() < Level::TWO {
@@ -100,13 +126,13 @@ pub(crate) fn for_write(
     if (fault.is_none() && is_nfc(name)) || !folder.is_within(EntryId::ROOT) {
         return Ok(name.to_owned());
     }
-    if let Some((stored, _)) = member(transaction.state(), folder.entry, name)? {
+    if let Some((stored, _)) = member(transaction.state(), folder.entry, name, spelling)? {
         return Ok(stored.into_owned());
     }
     if transaction.get(&GoneKey::new(folder.entry, name))?.is_some() {
         return Ok(name.to_owned());
     }
-    fault.map_or_else(|| Ok(composed(name).into_owned()), |why| invalid(why.to_owned()))
+    fault.map_or_else(|| Ok(spelling.of_new(name).into_owned()), |why| invalid(why.to_owned()))
 }
 
 #[cfg(test)]

@@ -4,9 +4,12 @@
 //! Descendants of a permanently deleted folder are never found. A path into a detached folder must
 //! begin at that folder, whose id only its job knows.
 
+mod spelling;
+
 use bytes::Bytes;
 use skep_placement::ids::EntryId;
 
+pub(crate) use self::spelling::PathStart;
 use crate::keys::{ByIdKey, CurrentKey};
 use crate::state::rejection::{Stop, id, invalid, refuse_at, required};
 use crate::state::{limits, name, read};
@@ -98,16 +101,18 @@ pub(crate) enum Lookup {
 /// Resolves `names` relative to `base`.
 pub(crate) fn look_up(
     state: &dyn ReadState,
-    base: EntryId,
+    base: impl Into<PathStart>,
     names: &[String],
 ) -> Result<Lookup, StateError> {
-    let Some(mut here) = locate_base(state, base)? else { return Ok(Lookup::NoBase) };
+    let base: PathStart = base.into();
+    let Some(mut here) = locate_base(state, base.entry)? else { return Ok(Lookup::NoBase) };
     for (at, name) in names.iter().enumerate() {
         if !here.is_folder() {
             // If the base itself is a file, it has no index in the path, so report 0.
             return Ok(Lookup::NotAFolder { at: at.saturating_sub(1) });
         }
-        let Some((name, current)) = name::member(state, here.entry, name)? else {
+        let Some((name, current)) = name::member(state, here.entry, name, base.spelling(at))?
+        else {
             return Ok(Lookup::Missing { at, folder: here });
         };
         let mut chain = std::mem::take(&mut here.chain);
@@ -184,11 +189,11 @@ fn linked_record(state: &dyn ReadState, entry: EntryId) -> Result<Option<ByIdRec
 
 /// Returns the path that names an entry by its id.
 pub(crate) fn of_id(entry: EntryId) -> EntryPath {
-    EntryPath { base: entry.0.to_vec().into(), names: Vec::new() }
+    EntryPath::new(entry.0.to_vec().into(), Vec::new())
 }
 
 /// Validates a command's path, and returns its base and names.
-pub(crate) fn checked(path: Option<&EntryPath>) -> Result<(EntryId, &[String]), Stop> {
+pub(crate) fn checked(path: Option<&EntryPath>) -> Result<(PathStart, &[String]), Stop> {
     let path = required(path, "path")?;
     let base = id(&path.base, "base of the path")?;
     if path.names.len() > limits::PATH_NAMES_MAX {
@@ -203,7 +208,7 @@ pub(crate) fn checked(path: Option<&EntryPath>) -> Result<(EntryId, &[String]), 
             return Err(refuse_at(RejectionCode::NameInvalid, fault, at));
         }
     }
-    Ok((base, &path.names))
+    Ok((PathStart::of(base, path), &path.names))
 }
 
 /// Returns the reason why `name` is invalid at level 1, which counts bytes, or `None`.
@@ -229,11 +234,11 @@ pub(crate) fn existing(state: &dyn ReadState, path: Option<&EntryPath>) -> Resul
 
 impl Lookup {
     /// Returns the entry, or the rejection for the path that was looked up.
-    pub(crate) fn required(self, base: EntryId, names: &[String]) -> Result<Located, Stop> {
+    pub(crate) fn required(self, base: PathStart, names: &[String]) -> Result<Located, Stop> {
         match self {
             Lookup::Found(located) => Ok(located),
             Lookup::Missing { at, .. } => Err(missing(RejectionCode::NotFound, names, at)),
-            Lookup::NoBase => Err(no_base(RejectionCode::NotFound, base)),
+            Lookup::NoBase => Err(no_base(RejectionCode::NotFound, base.entry)),
             Lookup::NotAFolder { at } => Err(not_a_folder(names, at)),
         }
     }

@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use skep_placement::ids::EntryId;
 
 use crate::keys::{ByIdKey, CurrentKey, GoneKey, HistoryKey, TerminatedName};
+use crate::state::name::Spelling;
 use crate::state::rejection::{Stop, refuse};
 use crate::state::{limits, lineage, name, path, read};
 use crate::store::{Direction, ReadState, StateError};
@@ -20,9 +21,12 @@ use crate::wire::meta::v1::{
 
 /// Rejects a command if an entry of another lineage has taken the name of a pinned folder.
 pub(crate) fn check_parents(state: &dyn ReadState, pin: &ParentsPin) -> Result<(), Stop> {
-    let (mut folder, names) = path::checked(pin.path.as_ref())?;
-    for (name, pinned) in names.iter().zip(&pin.folders) {
-        let Some((_, holder)) = name::member(state, folder, name)? else { break };
+    let (base, names) = path::checked(pin.path.as_ref())?;
+    let mut folder = base.entry;
+    for (at, (name, pinned)) in names.iter().zip(&pin.folders).enumerate() {
+        let Some((_, holder)) = name::member(state, folder, name, base.spelling(at))? else {
+            break;
+        };
         if !pinned.is_empty() && !lineage::are_related(pinned, &holder.entry) {
             let detail = "another folder has just taken a name on the path; try again";
             return Err(refuse(RejectionCode::PreconditionFailed, detail));
@@ -67,13 +71,13 @@ pub(crate) fn changes(
     let mut walk = PathWalk {
         state,
         pin,
-        folder: Some(base),
+        folder: Some(base.entry),
         former_folders: Vec::new(),
         reads_left: limits::HISTORY_ROWS_SEARCHED + 2 * names.len(),
         changes: Vec::new(),
     };
-    for name in names {
-        walk.descend(name)?;
+    for (at, name) in names.iter().enumerate() {
+        walk.descend(name, base.spelling(at))?;
     }
     Ok((walk.reads_left != 0).then_some(PathChanges { changes: walk.changes }))
 }
@@ -91,9 +95,10 @@ struct PathWalk<'a> {
 }
 
 impl PathWalk<'_> {
-    fn descend(&mut self, name: &str) -> Result<(), StateError> {
+    fn descend(&mut self, name: &str, spelling: Spelling) -> Result<(), StateError> {
         let parent = self.folder;
-        let holder = parent.map(|parent| name::member(self.state, parent, name)).transpose()?;
+        let holder =
+            parent.map(|parent| name::member(self.state, parent, name, spelling)).transpose()?;
         let holder = holder.flatten().map(|(_, record)| record);
         self.folder = holder.as_ref().map(id_of).transpose()?;
         let former_parents = std::mem::take(&mut self.former_folders);
@@ -103,8 +108,8 @@ impl PathWalk<'_> {
         }
         let mut records = Vec::new();
         for folder in parent.into_iter().chain(former_parents) {
-            for spelling in BTreeSet::from([name, &*name::composed(name)]) {
-                self.read_records(folder, spelling, &mut records)?;
+            for form in BTreeSet::from([name, &*spelling.of_new(name)]) {
+                self.read_records(folder, form, &mut records)?;
             }
         }
         // Records come newest first, so this keeps the one with which each entry took the name.

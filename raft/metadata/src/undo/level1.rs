@@ -237,7 +237,7 @@ fn moving(difference: &Difference, entry: &Bytes, to: EntryPath) -> MoveEntry {
 }
 
 fn by_id(entry: &Bytes) -> EntryPath {
-    EntryPath { base: entry.clone(), names: Vec::new() }
+    EntryPath::new(entry.clone(), Vec::new())
 }
 
 fn is_folder(record: &CurrentRecord) -> bool {

@@ -78,10 +78,7 @@ proptest! {
 }
 
 fn by_id(entry: &Bytes, names: &[&str]) -> Option<EntryPath> {
-    Some(EntryPath {
-        base: entry.clone(),
-        names: names.iter().map(|name| (*name).to_owned()).collect(),
-    })
+    Some(EntryPath::new(entry.clone(), names.iter().map(|name| (*name).to_owned()).collect()))
 }
 
 fn etag(group: &Group, path: Option<EntryPath>) -> String {

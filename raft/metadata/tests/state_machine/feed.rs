@@ -29,7 +29,7 @@ fn names_of(replayed: &Replayed, entry: &Bytes) -> Vec<String> {
 
 /// Returns a folder's actual subtree, which is empty if the folder does not exist.
 fn walked(group: &Group, base: &Bytes) -> Replayed {
-    let path = Some(EntryPath { base: base.clone(), names: Vec::new() });
+    let path = Some(EntryPath::new(base.clone(), Vec::new()));
     let (mut found, mut after) = (Replayed::default(), Some(Vec::new()));
     while let Some(names) = after {
         after = match group.query(query::What::Walk(WalkQuery {
@@ -77,7 +77,7 @@ fn private_notes_and_changes_to_the_followed_folder_are_flagged() {
     note("/d", &Bytes::new(), "3");
     let follower = Follower {
         at: (begin, u32::MAX),
-        within: Some(EntryPath { base: folder.entry, names: Vec::new() }),
+        within: Some(EntryPath::new(folder.entry, Vec::new())),
         ..Follower::default()
     };
     let page = follower.page(&group, 100);
@@ -301,8 +301,7 @@ fn run(group: &mut Group, step: &Step) {
             group
                 .tree(tree_command::What::OpenHidden(OpenHidden { entry: hidden.clone() }))
                 .unwrap();
-            let within =
-                |name: &str| Some(EntryPath { base: hidden.clone(), names: vec![name.to_owned()] });
+            let within = |name: &str| Some(EntryPath::new(hidden.clone(), vec![name.to_owned()]));
             let copy = CopyEntry {
                 from: path(from),
                 to: within("c"),
@@ -314,7 +313,7 @@ fn run(group: &mut Group, step: &Step) {
                 put_of("", group.id(), group.id(), 1, new_content::From::Inlined(vec![1].into()));
             let put = skep_metadata::wire::meta::v1::PutFile { path: within("f"), ..put };
             group.tree(tree_command::What::PutFile(put)).unwrap();
-            let linked = EntryPath { base: hidden.clone(), names: Vec::new() };
+            let linked = EntryPath::new(hidden.clone(), Vec::new());
             let link = MoveEntry { from: Some(linked), to: path(to), ..MoveEntry::default() };
             let _linked = group.tree(tree_command::What::MoveEntry(link));
         }
@@ -395,7 +394,7 @@ proptest! {
     ) {
         let mut group = Group::datasource();
         let within = group.mkdir("/w").unwrap().entry.unwrap().entry;
-        let path = EntryPath { base: within.clone(), names: Vec::new() };
+        let path = EntryPath::new(within.clone(), Vec::new());
         let mut follower = Follower { within: Some(path.clone()), ..Follower::default() };
         for (step, look) in &steps {
             run(&mut group, step);

@@ -166,7 +166,7 @@ pub(crate) fn entry_id(number: u64) -> bytes::Bytes {
 /// Parses a slash-separated path from the root.
 pub(crate) fn path(text: &str) -> Option<EntryPath> {
     let names = text.split('/').filter(|name| !name.is_empty()).map(str::to_owned).collect();
-    Some(EntryPath { base: vec![0; 16].into(), names })
+    Some(EntryPath::new(vec![0; 16].into(), names))
 }
 
 /// Returns an instance id from the first boot of node 1.

@@ -113,7 +113,7 @@ fn plan(group: &mut Group, at: u64, limit: u32, began_at: u64) -> (RestorePlan, 
             batch_step::What::ReturnEntry(ReturnEntry { version: group.id(), planned_at, ..back })
         }
         None => batch_step::What::DeleteEntry(DeleteEntry {
-            path: Some(EntryPath { base: step.removed, names: Vec::new() }),
+            path: Some(EntryPath::new(step.removed, Vec::new())),
             recycle_root: path("/"),
             bin: group.id(),
             stays_in_bin: true,

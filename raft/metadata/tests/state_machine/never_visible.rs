@@ -13,7 +13,7 @@ use super::collection::totals;
 use super::group::{Group, id, path, put_of, stored};
 
 fn hidden() -> Option<EntryPath> {
-    Some(EntryPath { base: id(900), names: vec!["item".to_owned()] })
+    Some(EntryPath::new(id(900), vec!["item".to_owned()]))
 }
 
 fn open_hidden() -> What {
@@ -125,7 +125,7 @@ fn what_was_deleted_from_a_copy_before_it_was_linked_cannot_return() {
     let base = group.tree(What::DeleteEntry(delete)).unwrap().entry.unwrap().entry;
     group.tree(moving(hidden(), path("copy"))).unwrap();
     let back = ReturnEntry {
-        path: Some(EntryPath { base, names: Vec::new() }),
+        path: Some(EntryPath::new(base, Vec::new())),
         to: path("copy/b"),
         planned_at: group.next_stamp(),
         ..ReturnEntry::default()

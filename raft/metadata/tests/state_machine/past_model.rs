@@ -193,7 +193,7 @@ fn compare_bases(pair: &Pair, at: u64, tree: &Tree) -> Result<(), TestCaseError>
     let then: BTreeMap<&Bytes, _> = tree.values().map(|one| (&one.entry, one)).collect();
     for entry in pair.model.entries.values() {
         let asked = StatQuery {
-            path: Some(EntryPath { base: entry.clone(), names: Vec::new() }),
+            path: Some(EntryPath::new(entry.clone(), Vec::new())),
             at,
             ..StatQuery::default()
         };

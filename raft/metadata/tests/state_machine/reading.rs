@@ -355,6 +355,7 @@ fn every_version_stays_readable() {
         path: path("/f"),
         before,
         limit,
+        ..Default::default()
     })) {
         answer::What::Versions(page) => {
             (page.versions.iter().map(|version| version.number).collect::<Vec<u64>>(), page.more)
@@ -385,7 +386,7 @@ fn absences_report_the_resolved_depth() {
     assert_eq!(stat(path("/a/b/c")), (1, false));
     assert_eq!(stat(path("/a/f/c")), (2, true));
     assert_eq!(stat(None), (0, false));
-    assert_eq!(stat(Some(EntryPath { base: id(77), names: Vec::new() })), (0, false));
+    assert_eq!(stat(Some(EntryPath::new(id(77), Vec::new()))), (0, false));
     assert!(matches!(
         group.query(query::What::List(ListQuery { path: path("/a/f"), ..ListQuery::default() })),
         answer::What::Absence(Absence { not_a_folder: true, .. })
@@ -409,7 +410,7 @@ fn nothing_below_a_deleted_or_hidden_folder_is_found_from_the_root() {
     group.tree(tree_command::What::DeleteEntry(delete)).unwrap();
     assert_eq!((locate(&group, &folder), locate(&group, &inner)), (None, None));
     let put = skep_metadata::wire::meta::v1::PutFile {
-        path: Some(EntryPath { base: inner, names: vec!["f".to_owned()] }),
+        path: Some(EntryPath::new(inner, vec!["f".to_owned()])),
         ..super::group::put_of(
             "",
             id(501),
@@ -431,7 +432,7 @@ fn nothing_below_a_deleted_or_hidden_folder_is_found_from_the_root() {
             entry: hidden.clone(),
         }))
         .unwrap();
-    let below = |name: &str| Some(EntryPath { base: hidden.clone(), names: vec![name.to_owned()] });
+    let below = |name: &str| Some(EntryPath::new(hidden.clone(), vec![name.to_owned()]));
     let put = skep_metadata::wire::meta::v1::PutFile {
         path: below("f"),
         ..super::group::put_of(
@@ -446,7 +447,7 @@ fn nothing_below_a_deleted_or_hidden_folder_is_found_from_the_root() {
     group.check();
     assert_eq!(locate(&group, &id(901)), None);
     let link = skep_metadata::wire::meta::v1::MoveEntry {
-        from: Some(EntryPath { base: hidden.clone(), names: Vec::new() }),
+        from: Some(EntryPath::new(hidden.clone(), Vec::new())),
         to: path("/built"),
         ..Default::default()
     };

@@ -100,7 +100,7 @@ fn protection_follows_the_current_ancestors_of_a_root() {
     group.check();
     let refused = group.tree(tree_command::What::DeleteEntry(delete("/other", true))).unwrap_err();
     assert_eq!(refused.code(), RejectionCode::HoldsWorkspace);
-    let by_id = Some(EntryPath { base: root, names: Vec::new() });
+    let by_id = Some(EntryPath::new(root, Vec::new()));
     group
         .tree(tree_command::What::MoveEntry(MoveEntry {
             from: by_id,

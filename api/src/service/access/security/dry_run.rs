@@ -148,7 +148,7 @@ impl LineJudge<'_> {
             let question = Query { what: Some(what), ..Query::default() };
             self.service.metadata().query(line.group, question, self.context.continued().deadline())
         };
-        let path = Some(EntryPath { base: key.1.clone(), names: Vec::new() });
+        let path = Some(EntryPath::new(key.1.clone(), Vec::new()));
         let stat = StatQuery { path, with_meta: true, ..StatQuery::default() };
         let place = ask(query::What::Locate(LocateQuery { entry: key.1.clone() })).await?.what;
         let found = match (place, ask(query::What::Stat(stat)).await?.what) {

@@ -90,7 +90,7 @@ impl SearchedFolder {
         terms: &SearchTerms,
     ) -> Result<BTreeMap<SubtreeKey, (Entry, Place)>, Failure> {
         let paths = hits.iter().map(|hit| id_bytes(hit.key.entry.0));
-        let paths = paths.map(|base| EntryPath { base, names: Vec::new() }).collect();
+        let paths = paths.map(|base| EntryPath::new(base, Vec::new())).collect();
         let question = query::What::LocateMany(LocateManyQuery {
             without_names: false,
             with_save_partners: false,

@@ -27,7 +27,7 @@ pub(super) async fn release(
             continue;
         }
         let what = Some(tree_command::What::RemoveLock(RemoveLock {
-            path: Some(EntryPath { base: entry, names: Vec::new() }),
+            path: Some(EntryPath::new(entry, Vec::new())),
             token: lock.token,
             anybodys: true,
             ..RemoveLock::default()

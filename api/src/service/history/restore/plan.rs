@@ -16,6 +16,7 @@ use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::files::tree::absent_or_fault;
 use crate::service::history::recycle::note_of_place;
+use crate::service::objects::buckets;
 use crate::service::paths::instant;
 use crate::service::paths::place::Place;
 use crate::service::{Service, id_bytes};
@@ -32,6 +33,9 @@ impl Service {
             return self.compare_and_plan(proof, settings, context).await;
         }
         let (mut plan, planned_at) = self.ask_for_plan(proof, settings, context).await?;
+        if settings.dry_run && plan.total != 0 {
+            Box::pin(self.refuse_versioned(proof, context)).await?;
+        }
         let place = proof.subject();
         if plan.is_in_deleted_folder {
             let why =
@@ -75,6 +79,25 @@ impl Service {
         settings.plan = plan;
         consent::check(&self.metadata().system_stale(), place, settings)?;
         Ok(Some((steps.into_iter().map(|what| BatchStep { what: Some(what) }).collect(), restored)))
+    }
+
+    /// Fails in a versioned bucket, where the state machine would reject the batch.
+    async fn refuse_versioned(
+        &self,
+        proof: &mut Authorized<WriteTree, Place>,
+        context: &RequestContext,
+    ) -> Result<(), Failure> {
+        let place = proof.subject();
+        if self.metadata().level() < Level::THREE || !buckets::is_bucket(place.workspace()) {
+            return Ok(());
+        }
+        let question = query::What::RootRules(place.root().base);
+        let found = self.query_creating_home(proof, question, &context.continued()).await?.what;
+        if matches!(found, Some(answer::What::RootRules(rules)) if rules.versioned) {
+            let why = "only S3 can change a versioned bucket; copy its old versions by their ids";
+            return Err(Failure::new(ErrorCode::Forbidden, why));
+        }
+        Ok(())
     }
 
     /// Returns the plan, and the stamp of the state that it was made from.
@@ -126,7 +149,7 @@ impl Service {
         counts.removed += 1;
         let path = place.path().descendant(&step.names);
         What::DeleteEntry(DeleteEntry {
-            path: Some(EntryPath { base: step.removed, names: Vec::new() }),
+            path: Some(EntryPath::new(step.removed, Vec::new())),
             recycle_root: Some(place.root()),
             bin: id_bytes(self.draw_entry().0),
             recycle_note_json: path

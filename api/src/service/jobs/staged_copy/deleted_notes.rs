@@ -49,7 +49,7 @@ impl StagedCopy<'_> {
 
     async fn drop_deleted_notes(&self, entries: Vec<bytes::Bytes>) -> Result<(), Failure> {
         let target = self.endpoints.target.subject();
-        let within = Some(EntryPath { base: id_bytes(self.hidden()), names: Vec::new() });
+        let within = Some(EntryPath::new(id_bytes(self.hidden()), Vec::new()));
         let question = query::What::Meta(MetaQuery { entries, within, ..MetaQuery::default() });
         let copied = match self.target_side().ask(question).await? {
             Some(answer::What::Meta(page)) => page.found,

@@ -165,7 +165,7 @@ impl StagedCopy<'_> {
     /// Confirms that this node holds the lease, and returns a batch step that fails if another node
     /// has resumed the job in the meantime.
     async fn lease_guard(&self) -> Result<HoldsStill, Failure> {
-        let path = EntryPath { base: id_bytes(self.hidden()), names: Vec::new() };
+        let path = EntryPath::new(id_bytes(self.hidden()), Vec::new());
         let hidden = self.target_side().stat(path.clone()).await?;
         let etags_any = vec![required(hidden, "hidden folder")?.etag];
         // If this node still holds the lease now, it read the ETag before any later owner could

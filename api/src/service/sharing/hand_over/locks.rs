@@ -56,7 +56,7 @@ pub(super) async fn release(
         let mut has_released = false;
         for HeldLock { lock, entry, .. } in page.locks {
             let remove = tree_command::What::RemoveLock(RemoveLock {
-                path: Some(EntryPath { base: entry, names: Vec::new() }),
+                path: Some(EntryPath::new(entry, Vec::new())),
                 token: lock.unwrap_or_default().token,
                 anybodys: true,
                 ..RemoveLock::default()

@@ -109,7 +109,7 @@ async fn an_id_of_two_readable_entries_leads_to_neither() {
     entry[6] ^= 1;
     ana.expect(201, "MKCOL ~/common-files/d", "").await;
     let parent = Uuid::parse_str(&ana.uuid("common-files/d").await).unwrap();
-    let path = EntryPath { base: parent.as_bytes().to_vec().into(), names: vec!["twin".into()] };
+    let path = EntryPath::new(parent.as_bytes().to_vec().into(), vec!["twin".into()]);
     let twin =
         CreateFolder { entry: entry.to_vec().into(), path: Some(path), ..CreateFolder::default() };
     let tree = TreeCommand { what: Some(tree_command::What::CreateFolder(twin)) };

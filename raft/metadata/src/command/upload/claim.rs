@@ -29,7 +29,7 @@ pub(super) fn by_id(
     for quota in &mut claim.quotas {
         let path = required(quota.folder.as_ref(), "folder of the quota")?;
         if let Some((folder, _)) = folder_usage(transaction, path)? {
-            quota.folder = Some(EntryPath { base: folder.0.to_vec().into(), names: Vec::new() });
+            quota.folder = Some(EntryPath::new(folder.0.to_vec().into(), Vec::new()));
         }
     }
     Ok(claim)

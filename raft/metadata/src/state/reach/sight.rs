@@ -10,7 +10,7 @@ use skep_placement::ids::EntryId;
 use super::past_base::left_by;
 use super::{BIN, CLOSED, PRESENT_ONLY, Trail, charged_rights_at, former_places, judge};
 use crate::keys::{ByIdKey, CurrentKey, Descending, HistoryKey, TerminatedName, VersionKey};
-use crate::state::path::{self, Located, Lookup};
+use crate::state::path::{self, Located, Lookup, PathStart};
 use crate::state::rights::bits;
 use crate::state::{lineage, name, read, tree};
 use crate::store::{ReadState, StateError};
@@ -345,15 +345,16 @@ impl<'a> Sight<'a> {
     /// reported as missing may be in use.**
     pub(crate) fn look_up(
         &self,
-        base: EntryId,
+        base: impl Into<PathStart>,
         names: &[String],
         any_of: u32,
     ) -> Result<Lookup, StateError> {
         if self.reach.is_none() {
             return path::look_up(self.state, base, names);
         }
+        let base: PathStart = base.into();
         let mut missing = Lookup::NoBase;
-        let Some(mut here) = path::locate_base(self.state, base)? else { return Ok(missing) };
+        let Some(mut here) = path::locate_base(self.state, base.entry)? else { return Ok(missing) };
         let mut trail = self.trail(&here)?;
         for (at, name) in names.iter().enumerate() {
             let (parent, chain) = (here.entry, here.chain_with_self());
@@ -363,7 +364,8 @@ impl<'a> Sight<'a> {
                 }
                 missing = Lookup::Missing { at, folder: here };
             }
-            let Some((name, current)) = name::member(self.state, parent, name)? else {
+            let Some((name, current)) = name::member(self.state, parent, name, base.spelling(at))?
+            else {
                 return Ok(missing);
             };
             trail = self.member(&trail, &name, &current)?;

@@ -43,6 +43,7 @@ impl Sight<'_> {
         let ways = self.ways()?;
         let Some(path) = path.filter(|_| !ways.is_empty()) else { return Ok(None) };
         let Ok(base) = EntryId::try_from(path.base.as_ref()) else { return Ok(None) };
+        let base = path::PathStart::of(base, path);
         let Lookup::Found(folder) = path::look_up(self.state, base, &path.names)? else {
             return Ok(None);
         };

@@ -120,7 +120,7 @@ fn stored(chunk: u64, instance: u64) -> StoredChunk {
 }
 
 fn path(name: &str) -> Option<EntryPath> {
-    Some(EntryPath { base: vec![0; 16].into(), names: vec![name.to_owned()] })
+    Some(EntryPath::new(vec![0; 16].into(), vec![name.to_owned()]))
 }
 
 /// Builds a command that stores a one-chunk file. The entry and version ids are derived from

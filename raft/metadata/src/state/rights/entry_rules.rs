@@ -7,7 +7,7 @@
 
 use super::pattern::Pattern;
 use crate::keys::{EntryMetaKey, TrailingName};
-use crate::state::{limits, read};
+use crate::state::{limits, name, read};
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::{
     CurrentRecord, Entry, EntryKind, EntryMetaRecord, EntryProperty, EntryTest, Restrictions,
@@ -46,7 +46,7 @@ pub fn passes_all(tests: &[EntryTest], entry: &Entry, names: &[String]) -> bool 
                 mtime: entry.mtime,
                 note,
             }
-            .passes(test)
+            .passes(&EntryTest { composes: true, ..test.clone() })
         })
 }
 
@@ -112,17 +112,21 @@ impl TestedFile<'_> {
     fn passes(&self, test: &EntryTest) -> bool {
         let Ok(pattern) = Pattern::cached(&test.pattern) else { return true };
         let range = test.from..test.until;
+        let matches_name = |text: &str| {
+            let has_other_form = test.composes && !name::is_composed(text);
+            pattern.matches(text) || (has_other_form && pattern.matches(&name::composed(text)))
+        };
         let matches = match test.property() {
             EntryProperty::Unspecified => return true,
             EntryProperty::Path => {
-                let passes = |path: &String| pattern.matches(path) != test.negated;
+                let passes = |path: &String| matches_name(path) != test.negated;
                 return self.paths.is_empty() || self.paths.iter().any(passes);
             }
             EntryProperty::Kind if self.kind == EntryKind::Folder => pattern.matches(FOLDER),
             EntryProperty::Kind => pattern.matches(FILE),
-            EntryProperty::Name => pattern.matches(self.name),
+            EntryProperty::Name => matches_name(self.name),
             EntryProperty::Extension => {
-                pattern.matches(self.name.rsplit_once('.').map_or("", |(_, extension)| extension))
+                matches_name(self.name.rsplit_once('.').map_or("", |(_, extension)| extension))
             }
             EntryProperty::Size if test.pattern.is_empty() => range.contains(&self.size),
             EntryProperty::Size => pattern.matches(&self.size.to_string()),

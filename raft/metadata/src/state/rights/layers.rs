@@ -133,6 +133,10 @@ impl<'a> Evaluation<'a> {
             if self.view.level()? >= Level::TWO {
                 layers.reach.shared_at = root.shared_at;
             }
+        } else if matches!(self.principal, Principal::Visitor(id) if workspace.id == id.0.as_slice())
+            && !self.add_author_layers(&mut layers, workspace, root)?
+        {
+            return Ok(Err(Denial::Ended));
         }
         self.add_file_rules(&mut layers)?;
         if let Some(owner) = self.binding_owner(workspace, root)? {
@@ -147,6 +151,9 @@ impl<'a> Evaluation<'a> {
         }
         if !self.scopes.is_empty() {
             layers.push(self.scope_layer(workspace, root)?);
+        }
+        for test in layers.reach.entry_rules.iter_mut().flat_map(|rule| &mut rule.tests) {
+            test.composes = self.view.level()? >= Level::THREE;
         }
         Ok(Ok(layers))
     }
@@ -182,8 +189,7 @@ impl<'a> Evaluation<'a> {
         if parent_root.folder_per_user {
             if self.view.level()? >= Level::TWO {
                 let names = id(&share.owner).iter().map(ToString::to_string).collect();
-                layers.reach.owner_home =
-                    Some(EntryPath { base: parent_root.entry.clone(), names });
+                layers.reach.owner_home = Some(EntryPath::new(parent_root.entry.clone(), names));
             }
             let within = root.from_root.clone();
             layers.push(LayerDraft { within, rights: bits::ALL, ..self.draft(LayerKind::Owner) });
@@ -191,7 +197,7 @@ impl<'a> Evaluation<'a> {
         Ok(true)
     }
 
-    fn add_file_rules(&self, layers: &mut Layers) -> Result<(), StateError> {
+    pub(super) fn add_file_rules(&self, layers: &mut Layers) -> Result<(), StateError> {
         if !self.rules.has_file_rules() {
             return Ok(());
         }

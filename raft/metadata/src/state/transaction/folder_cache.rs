@@ -2,10 +2,8 @@
 
 use std::rc::Rc;
 
-use skep_placement::ids::EntryId;
-
 use super::Transaction;
-use crate::state::path::Located;
+use crate::state::path::{Located, PathStart};
 
 /// A cache of the folder that the previous batch step wrote to. The next step usually writes to the
 /// same one.
@@ -20,7 +18,7 @@ pub(super) enum FolderCache {
     /// Caching is on, but no folder has been looked up yet.
     Empty,
     /// The cached folder and its path.
-    Cached { base: EntryId, names: Vec<String>, folder: Rc<Located> },
+    Cached { base: PathStart, names: Vec<String>, folder: Rc<Located> },
 }
 
 impl Transaction<'_> {
@@ -42,7 +40,7 @@ impl Transaction<'_> {
     }
 
     /// Returns the folder at a path, if it is cached.
-    pub(crate) fn cached_folder(&self, base: EntryId, names: &[String]) -> Option<Rc<Located>> {
+    pub(crate) fn cached_folder(&self, base: PathStart, names: &[String]) -> Option<Rc<Located>> {
         match &self.folder_cache {
             FolderCache::Cached { base: of, names: known, folder }
                 if *of == base && known == names =>
@@ -54,7 +52,7 @@ impl Transaction<'_> {
     }
 
     /// Caches a resolved folder, if the cache is enabled.
-    pub(crate) fn cache_folder(&mut self, base: EntryId, names: &[String], folder: &Rc<Located>) {
+    pub(crate) fn cache_folder(&mut self, base: PathStart, names: &[String], folder: &Rc<Located>) {
         if self.is_folder_cache_enabled() {
             self.folder_cache =
                 FolderCache::Cached { base, names: names.to_vec(), folder: Rc::clone(folder) };

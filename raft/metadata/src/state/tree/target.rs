@@ -7,7 +7,7 @@ use skep_placement::ids::EntryId;
 
 use super::create_folder;
 use crate::keys::CurrentKey;
-use crate::state::path::{self, Located, Lookup};
+use crate::state::path::{self, Located, Lookup, PathStart};
 use crate::state::rejection::{Stop, id, invalid, refuse, refuse_at};
 use crate::state::rights::bits;
 use crate::state::transaction::Transaction;
@@ -63,8 +63,9 @@ pub(crate) fn target(
 ) -> Result<Target, Stop> {
     let (base, names) = path::checked(path)?;
     let Some((name, way)) = names.split_last() else {
-        return base_as_target(transaction, base);
+        return base_as_target(transaction, base.entry);
     };
+    let spelling = base.spelling(way.len());
     // A caller can have rights on an entry without any on its folder. So if the caller may read the
     // entry, look up the folder without checking rights.
     let sight = transaction.sight();
@@ -76,14 +77,15 @@ pub(crate) fn target(
             .as_ref()
             .is_some_and(|(_, stored)| stored == name || existing.is_within(EntryId::ROOT))
     {
-        let (name, folder) = (name::for_write(transaction, &folder, name)?, Rc::new(folder));
+        let (name, folder) =
+            (name::for_write(transaction, &folder, name, spelling)?, Rc::new(folder));
         return Ok(Target { folder, name, existing: Some(existing) });
     }
     let folder = match transaction.cached_folder(base, way) {
         Some(folder) => folder,
         None => folder_of_target(transaction, base, way, parents)?,
     };
-    let name = name::for_write(transaction, &folder, name)?;
+    let name = name::for_write(transaction, &folder, name, spelling)?;
     let current = transaction.get(&CurrentKey::new(folder.entry, &name))?;
     let existing = current
         .map(|current| Located::linked(folder.entry, &name, current, folder.chain_with_self()))
@@ -94,7 +96,7 @@ pub(crate) fn target(
 /// Resolves the target's parent folder, creating missing folders if requested.
 fn folder_of_target(
     transaction: &mut Transaction<'_>,
-    base: EntryId,
+    base: PathStart,
     way: &[String],
     parents: Parents<'_>,
 ) -> Result<Rc<Located>, Stop> {
@@ -112,20 +114,21 @@ fn folder_of_target(
             let mut folder = folder;
             lock::check_new_member(transaction, &folder)?;
             if let Some(name) = way.get(at).filter(|_| transaction.sight().reach.is_some())
-                && name::member(transaction.state(), folder.entry, name)?.is_some()
+                && name::member(transaction.state(), folder.entry, name, base.spelling(at))?
+                    .is_some()
             {
                 return Err(taken(name));
             }
-            for missing in way.iter().skip(at) {
+            for (at, missing) in way.iter().enumerate().skip(at) {
                 let entry = ids.next().ok_or_else(|| {
                     invalid("more folders are missing than the command has ids for")
                 })?;
-                let name = name::for_write(transaction, &folder, missing)?;
+                let name = name::for_write(transaction, &folder, missing, base.spelling(at))?;
                 folder = create_folder(transaction, &folder, &name, id(entry, "entry id")?, 0)?;
             }
             folder
         }
-        Lookup::NoBase => return Err(path::no_base(RejectionCode::ParentNotFound, base)),
+        Lookup::NoBase => return Err(path::no_base(RejectionCode::ParentNotFound, base.entry)),
         Lookup::NotAFolder { at } => return Err(path::not_a_folder(way, at)),
     };
     let folder = Rc::new(folder);

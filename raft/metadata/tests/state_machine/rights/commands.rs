@@ -216,7 +216,7 @@ fn a_shared_file_can_be_written_but_not_removed() {
     let mut world = World::office();
     world.share_from_office(CELL, "w/a", ALL);
     let bob = world.reach(BOB, CELL);
-    let itself = Some(meta::EntryPath { base: id(world.entry("w/a")), names: Vec::new() });
+    let itself = Some(meta::EntryPath::new(id(world.entry("w/a")), Vec::new()));
     let put = meta::PutFile { path: itself, ..world.new_file("") };
     assert_eq!(world.run(&bob, What::PutFile(put)).unwrap().entry.unwrap().version_number, 2);
     assert_eq!(code(world.recycle(&bob, "w/a", "w")), Forbidden);
@@ -296,7 +296,7 @@ fn a_share_does_not_follow_its_root_into_a_hidden_folder() {
     let mut world = World::office();
     world.share_from_office(CELL, "w/plans", ALL);
     let (bob, root) = (world.reach(BOB, CELL), id(world.entry("w/plans")));
-    let below = |base, name: &str| Some(meta::EntryPath { base, names: vec![name.to_owned()] });
+    let below = |base, name: &str| Some(meta::EntryPath::new(base, vec![name.to_owned()]));
     world.files.tree(What::OpenHidden(meta::OpenHidden { entry: id(900) })).unwrap();
     let (from, to) = (path("w/plans"), below(id(900), "left"));
     world.files.tree(What::MoveEntry(meta::MoveEntry { from, to, ..Default::default() })).unwrap();

@@ -23,7 +23,7 @@ const KIND: GroupKind = GroupKind::Datasource(DatasourceId(1));
 fn upload(number: u8) -> Entry {
     let id = Bytes::from(vec![number; 16]);
     let put = PutFile {
-        path: Some(EntryPath { names: vec![(number % 7).to_string()], base: vec![0; 16].into() }),
+        path: Some(EntryPath::new(vec![0; 16].into(), vec![(number % 7).to_string()])),
         entry: id.clone(),
         version: id.clone(),
         size: 16,

@@ -159,6 +159,7 @@ fn entry_test(key: &str, given: &Arguments<'_>) -> Result<EntryTest, InvalidRule
         pattern,
         from: range.start,
         until: range.end,
+        composes: false,
     })
 }
 
