@@ -15,6 +15,7 @@ pub(crate) mod put_headers;
 pub(crate) mod range;
 pub(crate) mod read_pacer;
 pub(crate) mod rest_error;
+pub(crate) mod route_names;
 pub(crate) mod route_table;
 pub(crate) mod site;
 pub(crate) mod thumbnail;

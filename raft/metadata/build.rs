@@ -16,6 +16,9 @@ fn main() -> Result<(), Box<dyn Error>> {
         "proto/skep/meta/v1/security.proto",
         "proto/skep/meta/v1/chat.proto",
         "proto/skep/meta/v1/retention.proto",
+        "proto/skep/meta/v1/expiry.proto",
+        "proto/skep/meta/v1/hold.proto",
+        "proto/skep/meta/v1/bucket.proto",
         "proto/skep/meta/v1/scrub.proto",
         "proto/skep/meta/v1/operator.proto",
         "proto/skep/meta/v1/restore.proto",
@@ -33,10 +36,13 @@ fn main() -> Result<(), Box<dyn Error>> {
         .bytes(["."])
         .btree_map(["."])
         .boxed(".skep.meta.v1.ClusterRecord.backup")
+        .boxed(".skep.meta.v1.Entry.expiry")
         .boxed(".skep.meta.v1.Precondition.parents_pin")
         .boxed(".skep.meta.v1.Precondition.path_pin")
         .boxed(".skep.meta.v1.PutFile.carried")
         .boxed(".skep.meta.v1.UserRecord.connected")
+        .boxed(".skep.meta.v1.VersionProperties.hold")
+        .boxed(".skep.meta.v1.WorkspaceRecord.public_reading")
         .compile_fds(descriptors)?;
     Ok(())
 }

@@ -152,6 +152,13 @@ impl Caller {
         Ok(Self { who: Arc::new(who), ..self.continued() })
     }
 
+    /// Lets a user go on as a visitor, if the security policies admit one. The user's account pays.
+    pub(crate) fn as_visitor(&self, visitor: SignedIn) -> Result<Self, Failure> {
+        let visitor = visitor.with_facts(self.facts().clone());
+        crate::auth::gate::admit(&self.view, &visitor)?;
+        Ok(Self { who: Arc::new(visitor), ..self.clone() })
+    }
+
     /// Like [`Self::as_if`], for a whole request. The audit log then names this method and path.
     pub(crate) fn admitted_as(&self, method: &str, path: &str) -> Result<Self, Failure> {
         let mut caller = self.as_if(method, path)?;

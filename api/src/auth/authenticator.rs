@@ -4,6 +4,7 @@
 //! account's last change are all rejected as soon as the change is acknowledged.
 
 mod link;
+mod public_bucket;
 mod tickets;
 mod tokens;
 
@@ -52,6 +53,8 @@ enum SignInMethod {
     Operator,
     /// Someone without an account visits a public link.
     Link(LinkSession),
+    /// Someone reads by the policy of a public bucket.
+    PublicBucket { key: Arc<str> },
 }
 
 /// The session behind an access token. A download can take longer than the token lasts, so a
@@ -211,6 +214,7 @@ impl SignedIn {
                 let why = "the account has got a second factor since the job was started";
                 Err(Failure::new(ErrorCode::Unauthorized, why))
             }
+            SignInMethod::PublicBucket { key } => self.still_public(view, key),
             // Nothing to check here, because the authorization decision rereads the account itself.
             SignInMethod::Password
             | SignInMethod::Basic

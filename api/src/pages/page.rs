@@ -17,23 +17,9 @@ use crate::app::App;
 use crate::app::peer_assets::HASHED;
 use crate::exchange::media_type::accepts;
 use crate::exchange::peers;
+use crate::exchange::route_names::SCREENS;
 use crate::exchange::wire::Context;
 
-/// The first path segments that the page's own router handles.
-const SCREENS: [&str; 12] = [
-    "f",
-    "item",
-    "cells",
-    "bin",
-    "favourites",
-    "recent",
-    "search",
-    "links",
-    "contacts",
-    "activity",
-    "me",
-    "admin",
-];
 /// The frame in which the page's readers show a file to the visitor of a link.
 pub(super) const VISITOR_FRAME: &str = "/_/visitor";
 const INDEX: &str = "index.html";

@@ -7,6 +7,7 @@ pub(crate) mod hand_over;
 pub(crate) mod links;
 mod messages;
 pub(crate) mod ownerless_homes;
+mod public_buckets;
 mod resources;
 mod rules;
 

@@ -1,21 +1,25 @@
 //! The parts of S3 that Skep does not have. Tools probe them, so reading a setting says that it is
 //! not configured. Asking for one is refused, and never ignored.
 
-use axum::response::IntoResponse;
-use http::{HeaderMap, Method, StatusCode};
+use axum::response::{IntoResponse, Response};
+use http::{Method, StatusCode};
 use s3s::S3ErrorCode as Code;
 use s3s::dto::{AccessControlPolicy, Grant, Grantee, Permission, Type};
 
 use super::body::RequestBody;
-use super::call::{Call, header};
+use super::call::Call;
+use super::encryption;
 use super::failure::{S3Failure, S3Result, refuse};
 use super::object::StoredObject;
+use super::object_lock;
+use super::operation::{OnObject, Operation};
+use super::policy::is_public_read;
 use super::xml;
 use super::xml::request::{self, SentGrant, SentGrants};
 
 /// The beginnings of the names of headers that ask for something that is left out. Some are other
 /// stores' conditions, which programs rely on to prevent an overwrite.
-const HEADERS: [&str; 12] = [
+const HEADERS: &[&str] = &[
     "cf-copy-destination-if-",
     "x-amz-copy-source-server-side-encryption",
     "x-amz-delete-if-unmodified-since",
@@ -23,7 +27,6 @@ const HEADERS: [&str; 12] = [
     "x-amz-if-match-initiated-time",
     "x-amz-object-lock-",
     "x-amz-rename-source",
-    "x-amz-server-side-encryption",
     "x-amz-website-redirect-location",
     "x-amz-write-offset-bytes",
     "x-goog-if-",
@@ -37,36 +40,13 @@ const SWITCHES: [&str; 5] = [
     "x-minio-extract",
     "x-oss-forbid-overwrite",
 ];
-/// The parameters of operations that are left out. If one has a value, the request looks like a
-/// plain PUT or DELETE of the object or bucket.
-const OPERATIONS: [&str; 14] = [
-    "append",
-    "cors",
-    "encryption",
-    "legal-hold",
-    "lifecycle",
-    "logging",
-    "notification",
-    "object-lock",
-    "policy",
-    "renameObject",
-    "replication",
-    "retention",
-    "versioning",
-    "website",
-];
-const NO_ACLS: &str = "Skep has no ACLs; grant rights on the workspace, or create a public link";
+const NO_ACLS: &str = "Skep has no ACLs; grant rights on the workspace, or set a bucket policy";
 
 pub(super) fn operation(call: &Call) -> S3Result {
-    if call.parameters.subresource().is_empty() {
+    if call.selector().is_empty() {
         return refuse(Code::MethodNotAllowed, format!("S3 has no {} here", call.method));
     }
-    not_offered(&format!("{} ?{}", call.method, call.parameters.subresource()))
-}
-
-pub(super) fn is_form(method: &Method, headers: &HeaderMap) -> bool {
-    let kind = || header(headers, "content-type").unwrap_or_default();
-    *method == Method::POST && kind().to_ascii_lowercase().contains("multipart/form-data")
+    not_offered(&format!("{} ?{}", call.method, call.selector()))
 }
 
 /// Refuses a request that would otherwise succeed without a part of what it asks for.
@@ -75,15 +55,15 @@ pub(super) fn check(call: &Call) -> S3Result<()> {
         check_header(call, name.as_str(), value.to_str().unwrap_or("?"))?;
     }
     for (name, value) in &call.parameters.0 {
-        if !call.method.is_safe() && OPERATIONS.contains(&name.as_str()) {
-            return not_offered(&format!("{} ?{name}", call.method));
-        }
         // A presigned URL has its headers in the query.
         if name.starts_with(['x', 'X']) {
             check_header(call, &name.to_ascii_lowercase(), value)?;
         }
     }
-    let is_write = call.method == Method::PUT && call.parameters.subresource().is_empty();
+    let is_write = matches!(call.operation, Operation::Object(OnObject::Put | OnObject::Copy));
+    if is_write && call.parameters.get("partNumber").is_some() {
+        return refuse(Code::InvalidArgument, "a part needs an uploadId");
+    }
     if is_write && !matches!(call.parameters.text("versionId"), "" | "null") {
         return refuse(Code::InvalidArgument, "a PUT cannot choose the id of its version");
     }
@@ -95,7 +75,8 @@ fn check_header(call: &Call, name: &str, value: &str) -> S3Result<()> {
     match (name, value) {
         (_, "")
         | ("x-amz-acl", "private" | "bucket-owner-full-control")
-        | ("x-amz-storage-class", xml::STANDARD) => Ok(()),
+        | ("x-amz-storage-class", xml::STANDARD | "REDUCED_REDUNDANCY") => Ok(()),
+        ("x-amz-acl", "public-read") if is_public_read(call) => Ok(()),
         ("x-amz-acl", acl) if acl.ends_with("-read") || acl.ends_with("-write") => {
             refuse(Code::NotImplemented, NO_ACLS)
         }
@@ -106,7 +87,7 @@ fn check_header(call: &Call, name: &str, value: &str) -> S3Result<()> {
         ("transfer-encoding", coding) if !coding.eq_ignore_ascii_case("chunked") => {
             refuse(Code::NotImplemented, "the only Transfer-Encoding is chunked")
         }
-        ("x-amz-copy-source-range", _) if call.parameters.subresource() != "uploadId" => {
+        ("x-amz-copy-source-range", _) if call.selector() != "uploadId" => {
             refuse(Code::InvalidArgument, "only a part can be copied from a range")
         }
         ("if-unmodified-since", _) if !call.method.is_safe() => {
@@ -114,6 +95,8 @@ fn check_header(call: &Call, name: &str, value: &str) -> S3Result<()> {
         }
         // It asks to delete all keys below a prefix. A bucket that is not empty is refused anyway.
         ("x-minio-force-delete", _) if is_on && !call.address.key.is_empty() => not_offered(name),
+        _ if name.starts_with(encryption::HEADER) => encryption::check_header(call, name, value),
+        _ if object_lock::obeys(call, name) => Ok(()),
         _ if is_on && SWITCHES.contains(&name) => not_offered(name),
         _ if HEADERS.iter().any(|start| name.starts_with(start)) => not_offered(name),
         _ => Ok(()),
@@ -133,29 +116,28 @@ pub(super) fn setting(call: &Call) -> S3Result {
             })
         }))
     };
-    let code = match call.parameters.subresource() {
+    let code = match call.selector() {
         "accelerate" => return message("AccelerateConfiguration", &[]),
         "logging" => return message("BucketLoggingStatus", &[]),
         "notification" => return message("NotificationConfiguration", &[]),
-        "policyStatus" => return message("PolicyStatus", &[("IsPublic", "false")]),
         "requestPayment" => {
             return message("RequestPaymentConfiguration", &[("Payer", "BucketOwner")]);
         }
-        "versioning" => return message("VersioningConfiguration", &[]),
         "cors" => "NoSuchCORSConfiguration",
-        "encryption" => "ServerSideEncryptionConfigurationNotFoundError",
-        "lifecycle" => "NoSuchLifecycleConfiguration",
-        "object-lock" => "ObjectLockConfigurationNotFoundError",
         "ownershipControls" => "OwnershipControlsNotFoundError",
-        "policy" => "NoSuchBucketPolicy",
         "publicAccessBlock" => "NoSuchPublicAccessBlockConfiguration",
         "replication" => "ReplicationConfigurationNotFoundError",
         "tagging" => "NoSuchTagSet",
         "website" => "NoSuchWebsiteConfiguration",
         _ => return operation(call),
     };
+    Ok(not_configured(call, code))
+}
+
+/// Answers 404 with the error code of a setting that is absent.
+pub(super) fn not_configured(call: &Call, code: &'static str) -> Response {
     let absent = S3Failure::new(Code::Custom(code.into()), "this is not configured");
-    Ok((StatusCode::NOT_FOUND, absent.respond(&call.caller.context().request_id)).into_response())
+    (StatusCode::NOT_FOUND, absent.respond(&call.caller.context().request_id)).into_response()
 }
 
 /// Shows the one ACL that there is, and accepts a request to set the same one.
@@ -177,6 +159,11 @@ pub(super) async fn acl(call: &Call, body: &mut RequestBody) -> S3Result {
         return Ok(xml::response(&AccessControlPolicy { grants, owner: Some(owner) }));
     }
     let text = body.read(call).await?;
+    let would_hide = !text.is_empty() || call.header("x-amz-acl") != Some("public-read");
+    if would_hide && !call.address.key.is_empty() && is_public_read(call) {
+        let why = "the bucket's policy makes this key public, and no ACL can hide it";
+        return refuse(Code::NotImplemented, why);
+    }
     if !text.is_empty() {
         let SentGrants(grants) = request::parse(text).await?;
         let permission = Some(Permission::FULL_CONTROL.to_owned());

@@ -23,6 +23,7 @@ use crate::qr;
 use crate::request::context::Transport;
 use crate::rest::messages::{DoneResponse, SessionRequest};
 use crate::secret::Secret;
+use crate::service::objects::public;
 use crate::service::revision::check_fixed;
 use crate::service::sharing::Share;
 use crate::service::sharing::links::{self, LinkPassword, LinkRequest};
@@ -81,7 +82,7 @@ pub(crate) async fn get_link(Path(uuid): Path<String>, request: RestRequest) -> 
     card_response(&caller, &Share::named(&caller, &uuid, Some(Link)).await?).await
 }
 
-/// Deletes a link. Its files stay where they are.
+/// Deletes a link, or the policy of a public bucket. Its files stay where they are.
 #[utoipa::path(
     delete,
     path = "/a/share/link/{Uuid}",
@@ -91,7 +92,10 @@ pub(crate) async fn get_link(Path(uuid): Path<String>, request: RestRequest) -> 
 )]
 pub(crate) async fn delete_link(Path(uuid): Path<String>, request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
-    Share::named(&caller, &uuid, Some(Link)).await?.delete(&caller).await?;
+    match public::managed(&caller, uuid.parse().unwrap_or_default())? {
+        Some(bucket) => public::close(&caller, &bucket).await?,
+        None => Share::named(&caller, &uuid, Some(Link)).await?.delete(&caller).await?,
+    }
     Ok(done("the link was deleted; its files remain"))
 }
 

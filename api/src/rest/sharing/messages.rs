@@ -390,6 +390,9 @@ pub(crate) struct SharesResponse {
     pub limit: usize,
     /// The number of shares on all pages.
     pub total: usize,
+    /// The subject's public S3 buckets, if there are any. They come with each page of links.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub public_buckets: Vec<super::public_buckets::PublicBucket>,
 }
 
 /// A share with its first item.

@@ -13,7 +13,7 @@ use skep_placement::ids::{EntryId, RecordId};
 use super::messages::{
     ListSharesRequest, SharePoliciesRequest, SharePoliciesResponse, SharedResource, SharesResponse,
 };
-use super::{bad, cards, check_if_match, reread, sent_revision};
+use super::{bad, cards, check_if_match, public_buckets, reread, sent_revision};
 use crate::app::Caller;
 use crate::error_code::Failure;
 use crate::exchange::rest_error::RestError;
@@ -75,7 +75,12 @@ pub(crate) async fn list_shares(request: RestRequest) -> RestResult {
         memory.add(serde_json::to_vec(&resource).map_or(0, |json| json.len()))?;
         resources.push(resource);
     }
-    Ok(answer(SharesResponse { resources, offset, limit, total: found.len() }))
+    let public_buckets = if scope != Some(WorkspaceScope::Room) && sent.node_uuid.is_empty() {
+        public_buckets::list(&caller, subject.map(|subject| subject.user))?
+    } else {
+        Vec::new()
+    };
+    Ok(answer(SharesResponse { resources, offset, limit, total: found.len(), public_buckets }))
 }
 
 /// Returns the user whom a request asks about, or `None` for everybody.

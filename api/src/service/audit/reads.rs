@@ -58,7 +58,9 @@ impl Service {
         let (action, version) = match (read, context.audited_reads()) {
             (_, AuditReads::None) => return,
             // A link visitor's download is audited by the command that counts it.
-            (AuditedRead::Content(_), _) if who.link => return,
+            (AuditedRead::Content(_), _) if proof.who().link_session().is_some() => return,
+            // The pictures of a public bucket would crowd out the lines about people.
+            (AuditedRead::Content(_), reads) if who.link && reads != AuditReads::All => return,
             (AuditedRead::Content(version), _) if proof.is_preview() => ("preview", Some(version)),
             (AuditedRead::Content(version), _) => ("download", Some(version)),
             (AuditedRead::Stat, AuditReads::All) => ("read", None),

@@ -8,6 +8,7 @@
   import Loaded from '../ui/Loaded.svelte';
   import Pager from '../ui/Pager.svelte';
   import { commandsOf, openShare } from './commands';
+  import PublicBucketRow from './PublicBucketRow.svelte';
   import { isLink, listShares, summaryOf } from './shares';
 
   const PAGE_SIZE = 50;
@@ -20,8 +21,9 @@
 </script>
 
 <Loaded resource={found}>
-  {#snippet children({ shares, total })}
+  {#snippet children({ shares, total, buckets })}
     <ul class="people">
+      {#each buckets as bucket (bucket.Uuid)}<li><PublicBucketRow {bucket} /></li>{/each}
       {#each shares as share (share.Uuid)}
         {const commands = $derived(commandsOf(share))}
         <li>
@@ -45,7 +47,9 @@
               onclick={(event) => openMenu(event, share.Label, [commands])}
             />{/if}
         </li>
-      {:else}<li><p class="empty grow"><Icon name="share" />{empty}</p></li>{/each}
+      {:else}
+        {#if !buckets.length}<li><p class="empty grow"><Icon name="share" />{empty}</p></li>{/if}
+      {/each}
     </ul>
     <Pager bind:offset size={PAGE_SIZE} {total} />
   {/snippet}

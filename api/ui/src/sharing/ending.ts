@@ -8,7 +8,9 @@ import { t } from '../language/language';
 import Confirm from '../ui/Confirm.svelte';
 import type { Cell, Link } from './shares';
 
-export const turnOff = (link: Link, onEnded?: () => void) =>
+type Named = Pick<Link, 'Uuid' | 'Label' | 'Slug'>;
+
+export const turnOff = (link: Named, onEnded?: () => void) =>
   end(
     link,
     t`Turn off link`,
@@ -32,7 +34,7 @@ export const leave = (cell: Cell) =>
 
 /** `onEnded` runs once the question has closed, so that it can move the focus. */
 function end(
-  share: Cell | Link,
+  share: Named,
   action: string,
   text: string,
   send: () => Promise<unknown>,

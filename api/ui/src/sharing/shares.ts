@@ -7,6 +7,7 @@ import type { Party } from '../people/contacts';
 
 export type Cell = Schema<'restCell'>;
 export type Link = Schema<'restShareLink'>;
+export type PublicBucket = Schema<'PublicBucket'>;
 export type Member = Party & { canEdit: boolean; isManager?: boolean };
 
 export const isLink = (share: Cell | Link): share is Link => 'LinkHash' in share;
@@ -22,14 +23,16 @@ export async function listShares(
   const { Offset = 0, Limit } = filter;
   const shares: (Cell | Link)[] = [];
   for (;;) {
-    const { Resources, Total } = await query<Schema<'restListSharedResourcesResponse'>>(
+    const { Resources, Total, PublicBuckets } = await query<
+      Schema<'restListSharedResourcesResponse'>
+    >(
       '/a/share/resources',
       { ...filter, Offset: Offset + shares.length, Limit: Limit - shares.length },
       { signal },
     );
     shares.push(...Resources.flatMap<Cell | Link>((row) => row.Link ?? row.Cells ?? []));
     if (Resources.length === 0 || shares.length >= Math.min(Limit, Total - Offset))
-      return { shares, total: Total };
+      return { shares, total: Total, buckets: Offset ? [] : (PublicBuckets ?? []) };
   }
 }
 

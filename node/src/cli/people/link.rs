@@ -3,10 +3,10 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::access_end;
-use super::rest::RestTarget;
+use super::rest::{RestTarget, items};
 use super::table::{Column, moment, text};
 use crate::cli::errors::CliError;
 use crate::cli::init::read_secret;
@@ -85,9 +85,12 @@ enum LinkCommand {
 pub(in crate::cli) fn run(arguments: &LinkArguments) -> Result<(), CliError> {
     match &arguments.command {
         LinkCommand::List(target) => {
-            let query = json!({"ShareType": "LINKS", "Subject": "*", "OwnedBySubject": true});
-            let rows = target.search("/a/share/resources", query, "Resources")?;
-            let links: Vec<_> = rows.iter().map(|row| row["Link"].clone()).collect();
+            let mut query = json!({"ShareType": "LINKS", "Subject": "*", "OwnedBySubject": true});
+            let rows = target.search("/a/share/resources", query.clone(), "Resources")?;
+            let mut links: Vec<_> = rows.iter().map(|row| row["Link"].clone()).collect();
+            query["Limit"] = json!(1);
+            let page = target.call("POST /a/share/resources", &query)?;
+            links.extend(items(&page["PublicBuckets"]).iter().map(bucket_as_link));
             target.list(&links, &COLUMNS, "no link");
             Ok(())
         }
@@ -96,6 +99,22 @@ pub(in crate::cli) fn run(arguments: &LinkArguments) -> Result<(), CliError> {
             target.change(&format!("DELETE /a/share/link/{id}"), &json!({}), "deleted the link")
         }
     }
+}
+
+fn bucket_as_link(bucket: &Value) -> Value {
+    let name = text(&bucket["Slug"]);
+    let reads = items(&bucket["Readable"]).iter().map(|keys| format!("read {}", text(keys)));
+    let lists = items(&bucket["Listable"]).iter().map(|keys| format!("list {}", text(keys)));
+    let allowed: Vec<String> = reads.chain(lists).filter(|_| bucket["Ended"] != true).collect();
+    json!({
+        "Uuid": bucket["Uuid"],
+        "Label": format!("{name} (S3 bucket)"),
+        "Owner": {"Login": bucket["Author"]},
+        "Permissions": allowed,
+        "PasswordRequired": false,
+        "LinkUrl": format!("/{name}/"),
+        "Ended": bucket["Ended"],
+    })
 }
 
 fn create(link: &LinkToCreate) -> Result<(), CliError> {

@@ -16,11 +16,16 @@ pub(super) fn statements(record: &WorkspaceRecord) -> BTreeSet<String> {
     let start = record.access_start;
     said.extend((start != 0).then(|| format!("it starts at {start}")));
     said.extend(record.skip_recycle.then(|| "deletions are permanent".to_owned()));
+    said.extend(record.is_locked.then(|| "it has object lock".to_owned()));
     if let Some(link) = &record.link {
         said.insert(limit(link.downloads_max, "downloads"));
         said.extend((!link.template.is_empty()).then(|| format!("layout {}", link.template)));
         said.extend(link.only_recipients.then(|| "only recipients may open it".to_owned()));
         said.extend(link.recipients.iter().map(|it| format!("\"{}\" is a recipient", it.name)));
+    }
+    if let Some(public) = &record.public_reading {
+        said.extend(public.objects.iter().map(|it| format!("anybody may read {}", it.shown())));
+        said.extend(public.listings.iter().map(|it| format!("anybody may list {}", it.shown())));
     }
     said
 }

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use skep_placement::ids::{DatasourceId, EntryId};
 
-use super::{compare_and_set, grant, link, old_grants, rights_revision};
+use super::{compare_and_set, grant, hold, link, old_grants, rights_revision};
 use crate::keys::{
     DatasourceKey, OwnedKey, OwnedKind, TrailingName, WorkspaceByRootKey, WorkspaceBySlugKey,
     WorkspaceKey,
@@ -33,11 +33,17 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutWorkspace) -> 
         return Err(invalid("the settings of a link can be changed only as a share"));
     }
     let has_new_roots = was.as_ref().is_none_or(|was| was.roots != given.roots);
+    let mut record = given.clone();
+    // A bucket's policy was written for one name and one folder.
+    if has_new_roots || was.as_ref().is_some_and(|was| was.slug != given.slug) {
+        record.public_reading = None;
+    }
     let opens_the_same = |was: &WorkspaceRecord| {
         was.roots == given.roots
             && was.owner == given.owner
             && was.scope == given.scope
             && was.default_permission == given.default_permission
+            && was.public_reading == record.public_reading
     };
     if was.as_ref().is_some_and(|was| !opens_the_same(was)) {
         rights_revision::raise(transaction);
@@ -45,7 +51,7 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutWorkspace) -> 
     if let Some(was) = &was {
         old_grants::tie_to_root(transaction, was, given)?;
     }
-    let created = write(transaction, given.clone(), was)?;
+    let created = write(transaction, record, was)?;
     if has_new_roots && !command.may_overlap {
         check_overlap(transaction, given)?;
     }
@@ -81,6 +87,7 @@ pub(super) fn write(
 ) -> Result<bool, Stop> {
     let key = WorkspaceKey { workspace: id(&given.id, "workspace id")? };
     check(transaction, &given)?;
+    was.iter().try_for_each(|was| hold::check_workspace(was, Some(&given)))?;
     let by_slug = WorkspaceBySlugKey { slug: TrailingName(given.slug.clone()) };
     if transaction.get(&by_slug)?.is_some_and(|owner| owner != given.id) {
         return Err(refuse(
@@ -134,6 +141,12 @@ fn check(transaction: &Transaction<'_>, workspace: &WorkspaceRecord) -> Result<(
     if !matches!(workspace.owner.len(), 0 | 16) {
         return Err(invalid("the owner id is malformed"));
     }
+    let is_one_folder = matches!(workspace.roots.as_slice(), [root] if !root.folder_per_user);
+    if workspace.public_reading.is_some()
+        && !(is_one_folder && workspace.scope() == WorkspaceScope::Admin)
+    {
+        return Err(invalid("only a bucket with a single folder can be public"));
+    }
     // In a grant or a token's scope, the workspace's id stands for all of its roots.
     if workspace.roots.len() > 1 && workspace.roots.iter().any(|root| root.entry == workspace.id) {
         return Err(invalid(
@@ -175,6 +188,7 @@ pub(super) fn delete(
     command: &DeleteWorkspace,
 ) -> Result<Done, Stop> {
     let (key, record) = existing(transaction, &command.workspace)?;
+    hold::check_workspace(&record, None)?;
     WorkspaceByRootKey::of(&record)?.iter().for_each(|root| transaction.delete(root));
     grant::delete_of_workspace(transaction, key.workspace)?;
     link::index(transaction, Some(&record), None)?;

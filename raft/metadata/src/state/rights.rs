@@ -20,6 +20,7 @@ mod layers;
 mod objects;
 mod own_layer;
 mod pattern;
+mod public_bucket;
 mod scopes;
 mod who_may;
 
@@ -302,7 +303,7 @@ fn of_object(
 /// The user or link visitor that an [`Identity`] resolves to.
 enum Principal {
     User(Arc<UserRecord>),
-    /// A visitor of the public link with this id.
+    /// A visitor of the public link or public bucket with this id.
     Visitor(RecordId),
 }
 
@@ -310,9 +311,12 @@ impl Principal {
     /// Looks up an identity, and checks that it is still valid.
     fn of(view: &SystemView, identity: &Identity) -> Result<Result<Self, Denial>, StateError> {
         let (revision, principal) = if identity.link {
-            let workspace = view.workspace(identity.user)?;
+            let workspace = view.shared_workspace(identity.user)?;
+            if workspace.as_ref().is_some_and(|bucket| bucket.public_reading.is_some()) {
+                return Ok(Ok(Self::Visitor(identity.user)));
+            }
             let workspace = workspace.filter(|record| record.scope() == WorkspaceScope::Link);
-            let Some(link) = workspace.and_then(|record| record.link) else {
+            let Some(link) = workspace.as_ref().and_then(|record| record.link.as_ref()) else {
                 return Ok(Err(Denial::Ended));
             };
             (link.revision, Self::Visitor(identity.user))

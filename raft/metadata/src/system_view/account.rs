@@ -26,8 +26,11 @@ impl SystemView {
             let creator = self.creator_of(identity.user)?;
             return Ok(creator.map_or(identity.user, |it| derived(it, EXTERNAL_USERS_MASK)));
         }
-        let link = self.workspace(identity.user)?;
-        let owner = link.and_then(|link| RecordId::try_from(link.owner.as_ref()).ok());
+        let link = self.shared_workspace(identity.user)?;
+        let owner = link.and_then(|link| {
+            let owner = link.public_reading.as_ref().map_or(&link.owner, |public| &public.author);
+            RecordId::try_from(owner.as_ref()).ok()
+        });
         let owner = owner.unwrap_or(identity.user);
         Ok(derived(self.creator_of(owner)?.unwrap_or(owner), VISITORS_MASK))
     }

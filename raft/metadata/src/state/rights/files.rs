@@ -108,6 +108,7 @@ pub(super) fn decide(
             // check the exact right, because an action covers several.
             let is_uniform = matches!(most, bits::READING | bits::ALL)
                 && reach.share_root.is_empty()
+                && reach.since == 0
                 && reach.entry_rules.is_empty()
                 && reach.layers.iter().all(|layer| layer.at.is_empty());
             return Ok(Decision::Allowed { reach: (!is_uniform).then(|| Arc::new(reach)) });

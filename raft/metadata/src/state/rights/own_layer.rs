@@ -42,6 +42,11 @@ impl Evaluation<'_> {
                 let rights = workspace.link.as_ref().map_or(0, |link| link.rights);
                 draft.set(None, rights & (bits::READING | bits::ADD), || Cause::Link);
             }
+            (Principal::Visitor(bucket), WorkspaceScope::Admin)
+                if workspace.id == bucket.0.as_slice() =>
+            {
+                draft.set(None, bits::READING, || Cause::Link);
+            }
             (Principal::Visitor(_), _)
             | (_, WorkspaceScope::Link | WorkspaceScope::Unspecified) => {}
             (Principal::User(user), _) if user.id == workspace.owner => {

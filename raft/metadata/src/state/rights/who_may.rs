@@ -10,7 +10,7 @@ use std::sync::Arc;
 use skep_placement::ids::{EntryId, RecordId};
 
 use super::layers::Evaluation;
-use super::{Principal, Question, ROOT_GROUP, bits};
+use super::{Principal, Question, ROOT_GROUP, bits, public_bucket};
 use crate::state::{limits, read};
 use crate::store::StateError;
 use crate::system_view::SystemView;
@@ -139,6 +139,7 @@ fn candidates(
         }
     }
     let mut found = BTreeSet::new();
+    found.extend(public_bucket::names(workspace, question.target).then_some(Holder::Link(id)));
     for role in roles {
         let users = view.users_with_role(role, *room + 1)?;
         if users.len() > *room {
