@@ -129,12 +129,12 @@ pub fn init_logging(options: &LoggingOptions) -> Result<(), InvalidFilter> {
 
 /// Limits the consensus library to warnings under an `info` filter that does not name it.
 /// Any stranger can cause warnings of the HTTP/2 and TLS libraries, so those are left out unless
-/// the filter names the library. So is the log of the S3 library, which would show tokens.
+/// the filter names the library.
 fn with_quiet_libraries(filter: &str) -> String {
     // openraft logs each heartbeat of each group, and warns of each one that a dead node misses.
     let is_quiet = filter.split(',').any(|part| part == "info") && !filter.contains("openraft");
     let raft = if is_quiet { "openraft=warn,openraft::core::heartbeat=error," } else { "" };
-    format!("h2=error,rustls=error,s3s=off,{raft}{filter}")
+    format!("h2=error,rustls=error,{raft}{filter}")
 }
 
 /// The process's metrics.

@@ -5,32 +5,16 @@ use percent_encoding::percent_decode_str;
 use s3s::S3ErrorCode as Code;
 use skep_placement::ids::VersionId;
 
-use super::Address;
 use super::failure::{S3Failure, S3Result, refuse};
+use super::operation::{self, Operation};
 use super::sign_in::Credential;
+use super::{Address, version_id};
 use crate::app::Caller;
-
-/// The parameters that select an operation even if they have a value.
-const SUBRESOURCES: [&str; 8] =
-    ["acl", "attributes", "delete", "location", "tagging", "uploadId", "uploads", "versions"];
-/// The parts of the names of those parameters that never select an operation.
-const OPTIONS: [&str; 11] = [
-    "prefix",
-    "delimiter",
-    "marker",
-    "continuation-token",
-    "start-after",
-    "encoding-type",
-    "max-",
-    "versionId",
-    "partNumber",
-    "response-",
-    "fetch-owner",
-];
 
 pub(super) struct Call {
     pub(super) caller: Caller,
     pub(super) credential: Credential,
+    pub(super) operation: Operation,
     pub(super) method: Method,
     pub(super) uri: Uri,
     pub(super) is_https: bool,
@@ -44,18 +28,19 @@ impl Call {
         header(&self.headers, name)
     }
 
-    /// Returns the version that the query selects, or `None` for the current one.
-    pub(super) fn version(&self) -> S3Result<Option<VersionId>> {
-        version(self.parameters.get("versionId"))
+    /// Returns the parameter that selects the operation, or an empty string.
+    pub(super) fn selector(&self) -> &str {
+        operation::selector(&self.method, &self.parameters)
     }
 
-    /// Returns the header that repeats the version of the query, if it has one.
-    pub(super) fn version_header(&self) -> HeaderMap {
-        let mut headers = HeaderMap::new();
-        if let Some(version) = self.parameters.get("versionId") {
-            set_header(&mut headers, "x-amz-version-id", version);
-        }
-        headers
+    /// Returns the version that the query selects, or `None` for the current one.
+    pub(super) fn version(&self) -> S3Result<Option<VersionId>> {
+        version_id::parse(&self.caller, self.parameters.get("versionId"))
+    }
+
+    /// Returns the header that names the version `id`, or else repeats that of the query.
+    pub(super) fn version_header(&self, id: Option<u64>) -> HeaderMap {
+        version_id::header(version_id::HEADER, id, self.parameters.get("versionId"))
     }
 
     /// Fails if the request expects another owner than the caller, who is shown as the owner.
@@ -86,6 +71,14 @@ impl Parameters {
         Self(form_urlencoded::parse(query.as_bytes()).into_owned().collect())
     }
 
+    /// Removes the options of a read that a client has sent without a value.
+    pub(super) fn drop_empty_options(&mut self) {
+        let is_option = |name: &str| {
+            matches!(name, "partNumber" | "versionId") || name.starts_with("response-")
+        };
+        self.0.retain(|(name, value)| !value.is_empty() || !is_option(name));
+    }
+
     pub(super) fn get(&self, name: &str) -> Option<&str> {
         self.0.iter().find(|(sent, _)| sent == name).map(|(_, value)| value.as_str())
     }
@@ -103,34 +96,12 @@ impl Parameters {
             sent => Ok(sent),
         }
     }
-
-    /// Returns the parameter that selects the operation, or an empty string. An unknown one without
-    /// a value counts, so that `PUT key?something` never overwrites the key.
-    pub(super) fn subresource(&self) -> &str {
-        let is_option = |name: &str| {
-            name.to_ascii_lowercase().starts_with("x-")
-                || OPTIONS.iter().any(|it| name.contains(it))
-        };
-        let found = self.0.iter().find(|(name, value)| {
-            SUBRESOURCES.contains(&name.as_str()) || (value.is_empty() && !is_option(name))
-        });
-        found.map_or("", |(name, _)| name.as_str())
-    }
 }
 
 pub(super) fn number<T: std::str::FromStr>(name: &str, text: Option<&str>) -> S3Result<Option<T>> {
     text.filter(|text| !text.is_empty()).map(str::parse).transpose().map_err(|_not_one| {
         S3Failure::new(Code::InvalidArgument, format!("{name} must be a whole number from 0"))
     })
-}
-
-/// Parses a version's id. The current version is called `null`.
-pub(super) fn version(text: Option<&str>) -> S3Result<Option<VersionId>> {
-    let Some(text) = text.filter(|text| *text != "null") else { return Ok(None) };
-    match uuid::Uuid::try_parse(text) {
-        Ok(id) => Ok(Some(VersionId(id.into_bytes()))),
-        Err(_) => refuse(Code::InvalidArgument, format!("{text:?} is not a version id")),
-    }
 }
 
 pub(super) fn header<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {

@@ -19,6 +19,7 @@ use skep_placement::ids::RecordId;
 
 use super::call::{Parameters, header};
 use super::failure::{S3Result, refuse};
+use super::operation::selector;
 use super::{Address, copy};
 use crate::app::App;
 use crate::app::refusals::Refused;
@@ -114,7 +115,7 @@ impl CecRetries {
 fn is_put_object(request: &Request) -> bool {
     request.method() == Method::PUT
         && !request.headers().contains_key(copy::SOURCE)
-        && Parameters::of(request.uri()).is_ok_and(|it| it.subresource().is_empty())
+        && Parameters::of(request.uri()).is_ok_and(|it| selector(request.method(), &it).is_empty())
 }
 
 impl CecAttempt {

@@ -1,5 +1,4 @@
-//! Presigned URLs of Signature Version 2, which boto3 makes by default. `s3s` would not compare
-//! them in constant time.
+//! Verifies Signature Version 2, with which boto3 presigns URLs and forms by default.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, UNIX_EPOCH};
@@ -13,6 +12,8 @@ use s3s::S3ErrorCode as Code;
 use super::Address;
 use super::call::{Parameters, header};
 use super::failure::{S3Result, refuse};
+use super::operation::selector;
+use super::signature_v4::IGNORED_HEADERS;
 use crate::limits;
 
 pub(super) fn verify(
@@ -28,17 +29,25 @@ pub(super) fn verify(
     if left > limits::S3_URL_LIFETIME + limits::S3_CLOCK_SKEW {
         return refuse(Code::AccessDenied, "Expires must be at most seven days from now");
     }
-    let key = hmac::Key::new(hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, secret.as_bytes());
-    let text = signed_head(parts, parameters) + &signed_resource(parts, parameters, address);
-    let sent = STANDARD.decode(parameters.text("Signature")).unwrap_or_default();
-    if hmac::verify(&key, text.as_bytes(), &sent).is_err() {
+    let resource = signed_resource(parts, parameters, address);
+    let matches_without = |unsigned: &[&str]| {
+        let text = signed_head(parts, parameters, unsigned) + &resource;
+        is_right(secret, &text, parameters.text("Signature"))
+    };
+    if !matches_without(&IGNORED_HEADERS) && !matches_without(&[]) {
         let why = "the signature does not match; it also covers the method and the Content-Type";
         return refuse(Code::SignatureDoesNotMatch, why);
     }
     Ok(())
 }
 
-fn signed_head(parts: &Parts, parameters: &Parameters) -> String {
+/// Returns true if `signature` is that of `text`. The comparison takes constant time.
+pub(super) fn is_right(secret: &str, text: &str, signature: &str) -> bool {
+    let key = hmac::Key::new(hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, secret.as_bytes());
+    STANDARD.decode(signature).is_ok_and(|sent| hmac::verify(&key, text.as_bytes(), &sent).is_ok())
+}
+
+fn signed_head(parts: &Parts, parameters: &Parameters, unsigned: &[&str]) -> String {
     let [md5, kind] =
         ["content-md5", "content-type"].map(|it| header(&parts.headers, it).unwrap_or_default());
     let mut text = format!("{}\n{md5}\n{kind}\n{}\n", parts.method, parameters.text("Expires"));
@@ -46,6 +55,7 @@ fn signed_head(parts: &Parts, parameters: &Parameters) -> String {
     for (name, value) in parts.headers.iter().filter(|it| it.0.as_str().starts_with("x-amz-")) {
         sorted.entry(name.as_str()).or_default().push(String::from_utf8_lossy(value.as_bytes()));
     }
+    sorted.retain(|name, _| !unsigned.contains(name));
     text.extend(sorted.iter().map(|(name, values)| format!("{name}:{}\n", values.join(","))));
     text
 }
@@ -57,7 +67,7 @@ fn signed_resource(parts: &Parts, parameters: &Parameters, address: &Address) ->
         (bucket, _) if address.is_in_host => format!("/{bucket}{}", parts.uri.path()),
         _ => parts.uri.path().to_owned(),
     };
-    let selecting = [parameters.subresource(), "partNumber", "versionId"];
+    let selecting = [selector(&parts.method, parameters), "partNumber", "versionId"];
     let is_signed = |name: &str| selecting.contains(&name) || name.starts_with("response-");
     let mut signed: Vec<_> = parameters.0.iter().filter(|it| is_signed(&it.0)).collect();
     signed.sort();

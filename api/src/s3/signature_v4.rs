@@ -1,26 +1,43 @@
-//! Signature Version 4, in a header or a URL. `s3s` computes it, and this file adds the checks that
-//! the library lacks: the lifetime of a URL, and that every `x-amz-*` header is signed.
+//! Verifies Signature Version 4, in a header, a URL or a form.
+//!
+//! Invariant: a request passes only if every `x-amz-*` header that could have an effect is signed.
 
-mod usual;
+mod canonical;
+pub(super) mod dates;
+mod payload;
 
+use std::borrow::Cow;
+use std::time::Duration;
+
+use hex_simd::{AsOut, AsciiCase};
 use http::request::Parts;
-use http::{Extensions, HeaderMap, Method, Request, Uri};
-use s3s::auth::SimpleAuth;
-use s3s::route::S3Route;
-use s3s::service::S3ServiceBuilder;
-use s3s::validation::NameValidation;
-use s3s::{Body, S3ErrorCode as Code, S3Request, S3Response};
-use time::OffsetDateTime;
-use time::macros::format_description;
+use http::{HeaderMap, HeaderValue};
+use percent_encoding::percent_decode_str;
+use ring::digest::{SHA256, digest};
+use ring::hmac;
+use s3s::S3ErrorCode as Code;
 
+use self::canonical::{CanonicalRequest, Spelling};
+use self::payload::{EMPTY_HASH, SignedPayload};
 use super::body::PAYLOAD_HASH;
-use super::call::{Parameters, header, set_header};
+use super::call::{Parameters, header};
 use super::chunked::ChunkSigner;
-use super::failure::{S3Failure, S3Result, refuse};
-use super::sign_in::CELLS_TOKEN_PARAMETER;
+use super::failure::{S3Result, refuse};
 use crate::auth::signing_keys::SigningKey;
-use crate::exchange::http_date;
 use crate::limits;
+
+/// The headers that CDNs and SDKs add after signing. Skep reads none of them.
+pub(super) const IGNORED_HEADERS: [&str; 3] = ["x-amz-cf-id", "x-amz-cf-pop", "x-amz-user-agent"];
+const ALGORITHM: &str = "AWS4-HMAC-SHA256";
+const URL_FIELDS: [&str; 6] = [
+    "X-Amz-Algorithm",
+    "X-Amz-Credential",
+    "X-Amz-Date",
+    "X-Amz-Expires",
+    "X-Amz-SignedHeaders",
+    "X-Amz-Signature",
+];
+const CREDENTIAL_FORM: &str = "the credential must be KEY/DAY/REGION/s3/aws4_request";
 
 /// The unverified fields of a signature.
 pub(super) struct SignatureV4 {
@@ -30,116 +47,184 @@ pub(super) struct SignatureV4 {
     /// The names of the signed headers, joined by semicolons.
     signed: String,
     signature: String,
-    /// The time of signing, or `None` for a presigned URL.
-    time: Option<String>,
+    time: String,
+    /// The time for which a presigned URL is valid, or `None` for a signature in a header.
+    lifetime: Option<Duration>,
 }
 
 impl SignatureV4 {
     /// Reads a request's signature. Returns `None` if it has none of this version.
     pub(super) fn of(parts: &Parts, parameters: &Parameters) -> S3Result<Option<Self>> {
-        const FIELDS: [&str; 3] = ["Credential", "SignedHeaders", "Signature"];
         let in_header = header(&parts.headers, "authorization").filter(|it| it.starts_with("AWS"));
-        let in_url = parameters.get("X-Amz-Signature");
-        if [in_header, in_url, parameters.get("Signature")].iter().flatten().count() > 1 {
-            return refuse(Code::InvalidArgument, "the request has more than one signature");
+        match (in_header, parameters.get("X-Amz-Signature"), parameters.get("Signature")) {
+            (None, None, _) => Ok(None),
+            (Some(text), None, None) => Self::of_header(text, &parts.headers).map(Some),
+            (None, Some(_), None) => Self::of_url(parameters, &parts.headers).map(Some),
+            _ => refuse(Code::InvalidArgument, "the request has more than one signature"),
         }
-        let [credential, signed, signature] = if let Some(text) = in_header {
-            let Some(text) = text.strip_prefix("AWS4-HMAC-SHA256") else {
-                // Clients recognise Amazon's wording, and switch.
-                let why = "The authorization mechanism you have provided is not supported. \
-                           Please use AWS4-HMAC-SHA256.";
-                return refuse(Code::InvalidRequest, why);
-            };
-            let mut fields = text.split(',').filter_map(|field| field.trim().split_once('='));
-            FIELDS.map(|name| fields.next().filter(|it| it.0 == name).unwrap_or_default().1)
-        } else if in_url.is_some() {
-            let seconds = parameters.text("X-Amz-Expires").parse().unwrap_or(u64::MAX);
-            if seconds > limits::S3_URL_LIFETIME.as_secs() {
-                return refuse(Code::AccessDenied, "X-Amz-Expires must be at most seven days");
-            }
-            FIELDS.map(|name| parameters.text(&format!("X-Amz-{name}")))
-        } else {
-            return Ok(None);
+    }
+
+    fn of_header(text: &str, headers: &HeaderMap) -> S3Result<Self> {
+        let Some(text) = text.strip_prefix(ALGORITHM) else {
+            // Clients recognise Amazon's wording, and switch.
+            let why = "The authorization mechanism you have provided is not supported. \
+                       Please use AWS4-HMAC-SHA256.";
+            return refuse(Code::InvalidRequest, why);
         };
-        let (access_key, scope) = credential.split_once('/').unwrap_or_default();
-        check_scope(scope)?;
-        check_all_signed(&parts.headers, signed)?;
+        let mut fields = text.split(',').filter_map(|field| field.trim_ascii().split_once('='));
+        let [credential, signed, signature] = ["Credential", "SignedHeaders", "Signature"]
+            .map(|name| fields.next().filter(|it| it.0 == name).map(|it| it.1));
+        let (access_key, scope) = split_credential(credential.unwrap_or_default())?;
+        check_all_signed(headers, signed.unwrap_or_default())?;
+        let Some(time) = dates::of_signing(headers) else {
+            return refuse(Code::AccessDenied, "a signature needs a valid x-amz-date or Date");
+        };
+        if is_repeated(headers, "authorization") {
+            return refuse(Code::AccessDenied, "Authorization is repeated");
+        }
+        let is_well_formed = text.starts_with([' ', '\t']) && fields.next().is_none();
+        let Some((signed, signature)) = signed.zip(signature).filter(|_| is_well_formed) else {
+            let why = "Authorization must have Credential, SignedHeaders and Signature";
+            return refuse(Code::InvalidRequest, why);
+        };
         let [access_key, scope, signed, signature] =
             [access_key, scope, signed, signature].map(str::to_owned);
-        let time = in_header.and_then(|_| time_of_signing(&parts.headers));
-        if in_header.is_some() && time.is_none() {
-            return refuse(Code::AccessDenied, "a signature needs a valid x-amz-date or Date");
-        }
-        Ok(Some(Self { access_key, scope, signed, signature, time }))
+        Ok(Self { access_key, scope, signed, signature, time, lifetime: None })
     }
 
-    pub(super) async fn verify(&self, parts: &Parts, secret: &str) -> S3Result<()> {
-        // Some of Cells' clients append their token after they have signed.
-        if let Some(uri) = without_token(&parts.uri)
-            && self.verify_at(parts, uri, secret).await.is_ok()
-        {
-            return Ok(());
+    fn of_url(parameters: &Parameters, headers: &HeaderMap) -> S3Result<Self> {
+        let [algorithm, credential, time, seconds, signed, signature] =
+            URL_FIELDS.map(|name| parameters.text(name));
+        let lifetime = Duration::from_secs(seconds.parse().unwrap_or(u64::MAX));
+        if lifetime > limits::S3_URL_LIFETIME {
+            return refuse(Code::AccessDenied, "X-Amz-Expires must be at most seven days");
         }
-        self.verify_at(parts, parts.uri.clone(), secret).await
+        let (access_key, scope) = split_credential(credential)?;
+        check_all_signed(headers, signed)?;
+        let count = |name: &str| parameters.0.iter().filter(|(sent, _)| sent == name).count();
+        if let Some(name) = URL_FIELDS.into_iter().find(|name| count(name) != 1) {
+            return refuse(Code::InvalidRequest, format!("a presigned URL needs one {name}"));
+        }
+        if bytes_of_hash(signature).is_none() {
+            return refuse(Code::InvalidRequest, "X-Amz-Signature must be 64 hexadecimal digits");
+        }
+        if algorithm != ALGORITHM {
+            return refuse(Code::NotImplemented, format!("X-Amz-Algorithm must be {ALGORITHM}"));
+        }
+        let [access_key, scope, signed, signature, time] =
+            [access_key, scope, signed, signature, time].map(str::to_owned);
+        Ok(Self { access_key, scope, signed, signature, time, lifetime: Some(lifetime) })
     }
 
-    async fn verify_at(&self, parts: &Parts, uri: Uri, secret: &str) -> S3Result<()> {
-        let mut service = S3ServiceBuilder::new(HeadCheck);
-        service.set_auth(SimpleAuth::from_single(self.access_key.as_str(), secret));
-        service.set_route(HeadCheck);
-        service.set_validation(HeadCheck);
-        let mut head = Request::new(Body::empty());
-        head.method_mut().clone_from(&parts.method);
-        head.headers_mut().clone_from(&parts.headers);
-        if let Some(time) = &self.time {
-            // `s3s` does not look at `Date`.
-            set_header(head.headers_mut(), "x-amz-date", time);
+    /// Fails unless the signature is valid now, and was made with `key`. If it implies an empty
+    /// body, the request gets that hash, because HTTP/2 can bring a body that no header announces.
+    pub(super) fn verify(
+        &self,
+        parts: &mut Parts,
+        parameters: &Parameters,
+        key: &SigningKey,
+    ) -> S3Result<()> {
+        check_path(parts.uri.path())?;
+        dates::check(&self.time, &self.scope, self.lifetime)?;
+        let payload = match self.lifetime {
+            None => SignedPayload::of_header(&parts.headers, &self.signed)?,
+            Some(_) => SignedPayload::of_url(&parts.headers)?,
+        };
+        let Some(names) = self.canonical_names() else { return mismatch() };
+        let request =
+            CanonicalRequest { parts, parameters, names: &names, payload_hash: payload.hash };
+        let matches = Spelling::all(parameters)
+            .filter_map(|spelling| request.text(spelling))
+            .any(|text| is_right(key, &self.text_to_sign(text), &self.signature));
+        if !matches {
+            return mismatch();
         }
-        *head.uri_mut() = uri;
-        match service.build().call(head).await {
-            Ok(response) if response.status().is_success() => Ok(()),
-            Ok(response) => Err(failure_in(&response.body().bytes().unwrap_or_default())),
-            Err(_unwritable) => Err(failure_in(&[])),
+        payload.check_complete(&parts.headers)?;
+        if self.lifetime.is_none() && header(&parts.headers, PAYLOAD_HASH).is_none() {
+            parts.headers.insert(PAYLOAD_HASH, HeaderValue::from_static(EMPTY_HASH));
         }
+        Ok(())
+    }
+
+    /// Returns the names of the headers as they are signed. A repeated name is invalid, because it
+    /// would multiply the size of the canonical request.
+    fn canonical_names(&self) -> Option<Cow<'_, str>> {
+        let sent = self.signed.as_str();
+        if sent.bytes().any(|byte| byte.is_ascii_uppercase()) {
+            return None;
+        }
+        if sent.split(';').is_sorted_by(|one, next| one < next) {
+            return Some(sent.into());
+        }
+        let mut names: Vec<&str> = sent.split(';').filter(|name| !name.is_empty()).collect();
+        names.sort_unstable();
+        let are_distinct = names.is_sorted_by(|one, next| one < next);
+        are_distinct
+            .then(|| if self.lifetime.is_some() { sent.into() } else { names.join(";").into() })
+    }
+
+    /// Turns a canonical request into the text that is signed, in the same buffer.
+    fn text_to_sign(&self, mut text: String) -> String {
+        let hash = digest(&SHA256, text.as_bytes());
+        let mut digits = [0_u8; 64];
+        text.clear();
+        text.extend([ALGORITHM, "\n", self.time.as_str(), "\n", self.scope.as_str(), "\n"]);
+        text.push_str(hex_simd::encode_as_str(
+            hash.as_ref(),
+            digits.as_mut_slice().as_out(),
+            AsciiCase::Lower,
+        ));
+        text
     }
 
     pub(super) fn chunk_signer(&self, parts: &Parts, key: &SigningKey) -> Option<ChunkSigner> {
         header(&parts.headers, PAYLOAD_HASH).filter(|it| it.starts_with("STREAMING-AWS4"))?;
-        let time = self.time.as_deref().unwrap_or_default();
-        Some(ChunkSigner::new(key.hmac.clone(), (time, &self.scope), self.signature.clone()))
+        Some(ChunkSigner::new(key.hmac.clone(), (&self.time, &self.scope), self.signature.clone()))
     }
 }
 
-/// Returns a request's time in the form that is signed. `Date` may also have that of HTTP or mail.
-fn time_of_signing(headers: &HeaderMap) -> Option<String> {
-    let form = format_description!("[year][month][day]T[hour][minute][second]Z");
-    let sent = header(headers, "x-amz-date").or_else(|| header(headers, "date"))?;
-    if sent.len() == "YYYYMMDDTHHMMSSZ".len() && sent.ends_with('Z') {
-        return Some(sent.to_owned());
-    }
-    let nanos = i128::from(http_date::modification_time(sent)?) * 1_000;
-    OffsetDateTime::from_unix_timestamp_nanos(nanos).ok()?.format(form).ok()
-}
-
-fn check_scope(scope: &str) -> S3Result<()> {
-    let is_plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
-    match scope.split('/').collect::<Vec<_>>()[..] {
-        [_day, region, "s3", _] if region.bytes().all(is_plain) => Ok(()),
-        [_, _, service, _] if service != "s3" => {
+/// Returns the access key and the scope of a credential. Any region is valid.
+pub(super) fn split_credential(credential: &str) -> S3Result<(&str, &str)> {
+    let (access_key, scope) = credential.split_once('/').unwrap_or_default();
+    let mut after_region = scope.split('/').skip(2);
+    match (after_region.next(), after_region.next(), after_region.next()) {
+        (Some("s3"), Some("aws4_request"), None) => Ok((access_key, scope)),
+        (Some("s3"), Some(_), None) => refuse(Code::InvalidRequest, CREDENTIAL_FORM),
+        (Some(service), Some(_), None) => {
             refuse(Code::NotImplemented, format!("the service {service:?} is not offered"))
         }
-        _ => {
-            let why = "the credential must be KEY/DAY/REGION/s3/aws4_request, with a region in \
-                       lower case";
-            refuse(Code::AuthorizationHeaderMalformed, why)
-        }
+        _ => refuse(Code::AuthorizationHeaderMalformed, CREDENTIAL_FORM),
     }
+}
+
+/// Returns true if `signature` is that of `text`. The comparison takes constant time.
+pub(super) fn is_right(key: &SigningKey, text: &str, signature: &str) -> bool {
+    bytes_of_hash(signature)
+        .is_some_and(|sent| hmac::verify(&key.hmac, text.as_bytes(), &sent).is_ok())
+}
+
+fn mismatch() -> S3Result<()> {
+    let why = "the signature does not match; check the secret key, and that no proxy changes the \
+               Host";
+    refuse(Code::SignatureDoesNotMatch, why)
+}
+
+fn check_path(path: &str) -> S3Result<()> {
+    let Some(path) = path.strip_prefix('/') else {
+        return refuse(Code::InvalidURI, "the path must begin with a slash");
+    };
+    let key = percent_decode_str(path).skip_while(|byte| *byte != b'/').skip(1);
+    if path.len() > limits::S3_PATH_KEY_BYTES && key.count() > limits::S3_PATH_KEY_BYTES {
+        return refuse(Code::KeyTooLongError, "a key has at most 1,024 bytes");
+    }
+    Ok(())
 }
 
 /// Refuses headers that were added after signing. With them, a URL for an upload could copy a file.
 fn check_all_signed(headers: &HeaderMap, signed: &str) -> S3Result<()> {
     for name in headers.keys().map(http::HeaderName::as_str) {
-        let needs_signature = name.starts_with("x-amz-") && name != PAYLOAD_HASH;
+        let needs_signature =
+            name.starts_with("x-amz-") && name != PAYLOAD_HASH && !IGNORED_HEADERS.contains(&name);
         if needs_signature && !signed.split(';').any(|it| it == name) {
             return refuse(Code::AccessDenied, format!("the header {name} is not signed"));
         }
@@ -147,50 +232,16 @@ fn check_all_signed(headers: &HeaderMap, signed: &str) -> S3Result<()> {
     Ok(())
 }
 
-fn without_token(uri: &Uri) -> Option<Uri> {
-    let query = uri.query().filter(|query| query.contains(CELLS_TOKEN_PARAMETER))?;
-    let is_other = |pair: &&str| pair.split('=').next() != Some(CELLS_TOKEN_PARAMETER);
-    let others: Vec<&str> = query.split('&').filter(is_other).collect();
-    format!("{}?{}", uri.path(), others.join("&")).parse().ok()
+fn is_repeated(headers: &HeaderMap, name: &str) -> bool {
+    headers.len() > headers.keys_len() && headers.get_all(name).iter().count() > 1
 }
 
-/// Reads the error with which `s3s` has answered.
-fn failure_in(body: &[u8]) -> S3Failure {
-    let text = String::from_utf8_lossy(body);
-    let document = roxmltree::Document::parse(&text).ok();
-    let field = |name: &str| {
-        let element = document.as_ref()?.descendants().find(|it| it.has_tag_name(name))?;
-        element.text().map(str::to_owned)
-    };
-    let code = field("Code").and_then(|code| Code::from_bytes(code.as_bytes()));
-    let code = code.unwrap_or(Code::AccessDenied);
-    let usual = if code == Code::KeyTooLongError {
-        "a key has at most 1,024 bytes"
-    } else {
-        "the signature does not match; check the secret key, and that no proxy changes the Host"
-    };
-    S3Failure::new(code, field("Message").unwrap_or_else(|| usual.to_owned()))
-}
-
-/// A service that succeeds for every request whose signature is right.
-struct HeadCheck;
-
-impl s3s::S3 for HeadCheck {}
-
-impl NameValidation for HeadCheck {
-    fn validate_bucket_name(&self, _name: &str) -> bool {
-        true
+/// Decodes a SHA-256 hash in lower-case hexadecimal digits.
+fn bytes_of_hash(text: &str) -> Option<[u8; 32]> {
+    let mut bytes = [0_u8; 32];
+    if text.len() != 2 * bytes.len() || text.bytes().any(|byte| byte.is_ascii_uppercase()) {
+        return None;
     }
-}
-
-#[async_trait::async_trait]
-impl S3Route for HeadCheck {
-    fn is_match(&self, _: &Method, _: &Uri, _: &HeaderMap, _: &mut Extensions) -> bool {
-        true
-    }
-
-    async fn call(&self, request: S3Request<Body>) -> s3s::S3Result<S3Response<Body>> {
-        request.credentials.ok_or(Code::AccessDenied)?;
-        Ok(S3Response::new(Body::empty()))
-    }
+    hex_simd::decode(text.as_bytes(), bytes.as_mut_slice().as_out()).ok()?;
+    Some(bytes)
 }

@@ -61,7 +61,7 @@ fn well_formed(xml: String) -> String {
     mended
 }
 
-fn malformed<T>(why: impl Display) -> S3Result<T> {
+pub(super) fn malformed<T>(why: impl Display) -> S3Result<T> {
     refuse(Code::MalformedXML, format!("the XML is wrong: {why}"))
 }
 

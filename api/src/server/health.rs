@@ -1,4 +1,5 @@
-//! The monitoring endpoints `/healthz`, `/readyz` and `/metrics`.
+//! The monitoring endpoints `/healthz`, `/readyz` and `/metrics`, and the same probes at the
+//! addresses where tools for `MinIO` look for them.
 //!
 //! They reveal no secrets and need no authentication, unless the metrics are configured as private.
 
@@ -9,7 +10,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Json, Router};
 use http::header::{CACHE_CONTROL, CONTENT_TYPE};
-use http::{HeaderMap, StatusCode};
+use http::{HeaderMap, StatusCode, Uri};
 
 use crate::app::App;
 use crate::exchange::wire::RestFailure;
@@ -20,6 +21,10 @@ pub(crate) fn routes() -> Router<App> {
     Router::new()
         .route("/healthz", get(healthz))
         .route("/readyz", get(readyz))
+        .route("/minio/health/live", get(healthz))
+        .route("/minio/health/ready", get(readyz))
+        .route("/minio/health/cluster", get(cluster))
+        .route("/minio/health/cluster/read", get(cluster))
         .route("/metrics", get(metrics))
 }
 
@@ -27,7 +32,9 @@ pub(crate) fn routes() -> Router<App> {
 /// queue behind other strangers, or a load balancer would take a working node out of service. A
 /// flood of them is still slowed down, by the pacing of its connections.
 pub(crate) fn is_probe(path: &str, peer: Option<IpAddr>, client: IpAddr) -> bool {
-    matches!(path, "/healthz" | "/readyz")
+    let alias = path.strip_prefix("/minio/health/");
+    (matches!(path, "/healthz" | "/readyz")
+        || matches!(alias, Some("live" | "ready" | "cluster" | "cluster/read")))
         && peer.is_some_and(|peer| peer.to_canonical() == client.to_canonical())
 }
 
@@ -45,6 +52,15 @@ async fn readyz(State(app): State<App>) -> Response {
     }
     let status = if readiness.ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
     (status, [(CACHE_CONTROL, "no-store")], Json(readiness)).into_response()
+}
+
+/// Like [`readyz`]. With `maintenance=true`, success would mean that this node may be stopped,
+/// which readiness does not show.
+async fn cluster(app: State<App>, uri: Uri) -> Response {
+    if uri.query().is_some_and(|query| query.split('&').any(|it| it == "maintenance=true")) {
+        return (StatusCode::PRECONDITION_FAILED, "ask `skep node ok-to-stop`\n").into_response();
+    }
+    readyz(app).await
 }
 
 async fn metrics(

@@ -287,6 +287,10 @@ async fn health_metrics_documents_and_unknown_paths_answer() {
     };
     assert_eq!(get("/healthz").await.status, 200);
     assert_eq!(get("/readyz").await.status, 200);
+    for probe in ["live", "ready", "cluster", "cluster/read"] {
+        assert_eq!(get(&format!("/minio/health/{probe}")).await.status, 200, "{probe}");
+    }
+    assert_eq!(get("/minio/health/cluster?maintenance=true").await.status, 412);
     assert!(get("/metrics").await.text().contains("# HELP"));
     assert!(get("/openapi.json").await.json()["paths"]["/a/tree/stats"].is_object());
     assert!(

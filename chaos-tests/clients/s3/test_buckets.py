@@ -56,6 +56,14 @@ class Buckets(BucketCase):
             with self.refused(400, "InvalidArgument"):
                 self.s3.list_objects_v2(**wrong)
 
+    def test_asking_for_what_is_already_so_or_for_less(self):
+        for setting in ["policy", "lifecycle", "encryption", "cors", "tagging", "website"]:
+            getattr(self.s3, f"delete_bucket_{setting}")()
+        self.s3.put_bucket_notification_configuration(NotificationConfiguration={})
+        self.s3.put_public_access_block(PublicAccessBlockConfiguration={"BlockPublicAcls": False})
+        stored = self.s3.put_object(Key="a", StorageClass="REDUCED_REDUNDANCY")
+        self.assertNotIn("ServerSideEncryption", stored)
+
     def test_what_is_left_out_is_refused(self):
         self.s3.put_object(Key="a", ACL="private")
         self.assertNotIn("Status", self.s3.get_bucket_versioning())
@@ -67,9 +75,7 @@ class Buckets(BucketCase):
         for call, options in [
             (self.s3.put_object, {"Key": "a", "ACL": "public-read"}),
             (self.s3.put_object, {"Key": "a", "ServerSideEncryption": "AES256"}),
-            (self.s3.put_object_legal_hold, {"Key": "a", "LegalHold": {"Status": "ON"}}),
-            (self.s3.put_bucket_versioning, {"VersioningConfiguration": {"Status": "Enabled"}}),
-            (self.s3.delete_bucket_lifecycle, {}),
+            (self.s3.put_bucket_tagging, {"Tagging": {"TagSet": [{"Key": "k", "Value": "v"}]}}),
             (self.s3.create_bucket,
              {"CreateBucketConfiguration": {"Tags": [{"Key": "k", "Value": "v"}]}}),
         ]:

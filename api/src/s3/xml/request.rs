@@ -157,11 +157,11 @@ impl RequestXml for SentGrants {
     }
 }
 
-fn check_name(root: Node<'_, '_>, name: &str) -> S3Result<()> {
+pub(in crate::s3) fn check_name(root: Node<'_, '_>, name: &str) -> S3Result<()> {
     if root.has_tag_name(name) { Ok(()) } else { malformed(format!("its root must be {name}")) }
 }
 
-fn check_children(parent: Node<'_, '_>, known: &[&str]) -> S3Result<()> {
+pub(in crate::s3) fn check_children(parent: Node<'_, '_>, known: &[&str]) -> S3Result<()> {
     let mut elements = parent.children().filter(Node::is_element);
     if elements.all(|node| known.contains(&node.tag_name().name())) {
         return Ok(());
@@ -169,14 +169,17 @@ fn check_children(parent: Node<'_, '_>, known: &[&str]) -> S3Result<()> {
     malformed(format!("{} can only have {}", parent.tag_name().name(), known.join(", ")))
 }
 
-fn children<'a, 'xml>(
+pub(in crate::s3) fn children<'a, 'xml>(
     parent: Node<'a, 'xml>,
     name: &'static str,
 ) -> impl Iterator<Item = Node<'a, 'xml>> {
     parent.children().filter(move |node| node.has_tag_name(name))
 }
 
-fn child<'a, 'xml>(parent: Node<'a, 'xml>, name: &'static str) -> S3Result<Option<Node<'a, 'xml>>> {
+pub(in crate::s3) fn child<'a, 'xml>(
+    parent: Node<'a, 'xml>,
+    name: &'static str,
+) -> S3Result<Option<Node<'a, 'xml>>> {
     let mut found = children(parent, name);
     match (found.next(), found.next()) {
         (first, None) => Ok(first),
@@ -185,7 +188,7 @@ fn child<'a, 'xml>(parent: Node<'a, 'xml>, name: &'static str) -> S3Result<Optio
 }
 
 /// Returns the exact text of a child. Comments cut it into several nodes.
-fn text(parent: Node<'_, '_>, name: &'static str) -> S3Result<Option<String>> {
+pub(in crate::s3) fn text(parent: Node<'_, '_>, name: &'static str) -> S3Result<Option<String>> {
     let Some(node) = child(parent, name)? else { return Ok(None) };
     if node.first_element_child().is_some() {
         return malformed(format!("{name} can only have text"));
@@ -195,7 +198,7 @@ fn text(parent: Node<'_, '_>, name: &'static str) -> S3Result<Option<String>> {
 }
 
 /// Converts the text of a child, without the white space around it.
-fn value<T>(
+pub(in crate::s3) fn value<T>(
     parent: Node<'_, '_>,
     name: &'static str,
     convert: impl FnOnce(&str) -> Option<T>,
@@ -206,7 +209,10 @@ fn value<T>(
     }
 }
 
-fn number<T: FromStr>(parent: Node<'_, '_>, name: &'static str) -> S3Result<Option<T>> {
+pub(in crate::s3) fn number<T: FromStr>(
+    parent: Node<'_, '_>,
+    name: &'static str,
+) -> S3Result<Option<T>> {
     value(parent, name, |text| text.parse().ok())
 }
 

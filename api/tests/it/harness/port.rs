@@ -28,6 +28,7 @@ pub(crate) struct FakePort {
     pub(crate) status: Option<ClusterStatus>,
     /// The assets of each peer, by path. Peers fail to make thumbnails.
     pub(crate) peers: Mutex<BTreeMap<NodeId, BTreeMap<String, Bytes>>>,
+    pub(crate) disk_key: Option<skep_cipher::DiskKey>,
     pub(crate) protocols: ProtocolMeters,
     pub(crate) outages: OutsideOutages,
     /// The sizes of the files that have been converted, in order.
@@ -75,6 +76,10 @@ impl NodePort for FakePort {
         _mode: skep_api::ports::ActionMode,
     ) -> BoxFuture<'a, Result<PreparedAction, Failure>> {
         Box::pin(async { Err(Failure::new(ErrorCode::Conflict, "the test node has no hardware")) })
+    }
+
+    fn disk_key(&self) -> Option<skep_cipher::DiskKey> {
+        self.disk_key.clone()
     }
 
     fn sealing_key(&self) -> zeroize::Zeroizing<[u8; 32]> {

@@ -37,7 +37,9 @@ async fn a_header_or_parameter_is_never_acknowledged_without_its_effect() {
         ("PUT", "?X-Amz-Meta-Snowball-Auto-Extract=true", "NotImplemented"),
         ("PUT", "?X-Amz-Server-Side-Encryption=AES256", "NotImplemented"),
         ("PUT", "?append=true&position=5", "NotImplemented"),
-        ("PUT", "?retention=1", "NotImplemented"),
+        ("PUT", "?renameObject=1", "NotImplemented"),
+        ("PUT", "?download", "NotImplemented"),
+        ("DELETE", "?tagging&retention", "NotImplemented"),
         ("DELETE", "?legal-hold=true", "NotImplemented"),
         ("PUT", "?versionId=07070707-0707-0707-0707-070707070707", "InvalidArgument"),
     ] {
@@ -46,6 +48,11 @@ async fn a_header_or_parameter_is_never_acknowledged_without_its_effect() {
     assert_eq!(office.s3(ana, "GET", "common-files/a?policy=any", "").await.text(), "first");
     let plain = Some(("x-amz-meta-snowball-auto-extract", "false"));
     assert_eq!(send("PUT", "", plain).await.status, 200);
+    for (class, status) in [("REDUCED_REDUNDANCY", 200), ("GLACIER", 400)] {
+        assert_eq!(send("PUT", "", Some(("x-amz-storage-class", class))).await.status, status);
+    }
+    let read = send("GET", "?download&1700000000&versionId=&partNumber=", None).await;
+    assert_eq!(read.text(), "second");
     office.node.stop().await;
 }
 
@@ -60,5 +67,34 @@ async fn a_bucket_is_not_created_without_its_tags_or_its_kind() {
         let body = format!("<CreateBucketConfiguration>{inside}</CreateBucketConfiguration>");
         assert_eq!(office.s3(&office.admin, "PUT", "", &body).await.status, status, "{inside}");
     }
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn asking_for_what_is_already_so_succeeds() {
+    let office = Office::with(&[]).await;
+    let block = |value: &str| {
+        let root = "PublicAccessBlockConfiguration";
+        format!("<{root}><BlockPublicPolicy>{value}</BlockPublicPolicy></{root}>")
+    };
+    let script = format!(
+        "DELETE ?policy 204
+         DELETE ?lifecycle 204
+         DELETE ?encryption 204
+         DELETE ?tagging 204
+         DELETE ?unknown 501
+         PUT ?notification <NotificationConfiguration/> 200
+         PUT ?website <NotificationConfiguration/> 501
+         PUT ?logging <BucketLoggingStatus><LoggingEnabled/></BucketLoggingStatus> 501
+         PUT ?tagging <Tagging><TagSet/></Tagging> 200
+         PUT ?tagging <Tagging><TagSet><Tag/></TagSet></Tagging> 501
+         PUT ?publicAccessBlock {} 200
+         PUT ?publicAccessBlock {} 501
+         GET ?encryption 404
+         PUT ?encryption 501",
+        block("false"),
+        block("true")
+    );
+    office.expect_s3(&office.ana, &script).await;
     office.node.stop().await;
 }

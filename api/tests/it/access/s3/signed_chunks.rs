@@ -22,17 +22,21 @@ enum Ending {
     Trailer,
 }
 
-struct Signer {
+pub(super) struct Signer {
     key: hmac::Key,
-    time: String,
-    scope: String,
+    pub(super) time: String,
+    pub(super) scope: String,
 }
 
 impl Signer {
     fn new(pair: &Value) -> Self {
+        Self::at(pair, OffsetDateTime::now_utc(), "any")
+    }
+
+    pub(super) fn at(pair: &Value, time: OffsetDateTime, region: &str) -> Self {
         let form = format_description!("[year][month][day]T[hour][minute][second]Z");
-        let time = OffsetDateTime::now_utc().format(form).expect("the time has all parts");
-        let scope = format!("{}/any/s3/aws4_request", &time[..8]);
+        let time = time.format(form).expect("the time has all parts");
+        let scope = format!("{}/{region}/s3/aws4_request", &time[..8]);
         let secret = format!("AWS4{}", text_of(&pair["SecretKey"]));
         let mut key = hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes());
         for part in scope.split('/') {
@@ -41,7 +45,7 @@ impl Signer {
         Self { key, time, scope }
     }
 
-    fn sign(&self, kind: &str, lines: &[&str]) -> String {
+    pub(super) fn sign(&self, kind: &str, lines: &[&str]) -> String {
         let Self { key, time, scope } = self;
         let text = format!("AWS4-HMAC-SHA256{kind}\n{time}\n{scope}\n{}", lines.join("\n"));
         hex(hmac::sign(key, text.as_bytes()).as_ref())
@@ -67,7 +71,7 @@ fn hex(bytes: &[u8]) -> String {
     hex_simd::encode_to_string(bytes, hex_simd::AsciiCase::Lower)
 }
 
-fn hash(text: &str) -> String {
+pub(super) fn hash(text: &str) -> String {
     hex(digest(&SHA256, text.as_bytes()).as_ref())
 }
 

@@ -163,7 +163,7 @@ async fn an_answer_that_repeats_the_request_is_well_formed() {
         ("?prefix=%00&delimiter=%01&marker=%EF%BF%BE", "Prefix"),
         ("?uploads&upload-id-marker=%1B&encoding-type=url", "UploadIdMarker"),
         ("common-files/%EF%BF%BF", "Message"),
-        ("?%EF%BF%BF", "Message"),
+        ("common-files/a?versionId=%EF%BF%BF", "Message"),
     ] {
         let answer = office.s3(&office.ana, "GET", path, "").await;
         assert_eq!(texts_of(&answer, element).len(), 1, "{path}");
