@@ -6,6 +6,7 @@ mod encrypted;
 mod faults;
 mod faulty_bucket;
 mod format;
+mod locked;
 mod markers;
 mod memory;
 mod mistakes;

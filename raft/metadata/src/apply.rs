@@ -15,6 +15,7 @@
 
 mod audit;
 mod audit_pace;
+mod audited_hold;
 mod audited_object;
 mod audited_settings;
 mod entry_shares;

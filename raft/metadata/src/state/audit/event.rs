@@ -20,7 +20,7 @@ pub fn message_id(record: &AuditRecord) -> Option<u32> {
         "read" => 12,
         "list" => 13,
         "move" | "restore" | "set-metadata" | "set-times" | "use-version" | "describe-version"
-        | "delete-version" | "lock" | "unlock" => 14,
+        | "delete-version" | "set-hold" | "lock" | "unlock" => 14,
         "delete" => 15,
         "put-workspace" => created_or_changed(16, 17),
         "delete-workspace" => 18,
