@@ -325,6 +325,8 @@ pub struct Failure {
     pub(crate) item: Option<Box<RefusedItem>>,
     /// The number of the request's items that had been carried out before this one failed.
     pub(crate) items_done: u32,
+    /// The id of the delete marker that was found instead of a version, or 0.
+    pub(crate) marker: u64,
 }
 
 /// The item of a refused request, for the audit log.
@@ -360,6 +362,7 @@ impl Failure {
             closed: None,
             item: None,
             items_done: 0,
+            marker: 0,
         }
     }
 

@@ -5,7 +5,7 @@
 
 use http::HeaderMap;
 use s3s::S3ErrorCode as Code;
-use skep_metadata::wire::meta::v1::Precondition;
+use skep_metadata::wire::meta::v1::{CurrentRecord, Precondition};
 use skep_placement::ids::VersionId;
 
 use super::call::{header, number, set_header};
@@ -42,7 +42,7 @@ pub(super) fn of_read(
 }
 
 /// The state that an object must have for a change.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, PartialEq)]
 pub(super) struct ExpectedObject<'a> {
     pub(super) etags: Option<&'a str>,
     pub(super) etags_not: Option<&'a str>,
@@ -60,6 +60,39 @@ impl<'a> ExpectedObject<'a> {
             size: number("x-amz-if-match-size", sent("x-amz-if-match-size"))?,
             modified_seconds: modified.map(|date| http_date::parse(date).unwrap_or(u64::MAX)),
         })
+    }
+
+    /// Like [`Self::check`], for a deletion. A version that a versioned bucket knows by its id
+    /// never changes, so its deletion needs no condition.
+    pub(super) async fn check_version(
+        &self,
+        caller: &Caller,
+        object: &ObjectPath,
+        version: Option<VersionId>,
+    ) -> S3Result<Option<Precondition>> {
+        if version.is_some()
+            && *self != Self::default()
+            && let Some(found) = Box::pin(objects::versioned::find(caller, object, version)).await?
+        {
+            found.record.iter().try_for_each(|record| self.compare(record))?;
+            return Ok(None);
+        }
+        self.check(caller, object).await
+    }
+
+    fn compare(&self, current: &CurrentRecord) -> S3Result<()> {
+        let etag = etag_of(current);
+        let lists = |tags: &str| {
+            tags == "*" || tags.split(',').any(|it| it.trim_matches([' ', '"']) == etag)
+        };
+        if !self.etags.is_none_or(lists)
+            || self.etags_not.is_some_and(lists)
+            || self.size.is_some_and(|size| size != current.size)
+            || self.modified_seconds.is_some_and(|time| time != seconds(current.mtime))
+        {
+            return failed(&etag);
+        }
+        Ok(())
     }
 
     /// Compares the object as it is now, and returns the condition for the commit.
@@ -80,17 +113,7 @@ impl<'a> ExpectedObject<'a> {
             }
             return Ok(Some(absent));
         };
-        let etag = etag_of(&current);
-        let lists = |tags: &str| {
-            tags == "*" || tags.split(',').any(|it| it.trim_matches([' ', '"']) == etag)
-        };
-        if !self.etags.is_none_or(lists)
-            || self.etags_not.is_some_and(lists)
-            || self.size.is_some_and(|size| size != current.size)
-            || self.modified_seconds.is_some_and(|time| time != seconds(current.mtime))
-        {
-            return failed(&etag);
-        }
+        self.compare(&current)?;
         let version = VersionId::try_from(current.version.as_ref()).ok();
         let others = self.etags_not.is_some() || self.size.or(self.modified_seconds).is_some();
         let pinned = version.filter(|_| self.etags != Some("*") || others);

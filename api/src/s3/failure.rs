@@ -1,14 +1,17 @@
 //! S3's errors, and their mapping from Skep's.
 
 use axum::response::{IntoResponse, Response};
-use http::StatusCode;
-use http::header::RETRY_AFTER;
+use http::header::{ALLOW, LAST_MODIFIED, RETRY_AFTER};
+use http::{HeaderMap, StatusCode};
 use s3s::S3ErrorCode as Code;
 
 use super::buckets::REGION;
-use super::xml;
+use super::call::set_header;
+use super::{version_id, xml};
 use crate::app::refusals::Refused;
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::http_date;
+use crate::exchange::wire::seconds;
 
 pub(super) type S3Result<T = Response> = Result<T, S3Failure>;
 
@@ -78,13 +81,30 @@ impl S3Failure {
         if let Some(seconds) = self.cause.retry_after_seconds() {
             response.headers_mut().insert(RETRY_AFTER, seconds.into());
         }
+        if self.cause.marker != 0 {
+            self.describe_marker(response.headers_mut());
+        }
         response.extensions_mut().insert(Refused(*self.cause));
         response
+    }
+
+    fn describe_marker(&self, headers: &mut HeaderMap) {
+        set_header(headers, version_id::MARKER_HEADER, "true");
+        set_header(headers, version_id::HEADER, &version_id::shown(self.cause.marker));
+        if self.code == Code::MethodNotAllowed {
+            set_header(headers, ALLOW, "DELETE");
+            let written = http_date::format(seconds(self.cause.marker));
+            set_header(headers, LAST_MODIFIED, written.as_deref().unwrap_or_default());
+        }
     }
 }
 
 impl From<Failure> for S3Failure {
     fn from(cause: Failure) -> Self {
+        if cause.marker != 0 && cause.code == ErrorCode::VersionNotFound {
+            let cause = Failure { detail: "this version is a delete marker".to_owned(), ..cause };
+            return Self { code: Code::MethodNotAllowed, cause: Box::new(cause) };
+        }
         Self { code: code_of(cause.code), cause: Box::new(cause) }
     }
 }

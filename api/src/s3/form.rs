@@ -129,8 +129,9 @@ async fn headers_of(fields: &FormFields, unsigned: &HeaderMap) -> S3Result<Heade
     for (field, value) in &fields.0 {
         let is_set = !value.is_empty() || field.starts_with("x-amz-meta-");
         let Some(name) = header_for(field).filter(|_| is_set) else { continue };
-        let (Ok(name), Ok(value)) = (HeaderName::try_from(name), HeaderValue::try_from(value))
-        else {
+        // The conversion from text would refuse any file name that is not ASCII.
+        let value = HeaderValue::from_bytes(value.as_bytes());
+        let (Ok(name), Ok(value)) = (HeaderName::try_from(name), value) else {
             return refuse(Code::InvalidArgument, format!("no header can hold the field {field}"));
         };
         headers.insert(name, value);

@@ -14,7 +14,7 @@ use super::call::{Call, number, set_header};
 use super::checksum::{ObjectChecksum, with_checksum};
 use super::failure::{S3Failure, S3Result, refuse};
 use super::object::StoredObject;
-use super::{conditions, multipart, properties, xml};
+use super::{conditions, lifecycle, multipart, object_lock, properties, xml};
 use crate::exchange::conditions::{ReadDecision, if_range_matches};
 use crate::exchange::download::{DOWNLOAD_HEADERS_USUAL, response_of};
 use crate::exchange::http_date;
@@ -33,6 +33,7 @@ pub(super) async fn object(call: &Call) -> S3Result {
         ReadDecision::NotModified => return Ok(not_modified(headers, call, &object)),
         ReadDecision::Failed => return conditions::failed(&object.etag),
     }
+    object_lock::add_to(&mut headers, call, &object).await?;
     let range =
         parse_range(&call.headers).filter(|_| if_range_matches(&call.headers, object.validators()));
     let selected = match (call.parameters.get("partNumber"), range) {
@@ -83,7 +84,7 @@ fn beyond_end(call: &Call, size: u64) -> Response {
 }
 
 fn version_headers(call: &Call, object: &StoredObject) -> HeaderMap {
-    let mut headers = call.version_header();
+    let mut headers = call.version_header(object.id);
     headers.reserve(DOWNLOAD_HEADERS_USUAL);
     if let Some(date) = http_date::format(seconds(object.mtime)) {
         set_header(&mut headers, LAST_MODIFIED, &date);
@@ -93,6 +94,9 @@ fn version_headers(call: &Call, object: &StoredObject) -> HeaderMap {
 
 fn add_content_headers(headers: &mut HeaderMap, call: &Call, object: &StoredObject) {
     properties::add_to(headers, &object.properties);
+    if let Some(file) = &object.file {
+        lifecycle::announce(headers, &file.entry);
+    }
     for (name, value) in &call.parameters.0 {
         let name = name.strip_prefix("response-").unwrap_or_default();
         if properties::CONTENT_HEADERS.contains(&name) {

@@ -13,7 +13,7 @@ use super::body::{Payload, RequestBody};
 use super::call::{Call, set_header};
 use super::checksum::{Algorithm, hex, kind_name, with_checksum};
 use super::failure::{S3Failure, S3Result, refuse};
-use super::{copy, properties, put, xml};
+use super::{copy, lifecycle, object_lock, properties, put, xml};
 use crate::auth::rights::WriteContent;
 use crate::error_code::ErrorCode;
 use crate::service::content::multipart::{
@@ -35,6 +35,7 @@ pub(super) async fn create(call: &Call) -> S3Result {
     // The id begins with the time, because a key's uploads are listed by age and continued by id.
     let mut id = caller.service().draw_id();
     id[..6].copy_from_slice(&(caller.service().now_micros() / 1_000).to_be_bytes()[2..]);
+    headers.extend(lifecycle::abort_headers(call, caller.service().now_micros()).await);
     multipart::open(caller, MultipartId::Drawn(id), &object.path, options).await?;
     let created = CreateMultipartUploadOutput {
         bucket: Some(call.address.bucket.clone()),
@@ -53,8 +54,10 @@ fn options_of(call: &Call) -> S3Result<MultipartOptions> {
         (Some(algorithm), None | Some("COMPOSITE")) if algorithm != Algorithm::Crc64Nvme => true,
         _ => return refuse(Code::InvalidRequest, "the checksum's type does not fit its algorithm"),
     };
+    let mut properties = properties::sent_in(&call.headers)?;
+    properties.hold = object_lock::of_write(call)?;
     Ok(MultipartOptions {
-        properties: Some(properties::sent_in(&call.headers)?),
+        properties: Some(properties),
         checksum_algorithm: algorithm.map_or("", Algorithm::name).to_owned(),
         is_composite,
     })
@@ -74,6 +77,7 @@ pub(super) async fn put_part(call: &Call, body: &mut RequestBody) -> S3Result {
 pub(super) async fn copy_part(call: &Call) -> S3Result {
     let (number, upload) = (part_number(call)?, find(call).await?);
     let source = copy::open_source(call).await?;
+    let headers = copy::source_header(call, &source);
     let (offset, length) = copied_range(call.header("x-amz-copy-source-range"), source.size())?;
     let payload = Payload::new(source.read(&call.caller, offset, length).await?, Some(length));
     let payload = algorithm_of(&upload).into_iter().fold(payload, Payload::computing);
@@ -84,7 +88,7 @@ pub(super) async fn copy_part(call: &Call) -> S3Result {
         ..CopyPartResult::default()
     };
     let body = xml::response(&with_checksum!(result, &part.checksum));
-    Ok((copy::source_header(call), body).into_response())
+    Ok((headers, body).into_response())
 }
 
 /// Returns the offset and the length that `bytes=first-last` names.

@@ -1,13 +1,12 @@
 //! Presents a file's version or a folder as an object.
 
 use futures_util::stream;
-use s3s::S3ErrorCode as Code;
 use skep_metadata::wire::meta::v1::{CurrentRecord, PartRecord, VersionProperties, VersionRecord};
 
 use super::Address;
 use super::call::Call;
 use super::checksum::{hex, md5};
-use super::failure::{S3Failure, S3Result, refuse};
+use super::failure::{S3Failure, S3Result};
 use crate::app::Caller;
 use crate::auth::rights::ReadContent;
 use crate::exchange::conditions::Validators;
@@ -23,6 +22,8 @@ pub(super) struct StoredObject {
     /// The open version, or `None` for the key of a folder.
     pub(super) file: Option<Box<OpenFile>>,
     pub(super) etag: String,
+    /// The id of the version, if the bucket is versioned.
+    pub(super) id: Option<u64>,
     /// The modification time in microseconds.
     pub(super) mtime: u64,
     /// The properties, which always have a content type.
@@ -50,13 +51,12 @@ impl StoredObject {
             let kind = media_type(&file.version.media_type, &address.key);
             let properties = file.version.properties.clone().unwrap_or_default();
             let (etag, mtime) = (etag_of(&record_of(&file.version)), file.mtime());
-            (Self { file: Some(file), etag, mtime, properties }, kind)
-        } else if request.version.is_none() {
-            let (folder, properties) = Box::pin(objects::folder(caller, &object)).await?;
-            let (etag, kind) = (etag_of(&folder), "application/x-directory".to_owned());
-            (Self { file: None, etag, mtime: folder.mtime, properties }, kind)
+            (Self { id: file.object_id(), file: Some(file), etag, mtime, properties }, kind)
         } else {
-            return refuse(Code::NoSuchVersion, "a folder has no versions");
+            let objects::FolderKey { record: folder, properties, id } =
+                Box::pin(objects::folder(caller, &object, request.version)).await?;
+            let (etag, kind) = (etag_of(&folder), "application/x-directory".to_owned());
+            (Self { file: None, id, etag, mtime: folder.mtime, properties }, kind)
         };
         found.properties.headers.entry("content-type".to_owned()).or_insert(kind);
         Ok(found)

@@ -11,7 +11,7 @@ use super::{Address, copy};
 /// The parameters that select an operation even if they have a value.
 const SUBRESOURCES: [&str; 8] =
     ["acl", "attributes", "delete", "location", "tagging", "uploadId", "uploads", "versions"];
-/// The parameters that select a change even if they have a value, but a read only if they have none.
+/// The parameters that always select a change, but a read only if they have no value.
 const CHANGES: [&str; 14] = [
     "append",
     "cors",

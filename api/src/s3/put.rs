@@ -14,7 +14,8 @@ use super::call::{Call, set_header};
 use super::checksum::{ObjectChecksum, hex, md5};
 use super::conditions::ExpectedObject;
 use super::failure::{S3Failure, S3Result, refuse};
-use super::properties;
+use super::version_id;
+use super::{lifecycle, object_lock, properties};
 use crate::auth::rights::{Authorized, WriteContent};
 use crate::error_code::Failure;
 use crate::service::content::PutRequest;
@@ -30,7 +31,9 @@ pub(super) async fn object(call: &Call, body: &mut RequestBody) -> S3Result {
     let payload = body.open(call).await?;
     let checksum = Arc::clone(&payload.extras.checksum);
     let entry = write.store(call, payload).await?;
-    Ok(stored(&entry.md5, checksum.get().map_or("", String::as_str)))
+    let mut response = stored(&entry.md5, checksum.get().map_or("", String::as_str));
+    lifecycle::announce(response.headers_mut(), &entry);
+    Ok((version_id::of_write(entry.object_id), response).into_response())
 }
 
 /// Builds the response for a stored object or part.
@@ -52,10 +55,13 @@ pub(super) struct ObjectWrite {
 }
 
 impl ObjectWrite {
-    pub(super) async fn prepare(call: &Call, properties: VersionProperties) -> S3Result<Self> {
+    pub(super) async fn prepare(call: &Call, mut properties: VersionProperties) -> S3Result<Self> {
         let (caller, object) = (call.caller.continued(), call.address.target(&call.caller)?);
         let proof = caller.at::<WriteContent>(&object.path).map_err(S3Failure::of_write)?;
         let condition = ExpectedObject::of(&call.headers)?.check(&caller, &object).await?;
+        if properties.hold.is_none() {
+            properties.hold = object_lock::of_write(call)?;
+        }
         let media_type = properties::media_type(&properties);
         let request =
             PutRequest { media_type, condition, recursive: true, ..PutRequest::default() };

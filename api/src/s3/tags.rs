@@ -17,24 +17,25 @@ use crate::limits::{S3_TAG_KEY_CHARACTERS, S3_TAG_VALUE_CHARACTERS, S3_TAGS};
 use crate::service::objects;
 
 pub(super) async fn get(call: &Call) -> S3Result {
-    let tags = StoredObject::of(call).await?.properties.tags.into_iter();
+    let object = StoredObject::of(call).await?;
+    let tags = object.properties.tags.into_iter();
     let tag_set = tags.map(|(key, value)| Tag { key: Some(key), value: Some(value) }).collect();
     let body = xml::response(&GetObjectTaggingOutput { tag_set, version_id: None });
-    Ok((call.version_header(), body).into_response())
+    Ok((call.version_header(object.id), body).into_response())
 }
 
 pub(super) async fn put(call: &Call, body: &mut RequestBody) -> S3Result {
     let SentTags(sent) = request::parse(body.read(call).await?).await?;
-    replace(call, checked(sent)?).await?;
-    Ok(call.version_header().into_response())
+    let id = replace(call, checked(sent)?).await?;
+    Ok(call.version_header(id).into_response())
 }
 
 pub(super) async fn delete(call: &Call) -> S3Result {
-    replace(call, BTreeMap::new()).await?;
-    Ok((StatusCode::NO_CONTENT, call.version_header()).into_response())
+    let id = replace(call, BTreeMap::new()).await?;
+    Ok((StatusCode::NO_CONTENT, call.version_header(id)).into_response())
 }
 
-async fn replace(call: &Call, tags: BTreeMap<String, String>) -> S3Result<()> {
+async fn replace(call: &Call, tags: BTreeMap<String, String>) -> S3Result<Option<u64>> {
     let (caller, object) = (call.caller.continued(), call.address.source(&call.caller)?);
     objects::set_tags(&caller, &object, call.version()?, tags).await.map_err(S3Failure::of_lookup)
 }

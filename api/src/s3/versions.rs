@@ -1,20 +1,24 @@
-//! `ListObjectVersions`. The current version is called `null`, and there are no delete markers.
+//! `ListObjectVersions`. Where a bucket is not versioned, a file's current version is called
+//! `null`, and its older ones follow under their own ids.
 
 use s3s::S3ErrorCode as Code;
 use s3s::dto::{
-    ChecksumAlgorithm, ChecksumType, ETag, ListObjectVersionsOutput, ObjectVersion,
+    ChecksumAlgorithm, ChecksumType, DeleteMarkerEntry, ETag, ObjectVersion,
     ObjectVersionStorageClass,
 };
-use skep_metadata::wire::meta::v1::{CurrentRecord, ListedKey};
+use s3s::xml::{SerResult, Serializer};
+use skep_metadata::level::Level;
+use skep_metadata::state::object_id;
+use skep_metadata::wire::meta::v1::{KeyPage, KeysQuery, ListedKey};
 use skep_placement::ids::VersionId;
 
-use super::call::{self, Call};
+use super::call::Call;
 use super::checksum::ObjectChecksum;
 use super::failure::{S3Failure, S3Result, refuse};
 use super::list::{ListOptions, sent_key};
 use super::object::{etag_of, record_of};
-use super::xml;
-use crate::service::objects;
+use super::{version_id, xml};
+use crate::service::objects::{self, versioned};
 
 pub(super) async fn list(call: &Call) -> S3Result {
     let options = ListOptions::of(call, "max-keys")?;
@@ -23,61 +27,121 @@ pub(super) async fn list(call: &Call) -> S3Result {
     if key.is_empty() && !version.is_empty() {
         return refuse(Code::InvalidArgument, "version-id-marker needs key-marker");
     }
-    let (mut found, limit) = (Vec::new(), options.limit());
-    if !version.is_empty() && key.starts_with(&*options.prefix) {
-        found = older(call, key, call::version(Some(version))?).await?;
-    }
-    let page = options.page(call, key).await?;
-    for listed in page.keys {
-        let has_older = listed.current.as_ref().is_some_and(|it| it.version_number > 1);
-        let key = listed.key.clone();
-        found.push(listed);
-        if has_older && found.len() <= limit {
-            found.extend(older(call, &key, None).await?);
-        }
-    }
-    let more = page.more || found.len() > limit;
-    found.truncate(limit);
-    let last = found.last().filter(|_| more);
-    Ok(xml::response(&ListObjectVersionsOutput {
-        name: Some(call.address.bucket.clone()),
-        prefix: Some(options.shown(&options.prefix)),
-        delimiter: options.shown_if_any(options.delimiter),
-        key_marker: Some(options.shown(key)),
-        version_id_marker: Some(version.to_owned()),
-        max_keys: options.asked.try_into().ok(),
-        is_truncated: Some(last.is_some()),
-        next_key_marker: last.map(|last| options.shown(&last.key)),
-        next_version_id_marker: last.and_then(|last| last.current.as_ref()).map(id_of),
-        versions: Some(found.iter().filter_map(|it| shown(call, &options, it)).collect()),
-        common_prefixes: Some(options.common_prefixes(&found)),
-        encoding_type: options.encoding,
-        ..ListObjectVersionsOutput::default()
+    let page = page(call, &options, key, Some(version).filter(|it| !it.is_empty())).await?;
+    let last = page.keys.last().filter(|_| page.more);
+    let head = [
+        ("Name", Some(call.address.bucket.clone())),
+        ("Prefix", Some(options.shown(&options.prefix))),
+        ("KeyMarker", Some(options.shown(key))),
+        ("VersionIdMarker", Some(version.to_owned())),
+        ("NextKeyMarker", last.map(|last| options.shown(&last.key))),
+        ("NextVersionIdMarker", last.and_then(id_of)),
+        ("MaxKeys", Some(options.asked.to_string())),
+        ("Delimiter", options.shown_if_any(options.delimiter)),
+        ("EncodingType", options.encoding.as_ref().map(|it| it.as_str().to_owned())),
+        ("IsTruncated", Some(last.is_some().to_string())),
+    ];
+    // `s3s` would write all markers before all versions, but `mc` relies on their common order.
+    Ok(xml::written(|out| {
+        out.element_with_ns("ListVersionsResult", xml::NAMESPACE, |out| {
+            for (name, value) in &head {
+                value.iter().try_for_each(|value| out.content(name, value))?;
+            }
+            page.keys.iter().try_for_each(|listed| write(out, call, &options, listed))?;
+            let prefixes = options.common_prefixes(&page.keys);
+            prefixes.iter().try_for_each(|prefix| out.content("CommonPrefixes", prefix))
+        })
     }))
 }
 
-/// Returns a key's versions before `after`, or before the current one. The key may be gone by now.
-async fn older(call: &Call, key: &str, after: Option<VersionId>) -> S3Result<Vec<ListedKey>> {
+/// Reads the page after a version of `key`, or after all of them.
+async fn page(
+    call: &Call,
+    options: &ListOptions<'_>,
+    key: &str,
+    version: Option<&str>,
+) -> S3Result<KeyPage> {
+    let limit = options.limit();
+    let after = version_id::parse(&call.caller, version)?;
+    let with_versions = call.caller.service().metadata().level() >= Level::THREE;
+    let after_id = after.and_then(|it| object_id::of_version(&it.0)).filter(|_| with_versions);
+    let after_id = after_id.unwrap_or(object_id::NULL);
+    let mut keys = Vec::new();
+    if version.is_some() && after_id == object_id::NULL && key.starts_with(&*options.prefix) {
+        keys = older(call, key, after, limit + 1).await?;
+    }
+    let start =
+        KeysQuery { after: key.to_owned(), after_id, with_versions, ..KeysQuery::default() };
+    let page = options.page_from(call, start).await?;
+    for listed in page.keys {
+        let has_older = listed.current.as_ref().is_some_and(|it| it.version_number > 1);
+        let key = (has_older && listed.object.is_none()).then(|| listed.key.clone());
+        keys.push(listed);
+        if let Some(key) = key.filter(|_| keys.len() <= limit) {
+            let room = limit + 1 - keys.len();
+            keys.extend(older(call, &key, None, room).await?);
+        }
+    }
+    let more = page.more || keys.len() > limit;
+    keys.truncate(limit);
+    Ok(KeyPage { keys, more })
+}
+
+/// Returns a file's versions before `after`, or before the current one. The key may be gone by now.
+async fn older(
+    call: &Call,
+    key: &str,
+    after: Option<VersionId>,
+    most: usize,
+) -> S3Result<Vec<ListedKey>> {
+    let caller = &call.caller;
     let reading = async {
-        let object = call.address.with_key(key).source(&call.caller)?;
-        objects::older_versions(&call.caller, &object, after).await.map_err(S3Failure::of_lookup)
+        let object = call.address.with_key(key).source(caller)?;
+        // In a versioned bucket, nothing is older than `null`.
+        if after.is_some() && versioned::find(caller, &object, after).await?.is_some() {
+            return Ok(Vec::new());
+        }
+        objects::older_versions(caller, &object, after, most).await.map_err(S3Failure::of_lookup)
     };
     let versions = match Box::pin(reading).await {
         Err(failure) if failure.code == Code::NoSuchKey => Vec::new(),
         result => result?,
     };
-    let records = versions.iter().map(record_of);
-    Ok(records.map(|it| ListedKey { key: key.to_owned(), current: Some(it) }).collect())
+    let records = versions.iter().map(record_of).map(Some);
+    Ok(records.map(|current| ListedKey { key: key.to_owned(), current, object: None }).collect())
 }
 
-/// Returns true for a record from the tree. One that was made from an old version has no entry.
-fn is_latest(record: &CurrentRecord) -> bool {
-    !record.entry.is_empty()
+fn is_latest(listed: &ListedKey) -> bool {
+    // A record that `older` has made has no entry.
+    let is_in_tree = listed.current.as_ref().is_some_and(|record| !record.entry.is_empty());
+    listed.object.map_or(is_in_tree, |object| object.is_latest)
 }
 
-fn id_of(record: &CurrentRecord) -> String {
-    let old = VersionId::try_from(record.version.as_ref()).ok().filter(|_| !is_latest(record));
-    old.map_or_else(|| "null".to_owned(), |id| id.to_string())
+/// Returns the id of a version or marker. A common prefix has none.
+fn id_of(listed: &ListedKey) -> Option<String> {
+    let old = VersionId::try_from(listed.current.as_ref()?.version.as_ref()).ok();
+    Some(match (listed.object, old.filter(|_| !is_latest(listed))) {
+        (Some(object), _) => version_id::shown(object.id),
+        (None, Some(old)) => old.to_string(),
+        (None, None) => version_id::NULL.to_owned(),
+    })
+}
+
+fn write(
+    out: &mut Serializer<&mut Vec<u8>>,
+    call: &Call,
+    options: &ListOptions<'_>,
+    listed: &ListedKey,
+) -> SerResult {
+    let Some(version) = shown(call, options, listed) else { return Ok(()) };
+    if !listed.object.is_some_and(|object| object.is_marker) {
+        return out.content("Version", &version);
+    }
+    let ObjectVersion { is_latest, key, last_modified, owner, version_id, .. } = version;
+    out.content(
+        "DeleteMarker",
+        &DeleteMarkerEntry { is_latest, key, last_modified, owner, version_id },
+    )
 }
 
 fn shown(call: &Call, options: &ListOptions<'_>, listed: &ListedKey) -> Option<ObjectVersion> {
@@ -88,8 +152,8 @@ fn shown(call: &Call, options: &ListOptions<'_>, listed: &ListedKey) -> Option<O
         checksum_algorithm: checksum
             .map(|it| vec![ChecksumAlgorithm::from_static(it.algorithm.name())]),
         key: Some(options.shown(&listed.key)),
-        version_id: Some(id_of(record)),
-        is_latest: Some(is_latest(record)),
+        version_id: id_of(listed),
+        is_latest: Some(is_latest(listed)),
         e_tag: Some(ETag::Strong(etag_of(record))),
         last_modified: Some(xml::date(record.mtime)),
         owner: Some(xml::owner(&call.caller)),

@@ -101,6 +101,9 @@ fn chunks(status: &Value) -> Option<u64> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_cluster_is_restored_from_its_disks_and_an_old_backup() {
+    if is_short_run("a_cluster_is_restored_from_its_disks_and_an_old_backup") {
+        return;
+    }
     let (mut cluster, mut oracle) = (ManualCluster::new(3).await, Oracle::default());
     add_node(&mut cluster).await;
     succeeds(&cluster, 0, "worker pause leaders").await;

@@ -23,6 +23,7 @@ mod delete_entry;
 mod described;
 mod desktop;
 mod device;
+mod expiry;
 mod flag_bins;
 mod folder;
 mod follow_move;
@@ -31,6 +32,7 @@ mod grant;
 mod group_limit;
 mod hand_over;
 mod history;
+mod hold;
 mod job;
 mod join_token;
 mod key;
@@ -47,6 +49,7 @@ mod namespace;
 mod node;
 mod note;
 mod note_index;
+mod object;
 mod old_grants;
 mod operator;
 mod organisation;
@@ -67,6 +70,7 @@ mod replacement;
 mod return_entry;
 mod rights_revision;
 mod role;
+mod root_rules;
 mod save;
 mod scan;
 mod scrub;
@@ -95,7 +99,7 @@ use crate::state::GroupKind;
 use crate::state::rejection::{Stop, invalid, refuse, required};
 use crate::state::topology;
 use crate::state::transaction::Transaction;
-use crate::state::{allowance, audit, closed_devices, idempotent, reach, root};
+use crate::state::{allowance, audit, closed_devices, idempotent, reach, root, versioned_guard};
 use crate::wire::meta::v1::command::What;
 use crate::wire::meta::v1::outcome::What as Outcome;
 use crate::wire::meta::v1::{
@@ -127,6 +131,7 @@ pub(crate) fn apply(transaction: &mut Transaction<'_>, command: &Command) -> Res
         rights_revision::advance(transaction, command.rights_revision)?;
     }
     let before = lost_rights::before(transaction, what)?;
+    let last_sub = transaction.last_sub();
     let done = match what {
         What::OpenSession(open) => return session::open(transaction, open),
         What::CloseSessions(close) => return session::close(transaction, close),
@@ -149,6 +154,7 @@ pub(crate) fn apply(transaction: &mut Transaction<'_>, command: &Command) -> Res
         }
     }?;
     freeze::check(transaction, command)?;
+    versioned_guard::check_feed(transaction, last_sub)?;
     rights_revision::check_rate(transaction)?;
     lost_rights::record(transaction, before)?;
     Ok(Outcome::Done(reach::hide_totals(transaction, done)))
@@ -159,6 +165,12 @@ fn tree(transaction: &mut Transaction<'_>, command: &TreeCommand) -> Result<Done
     match command.what.as_ref().ok_or_else(empty)? {
         What::CreateFolder(command) => folder::create(transaction, command),
         What::OpenHidden(command) => folder::open_hidden(transaction, command),
+        What::PutFile(command) if command.implicit_parents => {
+            let hold = command.properties.as_ref().and_then(|it| it.hold.as_deref());
+            object::write(transaction, command.path.as_ref(), false, hold, |it| {
+                put_file::put(it, command)
+            })
+        }
         What::PutFile(command) => put_file::put(transaction, command),
         What::Key(command) => key::apply(transaction, command),
         What::MoveEntry(command) => move_entry::apply(transaction, command),

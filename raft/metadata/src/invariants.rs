@@ -4,6 +4,7 @@
 mod contents;
 mod moves;
 mod multipart;
+mod objects;
 mod people;
 mod rights;
 mod shares;

@@ -12,6 +12,7 @@
 mod abandoned;
 mod answer;
 mod audit;
+mod bucket;
 mod by_id;
 mod change;
 mod charged;
@@ -34,6 +35,7 @@ mod grant;
 mod group;
 mod hidden;
 mod history;
+mod hold;
 mod idempotent;
 mod inline;
 mod job;
@@ -90,6 +92,7 @@ use crate::store::{Family, StateError};
 pub use abandoned::AbandonedKey;
 pub use answer::AnswerKey;
 pub use audit::AuditKey;
+pub use bucket::{FormerRowsKey, KeptKey, RootRulesKey};
 pub use by_id::ByIdKey;
 pub use change::ChangeKey;
 pub use charged::ChargedBytesKey;
@@ -115,6 +118,7 @@ pub use grant::{GrantByWorkspaceKey, GrantKey};
 pub use group::GroupKey;
 pub use hidden::{HiddenExpiryKey, HiddenKey};
 pub use history::HistoryKey;
+pub use hold::HoldKey;
 pub use idempotent::{IdempotentExpiryKey, IdempotentKey};
 pub use inline::inline;
 pub use job::{JobByStateKey, JobKey};
@@ -319,6 +323,10 @@ pub(crate) enum LaterKind {
     Hidden = 225,
     HiddenExpiry = 226,
     Abandoned = 227,
+    RootRules = 244,
+    Kept = 245,
+    FormerRows = 246,
+    Hold = 247,
 }
 
 /// A typed key, which defines its encoding, its column family and the type of its value.

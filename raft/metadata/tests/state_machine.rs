@@ -24,6 +24,8 @@ mod collection;
 mod desktops;
 #[path = "state_machine/entry_limit.rs"]
 mod entry_limit;
+#[path = "state_machine/expiry.rs"]
+mod expiry;
 #[path = "state_machine/fairness.rs"]
 mod fairness;
 #[path = "state_machine/feed.rs"]
@@ -36,6 +38,8 @@ mod gate;
 mod group;
 #[path = "state_machine/hidden_versions.rs"]
 mod hidden_versions;
+#[path = "state_machine/holds.rs"]
+mod holds;
 #[path = "state_machine/identities.rs"]
 mod identities;
 #[path = "state_machine/identity.rs"]
@@ -140,3 +144,5 @@ mod system_script;
 mod tree_model;
 #[path = "state_machine/upkeep.rs"]
 mod upkeep;
+#[path = "state_machine/versioning.rs"]
+mod versioning;

@@ -79,8 +79,8 @@ impl FormPolicy {
             "eq" => FieldTest::Equals,
             "starts-with" => FieldTest::StartsWith,
             "content-length-range" => {
-                let least: u64 = text_of(first)?.parse().ok()?;
-                let most: u64 = text_of(second)?.parse().ok()?;
+                let least = length_of(first)?;
+                let most = length_of(second)?;
                 self.lengths = least.max(*self.lengths.start())..=most.min(*self.lengths.end());
                 return (least <= most).then_some(());
             }
@@ -143,6 +143,13 @@ fn text_of(value: &Value) -> Option<String> {
         Value::Number(number) => Some(number.to_string()),
         _ => None,
     }
+}
+
+/// Drops a fraction, as MinIO does, because applications compute limits such as `1.5 * 1024`.
+fn length_of(value: &Value) -> Option<u64> {
+    let text = text_of(value)?;
+    let (whole, fraction) = text.split_once('.').unwrap_or((text.as_str(), ""));
+    whole.parse().ok().filter(|_| fraction.bytes().all(|byte| byte.is_ascii_digit()))
 }
 
 /// Rewrites what Amazon allows beyond JSON: the escapes `\$` and `\v`, and trailing commas.

@@ -2,7 +2,7 @@
 //!
 //! The new version gets the upload's id. A repeated request finds it by that id, and succeeds.
 
-use axum::response::Response;
+use axum::response::{IntoResponse, Response};
 use s3s::S3ErrorCode as Code;
 use s3s::dto::{ChecksumType, CompleteMultipartUploadOutput, CompletedPart, ETag};
 use skep_metadata::wire::meta::v1::VersionProperties;
@@ -16,8 +16,10 @@ use crate::s3::body::RequestBody;
 use crate::s3::call::{Call, number};
 use crate::s3::checksum::{Algorithm, ObjectChecksum, hex, kind_name, md5, with_checksum};
 use crate::s3::failure::{S3Failure, S3Result, refuse};
+use crate::s3::lifecycle;
 use crate::s3::object::StoredObject;
 use crate::s3::put::ObjectWrite;
+use crate::s3::version_id;
 use crate::s3::xml;
 use crate::s3::xml::request::{self, SentParts};
 use crate::service::content::OpenRequest;
@@ -28,13 +30,18 @@ pub(in crate::s3) async fn upload(call: &Call, body: &mut RequestBody) -> S3Resu
     let text = body.read(call).await?;
     let SentParts(named) = request::parse(text.clone()).await?;
     let failure = match Box::pin(join(call, &named)).await {
-        Ok(properties) => return Ok(completed(call, &properties)),
+        Ok(response) => return Ok(response),
         Err(failure) => failure,
     };
     let version = Some(VersionId(upload_id(call)?));
     let request = OpenRequest { version, offset: 0, length: 1 };
     match StoredObject::open(&call.caller.continued(), &call.address, request).await {
-        Ok(earlier) if earlier.etag == etag_of(&named) => Ok(completed(call, &earlier.properties)),
+        Ok(earlier) if earlier.etag == etag_of(&named) => {
+            // The id of a version that has been superseded since is the stamp of its write.
+            let versioned = earlier.file.as_ref().filter(|file| file.entry.object_id.is_some());
+            let id = earlier.id.or_else(|| versioned.map(|file| file.version.created_at));
+            Ok(completed(call, &earlier.properties, id))
+        }
         // The client must not conclude that its upload is lost.
         Err(unread) if unread.cause.retry_after.is_some() && failure.code == Code::NoSuchUpload => {
             Err(unread)
@@ -43,7 +50,7 @@ pub(in crate::s3) async fn upload(call: &Call, body: &mut RequestBody) -> S3Resu
     }
 }
 
-async fn join(call: &Call, named: &[CompletedPart]) -> S3Result<VersionProperties> {
+async fn join(call: &Call, named: &[CompletedPart]) -> S3Result {
     let (upload, caller) = (find(call).await?, call.caller.continued());
     let parts = select(named, &multipart::parts(&caller, &upload).await?)?;
     let size: u64 = parts.iter().map(|part| part.size).sum();
@@ -59,7 +66,11 @@ async fn join(call: &Call, named: &[CompletedPart]) -> S3Result<VersionPropertie
     let ObjectWrite { object, request, extras, .. } =
         ObjectWrite::prepare(call, properties.clone()).await?;
     match multipart::complete(&caller, &upload, &parts, &object.path, request, extras).await {
-        Ok(_stored) => Ok(properties),
+        Ok(stored) => {
+            let mut response = completed(call, &properties, stored.entry.object_id);
+            lifecycle::announce(response.headers_mut(), &stored.entry);
+            Ok(response)
+        }
         Err(failure) if failure.code == ErrorCode::Conflict => {
             refuse(Code::InvalidPart, failure.detail)
         }
@@ -141,7 +152,7 @@ fn checksum_of(call: &Call, upload: &Multipart, parts: &[PartRecord]) -> S3Resul
     Ok(whole.for_record())
 }
 
-fn completed(call: &Call, properties: &VersionProperties) -> Response {
+fn completed(call: &Call, properties: &VersionProperties, id: Option<u64>) -> Response {
     let checksum = ObjectChecksum::of_record(&properties.checksum);
     let result = CompleteMultipartUploadOutput {
         bucket: Some(call.address.bucket.clone()),
@@ -151,5 +162,6 @@ fn completed(call: &Call, properties: &VersionProperties) -> Response {
         checksum_type: checksum.map(|it| ChecksumType::from_static(it.kind())),
         ..CompleteMultipartUploadOutput::default()
     };
-    xml::response(&with_checksum!(result, &properties.checksum))
+    let body = xml::response(&with_checksum!(result, &properties.checksum));
+    (version_id::of_write(id), body).into_response()
 }

@@ -88,7 +88,7 @@ fn add_statement(
                 reading.objects.extend_from_slice(&resources.objects);
             }
             Action::ListBucket if resources.has_bucket => {
-                reading.listings.extend_from_slice(&prefixes)
+                reading.listings.extend_from_slice(&prefixes);
             }
             Action::GetBucketLocation if resources.has_bucket => reading.shows_location = true,
             Action::GetObject | Action::ListBucket | Action::GetBucketLocation => {

@@ -12,7 +12,7 @@ use crate::exchange::route_names::is_route_name;
 use crate::s3::call::header;
 use crate::service::objects::buckets::is_bucket;
 
-/// Returns true if the request reads in a bucket. The node's own replica is enough, because
+/// Returns true if the request is for a bucket. The node's own replica is enough, because
 /// the request is then judged by a fresh view.
 pub(in crate::s3) fn is_for_bucket<'a>(
     app: &App,
@@ -20,8 +20,8 @@ pub(in crate::s3) fn is_for_bucket<'a>(
     bucket_in_host: impl FnOnce() -> Option<&'a str>,
     is_route: impl FnOnce(&Uri) -> bool,
 ) -> bool {
-    let reads = [Method::GET, Method::HEAD, Method::OPTIONS].contains(request.method());
-    if !reads || request.headers().contains_key(AUTHORIZATION) {
+    let methods = [Method::GET, Method::HEAD, Method::OPTIONS, Method::PUT, Method::DELETE];
+    if !methods.contains(request.method()) || request.headers().contains_key(AUTHORIZATION) {
         return false;
     }
     let in_host = bucket_in_host();

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use futures_util::stream;
+use skep_metadata::state::object_id;
 use skep_metadata::wire::meta::v1::{
     ContentAnswer, ContentQuery, Entry, VersionRecord, answer, query,
 };
@@ -94,6 +95,11 @@ impl Service {
             Some(answer::What::Absence(absence)) if absence.pruned => {
                 Err(self.pruned(proof.subject()))
             }
+            Some(answer::What::Absence(absence)) if absence.marker != 0 => {
+                let marker = absence.marker;
+                let absent = Some(answer::What::Absence(absence));
+                Err(Failure { marker, ..absent_or_fault(proof.subject(), absent) })
+            }
             Some(answer::What::Content(content)) => Ok(content),
             Some(answer::What::Entry(entry)) if is_folder(&entry) => Err(Failure::new(
                 ErrorCode::IsAFolder,
@@ -124,6 +130,16 @@ impl OpenFile {
     /// Returns the unquoted ETag, which is the version's id.
     pub(crate) fn etag(&self) -> String {
         VersionId::try_from(self.version.version.as_ref()).unwrap_or_default().to_string()
+    }
+
+    /// Returns the version's id if it is in a versioned bucket.
+    pub(crate) fn object_id(&self) -> Option<u64> {
+        self.entry.object_id.filter(|_| self.version.version == self.entry.version)
+    }
+
+    /// Returns that id if the version was opened by it. The tree may then not have the version.
+    fn asked_object(&self) -> Option<VersionId> {
+        self.object_id().map(object_id::to_version).filter(|id| self.asked.version == Some(*id))
     }
 
     /// The place of the file.
@@ -179,7 +195,8 @@ impl OpenFile {
         context: &RequestContext,
     ) -> Result<(), Failure> {
         if !self.covers(offset, length) {
-            let pinned = VersionId::try_from(self.version.version.as_ref()).ok();
+            let in_tree = VersionId::try_from(self.version.version.as_ref()).ok();
+            let pinned = self.asked_object().or(in_tree);
             let request = OpenRequest { version: pinned, offset, length };
             self.first =
                 Box::pin(self.service.query_content(&mut self.proof, request, context)).await?;

@@ -205,7 +205,7 @@ impl Service {
         let question = StatQuery { path: quota.root.clone(), ..StatQuery::default() };
         let answer = self.counters(proof.subject(), query::What::Stat(question), context).await?;
         match answer.what {
-            Some(answer::What::Entry(entry)) => Ok(entry.sums.unwrap_or_default()),
+            Some(answer::What::Entry(entry)) => Ok(entry.sums.unwrap_or_default().for_quota()),
             // A folder that does not exist yet uses nothing.
             _ => Ok(FolderSums::default()),
         }

@@ -228,8 +228,12 @@ impl Service {
             _ => failure,
         };
         let path = Some(proof.subject().entry());
-        let question =
-            query::What::Versions(VersionsQuery { path, before: 0, limit: limits::PAGE_ENTRIES });
+        let question = query::What::Versions(VersionsQuery {
+            path,
+            before: 0,
+            limit: limits::PAGE_ENTRIES,
+            ..Default::default()
+        });
         let answer = self.query_creating_home(&mut proof, question, &context.continued()).await;
         match answer.map(|answer| answer.what) {
             Ok(Some(answer::What::Versions(page)))

@@ -102,6 +102,7 @@ impl Service {
             path: Some(proof.subject().entry()),
             before,
             limit: limits::PAGE_ENTRIES,
+            ..Default::default()
         };
         let answer =
             self.query_creating_home(&mut proof, query::What::Versions(question), context).await?;

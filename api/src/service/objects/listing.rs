@@ -1,7 +1,8 @@
 //! Reads keys in byte order, across the roots of a bucket, and the versions of a key.
 
+use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{
-    CurrentRecord, Entry, KeyPage, KeysQuery, VersionRecord, answer, query,
+    CurrentRecord, Entry, KeyPage, KeysQuery, VersionRecord, VersionsQuery, answer, query,
 };
 use skep_placement::ids::VersionId;
 
@@ -9,7 +10,6 @@ use super::ObjectPath;
 use crate::app::Caller;
 use crate::auth::rights::{Authorized, ReadTree};
 use crate::error_code::Failure;
-use crate::limits;
 use crate::service::audit::reads::AuditedRead;
 use crate::service::paths::place::Place;
 
@@ -88,26 +88,40 @@ async fn ask(
     })
 }
 
-/// Returns the versions before `after`, newest first: all of them, or more than fill a page. If
-/// there is no such version, they begin before the current one.
+/// Returns up to `most` versions of a file that are older than `after`, newest first. If there is
+/// no such version, they begin before the current one.
 pub(crate) async fn older_versions(
     caller: &Caller,
     object: &ObjectPath,
     mut after: Option<VersionId>,
+    most: usize,
 ) -> Result<Vec<VersionRecord>, Failure> {
-    let (mut older, mut before) = (Vec::new(), 0);
+    let mut proof = caller.at::<ReadTree>(&object.path)?;
+    let mut asked = VersionsQuery { path: Some(proof.subject().entry()), ..Default::default() };
+    // Below level 3, the pages before `after` must be read too.
+    if let Some(after) = after.take_if(|_| caller.service().metadata().level() >= Level::THREE) {
+        asked.before_version = after.0.to_vec().into();
+    }
+    if after.is_none() {
+        asked.limit = u32::try_from(most + 1).unwrap_or(0);
+    }
+    let mut older = Vec::new();
     loop {
-        let (proof, context) = (caller.at::<ReadTree>(&object.path)?, caller.context().continued());
-        let page = caller.service().versions(proof, before, &context).await?;
+        let question = query::What::Versions(asked.clone());
+        let found =
+            caller.service().ask(&mut proof, question, &caller.context().continued()).await?;
+        let answer::What::Versions(page) = found else { return Ok(older) };
+        let current = page.entry.unwrap_or_default().version;
+        asked.before_version.clear();
         for version in page.versions {
-            let is_current = std::mem::replace(&mut before, version.number) == 0;
+            asked.before = version.number;
             if after.take_if(|after| version.version == after.0.as_slice()).is_some() {
                 older.clear();
-            } else if !is_current && older.len() <= limits::S3_PAGE_KEYS {
+            } else if version.version != current && older.len() < most {
                 older.push(version);
             }
         }
-        if !page.more || (after.is_none() && older.len() > limits::S3_PAGE_KEYS) {
+        if !page.more || (after.is_none() && older.len() == most) {
             return Ok(older);
         }
     }

@@ -8,7 +8,7 @@ use crate::state::rejection::{Stop, invalid, refuse};
 use crate::state::rights::bits;
 use crate::state::transaction::Transaction;
 use crate::state::tree::{self, Parents};
-use crate::state::{limits, lock, precondition, reach, root};
+use crate::state::{limits, lock, precondition, reach, root, versioned_guard};
 use crate::wire::meta::v1::batch_step::What;
 use crate::wire::meta::v1::{BatchStep, Done, HoldsStill, RejectionCode, TreeBatch};
 
@@ -65,6 +65,7 @@ fn holds_still(transaction: &mut Transaction<'_>, command: &HoldsStill) -> Resul
         Some(located) if command.removable => {
             lock::check_removal(transaction, located)?;
             root::check_removal(transaction, located)?;
+            versioned_guard::check_entry(transaction, located)?;
             // A job moves a folder by copying it and deleting the original. The copy leaves out
             // files that the user may not download, so refuse if there are any: they would be lost.
             reach::check_below(transaction, located, bits::DOWNLOAD, "downloaded")?;

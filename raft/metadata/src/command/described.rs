@@ -208,8 +208,20 @@ fn key(what: &key_command::What) -> Option<AuditDescription<'_>> {
         What::PutFolder(put) => {
             AuditDescription::entry("create-folder", put.create.as_ref()?.path.as_ref())
         }
+        What::SetRules(set) => {
+            AuditDescription::other("set-bucket-rules", super::root_rules::described(set))
+        }
+        What::Remove(remove) if remove.object_id.is_some_and(|id| id != 0) => {
+            AuditDescription::entry("delete-version", remove.delete.as_ref()?.path.as_ref())
+        }
         What::Remove(remove) => AuditDescription::deleted(remove.delete.as_ref()?),
+        What::SetHold(set) => {
+            AuditDescription::entry("set-hold", set.version.as_ref()?.path.as_ref())
+        }
         What::Tag(tag) => AuditDescription::entry("describe-version", tag.path.as_ref()),
+        What::Expire(expire) => {
+            AuditDescription::entry(super::expiry::action(expire), expire.path.as_ref())
+        }
         What::RemoveRoot(root) => AuditDescription::other("delete", hex(&root.entry)),
     })
 }

@@ -33,6 +33,10 @@ pub(super) fn check(transaction: &Transaction<'_>, command: &Command) -> Result<
     {
         return Ok(());
     }
+    // The feed shows neither markers nor old versions.
+    if transaction.may_change_objects() {
+        return Err(refuse(RejectionCode::Forbidden, Denial::Frozen.to_string()));
+    }
     let start = ChangeKey { index: transaction.position().index, sub: 0 };
     for row in read::rows_after(transaction.state(), &[], &start) {
         let (_, change) = row?;

@@ -12,7 +12,7 @@ use skep_placement::ids::EntryId;
 use super::{abandoned, prune};
 use crate::keys::{
     ByIdKey, ChangeKey, CurrentKey, Descending, FeedBeginKey, FolderNameKey, GoneKey,
-    HiddenExpiryKey, HistoryHorizonKey, HistoryKey, ReapKey, SumsKey, TerminatedName,
+    HiddenExpiryKey, HistoryHorizonKey, HistoryKey, ReapKey, RootRulesKey, SumsKey, TerminatedName,
 };
 use crate::level::Level;
 use crate::state::path::Located;
@@ -193,6 +193,9 @@ fn folder(
         return Ok(false);
     }
     transaction.delete(&SumsKey { folder: key.entry });
+    if transaction.level() >= Level::THREE {
+        transaction.delete(&RootRulesKey { root: key.entry });
+    }
     prune::forget(transaction, key.entry)?;
     *room = room.saturating_sub(1);
     Ok(true)

@@ -75,10 +75,12 @@ pub(super) fn remove(transaction: &mut Transaction<'_>, command: &RemoveKey) -> 
     if let Some(name) = object::begin(transaction, delete.path.as_ref(), is_folder)? {
         return object::remove(transaction, &name, command);
     }
+    let located = reach::existing(transaction, delete.path.as_ref())?;
     if let Some(id) = command.object_id.filter(|id| *id != object_id::NULL) {
+        // A client takes an absent version for deleted, but a bucket above may have it.
+        versioned_guard::check_entry(transaction, &located)?;
         return Err(version::no_version(object_id::to_version(id)));
     }
-    let located = reach::existing(transaction, delete.path.as_ref())?;
     if located.kind != command.kind()
         || located.place.is_none()
         || implicit::is_unlisted(transaction.state(), delete.path.as_ref(), &located)?

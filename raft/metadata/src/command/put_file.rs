@@ -4,16 +4,18 @@ use skep_placement::ids::{EntryId, VersionId};
 
 use super::{prune, save, visitor_file};
 use crate::keys::{ByIdKey, CurrentKey, Descending, VersionByIdKey, VersionKey};
+use crate::level::Level;
 use crate::state::feed::{self, TreeChange};
 use crate::state::path::Located;
 use crate::state::rejection::{Stop, id, invalid, refuse, text};
 use crate::state::transaction::Transaction;
 use crate::state::tree::{self, Parents, Target, Weight};
 use crate::state::{
-    bin_role, content, entry, hidden_version, implicit, limits, precondition, reach,
+    bin_role, content, entry, expiry, hidden_version, implicit, limits, precondition, reach,
 };
 use crate::wire::meta::v1::{
-    ByIdRecord, Change, ChangeKind, Done, EntryKind, PutFile, RejectionCode, VersionRecord,
+    ByIdRecord, Change, ChangeKind, Done, EntryKind, PutFile, RejectionCode, VersionProperties,
+    VersionRecord,
 };
 
 /// Commits a content as the current version of a path.
@@ -43,7 +45,7 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutFile) -> Resul
         description: command.description.clone(),
         rights_index: transaction.rights_index(),
         media_type: command.media_type.clone(),
-        properties: command.properties.clone(),
+        properties: command.properties.clone().map(|it| VersionProperties { hold: None, ..it }),
         is_placeholder: false,
         hidden_at: 0,
         is_draft: false,
@@ -61,7 +63,10 @@ pub(super) fn put(transaction: &mut Transaction<'_>, command: &PutFile) -> Resul
         implicit::check_listed(transaction.state(), command.path.as_ref(), &located)?;
         implicit::mark_new(transaction, &located.chain, &command.parents)?;
     }
-    let shown = entry::show(transaction.state(), &located, false)?;
+    let mut shown = entry::show(transaction.state(), &located, false)?;
+    if command.implicit_parents && transaction.level() >= Level::THREE {
+        shown.expiry = expiry::notice(transaction.state(), command.path.as_ref(), &located)?;
+    }
     Ok(Done { entry: Some(shown), created, ..Done::default() })
 }
 

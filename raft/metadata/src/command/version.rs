@@ -15,7 +15,9 @@ use crate::state::rejection::{Stop, id, refuse, text};
 use crate::state::rights::bits;
 use crate::state::transaction::{Transaction, take, take_saturating};
 use crate::state::tree::{self, Parents};
-use crate::state::{content, entry, hidden_version, history, limits, lock, precondition, read};
+use crate::state::{
+    content, entry, hidden_version, history, limits, lock, object_id, precondition, read,
+};
 use crate::store::StateError;
 use crate::wire::meta::v1::{
     ChangeKind, CurrentRecord, DeleteVersion, DescribeVersion, Done, RejectionCode, TagVersion,
@@ -161,8 +163,13 @@ pub(super) fn describe(
 pub(super) fn tag(transaction: &mut Transaction<'_>, command: &TagVersion) -> Result<Done, Stop> {
     let located = file(transaction, command.path.as_ref())?;
     lock::check_change(transaction, &located)?;
-    let wanted =
-        if command.version.is_empty() { &located.current.version } else { &command.version };
+    let is_null = transaction.level() >= Level::THREE
+        && object_id::of_version(&command.version) == Some(object_id::NULL);
+    let wanted = if command.version.is_empty() || is_null {
+        &located.current.version
+    } else {
+        &command.version
+    };
     let (key, mut version) = find_of(transaction, &located, wanted)?;
     let properties = version.properties.get_or_insert_default();
     properties.tags.clone_from(&command.tags);
@@ -270,7 +277,7 @@ fn find(
     if sight.shows_version(entry, &record)? { Ok((key, record)) } else { Err(no_version(version)) }
 }
 
-fn no_version(version: VersionId) -> Stop {
+pub(super) fn no_version(version: VersionId) -> Stop {
     let detail = format!("there is no version {version}; it may have been deleted or pruned");
     refuse(RejectionCode::VersionNotFound, detail)
 }

@@ -18,6 +18,7 @@ use crate::wire::meta::v1::{ContentRecord, ManifestPart};
 impl InvariantChecker<'_> {
     pub(super) fn contents(&mut self) -> Result<(), StateError> {
         let mut references = self.multipart_uploads()?;
+        self.kept_versions(&mut references)?;
         for (key, version) in self.all::<VersionKey>()? {
             self.totals.versions += 1;
             self.totals.version_bytes = self.totals.version_bytes.saturating_add(version.size);
@@ -73,8 +74,9 @@ impl InvariantChecker<'_> {
         let mut by_expiry = BTreeSet::new();
         for (VersionKey { entry, .. }, version) in self.all::<VersionKey>()? {
             let Some((listed, expiry)) = hidden_version::keys(entry, &version) else { continue };
-            let last = read::expect(self.state, &ByIdKey { entry })?.last_version;
-            self.ensure(version.number < last, || format!("the last version of {entry} is hidden"));
+            let file = read::expect(self.state, &ByIdKey { entry })?;
+            let is_old = version.number < file.last_version || file.unlinked_at != 0;
+            self.ensure(is_old, || format!("the last version of {entry} is hidden"));
             by_file.insert((listed, ()));
             by_expiry.insert((expiry, ()));
         }

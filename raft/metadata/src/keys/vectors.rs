@@ -329,3 +329,14 @@ fn the_keys_of_hidden_versions_and_abandoned_copies_are_frozen() {
     assert_eq!(hex(&expiry), format!("e20000000000000003{id}0000000000000002"));
     assert_eq!(hex(&AbandonedKey { entry }), format!("e3{id}"));
 }
+
+#[test]
+fn the_keys_of_buckets_are_frozen() {
+    let root = EntryId([1; 16]);
+    let id = "01".repeat(16);
+    let key = TerminatedName("k".to_owned());
+    assert_eq!(hex(&RootRulesKey { root }), format!("f4{id}"));
+    let kept = KeptKey { root, key: key.clone(), id: Descending(2) };
+    assert_eq!(hex(&kept), format!("f5{id}6b00fffffffffffffffd"));
+    assert_eq!(hex(&FormerRowsKey { root, key, id: 2 }), format!("f6{id}6b000000000000000002"));
+}

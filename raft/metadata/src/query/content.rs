@@ -3,11 +3,12 @@
 
 use skep_placement::ids::{ContentId, VersionId};
 
-use super::{Found, absence, absent, look_up_at, past};
+use super::{Found, absence, absent, look_up_at, object, past};
 use crate::keys::{self, ChunkKey, ContentKey, Descending, VersionByIdKey, VersionKey};
+use crate::state::object::ObjectName;
 use crate::state::path::Located;
 use crate::state::reach::Sight;
-use crate::state::{chunk, content, entry, history, limits, manifest, read};
+use crate::state::{chunk, content, entry, expiry, history, limits, manifest, object_id, read};
 use crate::store::{Family, ReadState, StateError};
 use crate::wire::meta::v1::{
     Absence, ContentAnswer, ContentQuery, ContentRecord, CurrentRecord, PlacedChunk, VersionRecord,
@@ -17,49 +18,11 @@ pub(super) fn content(sight: &Sight<'_>, query: &ContentQuery) -> Result<Found, 
     let state = sight.state;
     let mut answer = ContentAnswer::default();
     let content = if query.content == 0 {
-        let (located, trail) = match look_up_at(sight, query.path.as_ref(), query.at)? {
-            Ok(found) => found,
+        answer = match open(sight, query)? {
+            Ok(opened) => opened,
             Err(absence) => return Ok(Found::Absence(absence)),
         };
-        let depth = query.path.as_ref().map_or(0, |path| path.names.len());
-        if located.is_folder() {
-            return Ok(absent(depth));
-        }
-        if !trail.allows(sight.content_needs()) {
-            return Ok(Found::Absence(Absence { forbidden: true, ..absence(depth) }));
-        }
-        let wanted = if query.at == 0 { &query.version } else { &located.current.version };
-        let is_past = query.at != 0 || query.was_listed;
-        let with_hidden = query.with_hidden && query.at != 0;
-        let found = version(sight, &located, wanted, is_past)?;
-        let Some(version) = found.filter(|it| with_hidden || !it.is_hidden()) else {
-            let pruned = query.at != 0 || history::had_version(sight, &located, wanted)?;
-            return Ok(Found::Absence(Absence {
-                unavailable_version: true,
-                pruned,
-                ..absence(depth)
-            }));
-        };
-        // Security rules can test a file's size or time. Check them against the requested version
-        // too, which may differ from the current one.
-        if let Some((_, name)) = &located.place
-            && version.version != located.current.version
-        {
-            let (size, mtime) = (version.size, version.mtime);
-            let sent = CurrentRecord { size, mtime, ..located.current.clone() };
-            if !sight.with_record(trail, name, &sent)?.allows(sight.content_needs()) {
-                return Ok(Found::Absence(Absence { forbidden: true, ..absence(depth) }));
-            }
-        }
-        answer.entry = Some(if query.at == 0 {
-            entry::show(state, &located, false)?
-        } else {
-            let place = located.place.as_ref().map(|(parent, name)| (*parent, name.as_str()));
-            past::show(place, &located.current)?
-        });
-        let content = ContentId(version.content);
-        answer.version = Some(version);
-        content
+        ContentId(answer.version.as_ref().map_or(0, |version| version.content))
     } else {
         ContentId(query.content)
     };
@@ -87,6 +50,81 @@ pub(super) fn content(sight: &Sight<'_>, query: &ContentQuery) -> Result<Found, 
     }
     cover(state, content, &record, query, &mut answer)?;
     Ok(Found::Content(answer))
+}
+
+/// Begins the answer with the entry and the version that the query names.
+fn open(
+    sight: &Sight<'_>,
+    query: &ContentQuery,
+) -> Result<Result<ContentAnswer, Absence>, StateError> {
+    let name = ObjectName::of(sight, query.path.as_ref().filter(|_| query.at == 0), false)?;
+    let Some(name) = name else { return open_in_tree(sight, query) };
+    if let Some(id) = object_id::of_version(&query.version) {
+        return object::open(sight, &name, id);
+    }
+    let mut opened = open_in_tree(sight, query)?;
+    match &mut opened {
+        Ok(answer) => {
+            answer.entry.get_or_insert_default().object_id.get_or_insert(object_id::NULL);
+        }
+        Err(absence) if query.version.is_empty() => absence.marker = object::marker(sight, &name)?,
+        Err(_) => {}
+    }
+    Ok(opened)
+}
+
+fn open_in_tree(
+    sight: &Sight<'_>,
+    query: &ContentQuery,
+) -> Result<Result<ContentAnswer, Absence>, StateError> {
+    let state = sight.state;
+    let mut answer = ContentAnswer::default();
+    let (located, trail) = match look_up_at(sight, query.path.as_ref(), query.at)? {
+        Ok(found) => found,
+        Err(absence) => return Ok(Err(absence)),
+    };
+    let depth = query.path.as_ref().map_or(0, |path| path.names.len());
+    if located.is_folder() {
+        return Ok(Err(absence(depth)));
+    }
+    if !trail.allows(sight.content_needs()) {
+        return Ok(Err(Absence { forbidden: true, ..absence(depth) }));
+    }
+    // Where keys have no versions of their own, the current one is called `null`.
+    let is_current = object_id::of_version(&query.version)
+        .is_some_and(|id| id == object_id::NULL || id == located.current.object_id);
+    let wanted =
+        if query.at == 0 && !is_current { &query.version } else { &located.current.version };
+    let is_past = query.at != 0 || query.was_listed;
+    let with_hidden = query.with_hidden && query.at != 0;
+    let found = version(sight, &located, wanted, is_past)?;
+    let Some(version) = found.filter(|it| with_hidden || !it.is_hidden()) else {
+        let pruned = query.at != 0 || history::had_version(sight, &located, wanted)?;
+        return Ok(Err(Absence { unavailable_version: true, pruned, ..absence(depth) }));
+    };
+    // Security rules can test a file's size or time. Check them against the requested version
+    // too, which may differ from the current one.
+    if let Some((_, name)) = &located.place
+        && version.version != located.current.version
+    {
+        let (size, mtime) = (version.size, version.mtime);
+        let sent = CurrentRecord { size, mtime, ..located.current.clone() };
+        if !sight.with_record(trail, name, &sent)?.allows(sight.content_needs()) {
+            return Ok(Err(Absence { forbidden: true, ..absence(depth) }));
+        }
+    }
+    answer.entry = Some(if query.at == 0 {
+        let mut shown = entry::show(state, &located, false)?;
+        if query.version.is_empty() {
+            shown.expiry = expiry::notice(state, query.path.as_ref(), &located)?;
+        }
+        shown
+    } else {
+        let place = located.place.as_ref().map(|(parent, name)| (*parent, name.as_str()));
+        past::show(place, &located.current)?
+    });
+    answer.version = Some(version);
+    Ok(Ok(answer))
 }
 
 fn version(

@@ -75,12 +75,12 @@ fn visit(
         if !(tail.is_empty() && member.is_folder()) && past > member.key && past > walk.from {
             (walk.from, walk.open, walk.start) = (past, Vec::new(), Some(root.clone()));
         }
-        return Ok(Some(ListedKey { key, current: None }));
+        return Ok(Some(ListedKey { key, current: None, object: None }));
     }
     walk.enter(&member)?;
     let is_key =
         member.trail.allows(bits::READ) && implicit::is_key(walk.sight.state, &member.current)?;
-    Ok(is_key.then_some(ListedKey { key: member.key, current: Some(member.current) }))
+    Ok(is_key.then_some(ListedKey { key: member.key, current: Some(member.current), object: None }))
 }
 
 /// An entry with its key, which ends in a slash for a folder.

@@ -1,7 +1,7 @@
 //! Lists the versions of a file, newest first.
 
 use super::{Found, absent, look_up, page};
-use crate::keys::{Descending, VersionKey};
+use crate::keys::{Descending, VersionByIdKey, VersionKey};
 use crate::state::reach::Sight;
 use crate::state::{entry, read};
 use crate::store::StateError;
@@ -17,7 +17,11 @@ pub(super) fn versions(sight: &Sight<'_>, query: &VersionsQuery) -> Result<Found
         return Ok(absent(query.path.as_ref().map_or(0, |path| path.names.len())));
     }
     let limit = page(query.limit);
-    let newest = query.before.checked_sub(1).unwrap_or(u64::MAX);
+    let named = match query.before_version.as_ref().try_into() {
+        Ok(version) => read::get(state, &VersionByIdKey { entry: located.entry, version })?,
+        Err(_no_id) => None,
+    };
+    let newest = named.unwrap_or(query.before).checked_sub(1).unwrap_or(u64::MAX);
     let from = VersionKey { entry: located.entry, number: Descending(newest) };
     let rows = read::rows_from(state, &[&located.entry], &from).map(
         |row: Result<(VersionKey, VersionRecord), StateError>| row.map(|(_, version)| version),

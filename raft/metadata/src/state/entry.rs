@@ -67,6 +67,8 @@ pub(crate) fn show_record(
         author: bytes::Bytes::new(),
         rights: None,
         visible_since: 0,
+        expiry: None,
+        object_id: Some(current.object_id).filter(|id| *id != 0),
     })
 }
 

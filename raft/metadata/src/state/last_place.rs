@@ -56,13 +56,14 @@ impl LastPlace {
     }
 }
 
-/// Rebuilds the record of an unlinked entry. A file's has no version if that was purged.
+/// Rebuilds the record of an unlinked entry. A file's has no version if that was purged or hidden.
 fn last_record(
     state: &dyn ReadState,
     entry: EntryId,
     own: &ByIdRecord,
 ) -> Result<CurrentRecord, StateError> {
     let version = read::get(state, &VersionKey { entry, number: Descending(own.last_version) })?;
+    let version = version.filter(|version| !version.is_hidden());
     Ok(CurrentRecord {
         kind: own.kind,
         bin_role: own.bin_role,

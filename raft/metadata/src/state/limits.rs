@@ -122,6 +122,10 @@ pub const MULTIPART_PARTS_MAX: u64 = 10_000;
 
 /// The time after its last part at which a multipart upload expires.
 pub const MULTIPART_SECONDS: u64 = 7 * 24 * 3_600;
+/// The maximum encoded size of a bucket's lifecycle rules.
+pub(crate) const EXPIRY_RULES_BYTES_MAX: usize = 256 << 10;
+/// The number of keys, versions or uploads in one page of the search for expired ones.
+pub(crate) const EXPIRY_PAGE_ROWS: u32 = 256;
 
 /// The maximum number of chunks in a file that is joined from parts.
 pub const JOINED_CHUNKS_MAX: u64 = 262_144;
@@ -194,6 +198,8 @@ pub(crate) const CHUNKS_ANSWERED_MAX: usize = 1_024;
 pub(crate) const CLOCK_MAX: u64 = 1 << 62;
 /// The retention period for the results of idempotent requests.
 pub(crate) const IDEMPOTENT_SECONDS: u64 = 24 * 3_600;
+/// The longest default retention of a locked bucket: 100 years.
+pub const DEFAULT_RETENTION_DAYS_MAX: u64 = 36_525;
 /// The shortest downtime or jump of the clock that is kept out of all ages.
 pub(crate) const TIME_GAP_SECONDS_MIN: u64 = 5;
 /// The number of downtimes and jumps that a group remembers separately. Older ones are merged.

@@ -184,5 +184,14 @@ pub(crate) fn folder_usage(
         return Ok(None);
     };
     let sums = transaction.sums(located.entry)?.unwrap_or_default();
-    Ok(Some((located.entry, sums)))
+    Ok(Some((located.entry, sums.for_quota())))
+}
+
+impl FolderSums {
+    /// Counts the noncurrent versions of buckets like files, because no policy ends them.
+    #[must_use]
+    pub fn for_quota(self) -> Self {
+        let bytes = self.bytes.saturating_add(self.kept_bytes);
+        Self { bytes, files: self.files + self.kept_files, ..self }
+    }
 }

@@ -16,6 +16,7 @@ mod checks;
 mod file_checks;
 mod file_rules;
 pub(crate) mod former_places;
+mod kept;
 pub(crate) mod origin;
 mod past_base;
 mod sight;

@@ -10,8 +10,8 @@ mod losses;
 use skep_placement::ids::{DeviceId, Generation, GroupId, NodeId, RaftId};
 
 pub use self::chunks::{ChunkCounts, FoundShard, relocate};
-pub(crate) use self::losses::lost_version;
 pub use self::losses::{LostVersion, lost_versions};
+pub(crate) use self::losses::{lost_kept_version, lost_version};
 use super::read;
 use super::recovered::put;
 use crate::keys::{ClusterKey, DeviceKey, GroupKey, JoinTokenKey, NodeKey, StateKey};

@@ -143,6 +143,11 @@ impl<'a> Transaction<'a> {
         self.sub
     }
 
+    /// Returns the sequence number that [`Self::next_sub`] has allocated last.
+    pub(crate) fn last_sub(&self) -> u32 {
+        self.sub
+    }
+
     pub(crate) fn get<K: StateKey>(&self, key: &K) -> Result<Option<K::Record>, StateError> {
         read::get(&self.overlay, key)
     }

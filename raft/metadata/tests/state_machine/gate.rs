@@ -141,6 +141,18 @@ fn each_key_reads_its_own_fact() {
 }
 
 #[test]
+fn a_rule_with_decomposed_accents_covers_the_composed_path() {
+    let request = facts("::1", MONDAY_NOON, "/dav/caf\u{e9}/plan");
+    for group in [
+        denial("dav:/cafe\u{301}/<.*>"),
+        denial("dav:/<hr|cafe\u{301}>/plan"),
+        when("RequestURI", "StringMatch", json!({"matches": "cafe\u{301}"})),
+    ] {
+        assert!(applies(&group, &request), "{group:?}");
+    }
+}
+
+#[test]
 fn slashes_and_line_breaks_do_not_hide_a_resource() {
     for (resource, path, expected) in [
         ("dav:/hr/<.*>", "/dav//hr///plan", true),

@@ -35,7 +35,12 @@ fn put(group: &mut Group, key: &str) -> bool {
 fn remove(group: &mut Group, key: &str) -> bool {
     let kind = if key.ends_with('/') { EntryKind::Folder } else { EntryKind::File };
     let delete = Some(DeleteEntry { path: path(key), permanently: true, ..Default::default() });
-    let remove = RemoveKey { delete, kind: kind.into(), removable: (1..200).map(id).collect() };
+    let remove = RemoveKey {
+        delete,
+        kind: kind.into(),
+        removable: (1..200).map(id).collect(),
+        ..Default::default()
+    };
     change(group, key_command::What::Remove(remove))
 }
 

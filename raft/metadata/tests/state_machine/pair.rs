@@ -318,7 +318,7 @@ pub(crate) fn versions(
 ) -> Vec<skep_metadata::wire::meta::v1::VersionRecord> {
     let (mut all, mut before) = (Vec::new(), 0);
     loop {
-        let asked = VersionsQuery { path: path(&text(at)), before, limit: 2 };
+        let asked = VersionsQuery { path: path(&text(at)), before, limit: 2, ..Default::default() };
         let answer::What::Versions(page) = group.query(query::What::Versions(asked)) else {
             panic!("no versions of {at:?}")
         };

@@ -288,8 +288,12 @@ pub(crate) fn stat(group: &Group, at: &str, instant: u64) -> String {
 }
 
 fn versions(group: &Group, at: &str) -> String {
-    match group.query(query::What::Versions(VersionsQuery { path: path(at), before: 0, limit: 0 }))
-    {
+    match group.query(query::What::Versions(VersionsQuery {
+        path: path(at),
+        before: 0,
+        limit: 0,
+        ..Default::default()
+    })) {
         answer::What::Versions(page) => page
             .versions
             .iter()

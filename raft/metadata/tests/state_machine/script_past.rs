@@ -49,7 +49,8 @@ pub(crate) fn run(group: &mut Group, verb: &str, words: &Words<'_>, line: &str) 
 /// Parses a command that changes a file's versions or the datasource's limits.
 pub(crate) fn change(group: &mut Group, verb: &str, words: &Words<'_>) -> tree_command::What {
     let version = |group: &Group| {
-        let asked = VersionsQuery { path: path(words.word(0)), before: 0, limit: 0 };
+        let asked =
+            VersionsQuery { path: path(words.word(0)), before: 0, limit: 0, ..Default::default() };
         let found = match group.query(query::What::Versions(asked)) {
             answer::What::Versions(page) => {
                 page.versions.into_iter().find(|version| version.number == words.number(1))

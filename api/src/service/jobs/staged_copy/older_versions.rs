@@ -80,7 +80,12 @@ async fn versions(
     file: EntryPath,
     before: u64,
 ) -> Result<VersionPage, Failure> {
-    let question = VersionsQuery { path: Some(file), before, limit: limits::PAGE_ENTRIES };
+    let question = VersionsQuery {
+        path: Some(file),
+        before,
+        limit: limits::PAGE_ENTRIES,
+        ..Default::default()
+    };
     Ok(match side.ask(query::What::Versions(question)).await? {
         Some(answer::What::Versions(page)) => page,
         _ => VersionPage::default(),

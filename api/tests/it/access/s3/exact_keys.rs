@@ -7,7 +7,7 @@ use crate::harness::TestResponse;
 
 async fn with_bucket() -> Office {
     let office = start().await;
-    set_up(&office, "ana app password pics").await.unwrap();
+    set_up(&office, "ana app password pics").await.expect("a key");
     office
 }
 
@@ -21,9 +21,9 @@ async fn send(office: &Office, method: &str, address: &str, extra: &str) -> Test
     let source = extra.strip_prefix("from:");
     let body = if source.is_some() { "" } else { extra };
     let mut call = request(&office.ana.token, method, &spelled(&format!("/{address}")), body);
-    call.headers_mut().insert("amz-sdk-invocation-id", "1".parse().unwrap());
+    call.headers_mut().insert("amz-sdk-invocation-id", "1".parse().expect("a header"));
     if let Some(source) = source {
-        call.headers_mut().insert("x-amz-copy-source", spelled(source).parse().unwrap());
+        call.headers_mut().insert("x-amz-copy-source", spelled(source).parse().expect("a header"));
     }
     office.node.send(call).await
 }

@@ -35,7 +35,11 @@ const CASES: &str = r#"
     ["EQ", "$X-amz-meta-A", "\$\",]"] | x-AMZ-meta-a=$",] | 204
     ["starts-with", "$Content-Type", "image/"] | content-type=image/a,image/b | 204
     ["starts-with", "$Content-Type", "image/"] | content-type=image/a,text/html | 403 AccessDenied
+    {"x-amz-meta-a": "grüß"} | x-amz-meta-a=grüß | 204
     ["content-length-range", 4, "4"] | | 204
+    ["content-length-range", 0.0, 4.5] | | 204
+    ["content-length-range", 0, 3.9] | | 400 EntityTooLarge
+    ["content-length-range", 1.5e30, 9] | | 400 InvalidPolicyDocument
     ["content-length-range", 0, 3], ["content-length-range", 0, 9] | | 400 EntityTooLarge
     ["content-length-range", 5, 9] | | 400 EntityTooSmall
     ["content-length-range", -1, 9] | | 400 InvalidPolicyDocument

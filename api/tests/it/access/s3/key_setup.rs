@@ -36,10 +36,10 @@ pub(super) async fn start() -> Office {
 pub(super) async fn set_up(office: &Office, line: &str) -> Result<RecordId, String> {
     let mut words = line.split(' ').map(str::to_owned);
     let mut setup = KeySetup::default();
-    setup.login = words.next().unwrap();
+    setup.login = words.next().expect("a login");
     setup.chosen = words.next().zip(words.next().map(Secret::new));
     setup.bucket = words.next();
-    let proof = Authorized::operator(&office.node.metadata.system_stale()).unwrap();
+    let proof = Authorized::operator(&office.node.metadata.system_stale()).expect("a proof");
     let context = RequestContext::new("setup".into(), Ipv4Addr::LOCALHOST.into());
     let made = Box::pin(set_up_key(&office.node.app, proof, setup, &context)).await;
     made.map(|(_, token)| token.id).map_err(|failure| failure.detail)
@@ -47,7 +47,7 @@ pub(super) async fn set_up(office: &Office, line: &str) -> Result<RecordId, Stri
 
 /// Sends `METHOD address` with a key whose secret is `password`.
 async fn signed(office: &Office, key: &str, call: &str, body: &str) -> TestResponse {
-    let (method, address) = call.split_once(' ').unwrap();
+    let (method, address) = call.split_once(' ').expect("a method");
     let expires = now_micros() / 1_000_000 + 600;
     let secret = hmac::Key::new(hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, b"password");
     let text = format!("{method}\n\n\n{expires}\n{address}");

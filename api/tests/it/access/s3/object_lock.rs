@@ -31,7 +31,10 @@ async fn expect(office: &Office, who: &Person, call: &str, body: &str, status: u
 
 fn retention(office: &Office, mode: &str, days: u64) -> String {
     let seconds = (office.node.clock.micros() / 1_000_000 + days * DAY).cast_signed();
-    let date = OffsetDateTime::from_unix_timestamp(seconds).unwrap().format(&Rfc3339).unwrap();
+    let date = OffsetDateTime::from_unix_timestamp(seconds)
+        .expect("a date")
+        .format(&Rfc3339)
+        .expect("a date");
     format!("<Retention><Mode>{mode}</Mode><RetainUntilDate>{date}</RetainUntilDate></Retention>")
 }
 
@@ -114,9 +117,14 @@ async fn check_weaker_holds(office: &Office) {
     ] {
         expect(office, who, call, body, status).await;
     }
-    let bucket = node.metadata.system_stale().workspace_by_slug("vault").unwrap().unwrap();
+    let bucket = node
+        .metadata
+        .system_stale()
+        .workspace_by_slug("vault")
+        .expect("a bucket")
+        .expect("a bucket");
     let lines = format!("{:?}", node.audit(DatasourceId(bucket.roots[0].datasource).into()).await);
-    let id = version.rsplit('=').next().unwrap();
+    let id = version.rsplit('=').next().expect("an id");
     for said in ["GOVERNANCE until", "legal hold off", "bypassing GOVERNANCE"] {
         assert!(lines.contains(&format!("version {id}; {said}")), "{said}: {lines}");
     }
@@ -133,5 +141,5 @@ async fn check_damaged_bodies(office: &Office, version: &str) {
         let answer = send(office, &office.ana, &format!("PUT {version}&retention"), &body).await;
         assert_eq!(texts_of(&answer, "Code"), ["MalformedXML"], "{body}");
     }
-    assert_eq!(send(office, &office.ana, &show, "").await.text(), before);
+    assert_eq!(send(office, &office.ana, &show, "").await.text(), before, "the hold has changed");
 }

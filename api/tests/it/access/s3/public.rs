@@ -103,6 +103,8 @@ impl Gallery {
 async fn strangers_get_exactly_what_the_policy_names() {
     let gallery = Gallery::open().await;
     let script = "GET /media/pub/a.png 200
+                  PUT /media/pub/a.png 403
+                  DELETE /media/pub/a.png 403
                   HEAD /media/pub/a.png 200
                   GET /media//pub/a.png 200
                   GET /media/pub/a.png?v=3 200
@@ -180,12 +182,12 @@ async fn check_versions(gallery: &Gallery) {
         |it: TestResponse| format!("/media/pub/v?versionId={}", it.header("x-amz-version-id"));
     let old = by_id(gallery.change("PUT /media/pub/v", "old").await);
     let new = by_id(gallery.change("PUT /media/pub/v", "new").await);
-    assert_eq!(gallery.get("/media/pub/v").await.text(), "new");
-    assert_eq!(gallery.get(&old).await.status, 403);
+    assert_eq!(gallery.get("/media/pub/v").await.text(), "new", "the current version");
+    assert_eq!(gallery.get(&old).await.status, 403, "an older version");
     gallery.change(&format!("DELETE {new}"), "").await;
-    assert_eq!(gallery.get("/media/pub/v").await.text(), "old");
+    assert_eq!(gallery.get("/media/pub/v").await.text(), "old", "a promoted version");
     gallery.change("DELETE /media/pub/v", "").await;
-    assert_eq!(gallery.get("/media/pub/v").await.status, 404);
+    assert_eq!(gallery.get("/media/pub/v").await.status, 404, "a deleted key");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -7,7 +7,7 @@ use crate::wire::meta::v1::{ExpiryFilter, ExpiryNotice, ExpiryRule, ExpiryRules}
 
 pub(crate) const DAY_MICROS: u64 = 86_400 * 1_000_000;
 
-/// What rules test, besides the key.
+/// The properties that rules test, besides the key.
 #[derive(Default)]
 pub(super) struct ObjectFacts {
     /// The stamp from which days are counted.

@@ -29,6 +29,10 @@ impl Sight<'_> {
         name: &str,
     ) -> Result<Vec<String>, StateError> {
         let mut paths = Vec::from_iter(trail.deleted_path.clone());
+        // The key of a kept version never changes, and outlives the records of its folders.
+        if !paths.is_empty() && !trail.is_recycled() {
+            return Ok(paths);
+        }
         for at in [0].into_iter().chain(Some(trail.at).filter(|at| *at != 0)) {
             let mut names = vec![String::new()];
             if let [_root, folders @ .., _itself] = trail.judged_chain() {

@@ -2,10 +2,10 @@
 
 use skep_placement::ids::{ContentId, EntryId};
 
-use crate::keys::{ByIdKey, ChunkKey, ContentKey, VersionKey};
+use crate::keys::{ByIdKey, ChunkKey, ContentKey, Descending, KeptKey, VersionKey};
 use crate::state::{chunk, manifest, read};
 use crate::store::{Direction, ReadState, StateError};
-use crate::wire::meta::v1::VersionRecord;
+use crate::wire::meta::v1::{KeptVersion, VersionRecord};
 
 /// A version that cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,7 +34,28 @@ pub fn lost_versions(
         }
         previous = key.entry;
     }
+    for row in read::rows::<KeptKey>(state, &[], Direction::Forward) {
+        let (key, kept) = row?;
+        if let Some(lost) = lost_kept_version(state, &key, &kept)? {
+            report(lost);
+        }
+    }
     Ok(())
+}
+
+/// Describes an unreadable version of a versioned bucket, unless its row in the tree stands for it.
+pub(crate) fn lost_kept_version(
+    state: &dyn ReadState,
+    key: &KeptKey,
+    kept: &KeptVersion,
+) -> Result<Option<LostVersion>, StateError> {
+    let Some(version) = kept.file() else { return Ok(None) };
+    let in_tree = VersionKey { entry: kept.entry(), number: Descending(version.number) };
+    if read::get(state, &in_tree)?.is_some() || !is_lost(state, ContentId(version.content))? {
+        return Ok(None);
+    }
+    let path = format!("{}/{}", path_of(state, key.root)?.0, key.key.0);
+    Ok(Some(LostVersion { path, number: version.number, is_current: false }))
 }
 
 /// Describes a version if it is unreadable. `previous` is the file of the row before it, and the

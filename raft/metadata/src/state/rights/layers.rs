@@ -133,7 +133,7 @@ impl<'a> Evaluation<'a> {
             if self.view.level()? >= Level::TWO {
                 layers.reach.shared_at = root.shared_at;
             }
-        } else if matches!(self.principal, Principal::Visitor(id) if workspace.id == id.0.as_slice())
+        } else if matches!(self.principal, Principal::Visitor(id) if workspace.id == id.0[..])
             && !self.add_author_layers(&mut layers, workspace, root)?
         {
             return Ok(Err(Denial::Ended));

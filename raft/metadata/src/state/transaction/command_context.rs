@@ -43,6 +43,8 @@ pub(super) struct CommandContext {
     fence_met: bool,
     /// The number of recycle bins that the command has created.
     bins_made: u64,
+    /// True if the command keeps the versions of the keys that it changes.
+    may_change_objects: bool,
 }
 
 impl Transaction<'_> {
@@ -67,6 +69,7 @@ impl Transaction<'_> {
             new_contents: Vec::new(),
             fence_met: false,
             bins_made: 0,
+            may_change_objects: false,
         };
         let highest = self.get(&RightsIndexKey {})?.unwrap_or(0);
         if command.rights_index > highest {
@@ -202,6 +205,17 @@ impl Transaction<'_> {
     /// Returns true if the command has changed something that its fence's lock covers.
     pub(crate) fn fence_is_met(&self) -> bool {
         self.context.fence_met
+    }
+
+    /// Lets the command change a versioned bucket. It is then no step of a save, which would change
+    /// other keys too.
+    pub(crate) fn allow_object_changes(&mut self) {
+        self.context.may_change_objects = true;
+        self.context.saver = None;
+    }
+
+    pub(crate) fn may_change_objects(&self) -> bool {
+        self.context.may_change_objects
     }
 
     /// Records that the command has created a recycle bin.

@@ -12,6 +12,7 @@ use serde_json::{Map, Value};
 
 use super::InvalidRule;
 use super::office_hours::OfficeHours;
+use crate::state::name::composed;
 use crate::state::rights::Facts;
 use crate::state::rights::entry_rules::{FILE, FOLDER};
 use crate::state::rights::pattern::{self, Pattern};
@@ -95,6 +96,10 @@ impl Condition {
                 |request| &request.address,
                 Pattern::cached(&pattern::whole(&given.expression()?))?,
             ),
+            // The path is composed, so no other spelling would match.
+            (key @ "RequestURI", _) => {
+                FactTest::Text(fact_named(key)?, Pattern::cached(&composed(&given.expression()?))?)
+            }
             (key, _) => FactTest::Text(fact_named(key)?, Pattern::cached(&given.expression()?)?),
         };
         Ok(Self::Request(RequestTest { test, is_negated: given.is_negated }))

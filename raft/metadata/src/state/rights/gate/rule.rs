@@ -9,6 +9,7 @@ use super::call::Call;
 use super::condition::{self, Condition, RequestTest};
 use super::files::{FILE_ACTIONS, bits_of};
 use super::{InvalidRule, Person};
+use crate::state::name::composed;
 use crate::state::people;
 use crate::state::rights::pattern::Pattern;
 use crate::state::rights::{Facts, bits, entry_rules};
@@ -126,8 +127,9 @@ fn any_matches(patterns: &[Pattern], text: &str) -> bool {
     patterns.iter().any(|pattern| pattern.matches(text))
 }
 
+/// Composes the text, because requests' paths are composed, and no other spelling would match.
 fn template(text: &str) -> Result<Pattern, InvalidRule> {
-    if text == "*" { Ok(Pattern::anything()) } else { Pattern::template(text) }
+    if text == "*" { Ok(Pattern::anything()) } else { Pattern::template(&composed(text)) }
 }
 
 fn names_grants(rule: &PolicyRule) -> bool {

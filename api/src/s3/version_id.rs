@@ -1,0 +1,48 @@
+//! Reads and shows the ids of versions and delete markers.
+
+use http::HeaderMap;
+use s3s::S3ErrorCode as Code;
+use skep_metadata::level::Level;
+use skep_metadata::state::object_id;
+use skep_placement::ids::VersionId;
+
+use super::call::set_header;
+use super::failure::{S3Result, refuse};
+use crate::app::Caller;
+
+pub(super) const HEADER: &str = "x-amz-version-id";
+pub(super) const MARKER_HEADER: &str = "x-amz-delete-marker";
+pub(super) const NULL: &str = "null";
+
+/// Parses an id. Below level 3 no bucket is versioned, so `null` is always the current version.
+pub(super) fn parse(caller: &Caller, text: Option<&str>) -> S3Result<Option<VersionId>> {
+    let Some(text) = text else { return Ok(None) };
+    let id = match uuid::Uuid::try_parse(text) {
+        Ok(id) => VersionId(id.into_bytes()),
+        Err(_) if text != NULL => {
+            return refuse(Code::InvalidArgument, format!("{text:?} is not a version id"));
+        }
+        Err(_) if caller.service().metadata().level() < Level::THREE => return Ok(None),
+        Err(_) => object_id::to_version(object_id::NULL),
+    };
+    Ok(Some(id))
+}
+
+pub(super) fn shown(id: u64) -> String {
+    if id == object_id::NULL { NULL.to_owned() } else { object_id::to_version(id).to_string() }
+}
+
+/// Returns the header `name` with the id that a versioned bucket has reported, or else with the one
+/// that was sent, if any.
+pub(super) fn header(name: &'static str, id: Option<u64>, sent: Option<&str>) -> HeaderMap {
+    let mut headers = HeaderMap::new();
+    if let Some(text) = id.map(shown).as_deref().or(sent) {
+        set_header(&mut headers, name, text);
+    }
+    headers
+}
+
+/// Returns the header that names a new version.
+pub(super) fn of_write(id: Option<u64>) -> HeaderMap {
+    header(HEADER, id, None)
+}

@@ -1,0 +1,73 @@
+//! `GetBucketVersioning` and `PutBucketVersioning`.
+
+use axum::response::IntoResponse;
+use http::StatusCode;
+use roxmltree::Node;
+use s3s::S3ErrorCode as Code;
+use skep_metadata::wire::meta::v1::set_root_rules::Part;
+
+use super::body::RequestBody;
+use super::call::Call;
+use super::failure::{S3Result, refuse};
+use super::xml::request::{self, RequestXml, check_name, text};
+use super::xml::{self, malformed};
+use crate::service::objects::{buckets, rules};
+
+const ROOT: &str = "VersioningConfiguration";
+
+pub(super) async fn get(call: &Call) -> S3Result {
+    let is_versioned =
+        !call.address.is_joint() && rules::get(&call.caller, &call.address.bucket).await?.versioned;
+    Ok(xml::written(|out| {
+        out.element_with_ns(ROOT, xml::NAMESPACE, |out| {
+            if is_versioned { out.content("Status", "Enabled") } else { Ok(()) }
+        })
+    }))
+}
+
+pub(super) async fn put(call: &Call, body: &mut RequestBody) -> S3Result {
+    let caller = &call.caller;
+    let bucket = &call.address.bucket;
+    if call.address.is_joint() || !buckets::is_bucket(&*buckets::find(caller, bucket)?) {
+        return refuse(Code::NotImplemented, "only a bucket from CreateBucket can be versioned");
+    }
+    buckets::configurable(caller, bucket)?;
+    if let SentStatus::Suspended = request::parse(body.read(call).await?).await? {
+        if rules::get(caller, bucket).await?.lock.is_some() {
+            return refuse(Code::InvalidBucketState, "a bucket with object lock stays versioned");
+        }
+        return refuse(Code::NotImplemented, "versioning cannot be suspended");
+    }
+    rules::set(caller, bucket, Part::Versioned(true)).await?;
+    Ok(StatusCode::OK.into_response())
+}
+
+enum SentStatus {
+    Enabled,
+    Suspended,
+}
+
+impl RequestXml for SentStatus {
+    const ITEM: &'static str = "ExcludedPrefixes";
+
+    fn of(root: Node<'_, '_>) -> S3Result<Self> {
+        check_name(root, ROOT)?;
+        request::check_children(root, &["Status", "MfaDelete", "ExcludeFolders", Self::ITEM])?;
+        if root.children().any(|node| node.has_tag_name(Self::ITEM))
+            || text(root, "ExcludeFolders")?.is_some_and(|it| it.trim() != "false")
+        {
+            return refuse(Code::NotImplemented, "no key can be excluded from versioning");
+        }
+        match text(root, "MfaDelete")?.as_deref().map(str::trim) {
+            None | Some("Disabled") => {}
+            Some("Enabled") => return refuse(Code::NotImplemented, "Skep has no MFA delete"),
+            Some(_) => return malformed("MfaDelete must be Enabled or Disabled"),
+        }
+        match text(root, "Status")?.as_deref().map(str::trim) {
+            Some("Enabled") => Ok(Self::Enabled),
+            Some("Suspended") => Ok(Self::Suspended),
+            Some(_) => malformed("Status must be Enabled or Suspended"),
+            None => refuse(Code::IllegalVersioningConfigurationException, "name a Status"),
+        }
+    }
+}

@@ -1,0 +1,56 @@
+//! Finds the rules of a bucket, and single versions of its keys.
+
+use super::{Found, absent};
+use crate::state::implicit::KEY_NOTE;
+use crate::state::object::ObjectName;
+use crate::state::reach::Sight;
+use crate::state::{entry, hold, read, root_rules};
+use crate::store::{ReadState, StateError};
+use crate::wire::meta::v1::{Absence, ContentAnswer, Entry, ObjectAnswer, ObjectQuery};
+
+pub(super) fn rules(state: &dyn ReadState, root: &[u8]) -> Result<Found, StateError> {
+    let Ok(root) = root.try_into() else { return Ok(absent(0)) };
+    root_rules::of(state, root).map(Found::RootRules)
+}
+
+pub(super) fn version(sight: &Sight<'_>, query: &ObjectQuery) -> Result<ObjectAnswer, StateError> {
+    let name = ObjectName::of(sight, query.path.as_ref(), query.is_folder)?;
+    let mut answer = ObjectAnswer { is_versioned: name.is_some(), ..ObjectAnswer::default() };
+    if let Some(name) = name
+        && let Some(mut found) = name.find(sight, query.id)?
+    {
+        answer.version = Some(found.kept.shown(found.id));
+        answer.hold = read::get(sight.state, &hold::key_of(&name, found.id))?;
+        answer.record = Some(name.record_of(found.id, &found.kept));
+        answer.note_json = found.kept.notes.remove(KEY_NOTE).unwrap_or_default();
+    }
+    Ok(answer)
+}
+
+/// Begins the answer to a content query for a version of a key, with its entry and its record.
+pub(super) fn open(
+    sight: &Sight<'_>,
+    name: &ObjectName,
+    id: u64,
+) -> Result<Result<ContentAnswer, Absence>, StateError> {
+    let missing = Absence { unavailable_version: true, ..Absence::default() };
+    let Some(found) = name.find(sight, Some(id))? else { return Ok(Err(missing)) };
+    if found.kept.is_marker() {
+        return Ok(Err(Absence { marker: id, ..missing }));
+    }
+    if !found.trail.allows(sight.content_needs()) {
+        return Ok(Err(Absence { forbidden: true, ..Absence::default() }));
+    }
+    let entry = Entry {
+        name: name.names().last().unwrap_or_default().to_owned(),
+        object_id: Some(id),
+        ..entry::show_record(sight.state, None, &name.record_of(id, &found.kept), false)?
+    };
+    let version = found.kept.version;
+    Ok(Ok(ContentAnswer { entry: Some(entry), version, ..ContentAnswer::default() }))
+}
+
+/// Returns the id of the marker on top of a key, or 0.
+pub(super) fn marker(sight: &Sight<'_>, name: &ObjectName) -> Result<u64, StateError> {
+    Ok(name.find(sight, None)?.filter(|found| found.kept.is_marker()).map_or(0, |found| found.id))
+}
