@@ -14,8 +14,8 @@ from bucket_case import ACCESS, ENDPOINT, OTHER, SECRET, InBucket, connect
 KEYS = [
     "cafe\u0301.jpg", "u\u0308ber/o\u0308/x", "\u1112\u1161\u11ab.txt", "\u212b", "/leading/slash",
     " spaces /at the ends ", "plus+and%20percent%", "q?a=1&b#c", "<tag>\"'", "back\\slash", "dot.",
-    "...", ".hidden", "CON", "Case", "case", "a-b", "a/b", "a0", "名前/😀", "~$lock.docx", "x" * 255,
-    "deep/" * 40 + "key", "12:30;*|", "a/recycle_bin/b",
+    "...", ".hidden", "CON", "Case", "case", "a-b", "a/b", "a0", "名前/😀", "~$lock.docx",
+    "x" * 255, "deep/" * 40 + "key", "12:30;*|", "a/recycle_bin/b",
 ]
 TWINS = ["twins/e\u0301", "twins/\u00e9"]
 LINE_BYTES_PER_SECOND = 250_000

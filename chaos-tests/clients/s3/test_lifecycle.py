@@ -1,6 +1,6 @@
 """Lifecycle rules, as an SDK sends and reads them."""
 
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from bucket_case import BucketCase
 
@@ -13,7 +13,7 @@ class Lifecycle(BucketCase):
         both = {"Prefix": "b/", "Tags": [{"Key": "k", "Value": "v"}], "ObjectSizeLessThan": 9}
         rules = [
             {"ID": "old", "Status": "Disabled", "Prefix": "a/",
-             "Expiration": {"Date": datetime(2090, 1, 1, tzinfo=timezone.utc)}},
+             "Expiration": {"Date": datetime(2090, 1, 1, tzinfo=UTC)}},
             {"ID": "and", "Status": "Enabled", "Filter": {"And": both},
              "NoncurrentVersionExpiration": {"NoncurrentDays": 2, "NewerNoncurrentVersions": 3}},
             {"ID": "all", "Status": "Enabled", "Filter": {},

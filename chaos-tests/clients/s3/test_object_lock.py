@@ -2,7 +2,7 @@
 
 import time
 import uuid
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 
 from bucket_case import CLIENT, OTHER, BucketCase, InBucket
 
@@ -11,7 +11,7 @@ BYPASS = {"BypassGovernanceRetention": True}
 
 
 def after(**period):
-    return datetime.now(timezone.utc).replace(microsecond=0) + timedelta(**period)
+    return datetime.now(UTC).replace(microsecond=0) + timedelta(**period)
 
 
 def default(**retention):

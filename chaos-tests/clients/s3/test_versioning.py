@@ -1,7 +1,6 @@
 """Versioned buckets: ids, delete markers, promotion and listings."""
 
 from botocore.exceptions import ClientError
-
 from bucket_case import BucketCase
 
 ALL = "[DeleteMarkers, Versions][].{Key: Key, VersionId: VersionId}"
