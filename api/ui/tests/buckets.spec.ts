@@ -78,7 +78,7 @@ async function putSigned(pair: KeyPair, url: string, body = '') {
 }
 
 test('a page of another site uploads by a form', async ({ page, admin, baseURL }) => {
-  const pair = await admin.call('POST', '/a/auth/token/s3', {});
+  const pair = (await admin.call('POST', '/a/auth/token/s3', {})) as KeyPair;
   const folder = unique('forms');
   const buffer = randomBytes(300_000);
   const choose = (buffer: Buffer) =>
@@ -106,7 +106,7 @@ test.describe('the console @long', () => {
   useOwnCluster(1);
 
   test('shows the settings of each bucket', async ({ page, admin, baseURL }) => {
-    const pair = await admin.call('POST', '/a/auth/token/s3', {});
+    const pair = (await admin.call('POST', '/a/auth/token/s3', {})) as KeyPair;
     const reading = { Effect: 'Allow', Principal: '*', Action: 's3:GetObject' };
     const Statement = [{ ...reading, Resource: 'arn:aws:s3:::media/*' }];
     const enabled = '<Status>Enabled</Status>';
@@ -159,7 +159,7 @@ test.describe('a public bucket @long', () => {
     admin,
     baseURL,
   }) => {
-    const pair = await admin.call('POST', '/a/auth/token/s3', {});
+    const pair = (await admin.call('POST', '/a/auth/token/s3', {})) as KeyPair;
     const Resource = 'arn:aws:s3:::site/pub/*';
     const Statement = [{ Effect: 'Allow', Principal: '*', Action: 's3:GetObject', Resource }];
     await putSigned(pair, `${baseURL}/site`);

@@ -28,6 +28,6 @@
   icon="more"
   label={t`Actions for ${bucket.Slug}`}
   aria-haspopup="menu"
-  onclick={(event) =>
+  onclick={(event: MouseEvent) =>
     openMenu(event, bucket.Slug, [[{ label: t`Turn off link`, icon: 'close', danger: true, run }]])}
 />
