@@ -20,7 +20,7 @@ async fn configure(office: &Office, who: &Person, bucket: &str, status: &str) ->
     let body =
         format!("<VersioningConfiguration><Status>{status}</Status></VersioningConfiguration>");
     let mut call = request(&who.token, "PUT", &format!("/{bucket}?versioning"), &body);
-    call.headers_mut().insert("amz-sdk-invocation-id", "1".parse().unwrap());
+    call.headers_mut().insert("amz-sdk-invocation-id", "1".parse().expect("a header"));
     office.node.send(call).await.status.as_u16()
 }
 
