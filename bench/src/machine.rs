@@ -11,11 +11,23 @@ use crate::fault::Fault;
 
 /// The number of syncs used to measure the sync latency.
 const SYNCS: u32 = 200;
+/// The kernel's flags for the instructions that hashes, the codec and the ciphers use, with their
+/// usual names.
+const VECTOR_FLAGS: [(&str, &str); 8] = [
+    ("avx2", "AVX2"),
+    ("avx512f", "AVX-512"),
+    ("asimd", "NEON"),
+    ("sve", "SVE"),
+    ("aes", "AES"),
+    ("vaes", "VAES"),
+    ("gfni", "GFNI"),
+    ("sha_ni", "SHA"),
+];
 
 /// The hardware and kernel of a machine.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Machine {
-    /// The processor's name.
+    /// The processor's name, and those of its vector instructions that decide rates.
     pub cpu: String,
     /// Processors that this process may use.
     pub cores: usize,
@@ -39,8 +51,7 @@ impl Machine {
         let sync_ms =
             sync_ms(folder).map_err(|error| Fault::io("write in", folder.display(), error))?;
         Ok(Self {
-            cpu: value(&text("/proc/cpuinfo"), "model name")
-                .unwrap_or_else(|| "unknown".to_owned()),
+            cpu: processor(&text("/proc/cpuinfo")),
             cores: std::thread::available_parallelism().map_or(1, usize::from),
             memory_gib: memory_gib(&text("/proc/meminfo")),
             kernel: text("/proc/sys/kernel/osrelease").trim().to_owned(),
@@ -65,6 +76,18 @@ impl Machine {
 fn value(text: &str, key: &str) -> Option<String> {
     let line = text.lines().find(|line| line.starts_with(key))?;
     Some(line.split_once(':')?.1.trim().to_owned())
+}
+
+fn processor(cpuinfo: &str) -> String {
+    let name = value(cpuinfo, "model name").unwrap_or_else(|| "unknown".to_owned());
+    let flags = value(cpuinfo, "flags").or_else(|| value(cpuinfo, "Features")).unwrap_or_default();
+    let has = |flag: &str| flags.split(' ').any(|found| found == flag);
+    let named = VECTOR_FLAGS.iter().filter(|(flag, _)| has(flag)).map(|(_, name)| *name);
+    let mut named: Vec<&str> = named.collect();
+    if has("avx2") && !has("vaes") {
+        named.push("no VAES");
+    }
+    if named.is_empty() { name } else { format!("{name} ({})", named.join(", ")) }
 }
 
 fn memory_gib(meminfo: &str) -> f64 {
@@ -107,7 +130,7 @@ fn sync_ms(folder: &Path) -> std::io::Result<f64> {
 mod tests {
     use std::path::Path;
 
-    use super::{Machine, file_system, memory_gib, value};
+    use super::{Machine, file_system, memory_gib, processor, value};
 
     #[test]
     fn proc_files_are_parsed() {
@@ -116,6 +139,15 @@ mod tests {
         let mounts = "/dev/a / ext4 rw 0 0\ntmpfs /run tmpfs rw 0 0\n";
         assert_eq!(file_system(mounts, Path::new("/home/x")), "ext4 on /dev/a");
         assert_eq!(file_system(mounts, Path::new("/run/x")), "tmpfs on tmpfs");
+    }
+
+    #[test]
+    fn a_processor_is_named_with_its_vector_instructions() {
+        let with = |flags| processor(&format!("model name\t: P\nflags\t\t: fpu {flags}\n"));
+        assert_eq!(with("aes avx2 avx512f"), "P (AVX2, AVX-512, AES, no VAES)");
+        assert_eq!(with("vaes avx2"), "P (AVX2, VAES)");
+        assert_eq!(with("avx"), "P");
+        assert_eq!(processor("Features\t: fp asimd aes\n"), "unknown (NEON, AES)");
     }
 
     #[test]
