@@ -12,8 +12,8 @@ use crate::fault::Fault;
 use crate::measure::{Round, Summary};
 use crate::row::{self, Family, Row, Unit};
 use crate::side::Side;
-use crate::study::{RatioPlot, Study, StudyTable, verdict};
-use crate::table::{amount, spread_percent};
+use crate::study::{RatioPlot, Study, StudyTable, alternate, verdict};
+use crate::table::rate_with_spread;
 use crate::workload::{PreparedData, as_f64, round, write_set};
 use crate::{output, processes};
 
@@ -47,7 +47,6 @@ struct EncryptionCost {
 struct Contender {
     cluster: BenchCluster,
     data: PreparedData,
-    rounds: Vec<Round>,
 }
 
 /// Returns the names of the study's rows.
@@ -100,20 +99,20 @@ async fn measure(
     let mut encrypted = Contender::start(options, "encrypted", &["--encrypt"]).await?;
     for name in names {
         let row = catalogued(name);
-        let mut order = [&mut plain, &mut encrypted];
-        for _round in 0..options.rounds {
-            for contender in &mut order {
-                let added = contender.add_round(row.as_ref(), options.seconds).await;
-                added.map_err(|fault| fault.at(name))?;
-            }
-            order.reverse();
+        if row.is_none() {
+            build_index(&plain.cluster.side()).await.map_err(|fault| fault.at(name))?;
+            build_index(&encrypted.cluster.side()).await.map_err(|fault| fault.at(name))?;
         }
-        let cost = EncryptionCost {
-            row: name.clone(),
-            unit: row.map_or(Unit::Requests, |row| row.unit()),
-            plain: plain.take_summary()?,
-            encrypted: encrypted.take_summary()?,
-        };
+        let measured = alternate([&mut plain, &mut encrypted], options.rounds, async |one| {
+            let side = one.cluster.side();
+            match &row {
+                Some(row) => round(&side, row, &mut one.data, options.seconds).await,
+                None => search_round(&side, options.seconds).await,
+            }
+        });
+        let [plain, encrypted] = measured.await.map_err(|fault| fault.at(name))?;
+        let unit = row.map_or(Unit::Requests, |row| row.unit());
+        let cost = EncryptionCost { row: name.clone(), unit, plain, encrypted };
         output::progress(&cost.line().join("  "));
         costs.push(cost);
     }
@@ -124,27 +123,7 @@ impl Contender {
     async fn start(options: &RunOptions, name: &str, flags: &[&str]) -> Result<Self, Fault> {
         let cluster =
             BenchCluster::start_with(options.binary()?, name, &options.dir, 3, flags).await?;
-        Ok(Self { cluster, data: PreparedData::default(), rounds: Vec::new() })
-    }
-
-    /// Runs a round of a row, or else one of searches.
-    async fn add_round(&mut self, row: Option<&Row>, seconds: f64) -> Result<(), Fault> {
-        let side = self.cluster.side();
-        if row.is_none() && self.rounds.is_empty() {
-            build_index(&side).await?;
-        }
-        rustix::fs::sync();
-        let measured = match row {
-            Some(row) => round(&side, row, &mut self.data, seconds).await?,
-            None => search_round(&side, seconds).await?,
-        };
-        self.rounds.push(measured);
-        Ok(())
-    }
-
-    fn take_summary(&mut self) -> Result<Summary, Fault> {
-        Summary::of(&std::mem::take(&mut self.rounds))
-            .ok_or_else(|| Fault::new("no round was measured"))
+        Ok(Self { cluster, data: PreparedData::default() })
     }
 }
 
@@ -194,13 +173,10 @@ impl EncryptionCost {
     }
 
     fn line(&self) -> Vec<String> {
-        let shown = |summary: &Summary| {
-            format!("{} ± {:.0} %", amount(summary.rate, self.unit), spread_percent(summary))
-        };
         vec![
             self.row.clone(),
-            shown(&self.plain),
-            shown(&self.encrypted),
+            rate_with_spread(&self.plain, self.unit),
+            rate_with_spread(&self.encrypted, self.unit),
             format!("{:.2} {}", self.rate(), verdict(self.rate() >= RATE_MIN)),
             format!("{:.2} {}", self.memory(), verdict(self.memory() <= MEMORY_MAX)),
         ]

@@ -21,15 +21,24 @@ use crate::{output, processes};
 pub(crate) use cluster::RivalCluster;
 pub(crate) use stores::Rival;
 
-/// The rows, their titles, and the multiple of the best rival's rate that Skep aims at.
-const AIMS: [(&str, &str, f64); 7] = [
-    ("3n/put/4k/c64", "4 KiB PUT", 4.0),
-    ("3n/get/4k/c64", "4 KiB GET", 4.2),
-    ("3n/stat/c64", "stat", 1.3),
-    ("3n/mixed/16k/c64", "mixed 16 KiB", 1.6),
-    ("3n/get/1m/c16", "1 MiB GET", 1.2),
-    ("3n/put/64m/c16", "64 MiB PUT", 1.3),
-    ("3n/get/64m/c16", "64 MiB GET", 1.0),
+/// A row, and the multiples of the best rival's rate that Skep aims at.
+#[derive(Clone, Copy)]
+struct RivalAim {
+    row: &'static str,
+    title: &'static str,
+    /// Through WebDAV and REST.
+    native: f64,
+    s3: f64,
+}
+
+const AIMS: [RivalAim; 7] = [
+    RivalAim { row: "3n/put/4k/c64", title: "4 KiB PUT", native: 4.0, s3: 3.4 },
+    RivalAim { row: "3n/get/4k/c64", title: "4 KiB GET", native: 4.5, s3: 4.0 },
+    RivalAim { row: "3n/stat/c64", title: "stat", native: 2.0, s3: 1.7 },
+    RivalAim { row: "3n/mixed/16k/c64", title: "mixed 16 KiB", native: 1.8, s3: 1.7 },
+    RivalAim { row: "3n/get/1m/c16", title: "1 MiB GET", native: 1.5, s3: 1.5 },
+    RivalAim { row: "3n/put/64m/c16", title: "64 MiB PUT", native: 1.4, s3: 1.1 },
+    RivalAim { row: "3n/get/64m/c16", title: "64 MiB GET", native: 1.2, s3: 1.2 },
 ];
 
 /// One row, measured on Skep and on one rival in alternating rounds.
@@ -46,7 +55,7 @@ struct Duel {
 
 /// Returns the names of the study's rows.
 pub(crate) fn row_names() -> Vec<String> {
-    AIMS.iter().map(|(name, ..)| (*name).to_owned()).collect()
+    AIMS.iter().map(|aim| aim.row.to_owned()).collect()
 }
 
 /// Measures the named rows. The rivals' programs are in the folder `programs`.

@@ -96,6 +96,11 @@ pub fn spread_percent(summary: &Summary) -> f64 {
     }
 }
 
+/// Formats the median rate of the rounds, with half their range.
+pub(crate) fn rate_with_spread(summary: &Summary, unit: Unit) -> String {
+    format!("{} ± {:.0} %", amount(summary.rate, unit), spread_percent(summary))
+}
+
 fn milliseconds(value: f64) -> String {
     if value < 100.0 { format!("{value:.1}") } else { format!("{value:.0}") }
 }

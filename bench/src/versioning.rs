@@ -18,8 +18,8 @@ use crate::output;
 use crate::protocol::{Operation, Protocol, ProtocolClient, S3, file_of};
 use crate::row::{self, Unit};
 use crate::side::Side;
-use crate::study::{RatioPlot, Study, StudyTable, verdict};
-use crate::table::{amount, spread_percent};
+use crate::study::{RatioPlot, Study, StudyTable, alternate, verdict};
+use crate::table::rate_with_spread;
 use crate::workload::s3::{Uploader, side_of};
 use crate::workload::{PreparedData, as_f64, prepare, round};
 
@@ -52,7 +52,6 @@ struct LoneBucket {
     data: PreparedData,
     /// The number of keys that have versions to list.
     keys: u64,
-    rounds: Vec<Round>,
 }
 
 /// Returns the names of the study's rows.
@@ -111,24 +110,17 @@ async fn measure(options: &RunOptions, name: &str) -> Result<VersioningCost, Fau
         base.fill(FEW_KEYS).await?;
         versioned.fill(MANY_KEYS).await?;
     }
-    let mut order = [&mut base, &mut versioned];
-    for _round in 0..options.rounds {
-        for bucket in &mut order {
-            rustix::fs::sync();
-            let measured = match &row {
-                Some(row) => round(&bucket.side, row, &mut bucket.data, options.seconds).await?,
-                None => bucket.list_pages(options.seconds).await?,
-            };
-            bucket.rounds.push(measured);
-        }
-        order.reverse();
-    }
+    let measured = alternate([&mut base, &mut versioned], options.rounds, async |one| match &row {
+        Some(row) => round(&one.side, row, &mut one.data, options.seconds).await,
+        None => one.list_pages(options.seconds).await,
+    });
+    let [base, versioned] = measured.await?;
     Ok(VersioningCost {
         row: name.to_owned(),
         aim: if row.is_some() { RATE_MIN } else { PAGE_RATE_MIN },
         unit: row.map_or(Unit::Entries, |row| row.unit()),
-        base: base.summary()?,
-        versioned: versioned.summary()?,
+        base,
+        versioned,
     })
 }
 
@@ -139,7 +131,7 @@ impl LoneBucket {
         let client = Arc::new(ProtocolClient::new(Protocol::S3(bucket.clone())));
         let side = Side { client, ..side };
         let data = PreparedData::default();
-        let created = Self { _cluster: cluster, side, bucket, data, keys: 0, rounds: Vec::new() };
+        let created = Self { _cluster: cluster, side, bucket, data, keys: 0 };
         created.sender().send(Method::PUT, "", SendBody::Empty).await?;
         Ok(created)
     }
@@ -191,10 +183,6 @@ impl LoneBucket {
         }
         Ok(round)
     }
-
-    fn summary(&self) -> Result<Summary, Fault> {
-        Summary::of(&self.rounds).ok_or_else(|| Fault::new("no round was measured"))
-    }
 }
 
 impl VersioningCost {
@@ -203,13 +191,10 @@ impl VersioningCost {
     }
 
     fn line(&self) -> Vec<String> {
-        let shown = |summary: &Summary| {
-            format!("{} ± {:.0} %", amount(summary.rate, self.unit), spread_percent(summary))
-        };
         vec![
             self.row.clone(),
-            shown(&self.base),
-            shown(&self.versioned),
+            rate_with_spread(&self.base, self.unit),
+            rate_with_spread(&self.versioned, self.unit),
             format!("{:.2}", self.ratio()),
             format!("≥ {} {}", self.aim, verdict(self.ratio() >= self.aim)),
         ]

@@ -3,10 +3,10 @@
 use serde_json::json;
 
 use super::stores::Rival;
-use super::{AIMS, Duel};
+use super::{AIMS, Duel, RivalAim};
 use crate::measure::Summary;
 use crate::study::{RatioPlot, Study, StudyTable, verdict};
-use crate::table::{amount, spread_percent};
+use crate::table::rate_with_spread;
 
 /// Skep's rate in one row as a multiple of each rival's.
 struct RowRatios {
@@ -16,12 +16,12 @@ struct RowRatios {
 }
 
 pub(super) fn study(duels: &[Duel], versions: &[String], failures: Vec<String>) -> Study {
-    let native = ratios(duels, |duel| &duel.skep);
+    let native = ratios(duels, |duel| &duel.skep, |aim| aim.native);
     Study {
         name: "Rivals",
         tables: vec![
             judged("Skep through WebDAV and REST, the rivals through S3", &native),
-            judged("S3 on both sides", &ratios(duels, |duel| &duel.skep_s3)),
+            judged("S3 on both sides", &ratios(duels, |duel| &duel.skep_s3, |aim| aim.s3)),
             promises(versions),
             rates(duels),
         ],
@@ -36,11 +36,15 @@ pub(super) fn study(duels: &[Duel], versions: &[String], failures: Vec<String>) 
     }
 }
 
-fn ratios(duels: &[Duel], ours: fn(&Duel) -> &Summary) -> Vec<RowRatios> {
-    let rows = AIMS.into_iter().map(|(name, row, aim)| {
-        let duels = duels.iter().filter(|duel| duel.row == name);
+fn ratios(
+    duels: &[Duel],
+    ours: fn(&Duel) -> &Summary,
+    aim_of: fn(RivalAim) -> f64,
+) -> Vec<RowRatios> {
+    let rows = AIMS.into_iter().map(|aim| {
+        let duels = duels.iter().filter(|duel| duel.row == aim.row);
         let ratios = duels.map(|duel| ours(duel).rate / duel.theirs.rate).collect();
-        RowRatios { row, aim, ratios }
+        RowRatios { row: aim.title, aim: aim_of(aim), ratios }
     });
     // An aim can be judged only against all rivals.
     rows.filter(|found| found.ratios.len() == Rival::ALL.len()).collect()
@@ -78,9 +82,8 @@ fn promises(versions: &[String]) -> StudyTable {
 
 fn rates(duels: &[Duel]) -> StudyTable {
     let line = |duel: &Duel| {
-        let rates = [&duel.theirs, &duel.skep, &duel.skep_s3].map(|summary| {
-            format!("{} ± {:.0} %", amount(summary.rate, duel.unit), spread_percent(summary))
-        });
+        let rates = [&duel.theirs, &duel.skep, &duel.skep_s3]
+            .map(|summary| rate_with_spread(summary, duel.unit));
         [duel.row.clone(), duel.rival.name().to_owned()].into_iter().chain(rates).collect()
     };
     StudyTable {
