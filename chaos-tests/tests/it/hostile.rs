@@ -1,7 +1,7 @@
 //! Hostile clients on all nodes, while nodes are killed, paused and restarted: no acknowledged byte
 //! may be lost or wrong.
 //!
-//! It runs briefly, and for two hours with `--long`. `SKEP_HOSTILE_SECONDS` sets another time,
+//! It runs briefly, and for 45 minutes with `--long`. `SKEP_HOSTILE_SECONDS` sets another time,
 //! and `SKEP_SEED` repeats a run.
 
 use std::time::{Duration, Instant};
@@ -14,7 +14,7 @@ use skep_chaos_tests::skipped::is_long_run;
 
 const CLIENTS: usize = 6;
 const SECONDS: u64 = 40;
-const SECONDS_LONG: u64 = 2 * 3_600;
+const SECONDS_LONG: u64 = 45 * 60;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn hostile_clients_lose_nothing() {

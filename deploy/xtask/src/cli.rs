@@ -1,6 +1,7 @@
 //! The command-line interface.
 
 use crate::bench::BenchOptions;
+use crate::test_run::LongPart;
 use clap::{Args, Parser, Subcommand};
 use std::path::PathBuf;
 
@@ -87,11 +88,14 @@ pub(crate) struct DemoOptions {
 }
 
 /// Options of `cargo xtask test`.
-#[derive(Args, Clone, Debug)]
+#[derive(Args, Clone, Debug, Default)]
 pub(crate) struct TestOptions {
     /// Also run the slow steps: all models, long cluster tests, documentation, instruction counts
     #[arg(long)]
     pub(crate) long: bool,
+    /// Run only this part of the long run
+    #[arg(long, value_name = "PART", requires = "long", conflicts_with = "filter")]
+    pub(crate) part: Option<LongPart>,
     /// Run only tests whose name contains this, and no other step
     #[arg(value_name = "FILTER")]
     pub(crate) filter: Option<String>,

@@ -6,6 +6,7 @@
 mod client_programs;
 mod counts;
 mod deployment_tools;
+mod long_part;
 mod page;
 mod steps;
 
@@ -22,6 +23,8 @@ use std::process::ExitCode;
 use std::thread;
 use std::time::{Duration, Instant};
 use steps::{StepAction, TestStep};
+
+pub(crate) use long_part::LongPart;
 
 /// The nice value of the lowest priority.
 const NICEST: i32 = 19;
@@ -60,7 +63,7 @@ pub(crate) fn run(options: &TestOptions) -> Result<ExitCode, Fault> {
 
 /// Runs only the steps that test the web page.
 pub(crate) fn run_page() -> Result<ExitCode, Fault> {
-    run_steps(&steps::of_page(), &TestOptions { long: false, filter: None })
+    run_steps(&steps::of_page(), &TestOptions::default())
 }
 
 fn run_steps(steps: &[TestStep], options: &TestOptions) -> Result<ExitCode, Fault> {
@@ -244,7 +247,7 @@ mod tests {
 
     #[test]
     fn every_step_runs_once_and_only_lints_lose_priority() {
-        let steps = steps::of(&TestOptions { long: true, filter: None });
+        let steps = steps::of(&TestOptions { long: true, ..TestOptions::default() });
         let priority = || rustix::process::getpriority_process(None).unwrap();
         let usual = priority();
         let ran = run_in_two_lanes(&steps, |step| Ok((step.title, priority()))).unwrap();
@@ -257,7 +260,7 @@ mod tests {
 
     #[test]
     fn a_fault_in_either_lane_is_reported() {
-        let steps = steps::of(&TestOptions { long: false, filter: None });
+        let steps = steps::of(&TestOptions::default());
         for title in ["Tidy", "Lints", "Tests"] {
             let run =
                 |step: &TestStep| if step.title == title { Err(Fault::new(title)) } else { Ok(()) };

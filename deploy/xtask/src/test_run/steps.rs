@@ -5,6 +5,7 @@
 
 use super::counts::TestCounts;
 use super::deployment_tools;
+use super::long_part::LongPart;
 use super::page::PageStep;
 use crate::cli::TestOptions;
 use crate::fault::Fault;
@@ -24,11 +25,17 @@ pub(crate) struct TestStep {
     pub(crate) work: StepAction,
     /// True if the step runs beside the later ones, in the processor time that they leave unused.
     pub(crate) is_beside: bool,
+    /// The part of the long run that has this step, or `None` if the parts share it.
+    part: Option<LongPart>,
 }
 
 impl TestStep {
     const fn new(title: &'static str, work: StepAction) -> Self {
-        Self { title, work, is_beside: false }
+        Self { title, work, is_beside: false, part: None }
+    }
+
+    fn in_part(self, part: LongPart) -> Self {
+        Self { part: Some(part), ..self }
     }
 
     fn beside(self) -> Self {
@@ -81,47 +88,62 @@ pub(crate) fn of(options: &TestOptions) -> Vec<TestStep> {
         return [("Tests", tests), ("Models", models)].map(filtered).into();
     }
     let clippy = "clippy --quiet --all-targets";
-    let mut steps = vec![
-        // The page comes first, because the binary embeds it.
-        BUILD_PAGE,
+    let filters = options.part.map(LongPart::test_filters);
+    let chosen = filters.as_ref().map(|filters| format!("{tests} -- {}", filters.join(" ")));
+    let of_source = |step: TestStep| step.in_part(LongPart::Source);
+    // The page comes first, because the binary embeds it.
+    let mut steps = vec![BUILD_PAGE];
+    let quick_checks = [
         cargo_step("Formatting", "fmt --all --check"),
         cargo_step("Formatting of the models", &format!("fmt --manifest-path {MODELS} --check")),
         TestStep::new("Lints of the client scripts", StepAction::PythonLints),
         TestStep::new("Tidy", StepAction::Tidy),
-        cargo_step("Test programs", &format!("{tests} --no-run")),
-        // Clippy comes second, so that the tests do not wait for its lock on the target folder.
-        LINT_PAGE.beside(),
+    ];
+    steps.extend(quick_checks.map(of_source));
+    steps.push(cargo_step("Test programs", &format!("{tests} --no-run")));
+    // Clippy comes second, so that the tests do not wait for its lock on the target folder.
+    let lints = [
+        LINT_PAGE,
         cargo_step(
             "Lints",
             &format!("{clippy} --workspace --features {TEST_FEATURES} -- -D warnings"),
-        )
-        .beside(),
+        ),
         cargo_step(
             "Lints of the models",
             &format!("{clippy} --release --manifest-path {MODELS} -- -D warnings"),
-        )
-        .beside(),
-        cargo_step("Tests", &tests),
-        BROWSER_TESTS,
-        cargo_step("Models", &models),
+        ),
     ];
-    // These steps need builds of their own.
-    if options.long {
-        steps.extend([
-            TestStep::new("Released Rust items", StepAction::Semver),
-            cargo_step("Documentation", "doc --workspace --no-deps --document-private-items"),
-            cargo_step(
-                "Histories with porcupine",
-                "test --package skep-chaos-tests --features porcupine --test it chaos::histories",
-            ),
-            cargo_step(
-                "API tests with spread homes",
-                "test --config env.SKEP_SPREAD='1' --package skep-api --test it",
-            ),
-            TestStep::new("Instruction counts", StepAction::Instructions),
-        ]);
+    steps.extend(lints.map(TestStep::beside).map(of_source));
+    if filters.is_none_or(|filters| !filters.is_empty()) {
+        steps.push(cargo_step("Tests", &chosen.unwrap_or(tests)));
     }
+    steps.push(BROWSER_TESTS.in_part(LongPart::Interfaces));
+    steps.push(of_source(cargo_step("Models", &models)));
+    if options.long {
+        steps.extend(with_own_builds());
+    }
+    steps.retain(|step| options.part.zip(step.part).is_none_or(|(asked, own)| asked == own));
     steps
+}
+
+/// Returns the steps that only the long run has, because they need builds of their own.
+fn with_own_builds() -> [TestStep; 5] {
+    [
+        TestStep::new("Released Rust items", StepAction::Semver).in_part(LongPart::Upgrades),
+        cargo_step("Documentation", "doc --workspace --no-deps --document-private-items")
+            .in_part(LongPart::Source),
+        cargo_step(
+            "Histories with porcupine",
+            "test --package skep-chaos-tests --features porcupine --test it chaos::histories",
+        )
+        .in_part(LongPart::Chaos),
+        cargo_step(
+            "API tests with spread homes",
+            "test --config env.SKEP_SPREAD='1' --package skep-api --test it",
+        )
+        .in_part(LongPart::Interfaces),
+        TestStep::new("Instruction counts", StepAction::Instructions).in_part(LongPart::Counts),
+    ]
 }
 
 /// Runs cargo, forwards its output and counts the tests in it. Returns true on success.
@@ -181,7 +203,7 @@ mod tests {
 
     #[test]
     fn a_filter_leaves_only_tests() {
-        let options = TestOptions { long: false, filter: Some("tree".into()) };
+        let options = TestOptions { filter: Some("tree".into()), ..TestOptions::default() };
         assert_eq!(titles(&options), ["Tests", "Models"]);
         let steps = of(&options);
         let StepAction::Cargo(arguments) = &steps[0].work else { panic!("tests are cargo's work") };
@@ -190,7 +212,7 @@ mod tests {
 
     #[test]
     fn all_steps_run_without_a_filter() {
-        let all = titles(&TestOptions { long: true, filter: None });
+        let all = titles(&TestOptions { long: true, ..TestOptions::default() });
         for title in [
             "Formatting",
             "Lints",
@@ -209,10 +231,24 @@ mod tests {
         }
     }
 
+    #[test]
+    fn the_parts_together_have_every_step_of_the_long_run() {
+        let whole = TestOptions { long: true, ..TestOptions::default() };
+        let of_part = |part: &LongPart| titles(&TestOptions { part: Some(*part), ..whole.clone() });
+        let parts = <LongPart as clap::ValueEnum>::value_variants();
+        let together: Vec<_> = parts.iter().flat_map(of_part).collect();
+        for title in titles(&whole) {
+            let count = together.iter().filter(|found| **found == title).count();
+            let is_shared = ["Web page", "Test programs", "Tests"].contains(&title);
+            assert!(count == 1 || is_shared && count > 1, "{title} is in {count} parts");
+        }
+        assert_eq!(of_part(&LongPart::Counts), ["Web page", "Test programs", "Instruction counts"]);
+    }
+
     /// A test would miss its deadlines at the lowest priority.
     #[test]
     fn only_lints_run_beside_other_steps() {
-        let steps = of(&TestOptions { long: true, filter: None });
+        let steps = of(&TestOptions { long: true, ..TestOptions::default() });
         let beside: Vec<_> = steps.iter().filter(|step| step.is_beside).collect();
         assert!(!beside.is_empty());
         assert!(beside.iter().all(|step| step.title.starts_with("Lints")), "{beside:?}");
@@ -221,7 +257,7 @@ mod tests {
     /// Lints must cover code that is compiled only for tests.
     #[test]
     fn lints_see_what_the_tests_compile() {
-        for step in of(&TestOptions { long: false, filter: None }) {
+        for step in of(&TestOptions::default()) {
             if let StepAction::Cargo(arguments) = step.work
                 && matches!(step.title, "Lints" | "Tests")
             {
@@ -236,7 +272,7 @@ mod tests {
 
     #[test]
     fn only_the_models_are_optimised() {
-        for step in of(&TestOptions { long: true, filter: None }) {
+        for step in of(&TestOptions { long: true, ..TestOptions::default() }) {
             if let StepAction::Cargo(arguments) = step.work {
                 let is_of_models =
                     arguments.iter().any(|argument| argument == MODELS) && arguments[0] != "fmt";
