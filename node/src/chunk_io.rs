@@ -25,6 +25,7 @@ mod groups;
 mod horizons;
 mod instance_ids;
 pub mod limits;
+mod md5_lanes;
 mod memory;
 pub mod metrics;
 mod open_upload;
@@ -92,6 +93,7 @@ struct ChunkIoContext {
     transport: Arc<dyn ShardTransport>,
     metadata: Arc<dyn Groups>,
     memory: memory::Memory,
+    md5_lanes: Arc<md5_lanes::Md5Lanes>,
     /// Tasks for late shards and deletions, joined at shutdown.
     background: TaskTracker,
     damages: mpsc::Sender<Damage>,
@@ -197,6 +199,7 @@ pub struct ChunksOptions {
 impl Chunks {
     /// Creates the chunk I/O layer of a node.
     pub fn new(options: ChunksOptions) -> Self {
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
         let shared = ChunkIoContext {
             node: options.node,
             ids: InstanceIds::new(options.node, options.boot, options.counter_start),
@@ -206,6 +209,7 @@ impl Chunks {
             transport: options.transport,
             metadata: options.metadata,
             memory: memory::Memory::new(options.budget_bytes, options.times.unread_max),
+            md5_lanes: md5_lanes::Md5Lanes::new(cores),
             background: TaskTracker::new(),
             damages: options.damages,
             times: options.times,

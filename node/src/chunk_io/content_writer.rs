@@ -28,6 +28,7 @@ use super::file_hashes::FileHashes;
 use super::limits::{
     APPEND_CHUNKS_MAX, BODY_IDLE_MAX, CHUNKS_IN_FLIGHT_MAX, MAP_WAIT_MAX, UNREGISTERED_BYTES_MAX,
 };
+use super::md5_lanes::RunningMd5;
 use super::memory::FillOutcome;
 use super::open_upload::OpenUpload;
 use super::owned_instances::OwnedInstances;
@@ -93,7 +94,8 @@ struct ContentWrite {
 
 impl ContentWrite {
     fn new(shared: Arc<ChunkIoContext>, request: ContentWriteRequest) -> Self {
-        let hashes = FileHashes::new(request.want_md5);
+        let md5 = request.want_md5.then(|| RunningMd5::new(Arc::clone(&shared.md5_lanes)));
+        let hashes = FileHashes::new(md5);
         Self {
             shared,
             request,
@@ -124,7 +126,7 @@ impl ContentWrite {
                     Ok(self.size),
                     "inline content must be the whole body"
                 );
-                return Ok(self.written(meta::new_content::From::Inlined(inlined), nothing));
+                return Ok(self.written(meta::new_content::From::Inlined(inlined), nothing).await);
             }
             let last = cut.last;
             if !cut.bytes.is_empty() {
@@ -161,7 +163,7 @@ impl ContentWrite {
             Some(upload) => meta::new_content::From::Upload(upload.open.id()),
             None => meta::new_content::From::Chunks(meta::ChunkList { chunks }),
         };
-        Ok(self.written(from, owner))
+        Ok(self.written(from, owner).await)
     }
 
     fn is_inline(&self) -> bool {
@@ -169,7 +171,7 @@ impl ContentWrite {
         short && self.pending.is_empty() && self.in_flight.is_empty() && self.upload.is_none()
     }
 
-    fn written(self, from: meta::new_content::From, owner: OwnedInstances) -> Written {
+    async fn written(self, from: meta::new_content::From, owner: OwnedInstances) -> Written {
         let content = PendingContent {
             datasource: self.request.datasource,
             content: meta::NewContent { from: Some(from), key_version: 0 },
@@ -179,7 +181,7 @@ impl ContentWrite {
         Written {
             size: self.size,
             blake3: self.hashes.blake3(),
-            md5: self.hashes.md5(),
+            md5: self.hashes.into_md5().await,
             content: Box::new(content),
         }
     }

@@ -20,6 +20,18 @@ pub(super) const CONFIRM_TIME_MAX: Duration = Duration::from_secs(1);
 /// The most chunks of one file that are encoded and sent concurrently.
 pub const CHUNKS_IN_FLIGHT_MAX: usize = 4;
 
+/// The size up to which a piece's MD5 is computed on a thread of the runtime.
+pub(super) const MD5_INLINE_BYTES_MAX: usize = 64 << 10;
+
+/// The number of MD5 streams in one vector.
+pub(super) const MD5_LANES: usize = 8;
+
+/// The number of streams from which a vector is faster than hashing them in turn.
+pub(super) const MD5_SHARING_MIN: usize = 3;
+
+/// The bytes of each stream that a thread hashes before it takes in new streams.
+pub(super) const MD5_STEP_BYTES: usize = 128 << 10;
+
 /// The size above which a write is registered as an upload in the metadata.
 pub const UNREGISTERED_BYTES_MAX: u64 = 64 << 20;
 
