@@ -8,6 +8,9 @@ use tokio::time::Instant;
 
 use crate::consensus::limits::{APPEND_TIME_RESOLUTION, APPEND_TIMES_MAX};
 
+/// The least ratio of a merged run's age to its length, which bounds the error of a lag.
+const AGE_PER_RUN_LENGTH_MIN: u32 = 4;
+
 /// Samples of the log's growth.
 #[derive(Debug, Default)]
 pub(super) struct AppendTimes {
@@ -22,8 +25,8 @@ impl AppendTimes {
         while self.runs.pop_if(|(first, _)| *first > last_index).is_some() {}
         let is_due = self.runs.last().is_none_or(|(_, at)| now - *at >= APPEND_TIME_RESOLUTION);
         if last_index > self.last_index && is_due {
-            if self.runs.len() == APPEND_TIMES_MAX {
-                self.thin_out();
+            if self.runs.len() >= APPEND_TIMES_MAX {
+                self.thin_out(now);
             }
             self.runs.push((self.last_index + 1, now));
         }
@@ -37,17 +40,20 @@ impl AppendTimes {
         run.map_or(Duration::ZERO, |(_, at)| now - *at)
     }
 
-    /// Drops one sample by merging two neighbouring runs. It picks the pair whose arrival times are
-    /// closest relative to their age, because that adds the smallest relative error to a lag.
-    fn thin_out(&mut self) {
-        let Some(&(_, newest)) = self.runs.last() else { return };
-        let errors = self.runs.windows(2).zip(1..).filter_map(|(pair, second)| {
-            let [(_, earlier), (_, later)] = *pair else { return None };
-            Some(((later - earlier).div_duration_f32(newest - earlier), second))
-        });
-        if let Some((_, second)) = errors.min_by(|a, b| a.0.total_cmp(&b.0)) {
-            self.runs.remove(second);
+    /// Merges each run into the one before it, if they are short together for their age. The
+    /// samples that remain grow with the logarithm of the oldest age, so many appends pass until
+    /// the next call.
+    fn thin_out(&mut self, now: Instant) {
+        let mut kept = 0;
+        for index in 1..self.runs.len() {
+            let (_, begin) = self.runs[kept];
+            let end = self.runs.get(index + 1).map_or(now, |(_, at)| *at);
+            if (end - begin) * AGE_PER_RUN_LENGTH_MIN >= now - end {
+                kept += 1;
+                self.runs[kept] = self.runs[index];
+            }
         }
+        self.runs.truncate(kept + 1);
     }
 }
 
@@ -71,8 +77,8 @@ mod tests {
     fn old_times_stay_roughly_right_in_bounded_memory() {
         let (mut times, start) = (AppendTimes::default(), Instant::now());
         (1..=5_000_u32).for_each(|index| times.record(index.into(), start + SECOND * index));
-        assert_eq!(times.runs.len(), APPEND_TIMES_MAX);
-        for age in [1, 10, 100, 1_000, 4_000] {
+        assert!(times.runs.len() <= APPEND_TIMES_MAX);
+        for age in 1..4_000 {
             let lag = times.lag(4_999 - age, start + SECOND * 5_000).as_secs();
             assert!((age..=age + age / 4).contains(&lag), "{lag} instead of {age}");
         }
