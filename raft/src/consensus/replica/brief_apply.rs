@@ -1,5 +1,5 @@
-//! Applies a few small uploads on a thread of the runtime. Waking a blocking thread, and being
-//! woken by it, costs more than such an entry does.
+//! Applies a few changes of single files on a thread of the runtime. Waking a blocking thread, and
+//! being woken by it, costs more than such an entry does.
 //!
 //! Invariant: an attempt that would wait for the disk, or reads many rows, ends without any effect.
 //! A blocking thread then applies the same entry, so the rows never depend on what was in memory.
@@ -65,7 +65,7 @@ fn try_commit(
 ) -> io::Result<Option<EntryCommands>> {
     let position = position_after(state, entry.log_id)?;
     let mut commands = EntryCommands::decode(entry)?;
-    if commands.batch.proposals.is_empty() || !commands.batch.proposals.iter().all(is_upload) {
+    if commands.batch.proposals.is_empty() || !commands.batch.proposals.iter().all(is_small) {
         return Ok(None);
     }
     let snapshot = state.snapshot();
@@ -84,11 +84,15 @@ fn try_commit(
     }
 }
 
-fn is_upload(proposal: &Proposal) -> bool {
-    matches!(
-        proposal.command.as_ref().and_then(|command| command.what.as_ref()),
-        Some(command::What::Tree(tree)) if matches!(tree.what, Some(tree_command::What::PutFile(_)))
-    )
+/// Returns true for the frequent commands that usually read few rows.
+fn is_small(proposal: &Proposal) -> bool {
+    use tree_command::What::{CreateFolder, DeleteEntry, MoveEntry, PutFile};
+    match proposal.command.as_ref().and_then(|command| command.what.as_ref()) {
+        Some(command::What::Tree(tree)) => {
+            matches!(tree.what, Some(PutFile(_) | MoveEntry(_) | DeleteEntry(_) | CreateFolder(_)))
+        }
+        Some(_) | None => false,
+    }
 }
 
 /// A view that allows few reads. It remembers a failure, whatever the command makes of it.

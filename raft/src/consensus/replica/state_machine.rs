@@ -2,7 +2,7 @@
 //! its log id and the membership.
 //!
 //! Store operations run on blocking threads, with several entries per task and one commit per
-//! entry. Only small uploads are applied without that hand-off; see `brief_apply.rs`. openraft uses
+//! entry. Only small changes are applied without that hand-off; see `brief_apply.rs`. openraft uses
 //! one worker per group, so changes to a state never overlap. Any failure halts the replica,
 //! because the state on disk is then unknown.
 

@@ -7,7 +7,8 @@ use skep_metadata::keys::TotalsKey;
 use skep_metadata::level::encode_entry;
 use skep_metadata::state::read;
 use skep_metadata::wire::meta::v1::{
-    Batch, Command, EntryPath, NewContent, PutFile, TreeCommand, new_content,
+    Batch, Command, CreateFolder, DeleteEntry, EntryPath, MoveEntry, NewContent, PutFile,
+    TreeCommand, new_content,
 };
 use skep_placement::ids::DatasourceId;
 
@@ -31,7 +32,11 @@ fn upload(number: u8) -> Entry {
         content: Some(NewContent { from: Some(new_content::From::Inlined(id)), key_version: 0 }),
         ..PutFile::default()
     };
-    let tree = TreeCommand { what: Some(tree_command::What::PutFile(put)) };
+    entry_of(number, tree_command::What::PutFile(put))
+}
+
+fn entry_of(number: u8, what: tree_command::What) -> Entry {
+    let tree = TreeCommand { what: Some(what) };
     let command = Some(Command { what: Some(command::What::Tree(tree)), ..Command::default() });
     let proposals = vec![Proposal { command, ..Proposal::default() }];
     let payload = encode_entry(&Batch { proposals, ..Batch::default() });
@@ -67,4 +72,53 @@ fn the_rows_do_not_depend_on_what_is_in_memory() {
     assert!(repeated.starts_with(&[out_of_reads, after_flush]), "{repeated:?}");
     let totals = read::get(tried.snapshot().as_ref(), &TotalsKey {}).unwrap();
     assert_eq!(totals.unwrap().versions, 30);
+}
+
+/// Returns an upload, or a change of one of the names that uploads take.
+fn change(number: u8) -> Entry {
+    let id = Bytes::from(vec![number; 16]);
+    let at = |name: Option<u8>| {
+        let names = name.map(|name| (name % 7).to_string());
+        Some(EntryPath::new(vec![0; 16].into(), names.into_iter().collect()))
+    };
+    let path = at(Some(number));
+    let what = match number % 5 {
+        0 => tree_command::What::MoveEntry(MoveEntry {
+            from: path,
+            to: at(Some(number / 5)),
+            overwrite: true,
+            ..MoveEntry::default()
+        }),
+        1 => tree_command::What::DeleteEntry(DeleteEntry {
+            path,
+            permanently: number.is_multiple_of(2),
+            recycle_root: at(None),
+            bin: id,
+            ..DeleteEntry::default()
+        }),
+        2 => tree_command::What::CreateFolder(CreateFolder {
+            path,
+            entry: id,
+            ..CreateFolder::default()
+        }),
+        _ => return upload(number),
+    };
+    entry_of(number, what)
+}
+
+#[test]
+fn every_kind_of_change_can_be_given_up_at_any_read() {
+    let folder = tempfile::tempdir().unwrap();
+    let rocks = RocksStores::new(RocksShared::new(RocksOptions::default()).unwrap());
+    let tried = ReplicaState::open(folder.path().join("tried"), Arc::new(rocks)).unwrap();
+    let plain = ReplicaState::open(folder.path().join("plain"), Arc::new(MemoryStores)).unwrap();
+    for number in 1..=70 {
+        let is_committed = (0..limits::BRIEF_APPLY_READS_MAX).rev().any(|spent| {
+            assert_eq!(tried.marks(), plain.marks(), "a failed attempt has no effect");
+            try_commit(&tried, KIND, &change(number), &AtomicUsize::new(spent)).unwrap().is_some()
+        });
+        assert!(is_committed, "entry {number} needs a blocking thread");
+        apply_entry(&plain, KIND, change(number), None, &RecentWrites::default()).unwrap();
+        assert_eq!(tried.marks(), plain.marks(), "the checksums after entry {number}");
+    }
 }
