@@ -135,6 +135,7 @@ async fn pruned_content_cannot_be_copied_and_the_error_names_the_policy() {
         node.propose_tree_command(tree_command::What::PruneVersions(PruneVersions {
             policy: Some(policy.clone()),
             limit: 1_000,
+            files_max: 0,
         }))
         .await;
         sleep(Duration::from_millis(50)).await;

@@ -359,6 +359,11 @@ pub const RELEASE_DEADLINE: Duration = Duration::from_secs(5);
 pub const RELEASE_PAUSE: Duration = Duration::from_millis(5);
 /// The maximum number of rows that one pruning step deletes.
 pub const PRUNED_ROWS_MAX: u32 = 1_000;
+/// The maximum number of files that one pruning step evaluates. Each can need the disk, and all
+/// writes and reads of the group wait for the step.
+pub(crate) const PRUNED_FILES_MAX: u32 = 100;
+/// The maximum number of consecutive steps that apply a versioning policy.
+pub(crate) const POLICY_STEPS_MAX: usize = 1_000;
 /// The maximum number of due rows of one kind that are counted for the pruning worker's queue.
 pub const DUE_ROWS_COUNTED_MAX: usize = 10_000;
 /// The maximum number of commands with which one sweep prunes the audit log.

@@ -72,13 +72,17 @@ pub(super) fn versions(
     let mut room = usize::try_from(command.limit.clamp(1, limits::PRUNED_ROWS_MAX)).unwrap_or(1);
     let clock = transaction.clock();
     let ages = transaction.ages()?;
+    let files_max = match usize::try_from(command.files_max) {
+        Ok(asked @ 1..FILES_MAX) => asked,
+        Ok(_) | Err(_) => FILES_MAX,
+    };
     let rows =
-        read::rows::<PruneDueKey>(transaction.state(), &[], Direction::Forward).take(FILES_MAX);
+        read::rows::<PruneDueKey>(transaction.state(), &[], Direction::Forward).take(files_max);
     let rows = rows.take_while(|row| row.as_ref().map_or(true, |(key, ())| key.due.0 <= clock));
     let due = rows
         .map(|row| row.map(|(key, ())| key))
         .collect::<Result<Vec<PruneDueKey>, StateError>>()?;
-    let was_full = due.len() == FILES_MAX;
+    let was_full = due.len() == files_max;
     let mut count = 0;
     let mut more = was_full;
     for key in due {

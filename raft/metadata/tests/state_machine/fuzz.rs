@@ -94,8 +94,7 @@ fn step() -> impl Strategy<Value = command::What> {
         5 => repair_step(),
         2 => Just(tree(tree_command::What::PruneVersions(PruneVersions {
             policy: Some(only_current()),
-            limit: 10
-        }))),
+            limit: 10, files_max: 0 }))),
         2 => (1..9_u64, 0..4_u64).prop_map(|(content, name)| put(
             name,
             content * 10_000,

@@ -253,7 +253,7 @@ impl Bucket {
             Tree::EmptyBins(meta::EmptyBins { seconds: 1, limit, ..Default::default() }),
             Tree::PruneHistory(meta::PruneHistory { retention_seconds: 1, limit }),
             Tree::ReapEntries(meta::ReapEntries { policy: policy.clone(), limit }),
-            Tree::PruneVersions(meta::PruneVersions { policy, limit }),
+            Tree::PruneVersions(meta::PruneVersions { policy, limit, files_max: 0 }),
         ] {
             self.group.tree(step).unwrap();
         }

@@ -38,7 +38,11 @@ fn numbers(group: &Group, entry: EntryId) -> Vec<u64> {
 }
 
 fn prune(policy: VersioningPolicyRecord) -> tree_command::What {
-    tree_command::What::PruneVersions(PruneVersions { policy: Some(policy), limit: 1_000 })
+    tree_command::What::PruneVersions(PruneVersions {
+        policy: Some(policy),
+        limit: 1_000,
+        files_max: 0,
+    })
 }
 
 fn finish(group: &mut Group, step: &tree_command::What) {

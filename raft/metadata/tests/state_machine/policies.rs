@@ -238,6 +238,7 @@ fn prune(group: &mut Group, policy: &VersioningPolicyRecord) -> u64 {
             .tree(tree_command::What::PruneVersions(PruneVersions {
                 policy: Some(policy.clone()),
                 limit: 3,
+                files_max: 0,
             }))
             .unwrap();
         group.check();
@@ -326,12 +327,30 @@ fn a_preview_matches_the_actual_pruning() {
 }
 
 #[test]
+fn a_step_evaluates_no_more_files_than_it_was_asked_to() {
+    let policy =
+        VersioningPolicyRecord { max_total_size: 1, keep_all_seconds: 10, ..built_in().remove(0) };
+    let mut group = Group::datasource();
+    for file in (0..5).chain(0..5) {
+        group.put(&format!("/{file}"), b"x").unwrap();
+    }
+    group.clock += 20_000_000;
+    let step = PruneVersions { policy: Some(policy), limit: 1_000, files_max: 2 };
+    let steps = [(); 3].map(|()| {
+        let done = group.tree(tree_command::What::PruneVersions(step.clone())).unwrap();
+        (done.count, done.cursor.is_empty())
+    });
+    assert_eq!(steps, [(2, false), (2, false), (1, true)]);
+    group.check();
+}
+
+#[test]
 fn a_new_version_that_exceeds_the_total_size_triggers_pruning() {
     let total =
         VersioningPolicyRecord { max_total_size: 10, keep_all_seconds: 10, ..built_in().remove(0) };
     let mut group = Group::datasource();
     let look = |group: &mut Group| {
-        let looked = PruneVersions { policy: Some(total.clone()), limit: 1_000 };
+        let looked = PruneVersions { policy: Some(total.clone()), limit: 1_000, files_max: 0 };
         let done = group.tree(tree_command::What::PruneVersions(looked)).unwrap();
         group.check();
         (done.count, left(group))

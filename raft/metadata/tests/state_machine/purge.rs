@@ -114,7 +114,7 @@ fn purged_files_leave_the_history_like_others() {
     group.clock *= 2;
     let (policy, limit) = (Some(policy::current_only()), 100);
     for step in [
-        Tree::PruneVersions(PruneVersions { policy: policy.clone(), limit }),
+        Tree::PruneVersions(PruneVersions { policy: policy.clone(), limit, files_max: 0 }),
         Tree::PruneHistory(PruneHistory { retention_seconds: 1, limit }),
         Tree::ReapEntries(ReapEntries { policy: policy.clone(), limit }),
         Tree::ReapEntries(ReapEntries { policy, limit }),

@@ -43,7 +43,7 @@ fn sweep(group: &mut Group, policy: &VersioningPolicyRecord) {
         Tree::PruneHistory(PruneHistory { retention_seconds: 7 * 86_400, limit }),
         reap.clone(),
         reap,
-        Tree::PruneVersions(PruneVersions { policy: Some(policy.clone()), limit }),
+        Tree::PruneVersions(PruneVersions { policy: Some(policy.clone()), limit, files_max: 0 }),
     ] {
         group.tree(step).unwrap();
     }

@@ -33,7 +33,11 @@ pub(crate) fn run(group: &mut Group, verb: &str, words: &Words<'_>, line: &str) 
             let queued = QueuePruning { limit: 1_000, ..QueuePruning::default() };
             group.tree(tree_command::What::QueuePruning(queued)).unwrap();
             repeat(group, |_| {
-                tree_command::What::PruneVersions(PruneVersions { policy: policy(words), limit: 2 })
+                tree_command::What::PruneVersions(PruneVersions {
+                    policy: policy(words),
+                    limit: 2,
+                    files_max: 0,
+                })
             })
         }
         "empty-bins" => {

@@ -106,6 +106,7 @@ pub(crate) fn run(pair: &mut Pair, keep: &Keep, was: u64) -> Result<u64, TestCas
         tree_command::What::PruneVersions(PruneVersions {
             policy: policy.clone(),
             limit: keep.limit,
+            files_max: keep.limit - 1,
         })
     })?;
     let freed = stored.saturating_sub(totals(&pair.group));
@@ -312,6 +313,7 @@ fn a_stamp_ahead_of_the_clock_expires_nothing() {
         .tree(tree_command::What::PruneVersions(PruneVersions {
             policy: policy.policy(),
             limit: 100,
+            files_max: 0,
         }))
         .expect("the command is accepted");
     assert_eq!((history.count, pruned.count), (0, 0), "nothing has expired according to the clock");
@@ -321,6 +323,7 @@ fn a_stamp_ahead_of_the_clock_expires_nothing() {
         .tree(tree_command::What::PruneVersions(PruneVersions {
             policy: policy.policy(),
             limit: 100,
+            files_max: 0,
         }))
         .expect("the command is accepted");
     assert_eq!(pruned.count, 3, "they are pruned once they are old");

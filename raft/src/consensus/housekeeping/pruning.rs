@@ -98,10 +98,11 @@ pub(super) async fn run(
         || forgets
         || record.policy_changed_at > due.limits.policy_changed_at
     {
-        policy_steps(context, replica, &record, || {
-            tree_command::What::PruneVersions(PruneVersions { policy: Some(policy.clone()), limit })
-        })
-        .await;
+        let has_short_steps = context.directory().level >= Level::THREE;
+        let files_max = if has_short_steps { limits::PRUNED_FILES_MAX } else { 0 };
+        let step = PruneVersions { policy: Some(policy), limit, files_max };
+        policy_steps(context, replica, &record, || tree_command::What::PruneVersions(step.clone()))
+            .await;
     }
 }
 
@@ -268,7 +269,7 @@ async fn policy_steps(
     record: &DatasourceRecord,
     step: impl Fn() -> tree_command::What,
 ) {
-    for () in turns(limits::PRUNING_STEPS_MAX) {
+    for () in turns(limits::POLICY_STEPS_MAX) {
         let Ok(Some(now)) = context.system_stale().datasource(DatasourceId(record.id)) else {
             return;
         };

@@ -171,7 +171,7 @@ impl Bucket {
         for step in [
             What::PruneHistory(meta::PruneHistory { retention_seconds: 1, limit }),
             What::ReapEntries(meta::ReapEntries { policy: policy.clone(), limit }),
-            What::PruneVersions(meta::PruneVersions { policy, limit }),
+            What::PruneVersions(meta::PruneVersions { policy, limit, files_max: 0 }),
         ] {
             while !group.tree(step.clone()).unwrap().cursor.is_empty() {}
         }
