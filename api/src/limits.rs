@@ -198,6 +198,8 @@ pub const JOB_TRIES: u32 = 60;
 pub const JOB_RETENTION: Duration = Duration::from_secs(7 * 24 * 3_600);
 /// The interval at which old jobs and expired tokens are deleted.
 pub const HOUSEKEEPING: Duration = Duration::from_secs(600);
+/// The number of entries in the system group after which that happens sooner.
+pub(crate) const HOUSEKEEPING_ENTRIES: u64 = 4_000;
 /// The maximum number of jobs or tokens deleted by one command.
 pub const HOUSEKEEPING_STEP: u32 = 500;
 /// The maximum time that a WebDAV request waits for the job it started.

@@ -3,6 +3,7 @@
 
 use bytes::Bytes;
 use skep_admission::Limit;
+use skep_metadata::level::Level;
 use skep_metadata::state::rights::gate::Rules;
 use skep_metadata::system_view::{JobFilter, SystemView};
 use skep_metadata::wire::meta::v1::{
@@ -68,6 +69,9 @@ use submitted::StoredConditions;
 
 pub use record::{JobKind, RestoreParameters, TransferParameters, job_name, parse_job_name};
 pub use switch_over::switch_overs;
+
+/// The message of a finished job that has nothing more to say.
+const DONE: &str = "done";
 
 /// The sources of a copy or move, each with its proof.
 #[derive(Debug)]
@@ -358,7 +362,12 @@ impl Service {
         let request = &proof.who().facts().request;
         let mut facts = for_the_record(request);
         let is_large = parameters_json.len() > limits::LARGE_JOB_BYTES;
-        let turn = self.scan_turns().wait(ScanKind::JobBacklog).await?;
+        // Below level 3, a worker must still claim and end a job that has no work.
+        let is_finished = !kind.has_work() && self.metadata().level() >= Level::THREE;
+        let mut turn = None;
+        if !is_finished {
+            turn = Some(self.scan_turns().wait(ScanKind::JobBacklog).await?);
+        }
         // The backlog must include the job of the previous turn.
         read_ids::forget();
         let (context, account) = (&context.continued(), account::bytes());
@@ -372,11 +381,13 @@ impl Service {
         } else {
             self.metadata().system_stale()
         };
-        account::run_blocking(move || check_backlog(&view, &account, kind, is_large)).await?;
+        if !is_finished {
+            account::run_blocking(move || check_backlog(&view, &account, kind, is_large)).await?;
+        }
         // Hold the turn until the job is stored, so that the backlog check for the next job counts
         // this one. Small jobs that only record a finished change, such as a deletion, release the
         // turn now, so that they do not wait for each other's commits.
-        let _turn = (is_large || kind.has_work()).then_some(turn);
+        let _turn = turn.filter(|_| is_large || kind.has_work());
         let job = JobRecord {
             id: id_bytes(self.draw_id()),
             name: kind.name().to_owned(),
@@ -384,7 +395,8 @@ impl Service {
             user: Bytes::copy_from_slice(&identity.user.0),
             login: identity.login.clone(),
             parameters_json,
-            state: JobState::Queued.into(),
+            state: if is_finished { JobState::Finished } else { JobState::Queued }.into(),
+            message: if is_finished { DONE.to_owned() } else { String::new() },
             rights_index: proof.index(),
             scopes: identity.scopes.clone(),
             facts: Some(facts),

@@ -183,7 +183,7 @@ impl ClaimedJob {
         let report = match result {
             Ok(()) => self.report_of(
                 JobState::Finished,
-                Some(self.final_message().unwrap_or_else(|| "done".to_owned())),
+                Some(self.final_message().unwrap_or_else(|| super::DONE.to_owned())),
             ),
             Err(failure) => {
                 let report = self.report_of(JobState::Failed, Some(failure.to_string()));

@@ -155,8 +155,15 @@ impl Worker {
 
     async fn keep_sweeping(&self) {
         let mut swept_until = 0;
+        let mut applied = self.service.metadata().watch_system();
         loop {
-            tokio::time::sleep(limits::HOUSEKEEPING).await;
+            // Each deletion through REST leaves a job, so a busy group is swept sooner.
+            let busy_at = *applied.borrow() + limits::HOUSEKEEPING_ENTRIES;
+            let is_busy = async { applied.wait_for(|index| *index >= busy_at).await.is_ok() };
+            tokio::select! {
+                () = tokio::time::sleep(limits::HOUSEKEEPING) => {}
+                true = is_busy => {}
+            }
             self.sweep(&mut swept_until).await;
         }
     }

@@ -35,16 +35,19 @@ async fn one_users_stuck_jobs_do_not_delay_anothers() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn deletions_cannot_fill_the_queue_of_jobs() {
+async fn deletions_leave_finished_jobs_without_a_worker() {
     let node = Node::start().await;
     let token = node.token().await;
     let delete = json!({"Nodes": [{"Path": "common-files/dir"}], "RemovePermanently": true});
     for _ in 0..=limits::JOBS_PER_USER {
         node.mkdir("common-files/dir").await;
-        assert_eq!(node.rest(&token, "POST", "/a/tree/delete", &delete).await.status, 200);
+        let deleted = node.rest(&token, "POST", "/a/tree/delete", &delete).await.json();
+        let job = deleted["DeleteJobs"][0]["Uuid"].as_str().expect("each deletion has a job");
+        let task = end_of(&node, &token, job).await;
+        assert!(task["Status"] == "Finished" && task["Progress"] == 1.0, "{task}");
     }
     let jobs = node.metadata.system_stale().jobs(&JobFilter::default()).expect("the jobs are read");
-    assert_eq!(jobs.len(), limits::JOBS_PER_USER);
+    assert_eq!(jobs.len(), limits::JOBS_PER_USER + 1);
     node.stop().await;
 }
 

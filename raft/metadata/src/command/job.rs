@@ -6,6 +6,7 @@
 use skep_placement::ids::{GroupId, Stamp};
 
 use crate::keys::{GroupKey, JobByStateKey, JobKey};
+use crate::level::Level;
 use crate::state::rejection::{Stop, id, invalid, refuse, required, text};
 use crate::state::transaction::Transaction;
 use crate::state::{limits, read};
@@ -29,7 +30,7 @@ impl JobRecord {
     }
 }
 
-/// Creates a job in the queued state.
+/// Creates a job in the queued state, or the record of a change that is already finished.
 pub(super) fn create(transaction: &mut Transaction<'_>, command: &CreateJob) -> Result<Done, Stop> {
     let given = required(command.job.as_ref(), "job")?;
     let key = JobKey { job: id(&given.id, "job id")? };
@@ -76,6 +77,12 @@ pub(super) fn create(transaction: &mut Transaction<'_>, command: &CreateJob) -> 
         ..JobRecord::default()
     };
     log(transaction, &mut job, JobEventKind::Queued);
+    if given.state() == JobState::Finished && transaction.level() >= Level::THREE {
+        text(&given.message, "message", limits::JOB_TEXT_BYTES_MAX)?;
+        job.message.clone_from(&given.message);
+        job.progress_permille = 1_000;
+        give_up(transaction, &mut job, JobState::Finished);
+    }
     write(transaction, &key, None, &job);
     // The result may be stored for a day, and the caller knows the parameters.
     job.parameters_json.clear();
