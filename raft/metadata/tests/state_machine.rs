@@ -120,6 +120,8 @@ mod rights_reference;
 mod rights_world;
 #[path = "state_machine/roots.rs"]
 mod roots;
+#[path = "state_machine/row_counts.rs"]
+mod row_counts;
 #[path = "state_machine/script.rs"]
 mod script;
 #[path = "state_machine/script_past.rs"]

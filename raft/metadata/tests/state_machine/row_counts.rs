@@ -1,0 +1,115 @@
+//! Counts the rows that the most frequent commands read and write, so that none is added unnoticed.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::ops::Bound;
+use std::sync::Mutex;
+
+use bytes::Bytes;
+use skep_metadata::apply::apply_batch;
+use skep_metadata::keys::KeyKind;
+use skep_metadata::level::Level;
+use skep_metadata::state::ApplyPosition;
+use skep_metadata::store::{Direction, Family, ReadState, Rows, StateError};
+use skep_metadata::wire::meta::v1::{
+    Actor, Batch, Command, DeleteEntry, MoveEntry, OpenSession, Origin, Proposal, Saver, command,
+    new_content, outcome, tree_command,
+};
+
+use super::group::{Group, id, path, put_of, tree};
+
+const EXPECTED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/state_machine/row_counts.txt");
+
+/// A state that notes the rows that are looked up, and the kind at which each scan starts.
+struct WatchedState {
+    state: Box<dyn ReadState>,
+    looked_up: Mutex<BTreeSet<Vec<u8>>>,
+    scans: Mutex<Vec<u8>>,
+}
+
+impl ReadState for WatchedState {
+    fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, StateError> {
+        self.looked_up.lock().unwrap().insert(key.to_vec());
+        self.state.get(family, key)
+    }
+
+    fn scan<'a>(
+        &'a self,
+        family: Family,
+        start: Bound<&[u8]>,
+        end: Bound<&[u8]>,
+        direction: Direction,
+    ) -> Rows<'a> {
+        let (Bound::Included(key) | Bound::Excluded(key)) = start else { panic!("a full scan") };
+        self.scans.lock().unwrap().push(key[0]);
+        self.state.scan(family, start, end, direction)
+    }
+}
+
+/// Returns the number of rows, and their kinds.
+fn listed(kinds: impl Iterator<Item = u8>) -> String {
+    use KeyKind as K;
+    let known = [
+        [K::AppliedIndex, K::Stamp, K::Totals, K::Counter, K::RightsIndex, K::Session, K::Answer],
+        [K::Format, K::HistoryHorizon, K::Limits, K::Audit, K::Current, K::History, K::Gone],
+        [K::ById, K::Sums, K::EntryMeta, K::Change, K::Lock, K::LockBelow, K::Reap],
+        [K::Version, K::VersionById, K::Content, K::Inline, K::Recycled, K::FolderName, K::Pin],
+        [K::RootWithin, K::PruneDue, K::TimeGaps, K::Pause, K::AuditPause, K::Room, K::Signal],
+    ];
+    let name = |number: u8| {
+        let kind = known.as_flattened().iter().find(|kind| kind.number() == number);
+        kind.map_or_else(|| number.to_string(), |kind| format!("{kind:?}"))
+    };
+    let names: Vec<String> = kinds.map(name).collect();
+    format!("{} {}", names.len(), names.join(" ")).trim_end().to_owned()
+}
+
+/// Applies a user's command as an entry of its own, and describes what it has read and written.
+fn counted(group: &mut Group, session: u64, number: u64, what: tree_command::What) -> String {
+    let command = Command {
+        actor: Some(Actor { user: id(900), login: "ana".to_owned() }),
+        origin: Some(Origin::default()),
+        saver: Some(Saver { credential: id(901), ..Saver::default() }),
+        what: Some(tree(what)),
+        ..Command::default()
+    };
+    let proposal = Proposal { session, number, lowest_unanswered: number, command: Some(command) };
+    let batch = Batch { clock: group.clock, proposals: vec![proposal], ..Batch::default() };
+    let state = group.store.snapshot();
+    let state = WatchedState { state, looked_up: Mutex::default(), scans: Mutex::default() };
+    group.index += 1;
+    let position = ApplyPosition { index: group.index, term: 1 };
+    let (changes, outcomes) = apply_batch(&state, group.kind, position, &batch).unwrap();
+    assert!(matches!(outcomes.outcomes[0].what, Some(outcome::What::Done(_))), "{outcomes:?}");
+    let looked_up = listed(state.looked_up.into_inner().unwrap().iter().map(|key| key[0]));
+    let scans = listed(state.scans.into_inner().unwrap().into_iter());
+    let written = listed(changes.iter().map(|(_, key, _)| key[0]));
+    group.store.commit(changes).unwrap();
+    format!("  looks up {looked_up}\n  scans {scans}\n  writes {written}\n")
+}
+
+#[test]
+fn small_changes_touch_the_listed_rows() {
+    let mut group = Group::datasource_at(Level::NEWEST);
+    group.mkdir("/d").unwrap();
+    let opened = group.propose(command::What::OpenSession(OpenSession { node: 1, boot: 1 }));
+    let Some(outcome::What::SessionOpened(opened)) = opened.what else { panic!("{opened:?}") };
+    let mut put = |at| {
+        let bytes = new_content::From::Inlined(vec![1; 4_096].into());
+        tree_command::What::PutFile(put_of(at, group.id(), group.id(), 4_096, bytes))
+    };
+    let rename = MoveEntry { from: path("/d/b"), to: path("/d/c"), ..MoveEntry::default() };
+    let delete = DeleteEntry { path: path("/d/c"), permanently: true, ..DeleteEntry::default() };
+    let steps = [
+        ("the first upload of a session", put("/d/a")),
+        ("upload", put("/d/b")),
+        ("overwrite", put("/d/a")),
+        ("rename", tree_command::What::MoveEntry(rename)),
+        ("permanent deletion", tree_command::What::DeleteEntry(delete)),
+    ];
+    let mut found = String::new();
+    for (number, (title, what)) in (1..).zip(steps) {
+        found += &format!("{title}\n{}", counted(&mut group, opened.session, number, what));
+    }
+    assert!(found == fs::read_to_string(EXPECTED).unwrap(), "row_counts.txt should be:\n{found}");
+}
