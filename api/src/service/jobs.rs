@@ -2,7 +2,6 @@
 //! lease, state, progress and position, so that any node can resume it.
 
 use bytes::Bytes;
-use skep_admission::Limit;
 use skep_metadata::level::Level;
 use skep_metadata::state::rights::gate::Rules;
 use skep_metadata::system_view::{JobFilter, SystemView};
@@ -32,6 +31,7 @@ use crate::service::people::identity::record_id;
 use crate::service::scan_turns::ScanKind;
 
 mod arrival;
+mod backlog;
 mod carried_notes;
 mod claimed_job;
 mod duplicates;
@@ -65,6 +65,7 @@ pub(crate) use home_move::HomeMove;
 pub(crate) use outcome::{failure_of, has_failed_cleanly, has_overwritten, has_skipped};
 pub(crate) use plan::{StepState, plan_of};
 
+use backlog::check_backlog;
 use submitted::StoredConditions;
 
 pub use record::{JobKind, RestoreParameters, TransferParameters, job_name, parse_job_name};
@@ -426,37 +427,6 @@ fn binding_token(view: &SystemView, who: &SignedIn) -> Result<Bytes, Failure> {
     let is_session =
         token.is_some_and(|token| matches!(token.kind(), TokenKind::Session | TokenKind::Access));
     Ok(if is_session { Bytes::new() } else { Bytes::copy_from_slice(&hash) })
-}
-
-/// Fails if an account has too many unfinished jobs. The check is serialized per node only, so
-/// concurrent requests to other nodes may exceed the limit. Jobs that only record a finished change
-/// are counted separately. The total size of the jobs' parameters is limited too, because each
-/// listing reads everybody's jobs.
-fn check_backlog(
-    view: &SystemView,
-    account: &Bytes,
-    new: JobKind,
-    is_large: bool,
-) -> Result<(), Failure> {
-    let states = vec![JobState::Queued, JobState::Running];
-    let mut jobs = view.jobs(&JobFilter { user: None, states, limit: 0 })?;
-    jobs.retain(|job| job.account == account || account.is_empty());
-    let unfinished = jobs
-        .iter()
-        .filter_map(JobKind::of)
-        .filter(|kind| kind.has_work() == new.has_work())
-        .count();
-    let mut bytes = 0;
-    if is_large {
-        for job in &jobs {
-            bytes += view.job(job_id(job))?.map_or(0, |whole| whole.parameters_json.len());
-        }
-    }
-    if unfinished < limits::JOBS_PER_USER && bytes < limits::JOB_BYTES_PER_USER {
-        return Ok(());
-    }
-    let why = format!("you already have {unfinished} unfinished jobs; wait for one or stop one");
-    Err(Failure::overloaded(Limit::Jobs, why))
 }
 
 fn newest_first(view: &SystemView, filter: JobFilter) -> Result<Vec<JobRecord>, Failure> {
