@@ -41,8 +41,7 @@ impl AppendTimes {
     }
 
     /// Merges each run into the one before it, if they are short together for their age. The
-    /// samples that remain grow with the logarithm of the oldest age, so many appends pass until
-    /// the next call.
+    /// samples that remain grow with the logarithm of the oldest age, so this is rarely needed.
     fn thin_out(&mut self, now: Instant) {
         let mut kept = 0;
         for index in 1..self.runs.len() {
