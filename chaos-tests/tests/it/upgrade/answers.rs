@@ -30,11 +30,15 @@ pub(super) async fn assert_same_answers(cluster: &ManualCluster, index: usize) {
             let key = format!("{login}:{secret}");
             let found = wait_for(line, LIMIT, async || signed_get(&url, &key)).await;
             let recorded = String::from_utf8(recorded).unwrap();
-            if path.contains('?') {
+            if recorded.starts_with('<') {
                 assert_eq!(keys_and_values(&found), keys_and_values(&recorded), "{line}");
             } else {
                 assert!(found == recorded, "{line}");
             }
+        } else if let Some(path) = path.strip_prefix("visitor:") {
+            let url = format!("{}{path}", node.base());
+            let found = wait_for(line, LIMIT, async || unsigned_get(&url, status)).await;
+            assert!(status != "200" || found.as_bytes() == recorded, "{line}");
         } else {
             let found = wait_for(line, LIMIT, async || get(&client, path, status).await).await;
             if status == "200" && path.starts_with("/a/") {
@@ -62,9 +66,22 @@ fn signed_get(url: &str, key: &str) -> Result<String, String> {
     output(curl.args(["--header", "x-amz-content-sha256: UNSIGNED-PAYLOAD", url]))
 }
 
-/// Returns the keys of a listing, or the keys and values of tags.
+fn unsigned_get(url: &str, status: &str) -> Result<String, String> {
+    let flags = ["-sS", "--noproxy", "*", "--write-out", "%{http_code}", url];
+    let mut body = output(Command::new("curl").args(flags))?;
+    let found = body.split_off(body.len() - 3);
+    if found.starts_with('5') {
+        return Err(body);
+    }
+    assert_eq!(found, status, "{url}");
+    Ok(body)
+}
+
+/// Returns the stored values in a listing, in tags or in a setting.
 fn keys_and_values(xml: &str) -> Vec<&str> {
-    let is_wanted = |element: &&str| element.starts_with("Key>") || element.starts_with("Value>");
+    let names = "Key Value VersionId IsLatest DeleteMarker Status Mode RetainUntilDate Days Years";
+    let is_wanted =
+        |element: &&str| names.split(' ').any(|name| element.split('>').next() == Some(name));
     let found: Vec<&str> = xml.split('<').filter(is_wanted).collect();
     assert!(!found.is_empty(), "{xml}");
     found

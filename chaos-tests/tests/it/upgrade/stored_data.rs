@@ -163,8 +163,9 @@ fn record_inode(identity: &Path) {
     edit(identity, |text| {
         let mut stored: Value = serde_json::from_str(&text).unwrap();
         stored["inode"] = json!(fs::metadata(identity).unwrap().ino());
-        let fields = ["format", "cluster", "node", "device", "inode"];
-        let checked = fields.map(|name| stored[name].to_string()).join(" ").replace('"', "");
+        let fields = ["format", "cluster", "node", "device", "inode", "key"];
+        let values = fields.iter().filter_map(|name| stored.get(name).map(Value::to_string));
+        let checked = values.collect::<Vec<_>>().join(" ").replace('"', "");
         stored["crc32c"] = json!(format!("{:08x}", crc32c::crc32c(checked.as_bytes())));
         stored.to_string()
     });

@@ -55,6 +55,18 @@ fn a_datasource_is_spread_and_its_spaces_are_placed() {
 }
 
 #[test]
+fn a_sync_folder_is_switched_once() {
+    let mut group = at_newest_level(made());
+    add_user(&mut group, ANA, "ana");
+    let layout = Some(meta::SyncLayout::default());
+    let put = meta::PutSyncLayout { user: id(ANA), layout, is_switch: true };
+    let what = Some(identity_command::What::PutSyncLayout(put));
+    let switch = command::What::Identity(meta::IdentityCommand { what });
+    group.run(switch.clone()).unwrap();
+    assert!(group.run(switch).is_err(), "the layout has changed since it was read");
+}
+
+#[test]
 fn a_connector_confirms_links_and_disables_people() {
     use connector_command::What;
     let mut group = at_newest_level(made());
@@ -96,6 +108,12 @@ fn a_connector_confirms_links_and_disables_people() {
     run(What::DisableLeaver(named(ANA, "ana")));
     run(What::DisableLeaver(named(ANA, "ana")));
     assert!(!run(confirm(vec![role(201, "b")], false)).created);
+    run(What::Suspend(meta::SuspendAccount {
+        account: Some(named(ANA, "ana")),
+        problem: "her address is taken".to_owned(),
+        demote: true,
+        lost_roles: vec![id(201)],
+    }));
     run(What::Link(named(BEN, "ben")));
     run(What::Unlink(named(BEN, "ben")));
     run(What::NoteSync("the server is down".to_owned()));
