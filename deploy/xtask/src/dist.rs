@@ -105,7 +105,10 @@ fn collect(binary: &Path, tree: &Path) -> Result<(), Fault> {
     // Symbols stay, so that a panic still has a readable backtrace.
     tool(tree, "strip", &["--strip-debug", "usr/bin/skep"])?;
     let skep = |arguments: &[&str]| tool(tree, &skep.to_string_lossy(), arguments);
-    if !skep(&["version"])?.contains("build: release\nweb: included") {
+    let version = skep(&["version"])?;
+    if !version.contains("build: release") {
+        output::warning(&format!("{} is not a release build", binary.display()));
+    } else if !version.contains("web: included") {
         output::warning(&format!("{} does not contain the web page", binary.display()));
     }
     for (shell, path) in COMPLETIONS {

@@ -25,6 +25,7 @@ mod releases;
 mod rocksdb;
 mod semver;
 mod source_text;
+mod sudo;
 mod target;
 mod test_run;
 mod tidy;

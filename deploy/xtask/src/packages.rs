@@ -4,7 +4,7 @@
 //! it also works on other distributions.
 
 use crate::fault::Fault;
-use crate::output;
+use crate::{output, sudo};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::{env, fs};
@@ -45,8 +45,9 @@ const SLAPD: DebianPackage = DebianPackage {
 };
 
 /// Optional packages, without which some tests are skipped.
-pub(crate) const TO_TEST: [DebianPackage; 11] = [
+pub(crate) const TO_TEST: [DebianPackage; 12] = [
     SLAPD,
+    DebianPackage::client("unzip", || on_path("unzip").is_some()),
     DebianPackage {
         name: "qemu-user",
         why: "emulates a processor without AVX2",
@@ -168,7 +169,7 @@ pub(crate) fn ensure(needed: &[DebianPackage]) -> Result<(), Fault> {
     }
 }
 
-/// Installs missing packages if that needs no password. Otherwise warns that tests will be skipped.
+/// Installs missing packages if it has permission. Otherwise warns that tests will be skipped.
 pub(crate) fn ensure_if_possible(wanted: &[DebianPackage]) {
     let missing = missing_of(wanted);
     if missing.is_empty() {
@@ -185,7 +186,7 @@ pub(crate) fn ensure_if_possible(wanted: &[DebianPackage]) {
     }
 }
 
-/// Installs a package if Debian has at least this major version, and no password is needed.
+/// Installs a package if Debian has at least this major version, and permission is given.
 pub(crate) fn install_if_recent(name: &str, major_min: u32) -> Result<(), Fault> {
     let Some(prefix) = installer() else { return Ok(()) };
     apt_get(prefix, &["update"])?;
@@ -211,20 +212,13 @@ fn names(packages: &[DebianPackage]) -> String {
     packages.iter().map(|package| package.name).collect::<Vec<_>>().join(" ")
 }
 
-/// Returns the command prefix that runs `apt-get` as root, or `None` if that cannot be done without
-/// a prompt.
+/// Returns the command prefix that runs `apt-get` as root, or `None` if that is not allowed.
 fn installer() -> Option<&'static [&'static str]> {
     on_path("apt-get")?;
     if rustix::process::geteuid().is_root() {
         return Some(&[]);
     }
-    let sudo = Command::new("sudo")
-        .args(["-n", "true"])
-        .stdin(Stdio::null())
-        .stdout(Stdio::null())
-        .stderr(Stdio::null())
-        .status();
-    sudo.is_ok_and(|status| status.success()).then_some(&["sudo", "-n"])
+    sudo::is_granted().then_some(&["sudo", "-n"])
 }
 
 fn install(prefix: &[&str], packages: &[DebianPackage]) -> Result<(), Fault> {

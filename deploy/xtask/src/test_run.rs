@@ -70,6 +70,11 @@ fn run_steps(steps: &[TestStep], options: &TestOptions) -> Result<ExitCode, Faul
     output::heading("Checking the machine");
     packages::ensure(&packages::TO_BUILD)?;
     packages::ensure_if_possible(&packages::TO_TEST);
+    // Install these before the builds, after which sudo has forgotten the password.
+    if steps.iter().any(|step| matches!(step.work, StepAction::Page(_))) {
+        packages::ensure_if_possible(&packages::TO_BUILD_PAGE);
+        packages::ensure_if_possible(&packages::TO_TEST_PAGE);
+    }
     let target = target::target_dir()?;
     fs::create_dir_all(&target).map_err(|cause| Fault::at("create", &target, cause))?;
     output::good(&format!("building into {}", target.display()));

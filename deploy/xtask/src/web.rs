@@ -37,7 +37,7 @@ pub(crate) struct Npm {
 }
 
 impl Npm {
-    /// Finds or installs Node and npm. Returns `None` if that needs a password.
+    /// Finds or installs Node and npm. Returns `None` without permission for that.
     pub(crate) fn find() -> Result<Option<Self>, Fault> {
         packages::ensure_if_possible(&packages::TO_BUILD_PAGE);
         let (Some(node), Some(_npm)) = (packages::on_path("node"), packages::on_path("npm")) else {

@@ -33,7 +33,6 @@ pub(super) fn run(
             Ok(StepStatus::Passed)
         }
         PageStep::Browser => {
-            packages::ensure_if_possible(&packages::TO_TEST_PAGE);
             let Some(chromium) = packages::chromium() else {
                 return Ok(skip("Chromium is missing", counts));
             };
