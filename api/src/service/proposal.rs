@@ -311,8 +311,10 @@ impl Service {
         deadline: Instant,
     ) -> Result<Proposed, ProposeError> {
         turn.note_sent();
+        let is_about_job = matches!(command.what, Some(command::What::Job(_)));
         let result = self.metadata().propose(GroupId::SYSTEM, command, deadline).await;
         let may_have_changed_rights = match &result {
+            Ok(_) if is_about_job => false,
             Ok(proposed) => self.may_have_changed_rights(proposed, deadline).await,
             Err(error) => matches!(error, ProposeError::Unknown { .. }),
         };
