@@ -3,8 +3,12 @@
 use std::sync::atomic::Ordering;
 
 use serde_json::json;
+use skep_api::app::AppOptions;
 use skep_api::limits;
+use skep_metadata::level::Level;
 use skep_metadata::system_view::JobFilter;
+use skep_metadata::wire::meta::v1::Command;
+use skep_placement::ids::GroupId;
 
 use super::{begin, end_of, run};
 use crate::harness::Node;
@@ -48,6 +52,44 @@ async fn deletions_leave_finished_jobs_without_a_worker() {
     }
     let jobs = node.metadata.system_stale().jobs(&JobFilter::default()).expect("the jobs are read");
     assert_eq!(jobs.len(), limits::JOBS_PER_USER + 1);
+    node.stop().await;
+}
+
+async fn delete_a_folder(node: &Node, token: &str) {
+    node.mkdir("common-files/dir").await;
+    let delete = json!({"Nodes": [{"Path": "common-files/dir"}], "RemovePermanently": true});
+    assert_eq!(node.rest(token, "POST", "/a/tree/delete", &delete).await.status, 200);
+}
+
+fn job_count(node: &Node) -> usize {
+    node.metadata.system_stale().jobs(&JobFilter::default()).expect("the jobs are read").len()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn deletions_cannot_fill_the_queue_of_jobs_at_level_two() {
+    let node = Node::start_at_level(Level::TWO, AppOptions::default()).await;
+    let token = node.token().await;
+    for _ in 0..=limits::JOBS_PER_USER {
+        delete_a_folder(&node, &token).await;
+    }
+    assert_eq!(job_count(&node), limits::JOBS_PER_USER);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_busy_system_group_drops_old_jobs_before_its_timer() {
+    let node = Node::start().await;
+    let worker = node.start_worker();
+    delete_a_folder(&node, &node.token().await).await;
+    node.skip_seconds(limits::JOB_RETENTION.as_secs() + 1).await;
+    assert_eq!(job_count(&node), 1);
+    for _ in 0..4_000 {
+        let deadline = tokio::time::Instant::now() + limits::JOB_STEP_WAIT;
+        // A refused command takes an entry like any other.
+        node.metadata.propose(GroupId::SYSTEM, Command::default(), deadline).await.unwrap_err();
+    }
+    node.eventually("the sweep", async || job_count(&node) == 0).await;
+    worker.stop().await;
     node.stop().await;
 }
 
