@@ -23,7 +23,7 @@ const QUICK: &[DebianPackage] = &[
     DebianPackage::client("lftp", || on_path("lftp").is_some()),
     DebianPackage::client("nextcloud-desktop-cmd", || on_path("nextcloudcmd").is_some()),
     DebianPackage::client("python3-venv", || {
-        succeeds(Command::new("python3").args(["-c", "import ensurepip"]))
+        succeeds(Command::new("python3").args(["-c", "import ensurepip"]).stderr(Stdio::null()))
     }),
 ];
 

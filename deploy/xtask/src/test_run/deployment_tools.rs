@@ -56,7 +56,10 @@ pub(super) fn install_missing(options: &TestOptions) -> Result<(), Fault> {
             output::warning(&fault.to_string());
         }
         if !tool.works()? && !tool.install_with_micromamba()? {
-            output::warning(&format!("{} is missing: its test is counted as skipped", tool.conda));
+            output::warning(&format!(
+                "{} is missing, and only micromamba can install it: its test is counted as skipped",
+                tool.conda
+            ));
         }
     }
     Ok(())
