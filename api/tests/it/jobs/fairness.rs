@@ -114,7 +114,7 @@ async fn a_user_can_queue_only_a_few_large_jobs() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_paths_that_a_request_names_are_charged_while_it_runs() {
-    let options = skep_api::app::AppOptions { proofs_bytes: 200_000, ..Default::default() };
+    let options = AppOptions { proofs_bytes: 200_000, ..Default::default() };
     let node = Node::start_with(options).await;
     let token = node.token().await;
     node.write("common-files/a", "alpha").await;
