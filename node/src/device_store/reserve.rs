@@ -21,9 +21,10 @@ impl Reserve {
     }
 
     /// Returns whether compaction may copy `bytes`. It may use half of the reserve, since it then
-    /// frees the originals.
+    /// frees the originals, or else half of the free space. Otherwise a disk that has lost its
+    /// reserve, to another program or to btrfs's own metadata, would stay full for good.
     pub(super) fn admits_copies(self, space: Space, bytes: u64) -> bool {
-        bytes == 0 || space.free_bytes >= bytes + self.size(space) / 2
+        space.free_bytes >= bytes + bytes.min(self.size(space) / 2)
     }
 
     fn size(self, space: Space) -> u64 {

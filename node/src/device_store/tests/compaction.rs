@@ -266,6 +266,22 @@ async fn a_full_disk_frees_segments_that_are_less_than_half_dead() {
     assert_stored(&store, &shard(1, 20_000)).await;
 }
 
+#[tokio::test]
+async fn a_disk_that_has_lost_its_reserve_is_still_compacted() {
+    let bench = TestDevice::new();
+    let store = bench.open();
+    put_all(&store, (0..100).map(|number| (number, 20_000))).await;
+    delete_all(&store, (0..100).filter(|number| number % 3 == 0)).await;
+    store.close().await.expect("closed");
+    bench.files.plan().free_bytes = Some(1 << 20);
+    let mut options = bench.options();
+    options.reserve_bytes = 4 << 20;
+    options.compaction_interval = Duration::from_millis(1);
+    let store = bench.open_with(options).expect("opens");
+    wait_until("a compaction", || store.shared.segments.removed() > 0).await;
+    assert_stored(&store, &shard(1, 20_000)).await;
+}
+
 /// Makes the header of a large shard unreadable.
 fn spoil_header(bench: &TestDevice, store: &DeviceStore, number: u64) -> Location {
     let place = store.shared.index.get(key(number)).expect("an index").expect("the shard").location;
