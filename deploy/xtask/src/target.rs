@@ -14,7 +14,12 @@ use std::process::Command;
 pub(crate) fn workspace_root() -> PathBuf {
     let manifest = env::var_os("CARGO_MANIFEST_DIR")
         .map_or_else(|| PathBuf::from(env!("CARGO_MANIFEST_DIR")), PathBuf::from);
-    manifest.ancestors().nth(2).map_or_else(|| manifest.clone(), Path::to_path_buf)
+    root_above(&manifest).to_path_buf()
+}
+
+/// Finds the root from any crate's folder, because a test that runs this program passes on its own.
+fn root_above(folder: &Path) -> &Path {
+    folder.ancestors().find(|root| root.join("deploy/xtask/Cargo.toml").is_file()).unwrap_or(folder)
 }
 
 /// Returns `~/.cache/skep`.
@@ -68,5 +73,13 @@ mod tests {
         let manifest = fs::read_to_string(workspace_root().join("Cargo.toml"))
             .expect("the workspace has a manifest");
         assert!(manifest.contains("[workspace]"), "{manifest}");
+    }
+
+    #[test]
+    fn every_crate_leads_to_the_same_root() {
+        let root = workspace_root();
+        for member in ["chaos-tests", "chaos-tests/models", "deploy/xtask"] {
+            assert_eq!(root_above(&root.join(member)), root, "{member}");
+        }
     }
 }
