@@ -118,7 +118,8 @@ pub(crate) fn of(options: &TestOptions) -> Vec<TestStep> {
         steps.push(cargo_step("Tests", &chosen.unwrap_or(tests)));
     }
     steps.push(BROWSER_TESTS.in_part(LongPart::Interfaces));
-    steps.push(of_source(cargo_step("Models", &models)));
+    // At the lowest priority, the long searches could reach their time limit.
+    steps.push(of_source(TestStep { is_beside: !options.long, ..cargo_step("Models", &models) }));
     if options.long {
         steps.extend(with_own_builds());
     }
@@ -252,6 +253,14 @@ mod tests {
         let beside: Vec<_> = steps.iter().filter(|step| step.is_beside).collect();
         assert!(!beside.is_empty());
         assert!(beside.iter().all(|step| step.title.starts_with("Lints")), "{beside:?}");
+    }
+
+    #[test]
+    fn the_quick_models_are_the_only_tests_that_run_beside_others() {
+        let steps = of(&TestOptions::default());
+        let beside = steps.iter().filter(|step| step.is_beside).map(|step| step.title);
+        let tests: Vec<_> = beside.filter(|title| !title.starts_with("Lints")).collect();
+        assert_eq!(tests, ["Models"]);
     }
 
     /// Lints must cover code that is compiled only for tests.
