@@ -9,6 +9,11 @@ use skep_chaos_tests::skipped::skip;
 
 use super::{output, workspace};
 
+/// The libraries that touch every byte, allocation or password. Optimising the others too would
+/// take longer than the tests.
+const OPTIMISED: [&str; 7] =
+    ["argon2", "blake2", "blake3", "crc32c", "libmimalloc-sys", "reed-solomon-erasure", "ring"];
+
 /// A row of `fixtures/releases.txt`.
 #[derive(Debug)]
 pub(super) struct Release {
@@ -55,7 +60,8 @@ impl Release {
         workspace().join("chaos-tests/fixtures").join(&self.name).join(name)
     }
 
-    /// Returns the binary that `SKEP_OLD_BIN` names, or else builds it once from the history.
+    /// Returns the binary that `SKEP_OLD_BIN` names, or else builds it once from the history. Call
+    /// it after creating the cluster, so that no other test builds or checks deadlines meanwhile.
     pub(super) fn binary(&self) -> PathBuf {
         if let Some(named) = named_binary() {
             return named;
@@ -75,14 +81,25 @@ impl Release {
         let archive = source.join("source.tar");
         let mut git = Command::new("git");
         run(git.args(["archive", commit, "-o"]).arg(&archive).current_dir(workspace()));
-        run(Command::new("tar").arg("-xf").arg(&archive).current_dir(&source));
-        // In a shared target folder, this build would replace the binary under test.
-        let build = ["build", "--locked", "--package", "skep", "--target-dir", "target"];
-        run(Command::new("cargo").args(build).current_dir(&source));
-        fs::rename(source.join("target/debug/skep"), &binary).unwrap();
+        // With the commit's times, cargo would take another release's crates for this one's.
+        run(Command::new("tar").arg("--touch").arg("-xf").arg(&archive).current_dir(&source));
+        // In the usual target folder, this build would replace the binary under test.
+        let target = Path::new(env!("CARGO_TARGET_TMPDIR")).join("releases");
+        run(build_into(&target).current_dir(&source));
+        fs::rename(target.join("debug/skep"), &binary).unwrap();
         fs::remove_dir_all(&source).unwrap();
         binary
     }
+}
+
+fn build_into(target: &Path) -> Command {
+    let mut cargo = Command::new("cargo");
+    cargo.args(["build", "--locked", "--package", "skep", "--target-dir"]).arg(target);
+    cargo.env("CARGO_INCREMENTAL", "0").args(["--config", "profile.dev.opt-level=0"]);
+    for library in OPTIMISED {
+        cargo.arg("--config").arg(format!("profile.dev.package.{library}.opt-level=2"));
+    }
+    cargo
 }
 
 /// Returns the level of the binary under test.

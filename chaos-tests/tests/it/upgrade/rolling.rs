@@ -89,8 +89,8 @@ async fn the_level_rises_by_itself_after_five_minutes() {
     if is_short_run(test) {
         return;
     }
-    let old = Release::to_run(test).last().unwrap().binary();
     let mut cluster = ManualCluster::new(1).await;
+    let old = Release::to_run(test).last().unwrap().binary();
     form(&mut cluster, &old, 1).await;
     cluster.kill(0);
     let (started, probation) = (Instant::now(), Duration::from_secs(300));
