@@ -58,7 +58,8 @@ async fn deletions_leave_finished_jobs_without_a_worker() {
 async fn delete_a_folder(node: &Node, token: &str) {
     node.mkdir("common-files/dir").await;
     let delete = json!({"Nodes": [{"Path": "common-files/dir"}], "RemovePermanently": true});
-    assert_eq!(node.rest(token, "POST", "/a/tree/delete", &delete).await.status, 200);
+    let answer = node.rest(token, "POST", "/a/tree/delete", &delete).await;
+    assert_eq!(answer.status, 200, "the deletion is accepted");
 }
 
 fn job_count(node: &Node) -> usize {
