@@ -36,6 +36,9 @@ const LONG: &[DebianPackage] = &[
     DebianPackage::client("s3cmd", || on_path("s3cmd").is_some()),
     DebianPackage::client("vim", || on_path("vim").is_some()),
     DebianPackage::client("libreoffice-writer-nogui", || on_path("soffice").is_some()),
+    DebianPackage::client("ffmpegthumbnailer", || on_path("ffmpegthumbnailer").is_some()),
+    DebianPackage::client("heif-thumbnailer", || on_path("heif-thumbnailer").is_some()),
+    DebianPackage::client("poppler-utils", || on_path("pdftoppm").is_some()),
     DebianPackage::client("valgrind", || on_path("valgrind").is_some()),
     DebianPackage::client("npm", || on_path("npm").is_some()),
 ];
