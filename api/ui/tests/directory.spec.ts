@@ -159,7 +159,7 @@ test('accounts follow the person, and not the name @long', async ({ page, admin 
   directory.change(replacement('dee', 'uid', 'dora'), removal('wheel'));
   expect(await davStatus('admin', PASSWORD)).toBe(401);
   expect(await davStatus('admin@example.org', PASSWORD)).toBe(403);
-  expect(await sync()).toContain('0 created\n2 updated: bob, dee\n1 disabled: eve\nskipped');
+  expect(await sync()).toContain('0 created\n2 updated: bob, dee\n1 disabled: eve\nproblem');
   expect(await accountOf(admin, 'bob')).toMatchObject({ profile: 'standard', roles: ['staff'] });
   expect(await davStatus('dora', PASSWORD)).toBe(207);
 
