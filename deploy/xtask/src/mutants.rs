@@ -106,7 +106,10 @@ impl MutatedTests {
         // of the dependencies.
         let built = target::cargo()?
             .current_dir(&folder)
-            .args(["test", "--no-run", "--tests", "--workspace", "--features", "skep/failpoints"])
+            .args(["build", "--tests", "--bins", "--workspace", "--features", "skep/failpoints"])
+            .env("CARGO_BIN_EXE_skep", copy::program()?)
+            // The tests of clusters name the chaos runner, which the copy lacks.
+            .env("CARGO_BIN_EXE_skep-chaos", "false")
             .arg("--message-format=json-render-diagnostics")
             .stdin(Stdio::null())
             .stderr(Stdio::inherit())
@@ -140,6 +143,7 @@ impl MutatedTests {
         let member = self.folder.join(&bug.target.0);
         let mut command = Command::new(binary);
         command.args(["--exact", &bug.test]).env(SWITCH, switched_on);
+        command.env("SKEP_BIN", copy::program()?);
         command.current_dir(&member).env("CARGO_MANIFEST_DIR", &member);
         run_test(command, &self.log(bug)).map_err(|cause| Fault::at("run", binary, cause))
     }

@@ -2,8 +2,8 @@
 //!
 //! It is built into the usual target folder, to share the builds of the dependencies. Invariant:
 //! **no ordinary build can pick up a bug.** The copy has a different version number, so cargo never
-//! confuses its crates with the real ones. It also builds no program that could overwrite
-//! `debug/skep`.
+//! confuses its crates with the real ones. Its only program has a name of its own, so it cannot
+//! overwrite `debug/skep`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
@@ -14,7 +14,18 @@ use toml::{Table, Value};
 
 use super::bug::{self, Bug};
 use crate::fault::Fault;
+use crate::target::target_dir;
 use crate::tidy::SKIPPED;
+
+/// The folder of the crate `skep`.
+const PROGRAM_MEMBER: &str = "node";
+/// The name of the copy's `skep`.
+const PROGRAM: &str = "skep-with-bugs";
+
+/// Returns the path at which the copy's `skep` is built.
+pub(super) fn program() -> Result<PathBuf, Fault> {
+    Ok(target_dir()?.join("debug").join(PROGRAM))
+}
 
 /// Creates or updates the copy of `root` in `folder`.
 pub(super) fn write(root: &Path, folder: &Path, bugs: &[Bug]) -> Result<(), Fault> {
@@ -42,13 +53,18 @@ fn manifest(folder: &Path) -> Result<Table, Fault> {
     bug::read(&path)?.parse::<Table>().map_err(|cause| Fault::at("parse", &path, cause))
 }
 
-/// Returns a manifest for which `cargo test --tests` builds only `targets`.
+/// Returns a manifest for which cargo builds only `targets`, and [`PROGRAM`].
 fn with_tests(member: &Path, mut targets: BTreeSet<&str>) -> Result<Table, Fault> {
     let mut manifest = manifest(member)?;
     if let Some(package) = manifest["package"].as_table_mut() {
         package.extend(["autobins", "autotests"].map(|key| (key.to_owned(), false.into())));
     }
     manifest.remove("bin");
+    if member.ends_with(PROGRAM_MEMBER) {
+        let program =
+            [("name", PROGRAM.into()), ("path", "src/main.rs".into()), ("test", false.into())];
+        manifest.insert("bin".to_owned(), Value::Array(vec![table(program)]));
+    }
     // Cargo wants each package to have a target, even one that is never built.
     let path = if member.join("src/lib.rs").exists() { "src/lib.rs" } else { "src/main.rs" };
     let library = table([("path", path.into()), ("test", targets.remove("lib").into())]);
