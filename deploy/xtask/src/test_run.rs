@@ -1,7 +1,7 @@
 //! `cargo xtask test`: runs all checks and prints a summary.
 //!
-//! A failed step does not stop later steps. The quick checks run first. The slow lints and the quick
-//! models run beside the tests, because tests of real clusters mostly wait.
+//! A failed step does not stop later steps. The quick checks run first. The slow lints and the
+//! quick models run beside the tests, because tests of real clusters mostly wait.
 
 mod client_programs;
 mod counts;
