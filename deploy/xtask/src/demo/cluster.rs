@@ -303,6 +303,14 @@ mod tests {
         assert!(DemoClusterFile::read(&folder).is_err());
     }
 
+    /// Lets a shell write the script. If this process did, the child of another test could inherit
+    /// the open file, and running it would fail with "Text file busy".
+    fn write_program(path: &Path, script: &str) {
+        let mut shell = Command::new("sh");
+        shell.args(["-c", r#"printf %s "$1" >"$0" && chmod +x "$0""#]).arg(path).arg(script);
+        assert!(shell.status().expect("a shell starts").success(), "the folder is writable");
+    }
+
     /// A fake `skep dev` that writes a one-node `cluster.json` and exits on SIGTERM.
     const STAND_IN: &str = r#"#!/bin/bash
 exec -a "$0" bash -c '
@@ -324,10 +332,7 @@ while :; do sleep 0.05; done' "$0" "$@"
         let folder = DemoFolder::at(outer.path().join("demo"));
         folder.create().expect("a new folder is made");
         let program = outer.path().join("skep");
-        fs::write(&program, STAND_IN.replace("ADDRESS", &server.address()))
-            .expect("the folder is writable");
-        fs::set_permissions(&program, std::os::unix::fs::PermissionsExt::from_mode(0o755))
-            .expect("it is ours");
+        write_program(&program, &STAND_IN.replace("ADDRESS", &server.address()));
         for _ in 0..2 {
             let cluster =
                 start(&folder, &program, 7000, &Interrupt::default()).expect("it gets ready");
@@ -352,10 +357,7 @@ while :; do sleep 0.05; done' "$0" "$@"
         let folder = DemoFolder::at(outer.path().join("demo"));
         folder.create().expect("a new folder is made");
         let program = outer.path().join("skep");
-        let script = "#!/bin/sh\necho no quorum today\nexit 3\n";
-        fs::write(&program, script).expect("the folder is writable");
-        let mode = std::os::unix::fs::PermissionsExt::from_mode(0o755);
-        fs::set_permissions(&program, mode).expect("it is ours");
+        write_program(&program, "#!/bin/sh\necho no quorum today\nexit 3\n");
         let fault = start(&folder, &program, 7000, &Interrupt::default())
             .expect_err("it ended")
             .to_string();
