@@ -21,9 +21,11 @@ pub(crate) enum LongPart {
     Backups,
     /// Real clients, S3, proxies and deployments
     Programs,
-    /// Upgrades from each release, and the released Rust items
+    /// Upgrades from each release
     Upgrades,
-    /// The web page in a browser, and the API with spread homes
+    /// The web page in a browser
+    Browser,
+    /// The API with spread homes, and the released Rust items
     Interfaces,
     /// The models, lints and documentation of the source
     Source,
@@ -56,7 +58,7 @@ impl LongPart {
             Self::Backups => &["backup", "offsite"],
             Self::Programs => &["clients", "deployment", "documents", "s3", "surroundings"],
             Self::Upgrades => &["upgrade"],
-            Self::Interfaces | Self::Source | Self::Counts | Self::Rest => &[],
+            Self::Browser | Self::Interfaces | Self::Source | Self::Counts | Self::Rest => &[],
         }
     }
 }

@@ -117,7 +117,7 @@ pub(crate) fn of(options: &TestOptions) -> Vec<TestStep> {
     if filters.is_none_or(|filters| !filters.is_empty()) {
         steps.push(cargo_step("Tests", &chosen.unwrap_or(tests)));
     }
-    steps.push(BROWSER_TESTS.in_part(LongPart::Interfaces));
+    steps.push(BROWSER_TESTS.in_part(LongPart::Browser));
     // At the lowest priority, the long searches could reach their time limit.
     steps.push(of_source(TestStep { is_beside: !options.long, ..cargo_step("Models", &models) }));
     if options.long {
@@ -130,7 +130,7 @@ pub(crate) fn of(options: &TestOptions) -> Vec<TestStep> {
 /// Returns the steps that only the long run has, because they need builds of their own.
 fn with_own_builds() -> [TestStep; 5] {
     [
-        TestStep::new("Released Rust items", StepAction::Semver).in_part(LongPart::Upgrades),
+        TestStep::new("Released Rust items", StepAction::Semver).in_part(LongPart::Interfaces),
         cargo_step("Documentation", "doc --workspace --no-deps --document-private-items")
             .in_part(LongPart::Source),
         cargo_step(
