@@ -86,7 +86,8 @@ mod tests {
         let root = target::workspace_root();
         let files = disagreeing(&root, env!("CARGO_PKG_VERSION"));
         assert!(files.is_empty(), "run `cargo xtask version` to change {files:?}");
-        check_new(&root, env!("CARGO_PKG_VERSION")).unwrap();
+        let last = releases::all(&root).unwrap().pop().unwrap();
+        assert!(numbers(env!("CARGO_PKG_VERSION")).unwrap() >= numbers(&last.name).unwrap());
     }
 
     #[test]

@@ -12,7 +12,7 @@ use serde_json::Value;
 use skep_chaos_tests::manual_cluster::ManualCluster;
 use skep_chaos_tests::processes::skep;
 
-use super::release::Release;
+use super::release::{Release, newest_level};
 use super::{json, workspace};
 
 type Lines = BTreeSet<String>;
@@ -148,6 +148,22 @@ fn no_protobuf_field_has_gone_or_changed() {
     let folders = ["raft/proto", "node/proto", "node/frames/proto"].into_iter();
     let calls = folders.flat_map(|folder| declarations(&source().join(folder))).collect();
     assert_kept("calls.txt", &calls);
+}
+
+/// A new field would pass as one of the released level, and stop that release's replicas.
+#[test]
+fn a_released_level_gains_no_field() {
+    let last = Release::all().pop().unwrap();
+    if last.level < newest_level() {
+        return;
+    }
+    let frozen = workspace().join(format!("raft/metadata/proto/level-{}.txt", last.level));
+    let frozen: Lines = fs::read_to_string(frozen).unwrap().lines().map(str::to_owned).collect();
+    let added = &declarations(&source().join("raft/metadata/proto")) - &frozen;
+    assert!(
+        added.is_empty(),
+        "open the next level first (docs/developing/releasing.md): {added:#?}"
+    );
 }
 
 /// Returns the fields, enum values and calls of all `.proto` files below a path.

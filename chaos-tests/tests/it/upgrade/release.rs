@@ -42,14 +42,16 @@ impl Release {
         table.unwrap().lines().filter(|line| !line.starts_with('#')).map(parse).collect()
     }
 
-    /// Returns the releases whose binaries a test should run: that of `SKEP_OLD_BIN`, or else all.
+    /// Returns the releases whose binaries a test should run: that of `SKEP_OLD_BIN`, or else all
+    /// below the newest level.
     pub(super) fn to_run(test: &str) -> Vec<Self> {
+        let newest = newest_level();
+        let earlier = Self::all().into_iter().filter(|release| release.level < newest);
         let Some(level) = named_binary().map(|binary| level_of(&binary)) else {
-            return Self::all();
+            return earlier.collect();
         };
-        let (named, others): (Vec<_>, Vec<_>) =
-            Self::all().into_iter().partition(|release| release.level == level);
-        assert!(!named.is_empty(), "SKEP_OLD_BIN has level {level}, which no release has");
+        let (named, others): (Vec<_>, Vec<_>) = earlier.partition(|release| release.level == level);
+        assert!(!named.is_empty(), "SKEP_OLD_BIN has level {level}, which no earlier release has");
         for Self { name, .. } in others {
             skip(&format!("{test} from {name}"), "SKEP_OLD_BIN names another release");
         }
