@@ -150,6 +150,14 @@ fn no_protobuf_field_has_gone_or_changed() {
     assert_kept("calls.txt", &calls);
 }
 
+/// With an unchanged number, apt and Kubernetes would keep the old release.
+#[test]
+fn only_a_released_level_has_a_released_number() {
+    let last = Release::all().pop().unwrap();
+    let has_its_number = last.name == env!("CARGO_PKG_VERSION");
+    assert_eq!(has_its_number, last.level == newest_level(), "see docs/developing/releasing.md");
+}
+
 /// A new field would pass as one of the released level, and stop that release's replicas.
 #[test]
 fn a_released_level_gains_no_field() {
