@@ -42,7 +42,7 @@ pub enum ErrorCode {
     NotAFolder,
     /// A file was expected, but the entry is a folder.
     IsAFolder,
-    /// The name is already taken.
+    /// The name is already taken, or the version to delete is the current one.
     AlreadyExists,
     /// The resource was changed concurrently.
     Conflict,

@@ -79,11 +79,9 @@ async fn versions_are_listed_restored_described_and_deleted() {
     );
     assert_eq!(node.read("common-files/v.txt").await, Ok("one".to_owned()));
     let head = promoted.json()["Version"]["VersionId"].as_str().expect("an id").to_owned();
-    assert_eq!(
-        node.rest(&token, "DELETE", &of(&head, ""), &Value::Null).await.status,
-        409,
-        "the current version cannot be deleted"
-    );
+    let refused = node.rest(&token, "DELETE", &of(&head, ""), &Value::Null).await;
+    assert_eq!(refused.status, 409, "the current version cannot be deleted");
+    assert!(refused.text().contains("v.txt: this is the current version"), "{}", refused.text());
     assert_eq!(node.rest(&token, "DELETE", &of(&versions[1], ""), &Value::Null).await.status, 200);
     assert_eq!(
         ids(&list(&node, &token, &uuid).await),

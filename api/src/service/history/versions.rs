@@ -16,6 +16,9 @@ use crate::service::files::tree::entry_of;
 use crate::service::paths::place::Place;
 use crate::service::{Service, id_bytes, required};
 
+const IS_CURRENT: &str =
+    "this is the current version: revert to another one first, or delete the file";
+
 /// The result of reverting to, describing or deleting a version.
 #[derive(Clone, Debug)]
 pub struct VersionChange {
@@ -89,7 +92,15 @@ impl Service {
     ) -> Result<VersionChange, Failure> {
         let path = Some(proof.subject().entry());
         let command = DeleteVersion { path, version: id_bytes(version.0) };
-        self.change_version(proof, tree_command::What::DeleteVersion(command), context).await
+        let what = tree_command::What::DeleteVersion(command);
+        let place = proof.subject().path().to_string();
+        self.change_version(proof, what, context).await.map_err(|failure| match failure.code {
+            // The usual sentence of this code speaks of a name.
+            ErrorCode::AlreadyExists => {
+                Failure { detail: format!("{place}: {IS_CURRENT}"), ..failure }
+            }
+            _ => failure,
+        })
     }
 
     /// Returns an entry's path from the datasource root and its ancestors' ids, or `None` if it is
