@@ -14,13 +14,16 @@ use crate::upgrade::VOTER_LAG_MS_MAX;
 
 const AFTER_HELP: &str = "\
 The command changes nothing and reserves nothing, so stop only one node after each success. It
-never succeeds in a cluster of one or two nodes.
+never succeeds in a cluster of one or two nodes, and does not wait there.
 
 Examples:
   skep node ok-to-stop --wait 600 --config /etc/skep/skep.toml && systemctl restart skep
   skep node ok-to-stop n3 --json --config /etc/skep/skep.toml";
 
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
+
+const TOO_SMALL: &str = "a cluster of one or two nodes is unavailable during a restart; if you \
+                         accept that, stop the node without this check";
 
 /// Succeeds if every group keeps its quorum and every file stays readable without a node.
 #[derive(Debug, Args)]
@@ -46,7 +49,14 @@ pub(super) fn run(arguments: &OkToStopArguments) -> Result<(), CliError> {
     let started = Instant::now();
     let obstacles = arguments.target.with_admin(async |admin| {
         loop {
-            let found = check(&admin, &node).await;
+            let mut found = check(&admin, &node).await;
+            if let Ok(obstacles) = &mut found
+                && !obstacles.is_empty()
+                && is_too_small(&admin).await
+            {
+                obstacles.push(TOO_SMALL.to_owned());
+                return found;
+            }
             let is_final = found.as_ref().map_or_else(CliError::is_not_found, Vec::is_empty);
             if is_final || started.elapsed().as_secs() >= arguments.wait {
                 return found;
@@ -75,6 +85,12 @@ async fn check(admin: &Admin, node: &str) -> Result<Vec<String>, CliError> {
         Some(reply) => Ok(reply.obstacles),
         None => judge_status(&status::parse(&status::status(admin).await?)?, node),
     }
+}
+
+/// Returns true if the cluster is known to have fewer than three nodes, so that waiting is useless.
+async fn is_too_small(admin: &Admin) -> bool {
+    let status = status::status(admin).await.and_then(|json| status::parse(&json));
+    status.is_ok_and(|status| status["nodes"].as_array().is_some_and(|nodes| nodes.len() < 3))
 }
 
 /// Decides from the status of a node of release 0.1.0, which lacks the exact check. This is

@@ -118,6 +118,7 @@ async fn the_off_site_backup_of_each_release_is_restored_whole() {
         cluster.start(0).await;
         succeeds(&cluster, 0, "backup fill off-site").await;
         assert_same_answers(&cluster, 0).await;
+        refused(&cluster, 0, "node ok-to-stop --wait 600", "without this check").await;
         assert_eq!(json(&cluster, 0, "upgrade status").await["level"], release.level);
         assert_eq!(json(&cluster, 0, "upgrade finish").await["level"], newest_level());
         succeeds(&cluster, 0, "debug check").await;
