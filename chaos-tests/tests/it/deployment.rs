@@ -142,7 +142,9 @@ fn helm_accepts_the_chart() {
 
 #[test]
 fn systemd_accepts_the_unit_as_hardened() {
-    if !has_tool("systemd_accepts_the_unit_as_hardened", "systemd-analyze -h | grep -e --offline") {
+    // `verify` needs this folder. If systemd is not running, only root can create it.
+    let probe = "systemd-analyze -h | grep -e --offline && mkdir -p /run/systemd";
+    if !has_tool("systemd_accepts_the_unit_as_hardened", probe) {
         return;
     }
     let folder = tempfile::tempdir().unwrap();

@@ -9,6 +9,7 @@ use std::task::{Context, Poll};
 use futures_util::FutureExt;
 use http::{Request, Response};
 use hyper_util::rt::TokioIo;
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tonic::body::Body;
 use tonic::server::NamedService;
@@ -251,6 +252,9 @@ async fn a_forced_shutdown_closes_all_connections() {
 
 #[tokio::test]
 async fn idle_unauthenticated_connections_do_not_block_nodes() {
+    // Both ends of these sockets exceed the usual soft limit of 1,024 open files.
+    let maximum = getrlimit(Resource::Nofile).maximum;
+    setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }).unwrap();
     let ca = authority();
     let one = Arc::new(NodeTls::new(&node(&ca, 1)).unwrap());
     let two = Arc::new(NodeTls::new(&node(&ca, 2)).unwrap());
