@@ -34,8 +34,10 @@ impl Level {
     pub const TWO: Self = Self(2);
     /// The level of release 0.2.0.
     pub const THREE: Self = Self(3);
+    /// The level of release 0.3.0.
+    pub const FOUR: Self = Self(4);
     /// The highest level that this release supports.
-    pub const NEWEST: Self = Self::THREE;
+    pub const NEWEST: Self = Self::FOUR;
 
     /// Reads a group's level. It is stored as the format of the state, which older releases check.
     ///

@@ -14,8 +14,12 @@ use crate::wire::meta::v1::{Command, Query, cluster_command};
 
 /// The schemas of the levels below the newest, in ascending order. These files never change.
 static RELEASED: LazyLock<[Schema; Level::NEWEST.0 as usize - 1]> = LazyLock::new(|| {
-    [include_str!("../../proto/level-1.txt"), include_str!("../../proto/level-2.txt")]
-        .map(Schema::parse)
+    [
+        include_str!("../../proto/level-1.txt"),
+        include_str!("../../proto/level-2.txt"),
+        include_str!("../../proto/level-3.txt"),
+    ]
+    .map(Schema::parse)
 });
 
 impl Command {
