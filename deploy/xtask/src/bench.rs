@@ -69,8 +69,8 @@ pub(crate) fn run(options: &BenchOptions) -> Result<ExitCode, Fault> {
 /// folder.
 fn run_micro(filter: &str) -> Result<ExitCode, Fault> {
     packages::ensure(&packages::TO_BUILD)?;
-    rocksdb::ensure()?;
-    let mut command = target::cargo()?;
+    rocksdb::ensure(Profile::Release)?;
+    let mut command = target::cargo_for(Profile::Release)?;
     command.args(["bench", "--workspace", "--bench", "micro"]);
     if !filter.is_empty() {
         command.args(["--", filter]);
@@ -81,7 +81,8 @@ fn run_micro(filter: &str) -> Result<ExitCode, Fault> {
 
 /// Builds the load generator and the limit program, the minimal server that Skep is compared with.
 pub(crate) fn build_bench() -> Result<PathBuf, Fault> {
-    let mut command = target::cargo()?;
+    rocksdb::ensure(Profile::Release)?;
+    let mut command = target::cargo_for(Profile::Release)?;
     command.args(["build", "--release", "--quiet", "--package", "skep-bench"]);
     succeed(&mut command, "the benchmark cannot be built")?;
     Ok(target::target_dir()?.join("release/skep-bench"))
@@ -100,7 +101,8 @@ fn build_commit(
     let tree_text = tree.display().to_string();
     git(root, &["worktree", "add", "--detach", "--force", &tree_text, &id])?;
     output::line(&format!("building {commit} ({}) in {tree_text}", id.get(..12).unwrap_or(&id)));
-    let mut command = target::cargo_within(profile.peaks())?;
+    rocksdb::ensure(profile)?;
+    let mut command = target::cargo_for(profile)?;
     command.current_dir(&tree).args(["build", "--quiet", "--package", "skep"]);
     command.args(["--profile", profile.name()]);
     // In a shared folder, cargo would later take this commit's crates for up-to-date builds of the
@@ -108,7 +110,7 @@ fn build_commit(
     let separate = target::target_dir()?.join("compared");
     command.env("CARGO_TARGET_DIR", &separate);
     let built = succeed(&mut command, &format!("{commit} cannot be built"));
-    let binary = separate.join(profile.name()).join("skep");
+    let binary = separate.join(profile.folder()).join("skep");
     let copied = built.and_then(|()| copy(&binary, &folder.join("skep-compared")));
     git(root, &["worktree", "remove", "--force", &tree_text])?;
     copied

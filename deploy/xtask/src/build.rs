@@ -6,7 +6,7 @@
 use crate::duration_text;
 use crate::fault::Fault;
 use crate::profile::Profile;
-use crate::{jobs, output, rocksdb, target};
+use crate::{heartbeat, jobs, output, rocksdb, target};
 use indicatif::{ProgressBar, ProgressStyle};
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,14 +25,15 @@ pub(crate) fn skep() -> Result<PathBuf, Fault> {
 /// Like [`skep`], with this Cargo profile.
 pub(crate) fn skep_in(profile: Profile) -> Result<PathBuf, Fault> {
     let target = target::target_dir()?;
-    rocksdb::ensure()?;
+    rocksdb::ensure(profile)?;
     report_memory(profile);
     let start = Instant::now();
     let bar = ProgressBar::new(estimated_units().unwrap_or(400));
+    heartbeat::follow(&bar);
     bar.set_style(style("{spinner} building skep [{bar:30}] {pos}/{len} {elapsed} {wide_msg}"));
     bar.enable_steady_tick(Duration::from_millis(200));
     let mut outcome = compile(profile, &bar);
-    let incremental = target.join(profile.name()).join("incremental");
+    let incremental = target.join(profile.folder()).join("incremental");
     if outcome.as_ref().is_err_and(|fault| is_compiler_crash(&fault.to_string()))
         && std::fs::remove_dir_all(&incremental).is_ok()
     {
@@ -41,7 +42,7 @@ pub(crate) fn skep_in(profile: Profile) -> Result<PathBuf, Fault> {
     }
     bar.finish_and_clear();
     outcome?;
-    let binary = target.join(profile.name()).join("skep");
+    let binary = target.join(profile.folder()).join("skep");
     if !binary.is_file() {
         return Err(Fault::new(format!("cargo built no {}", binary.display())));
     }
@@ -83,15 +84,9 @@ pub(crate) fn style(template: &str) -> ProgressStyle {
 }
 
 fn compile(profile: Profile, bar: &ProgressBar) -> Result<(), Fault> {
-    let mut command = target::cargo_within(profile.peaks())?;
-    command.args([
-        "build",
-        "--profile",
-        profile.name(),
-        "--package",
-        "skep",
-        "--message-format=json-render-diagnostics",
-    ]);
+    let mut command = target::cargo_for(profile)?;
+    command.args(["build", "--profile", profile.name()]).args(profile.binary_selection());
+    command.arg("--message-format=json-render-diagnostics");
     let mut child = command
         .stdin(Stdio::null())
         .stdout(Stdio::piped())

@@ -4,7 +4,7 @@ use crate::bench::{copy, described, succeed};
 use crate::fault::Fault;
 use crate::interrupt::Interrupt;
 use crate::profile::Profile;
-use crate::{build, packages, target};
+use crate::{build, packages, rocksdb, target};
 use std::process::{Command, ExitCode};
 
 /// Runs the command.
@@ -13,6 +13,7 @@ pub(crate) fn run(arguments: &[String]) -> Result<ExitCode, Fault> {
     let profile = if tune.is_empty() { Profile::Release } else { Profile::Tune };
     let (root, target) = (target::workspace_root(), target::target_dir()?);
     packages::ensure(&packages::TO_BUILD)?;
+    rocksdb::ensure(Profile::Dev)?;
     let mut cargo = target::cargo()?;
     // These flags enable the same dependency features as a test build, so that cargo can reuse that
     // build.

@@ -29,6 +29,8 @@ pub(crate) enum Command {
     },
     /// Build the web page, which the next build of Skep embeds
     Web(WebOptions),
+    /// Print the variables with which plain cargo commands share the builds of these tasks
+    Env,
     /// Check crate dependencies, licences, file names, comments, line widths and proofs of rights
     Tidy,
     /// Check that the public Rust items of the last release keep working

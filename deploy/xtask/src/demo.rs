@@ -24,7 +24,7 @@ use crate::fault::Fault;
 use crate::interrupt::Interrupt;
 use crate::machine::{self, SpaceRequirement};
 use crate::profile::Profile;
-use crate::{build, output, packages, target, web};
+use crate::{build, heartbeat, output, packages, target, web};
 use cluster::DemoCluster;
 use folder::DemoFolder;
 use std::process::ExitCode;
@@ -98,6 +98,7 @@ fn start(
         Ok(()) => {
             output::line("");
             output::line("Press Ctrl-C to stop the cluster.");
+            heartbeat::end_step();
             cluster.run_until(interrupt)?;
             Ok(ExitCode::SUCCESS)
         }
@@ -109,7 +110,7 @@ fn start(
 }
 
 fn profile(options: &DemoOptions) -> Profile {
-    if options.release { Profile::Release } else { Profile::Demo }
+    if options.release { Profile::Release } else { Profile::Dev }
 }
 
 fn check_machine(
@@ -118,7 +119,7 @@ fn check_machine(
     loads: &plan::Loads,
 ) -> Result<(), Fault> {
     let target = target::target_dir()?;
-    let is_built = target.join(profile(options).name()).join("skep").is_file();
+    let is_built = target.join(profile(options).folder()).join("skep").is_file();
     let build_bytes = if is_built { 1 << 30 } else { 4 << 30 };
     machine::check_disk(&[
         SpaceRequirement { purpose: "the build", path: target, bytes: build_bytes },

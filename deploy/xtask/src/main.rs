@@ -12,6 +12,7 @@ mod dist;
 mod duration_text;
 mod fault;
 mod freeze;
+mod heartbeat;
 mod instructions;
 mod interrupt;
 mod jobs;
@@ -38,6 +39,7 @@ use std::process::ExitCode;
 
 fn main() -> ExitCode {
     let cli = XtaskCli::parse();
+    heartbeat::start();
     let result = match cli.command {
         Command::Demo(options) => demo::run(&options),
         Command::Test(options) => test_run::run(&options),
@@ -47,6 +49,7 @@ fn main() -> ExitCode {
         Command::Freeze(options) => freeze::run(&options),
         Command::Version { number } => version::run(&number),
         Command::Chaos { arguments } => chaos::run(&arguments),
+        Command::Env => target::print_variables(),
         Command::Tidy => tidy::run(),
         Command::Semver => semver::run(),
         Command::Bench(options) => bench::run(&options),

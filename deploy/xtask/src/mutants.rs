@@ -22,6 +22,7 @@ use serde_json::Value;
 
 use self::bug::{Bug, SWITCH, TestTarget};
 use crate::fault::Fault;
+use crate::profile::Profile;
 use crate::{output, packages, rocksdb, target};
 
 const RESULTS: &str = "chaos-tests/RESULTS.md";
@@ -57,7 +58,7 @@ pub(crate) fn run(options: &MutantsOptions) -> Result<ExitCode, Fault> {
     }
     output::heading(&format!("Building the tests with {} bugs", bugs.len()));
     packages::ensure(&packages::TO_BUILD)?;
-    rocksdb::ensure()?;
+    rocksdb::ensure(Profile::Dev)?;
     let folder = target::cache_dir()?.join("mutants");
     copy::write(&root, &folder, &bugs)?;
     let tests = MutatedTests::build(&folder)?;

@@ -2,6 +2,7 @@
 //!
 //! Colour is used only on a terminal. `NO_COLOR` and `TERM=dumb` disable it.
 
+use crate::heartbeat;
 use owo_colors::OwoColorize;
 use std::env;
 use std::io::{self, IsTerminal};
@@ -29,11 +30,19 @@ fn painted(text: &str, stream: Stream, paint: impl Fn(&str) -> String) -> String
 /// Prints a plain line.
 #[expect(clippy::print_stdout, reason = "this module owns terminal output")]
 pub(crate) fn line(text: &str) {
+    heartbeat::note_output();
     println!("{text}");
+}
+
+/// Prints a line that is no part of the result.
+#[expect(clippy::print_stderr, reason = "this module owns terminal output")]
+pub(crate) fn progress(text: &str) {
+    eprintln!("{text}");
 }
 
 /// Prints the heading of a step.
 pub(crate) fn heading(text: &str) {
+    heartbeat::begin_step(text);
     line("");
     line(&painted(&format!("== {text} =="), Stream::Stdout, |text| text.bold().cyan().to_string()));
 }

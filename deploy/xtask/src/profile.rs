@@ -9,24 +9,46 @@ pub(crate) enum Profile {
     Release,
     /// Optimised like a release, but quicker to build again after an edit.
     Tune,
-    /// Slow, but quick to build for the first time.
-    Demo,
+    /// For the tests and the demo: slow, but quick to build.
+    Dev,
 }
 
+/// The features enabled for tests. Failpoints do nothing unless armed by an environment variable.
+pub(crate) const TEST_FEATURES: &str = "skep/failpoints";
+
 impl Profile {
-    /// Returns the profile's name, which is also that of its folder.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Release => "release",
             Self::Tune => "tune",
-            Self::Demo => "demo",
+            Self::Dev => "dev",
+        }
+    }
+
+    /// Returns the name of the profile's folder in the target folder.
+    pub(crate) fn folder(self) -> &'static str {
+        match self {
+            Self::Release | Self::Tune => self.name(),
+            Self::Dev => "debug",
+        }
+    }
+
+    /// Returns the arguments with which cargo builds only Skep's binary.
+    pub(crate) fn binary_selection(self) -> &'static [&'static str] {
+        match self {
+            Self::Release | Self::Tune => &["--package", "skep"],
+            // There are no examples. Asking for them gives each library the features that it has
+            // in the tests, which can then reuse this build.
+            Self::Dev => {
+                &["--workspace", "--examples", "--bin", "skep", "--features", TEST_FEATURES]
+            }
         }
     }
 
     pub(crate) fn peaks(self) -> Peaks {
         match self {
             Self::Release | Self::Tune => Peaks::OPTIMISED,
-            Self::Demo => Peaks::UNOPTIMISED,
+            Self::Dev => Peaks::UNOPTIMISED,
         }
     }
 }

@@ -1,4 +1,5 @@
-//! Compiles RocksDB once, as a static library shared by all profiles and target folders.
+//! Compiles RocksDB as a static library that all target folders share: a quick build for the
+//! tests and the demo, and an optimised one for all else.
 //!
 //! By default, `librocksdb-sys` compiles 342 C++ files separately for each profile, which takes
 //! half an hour on two cores. This module includes them all in ten files (a *unity build*), so the
@@ -11,9 +12,11 @@ use crate::build::style;
 use crate::duration_text::duration;
 use crate::fault::Fault;
 use crate::jobs::Peaks;
-use crate::{output, target};
+use crate::profile::Profile;
+use crate::{heartbeat, output, target};
 use indicatif::ProgressBar;
 use serde::Deserialize;
+use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -26,7 +29,6 @@ const PARTS: usize = 10;
 /// The compiler flags of the crate's build script, plus the instruction set from
 /// `.cargo/config.toml`.
 const FLAGS: &[&str] = &[
-    "-O3",
     "-ffunction-sections",
     "-fdata-sections",
     "-fPIC",
@@ -51,22 +53,22 @@ const FLAGS: &[&str] = &[
     "-DROCKSDB_RANGESYNC_PRESENT",
 ];
 const LIBRARY: &str = "librocksdb.a";
+const VARIABLE: &str = "ROCKSDB_LIB_DIR";
 
-/// Compiles the library unless it already exists.
-pub(crate) fn ensure() -> Result<(), Fault> {
-    if !cfg!(all(target_os = "linux", target_arch = "x86_64"))
-        || env::var_os("ROCKSDB_LIB_DIR").is_some()
-    {
+/// Compiles the library of this profile unless it already exists.
+pub(crate) fn ensure(profile: Profile) -> Result<(), Fault> {
+    if !cfg!(all(target_os = "linux", target_arch = "x86_64")) || is_provided() {
         return Ok(());
     }
-    let folder = folder()?;
+    let flags = flags(profile);
+    let folder = folder(&flags)?;
     if folder.join(LIBRARY).is_file() {
         return Ok(());
     }
     let start = Instant::now();
-    output::line("compiling RocksDB: about eight minutes on two cores, once on this machine");
-    compile(&CrateSources::locked()?, &folder)?;
-    output::good(&format!(
+    output::progress("compiling RocksDB: several minutes on two cores, once on this machine");
+    compile(&CrateSources::locked()?, &flags, &folder)?;
+    output::progress(&format!(
         "compiled RocksDB in {}; it stays in {}",
         duration(start.elapsed()),
         folder.display()
@@ -74,24 +76,43 @@ pub(crate) fn ensure() -> Result<(), Fault> {
     Ok(())
 }
 
-/// Points a cargo command at the compiled library, if there is one.
-pub(crate) fn configure_cargo(cargo: &mut Command) {
-    if env::var_os("ROCKSDB_LIB_DIR").is_none()
-        && let Ok(folder) = folder()
-        && folder.join(LIBRARY).is_file()
-    {
-        cargo.env("ROCKSDB_LIB_DIR", folder).env("ROCKSDB_STATIC", "1");
+/// Points a cargo command at the compiled library of this profile, if there is one.
+pub(crate) fn configure_cargo(cargo: &mut Command, profile: Profile) {
+    if is_provided() {
+        return;
     }
+    match folder(&flags(profile)).ok().filter(|folder| folder.join(LIBRARY).is_file()) {
+        Some(folder) => cargo.env(VARIABLE, folder).env("ROCKSDB_STATIC", "1"),
+        None => cargo.env_remove(VARIABLE),
+    };
 }
 
-/// Returns the library's folder. It is named after the crate version, so an update triggers a
-/// rebuild.
-fn folder() -> Result<PathBuf, Fault> {
+/// Returns true if the user names a library of their own. One from our cache does not count, or a
+/// package would link the quick build after `cargo xtask env`.
+fn is_provided() -> bool {
+    env::var_os(VARIABLE).is_some_and(|folder| {
+        !target::cache_dir().is_ok_and(|cache| Path::new(&folder).starts_with(cache))
+    })
+}
+
+fn flags(profile: Profile) -> Vec<&'static str> {
+    let optimisation = match profile {
+        Profile::Release | Profile::Tune => "-O3",
+        // This compiles faster than `-O0`, which emits far more code.
+        Profile::Dev => "-Og",
+    };
+    [&[optimisation], FLAGS].concat()
+}
+
+/// Returns the library's folder. It is named after the crate's version and the flags, so that a
+/// change of either triggers a rebuild.
+fn folder(flags: &[&str]) -> Result<PathBuf, Fault> {
     let lock = target::workspace_root().join("Cargo.lock");
     let lock = fs::read_to_string(&lock).map_err(|cause| Fault::at("read", &lock, cause))?;
     let version = locked_version(&lock, "librocksdb-sys")
         .ok_or_else(|| Fault::new("Cargo.lock names no librocksdb-sys"))?;
-    Ok(target::cache_dir()?.join(format!("rocksdb-{version}")))
+    let digest = format!("{:x}", Sha256::digest(flags.join(" ")));
+    Ok(target::cache_dir()?.join(format!("rocksdb-{version}-{digest:.8}")))
 }
 
 fn locked_version<'a>(lock: &'a str, name: &str) -> Option<&'a str> {
@@ -146,8 +167,8 @@ impl CrateSources {
     }
 
     /// Returns the compiler's arguments for one file; the compiler runs in the crate's folder.
-    fn arguments(&self, file: &Path) -> Vec<PathBuf> {
-        let mut arguments: Vec<PathBuf> = FLAGS.iter().map(PathBuf::from).collect();
+    fn arguments(&self, flags: &[&str], file: &Path) -> Vec<PathBuf> {
+        let mut arguments: Vec<PathBuf> = flags.iter().map(PathBuf::from).collect();
         let own = ["rocksdb/include", "rocksdb", "rocksdb/third-party/gtest-1.8.1/fused-src", "."]
             .map(PathBuf::from);
         for include in
@@ -161,10 +182,10 @@ impl CrateSources {
 }
 
 /// Compiles in a temporary folder, and moves the library into place only once it is complete.
-fn compile(sources: &CrateSources, folder: &Path) -> Result<(), Fault> {
+fn compile(sources: &CrateSources, flags: &[&str], folder: &Path) -> Result<(), Fault> {
     let work = folder.with_extension(format!("building-{}", std::process::id()));
     fs::create_dir_all(&work).map_err(|cause| Fault::at("create", &work, cause))?;
-    let built = compile_in(sources, &work);
+    let built = compile_in(sources, flags, &work);
     if built.is_ok() && !folder.join(LIBRARY).is_file() {
         fs::create_dir_all(folder).map_err(|cause| Fault::at("create", folder, cause))?;
         fs::rename(work.join(LIBRARY), folder.join(LIBRARY))
@@ -174,9 +195,11 @@ fn compile(sources: &CrateSources, folder: &Path) -> Result<(), Fault> {
     built
 }
 
-fn compile_in(sources: &CrateSources, work: &Path) -> Result<(), Fault> {
+fn compile_in(sources: &CrateSources, flags: &[&str], work: &Path) -> Result<(), Fault> {
     let files = write_parts(sources, work)?;
     let bar = ProgressBar::new(u64::try_from(files.len()).unwrap_or(u64::MAX));
+    bar.set_message("of RocksDB");
+    heartbeat::follow(&bar);
     bar.set_style(style("{spinner} compiling RocksDB [{bar:30}] {pos}/{len} {elapsed}"));
     bar.enable_steady_tick(Duration::from_millis(200));
     let waiting = Mutex::new(files.clone());
@@ -184,7 +207,7 @@ fn compile_in(sources: &CrateSources, work: &Path) -> Result<(), Fault> {
     let work_off = || {
         while let Some(file) = { waiting.lock().expect("the lock is not poisoned").pop() } {
             if let Err(fault) =
-                run(compiler().current_dir(&sources.rocksdb).args(sources.arguments(&file)))
+                run(compiler().current_dir(&sources.rocksdb).args(sources.arguments(flags, &file)))
             {
                 waiting.lock().expect("the lock is not poisoned").clear();
                 *failed.lock().expect("the lock is not poisoned") = Some(fault);
@@ -278,9 +301,14 @@ mod tests {
             "[[package]]\nname = \"librocksdb-sys\"\nversion = \"0.1.2+3\"\nsource = \"x\"\n";
         assert_eq!(locked_version(lock, "librocksdb-sys"), Some("0.1.2+3"));
         assert_eq!(locked_version(lock, "other"), None);
-        assert!(
-            folder().expect("the lock file names the crate").to_string_lossy().contains("rocksdb-")
-        );
+    }
+
+    #[test]
+    fn other_flags_get_another_folder() {
+        let of = |profile| folder(&flags(profile)).unwrap();
+        assert_eq!(of(Profile::Release), of(Profile::Tune));
+        assert_ne!(of(Profile::Release), of(Profile::Dev));
+        assert_ne!(folder(&["-march=haswell"]).unwrap(), folder(&["-march=x86-64-v2"]).unwrap());
     }
 
     /// The library must use the same instruction set as the Rust code.

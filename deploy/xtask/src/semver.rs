@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, Stdio};
 
 use crate::fault::Fault;
+use crate::profile::Profile;
 use crate::{output, packages, releases, rocksdb, target};
 
 /// The version of `cargo-semver-checks`. Each version reads the JSON of only a few compilers.
@@ -29,7 +30,7 @@ pub(crate) enum SemverCheck {
 /// Runs the command.
 pub(crate) fn run() -> Result<ExitCode, Fault> {
     packages::ensure(&packages::TO_BUILD)?;
-    rocksdb::ensure()?;
+    rocksdb::ensure(Profile::Dev)?;
     match check()? {
         SemverCheck::Compared { broken: 0, .. } => Ok(ExitCode::SUCCESS),
         SemverCheck::Compared { .. } => Ok(ExitCode::FAILURE),

@@ -4,11 +4,11 @@
 //! outlives the checkout.
 
 use crate::fault::Fault;
-use crate::jobs::Peaks;
-use crate::rocksdb;
+use crate::profile::Profile;
+use crate::{output, rocksdb};
 use std::env;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, ExitCode};
 
 /// The root of the workspace.
 pub(crate) fn workspace_root() -> PathBuf {
@@ -42,14 +42,14 @@ pub(crate) fn target_dir() -> Result<PathBuf, Fault> {
 
 /// Creates a cargo command for the workspace that uses the target folder and the prebuilt RocksDB.
 pub(crate) fn cargo() -> Result<Command, Fault> {
-    cargo_within(Peaks::UNOPTIMISED)
+    cargo_for(Profile::Dev)
 }
 
-/// Like [`cargo`], with as many jobs as the free memory allows for compilers of this size.
-pub(crate) fn cargo_within(peaks: Peaks) -> Result<Command, Fault> {
+/// Like [`cargo`], with this profile's RocksDB and as many of its compilers as fit into memory.
+pub(crate) fn cargo_for(profile: Profile) -> Result<Command, Fault> {
     let mut command = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     command.current_dir(workspace_root()).env("CARGO_TARGET_DIR", target_dir()?);
-    peaks.limit_jobs(&mut command);
+    profile.peaks().limit_jobs(&mut command);
     // The outer cargo sets these variables, and they describe only xtask.
     command.env_remove("CARGO_MANIFEST_DIR").env_remove("CARGO_MANIFEST_PATH");
     for (name, _value) in env::vars_os() {
@@ -59,8 +59,20 @@ pub(crate) fn cargo_within(peaks: Peaks) -> Result<Command, Fault> {
     }
     // The tasks that need the web page build it themselves, and the others must work without Node.
     command.env("SKEP_SKIP_PAGE_BUILD", "1");
-    rocksdb::configure_cargo(&mut command);
+    rocksdb::configure_cargo(&mut command, profile);
     Ok(command)
+}
+
+/// Runs `cargo xtask env`.
+pub(crate) fn print_variables() -> Result<ExitCode, Fault> {
+    rocksdb::ensure(Profile::Dev)?;
+    for (name, value) in cargo()?.get_envs() {
+        if let Some(value) = value {
+            let value = value.to_string_lossy().replace('\'', r"'\''");
+            output::line(&format!("export {}='{value}'", name.display()));
+        }
+    }
+    Ok(ExitCode::SUCCESS)
 }
 
 #[cfg(test)]

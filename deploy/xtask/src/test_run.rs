@@ -14,6 +14,7 @@ use crate::cli::TestOptions;
 use crate::duration_text::duration;
 use crate::fault::Fault;
 use crate::instructions::{self, InstructionCheck};
+use crate::profile::Profile;
 use crate::semver::{self, SemverCheck};
 use crate::{output, packages, rocksdb, target, tidy};
 use counts::TestCounts;
@@ -78,7 +79,7 @@ fn run_steps(steps: &[TestStep], options: &TestOptions) -> Result<ExitCode, Faul
     let target = target::target_dir()?;
     fs::create_dir_all(&target).map_err(|cause| Fault::at("create", &target, cause))?;
     output::good(&format!("building into {}", target.display()));
-    rocksdb::ensure()?;
+    rocksdb::ensure(Profile::Dev)?;
     let skipped_log = target.join(format!("skipped-{}.log", std::process::id()));
     let outcomes = run_in_two_lanes(steps, |step| run_step(step, options, &skipped_log));
     let skipped = skipped_lines(&skipped_log);

@@ -13,7 +13,7 @@ use super::plan::{self, Load, Loads};
 use crate::duration_text::{bytes, duration};
 use crate::fault::Fault;
 use crate::interrupt::Interrupt;
-use crate::{build, output};
+use crate::{build, heartbeat, output};
 use indicatif::ProgressBar;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -70,6 +70,7 @@ impl Loader<'_> {
             load.items.iter().filter(|item| !known.contains_key(&item.path)).collect();
         let total: u64 = items.iter().map(|item| item.length).sum();
         let bar = ProgressBar::new(total);
+        heartbeat::follow(&bar);
         bar.set_style(build::style(
             "{spinner} [{bar:30}] {bytes}/{total_bytes} {bytes_per_sec} {eta} {msg}",
         ));

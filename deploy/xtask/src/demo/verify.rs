@@ -9,7 +9,7 @@ use super::parallel;
 use crate::duration_text::{bytes, duration};
 use crate::fault::Fault;
 use crate::interrupt::Interrupt;
-use crate::{build, output};
+use crate::{build, heartbeat, output};
 use indicatif::ProgressBar;
 use std::collections::BTreeMap;
 use std::io;
@@ -83,6 +83,7 @@ pub(crate) fn compare(
     let bar = ProgressBar::new(
         u64::try_from(entries.len()).expect("a list in memory is shorter than 2^64"),
     );
+    heartbeat::follow(&bar);
     bar.set_style(build::style("{spinner} comparing [{bar:30}] {pos}/{len} files {per_sec} {eta}"));
     bar.enable_steady_tick(Duration::from_millis(200));
     let wrong = Mutex::new(BTreeMap::new());

@@ -4,7 +4,8 @@
 
 use super::callgrind::Callgrind;
 use crate::fault::Fault;
-use crate::{build, target};
+use crate::profile::Profile;
+use crate::{build, rocksdb, target};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -93,7 +94,8 @@ impl Binary {
 }
 
 fn build() -> Result<Vec<Binary>, Fault> {
-    let mut command = target::cargo()?;
+    rocksdb::ensure(Profile::Release)?;
+    let mut command = target::cargo_for(Profile::Release)?;
     command.args([
         "build",
         "--release",

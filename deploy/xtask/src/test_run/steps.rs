@@ -9,13 +9,12 @@ use super::long_part::LongPart;
 use super::page::PageStep;
 use crate::cli::TestOptions;
 use crate::fault::Fault;
+use crate::profile::{Profile, TEST_FEATURES};
 use crate::{output, target};
 use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-/// The features enabled for tests. Failpoints do nothing unless armed by an environment variable.
-const TEST_FEATURES: &str = "skep/failpoints";
 const MODELS: &str = "chaos-tests/models/Cargo.toml";
 
 /// A part of the run that passes or fails.
@@ -70,7 +69,8 @@ fn cargo_step(title: &'static str, words: &str) -> TestStep {
 
 /// Returns the steps that test only the web page.
 pub(crate) fn of_page() -> [TestStep; 4] {
-    let binary = cargo_step("Binary", &format!("build --package skep --features {TEST_FEATURES}"));
+    let binary =
+        cargo_step("Binary", &format!("build {}", Profile::Dev.binary_selection().join(" ")));
     [BUILD_PAGE, LINT_PAGE, binary, BROWSER_TESTS]
 }
 
