@@ -1,105 +1,57 @@
-//! The commands of a group, one file per area. Each command runs in a transaction and either
+//! The commands of a group, a folder per area. Each command runs in a transaction and either
 //! succeeds or returns a rejection.
 //!
 //! Invariant: no command can make a replica panic. A malformed command is rejected as invalid.
 #![deny(clippy::wildcard_enum_match_arm, clippy::float_arithmetic)]
 #![cfg_attr(not(test), deny(clippy::indexing_slicing))]
 
-mod abandoned;
-mod activity;
-mod adopt;
-mod backup;
-mod batch;
-mod carried_origin;
-mod carried_version;
-mod chat;
-mod cluster;
-mod collect;
+mod access;
+mod accounts;
+mod buckets;
 mod compare_and_set;
-mod connector;
-mod copy_entry;
-mod datasource;
-mod delete_entry;
+mod contents;
 mod described;
-mod desktop;
-mod device;
-mod expiry;
-mod flag_bins;
-mod folder;
-mod follow_move;
-mod freeze;
-mod grant;
-mod group_limit;
-mod hand_over;
-mod history;
-mod hold;
+mod files;
 mod job;
-mod join_token;
-mod key;
-mod level;
-mod level1;
-mod link;
-mod lock;
-mod lost_rights;
-mod member;
-mod membership;
-mod move_entry;
-mod multipart;
-mod namespace;
-mod node;
-mod note;
-mod note_index;
-mod object;
-mod old_grants;
-mod operator;
-mod organisation;
-mod overwrite;
-mod owned;
-mod part;
-mod people_described;
-mod placement;
-mod policy;
-mod policy_group;
-mod prune;
-mod purge;
-mod put_file;
-mod recover_group;
-mod recycle;
-mod repair;
-mod replacement;
-mod return_entry;
-mod rights_revision;
-mod role;
-mod root_rules;
-mod save;
-mod scan;
-mod scrub;
+mod machines;
+mod past;
 mod session;
-mod share;
-mod sign_in;
-mod surplus;
-mod token;
-mod upload;
-mod user;
-mod user_group;
-mod version;
-mod visitor_file;
-mod workspace;
 
-pub(crate) use carried_origin::origin_of;
-pub use collect::is_due;
+pub use contents::collect::is_due;
 pub use described::described;
 pub(crate) use described::{
     AuditDescription, about, about_refused_step, about_step, about_upload, hex,
 };
-pub(crate) use note::by_value;
-pub use operator::dry_run;
+pub(crate) use files::note::by_value;
+pub use machines::operator::dry_run;
+pub(crate) use past::carried_origin::origin_of;
 
+use self::access::{
+    follow_move, grant, link, lost_rights, policy_group, rights_revision, share, workspace,
+};
+use self::accounts::{
+    desktop, hand_over, membership, organisation, role, sign_in, token, user, user_group,
+};
+use self::buckets::{key, multipart, object};
+use self::contents::{collect, repair, scan, scrub, surplus, upload};
+use self::files::{
+    adopt, batch, chat, copy_entry, delete_entry, folder, freeze, lock, move_entry, namespace,
+    note, note_index, put_file,
+};
+use self::machines::{
+    cluster, datasource, device, join_token, level, member, node, operator, part, placement,
+    recover_group,
+};
+use self::past::{flag_bins, history, policy, prune, purge, recycle, return_entry, version};
 use crate::state::GroupKind;
+use crate::state::access::{reach, root};
+use crate::state::buckets::versioned_guard;
+use crate::state::files::allowance;
+use crate::state::machines::closed_devices;
+use crate::state::machines::topology;
 use crate::state::rejection::{Stop, invalid, refuse, required};
-use crate::state::topology;
 use crate::state::transaction::Transaction;
-use crate::state::{allowance, audit, closed_devices, idempotent, reach, root, versioned_guard};
+use crate::state::{audit, idempotent};
 use crate::wire::meta::v1::command::What;
 use crate::wire::meta::v1::outcome::What as Outcome;
 use crate::wire::meta::v1::{

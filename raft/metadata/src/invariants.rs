@@ -24,7 +24,8 @@ use crate::keys::{
     LockByAccountKey, LockExpiryKey, LockKey, MetaValueKey, NoteIndexKey, NoteUserKey, PruneDueKey,
     StampKey, StateKey, SumsKey, TotalsKey, TrailingName, UserNoteKey, VersionKey,
 };
-use crate::state::{lock, path, read};
+use crate::state::files::{lock, path};
+use crate::state::read;
 use crate::store::{Direction, ReadState, StateError};
 use crate::wire::meta::v1::{ByIdRecord, CurrentRecord, EntryKind, FolderSums, GroupTotals};
 

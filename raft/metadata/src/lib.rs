@@ -25,7 +25,7 @@
 //! - [`keys`]: the stored keys, one file per kind.
 //! - [`state`]: transactions, and the rules that several commands share.
 //! - [`level`]: the versions of these rules, which let two releases share a cluster.
-//! - [`command`] and [`query`]: the writes and reads, one file per area.
+//! - [`command`] and [`query`]: the writes and reads.
 //! - [`apply`]: applies a log entry, with sessions and the audit log around each command.
 //! - [`lock_out`]: tries a command, to see whether it would lock its author out of the security
 //!   policies.

@@ -39,10 +39,11 @@ use crate::keys::{
     AppliedIndexKey, ByIdKey, ChunkKey, DownloadCountKey, RightsIndexKey, ScrubKey, StampKey,
     TimeGapsKey, TotalsKey,
 };
-use crate::state::path::{Located, Lookup, PathStart};
-use crate::state::reach::{self, Sight, Trail};
+use crate::state::access::reach::{self, Sight, Trail};
+use crate::state::files::path::{Located, Lookup, PathStart};
+use crate::state::files::{allowance, entry, tree};
 use crate::state::rights::bits;
-use crate::state::{GroupKind, allowance, entry, idempotent, limits, read, tree};
+use crate::state::{GroupKind, idempotent, limits, read};
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::answer::What as Found;
 use crate::wire::meta::v1::query::What;
@@ -123,7 +124,7 @@ fn find(sight: &Sight<'_>, query: &Query) -> Result<Found, StateError> {
         Some(What::Keys(query)) if query.with_versions => list_versions::list(sight, query),
         Some(What::Keys(query)) => list_keys::list(sight, query),
         Some(What::Multipart(query)) => multipart::answer(state, query).map(Found::Multipart),
-        Some(What::PathChanges(pin)) => Ok(crate::state::path_pin::changes(state, pin)?
+        Some(What::PathChanges(pin)) => Ok(crate::state::access::path_pin::changes(state, pin)?
             .map_or_else(|| absent(0), Found::PathChanges)),
         Some(What::Damaged(query)) => queues::damaged(state, query),
         Some(What::Unreadable(query)) => unreadable::versions(state, query),

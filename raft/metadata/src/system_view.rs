@@ -184,7 +184,7 @@ impl SystemView {
 
     /// Returns the devices as placement sees them.
     pub fn cluster_view(&self) -> Result<ClusterView, StateError> {
-        crate::state::topology::view(&*self.state)
+        crate::state::machines::topology::view(&*self.state)
     }
 
     /// Looks up a group by id.

@@ -14,7 +14,7 @@ use super::{audited_hold, audited_settings};
 use crate::command::{AuditDescription, about, about_refused_step, about_step, about_upload, hex};
 use crate::level::Level;
 use crate::state::audit::{put, shortened};
-use crate::state::path::{self, Lookup};
+use crate::state::files::path::{self, Lookup};
 use crate::state::transaction::Transaction;
 use crate::state::{GroupKind, limits};
 use crate::store::StateError;

@@ -1,6 +1,6 @@
 //! Describes commands for the audit log, as an action and a subject.
 
-use super::people_described as people;
+use super::accounts::people_described as people;
 use crate::wire::meta::v1::command::What;
 use crate::wire::meta::v1::{
     BatchStep, ClusterCommand, Command, ContentCommand, DeleteEntry, EntryPath, IdentityCommand,
@@ -61,7 +61,7 @@ pub(crate) fn about(command: &Command) -> Option<AuditDescription<'_>> {
         What::Identity(IdentityCommand { what: Some(what) }) => identity(what),
         What::Workspace(WorkspaceCommand { what: Some(what) }) => workspace(what),
         What::Job(JobCommand { what: Some(what) }) => job(what),
-        What::People(command) => super::chat::described(command)
+        What::People(command) => super::files::chat::described(command)
             .map(|(action, subject)| AuditDescription::other(action, subject)),
         What::Scrub(_)
         | What::OpenSession(_)
@@ -209,7 +209,7 @@ fn key(what: &key_command::What) -> Option<AuditDescription<'_>> {
             AuditDescription::entry("create-folder", put.create.as_ref()?.path.as_ref())
         }
         What::SetRules(set) => {
-            AuditDescription::other("set-bucket-rules", super::root_rules::described(set))
+            AuditDescription::other("set-bucket-rules", super::buckets::root_rules::described(set))
         }
         What::Remove(remove) if remove.object_id.is_some_and(|id| id != 0) => {
             AuditDescription::entry("delete-version", remove.delete.as_ref()?.path.as_ref())
@@ -220,7 +220,7 @@ fn key(what: &key_command::What) -> Option<AuditDescription<'_>> {
         }
         What::Tag(tag) => AuditDescription::entry("describe-version", tag.path.as_ref()),
         What::Expire(expire) => {
-            AuditDescription::entry(super::expiry::action(expire), expire.path.as_ref())
+            AuditDescription::entry(super::buckets::expiry::action(expire), expire.path.as_ref())
         }
         What::RemoveRoot(root) => AuditDescription::other("delete", hex(&root.entry)),
     })
@@ -258,8 +258,8 @@ fn cluster(what: &cluster_command::What) -> Option<AuditDescription<'static>> {
             "put-policy",
             command.policy.as_ref().map_or_else(String::new, |policy| policy.uuid.clone()),
         ),
-        What::Part(command) => super::part::about(command)?,
-        What::Operator(command) => super::operator::about(command)?,
+        What::Part(command) => super::machines::part::about(command)?,
+        What::Operator(command) => super::machines::operator::about(command)?,
         What::PutOrganisation(put) => AuditDescription::other("put-organisation", put.name.clone()),
         What::PutSharingRules(_) => AuditDescription::other("put-sharing-rules", String::new()),
         What::RaiseLevel(raise) => AuditDescription::other("raise-level", raise.level.to_string()),
@@ -296,14 +296,14 @@ fn identity(what: &identity_command::What) -> Option<AuditDescription<'static>> 
         What::DeleteUser(command) => AuditDescription::other("delete-user", hex(&command.user)),
         What::SetPassword(command) => AuditDescription::other("set-password", hex(&command.user)),
         What::PutGrants(command) => {
-            AuditDescription::other("change-grants", super::grant::described(command))
+            AuditDescription::other("change-grants", super::access::grant::described(command))
         }
         What::PutGrant(command) => AuditDescription::other(
             "grant",
             format!("{} on {}", hex(&command.user), hex(&command.workspace)),
         ),
-        What::PutToken(command) => super::sign_in::about_token(command.token.as_ref()?)?,
-        What::SignIn(command) => super::sign_in::about(command)?,
+        What::PutToken(command) => super::accounts::sign_in::about_token(command.token.as_ref()?)?,
+        What::SignIn(command) => super::accounts::sign_in::about(command)?,
         What::DeleteToken(command) if command.id.is_empty() => {
             AuditDescription::other("delete-token", "*".to_owned())
         }

@@ -11,7 +11,10 @@ use crate::keys::{
     HiddenKey, ManifestKey, PinKey, RepairKey, StampKey, StateKey, UploadExpiryKey, VersionByIdKey,
     VersionKey,
 };
-use crate::state::{chunk, content, hidden_version, quota_charge, read};
+use crate::state::contents::{chunk, content};
+use crate::state::files::quota_charge;
+use crate::state::past::hidden_version;
+use crate::state::read;
 use crate::store::{Direction, Family, StateError};
 use crate::wire::meta::v1::{ContentRecord, ManifestPart};
 

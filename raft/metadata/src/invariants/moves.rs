@@ -4,7 +4,8 @@ use skep_placement::ids::ChunkId;
 
 use super::{InvariantChecker, count};
 use crate::keys::{DamagedKey, RepairKey, SurplusKey, TotalsKey};
-use crate::state::{chunk, read, repair_queue};
+use crate::state::contents::{chunk, repair_queue};
+use crate::state::read;
 use crate::store::{Direction, StateError};
 use crate::wire::meta::v1::ChunkRecord;
 

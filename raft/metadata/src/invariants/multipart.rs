@@ -8,7 +8,8 @@ use super::{InvariantChecker, count};
 use crate::keys::{
     ContentKey, ContentPartsKey, MultipartExpiryKey, MultipartKey, MultipartPartKey,
 };
-use crate::state::{multipart, read};
+use crate::state::buckets::multipart;
+use crate::state::read;
 use crate::store::StateError;
 
 impl InvariantChecker<'_> {

@@ -6,9 +6,10 @@ use skep_placement::ids::{ContentId, EntryId};
 
 use super::InvariantChecker;
 use crate::keys::{FormerRowsKey, HoldKey, KeptKey, RootRulesKey, SumsKey};
-use crate::state::object::ObjectName;
-use crate::state::reach::Sight;
-use crate::state::{path, root_rules};
+use crate::state::access::reach::Sight;
+use crate::state::buckets::object::ObjectName;
+use crate::state::buckets::root_rules;
+use crate::state::files::path;
 use crate::store::StateError;
 use crate::wire::meta::v1::FolderSums;
 

@@ -11,7 +11,8 @@ use crate::keys::{
     GoneKey, HistoryHorizonKey, HistoryKey, IdempotentExpiryKey, IdempotentKey, ReapKey,
     RecycledKey, RootWithinKey, StampKey, SumsKey,
 };
-use crate::state::{path, read};
+use crate::state::files::path;
+use crate::state::read;
 use crate::store::StateError;
 use crate::wire::meta::v1::{ByIdRecord, ChangeKind, EntryKind, IdempotentRecord};
 

@@ -8,9 +8,10 @@ use crate::keys::{
     ByIdKey, MessageKey, NoteUserKey, Room, StampKey, TerminatedName, UserNoteKey, VersionKey,
     WatchKey,
 };
+use crate::state::access::reach::former_places;
+use crate::state::files::path;
 use crate::state::people::record_bytes;
-use crate::state::reach::former_places;
-use crate::state::{limits, path, read};
+use crate::state::{limits, read};
 use crate::store::{Direction, ReadState, StateError};
 use crate::wire::meta::v1::attachment::What;
 use crate::wire::meta::v1::{

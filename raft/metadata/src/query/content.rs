@@ -5,10 +5,14 @@ use skep_placement::ids::{ContentId, VersionId};
 
 use super::{Found, absence, absent, look_up_at, object, past};
 use crate::keys::{self, ChunkKey, ContentKey, Descending, VersionByIdKey, VersionKey};
-use crate::state::object::ObjectName;
-use crate::state::path::Located;
-use crate::state::reach::Sight;
-use crate::state::{chunk, content, entry, expiry, history, limits, manifest, object_id, read};
+use crate::state::access::reach::Sight;
+use crate::state::buckets::expiry;
+use crate::state::buckets::object::ObjectName;
+use crate::state::contents::{chunk, content, manifest};
+use crate::state::files::entry;
+use crate::state::files::path::Located;
+use crate::state::past::history;
+use crate::state::{limits, object_id, read};
 use crate::store::{Family, ReadState, StateError};
 use crate::wire::meta::v1::{
     Absence, ContentAnswer, ContentQuery, ContentRecord, CurrentRecord, PlacedChunk, VersionRecord,

@@ -8,7 +8,9 @@ use std::collections::BTreeMap;
 use skep_placement::ids::EntryId;
 
 use crate::keys::{ByIdKey, VersionKey};
-use crate::state::{deletion, hidden_version, limits, read, tree};
+use crate::state::files::tree;
+use crate::state::past::{deletion, hidden_version};
+use crate::state::{limits, read};
 use crate::store::{Direction, ReadState, StateError};
 use crate::wire::meta::v1::{DeletedPage, DeletedQuery, EntryKind};
 

@@ -12,7 +12,7 @@ use skep_placement::ids::{DatasourceId, EntryId};
 
 use self::pass::{Pass, Search};
 use crate::keys::{RootRulesKey, SumsKey};
-use crate::state::expiry::DAY_MICROS;
+use crate::state::buckets::expiry::DAY_MICROS;
 use crate::state::read;
 use crate::store::{Direction, ReadState, StateError};
 use crate::system_view::SystemView;

@@ -6,7 +6,7 @@ use skep_placement::ids::EntryId;
 
 use super::{Found, look_up_within, page, path_bytes};
 use crate::keys::{AppliedIndexKey, AuditKey, ByIdKey, ChangeKey, FeedBeginKey, FolderNameKey};
-use crate::state::reach::{Sight, Trail};
+use crate::state::access::reach::{Sight, Trail};
 use crate::state::rights::bits;
 use crate::state::{limits, read};
 use crate::store::{ReadState, StateError};

@@ -2,9 +2,10 @@
 
 use super::{Found, look_up_at, not_a_folder, notes_bytes, page, past, visible};
 use crate::keys::{CurrentKey, StampKey};
-use crate::state::path::Located;
-use crate::state::reach::Sight;
-use crate::state::{entry, limits, read};
+use crate::state::access::reach::Sight;
+use crate::state::files::entry;
+use crate::state::files::path::Located;
+use crate::state::{limits, read};
 use crate::store::{Direction, ReadState, StateError};
 use crate::wire::meta::v1::{CurrentRecord, Entry, EntryKind, EntryPage, FolderSums, ListQuery};
 use skep_placement::ids::EntryId;

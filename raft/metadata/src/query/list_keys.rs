@@ -12,7 +12,7 @@ use skep_placement::ids::EntryId;
 
 use super::{Found, look_up};
 use crate::keys::CurrentKey;
-use crate::state::reach::{Sight, Trail};
+use crate::state::access::reach::{Sight, Trail};
 use crate::state::rights::bits;
 use crate::state::{implicit, limits, read};
 use crate::store::{ReadState, StateError};

@@ -6,8 +6,8 @@
 use skep_placement::ids::EntryId;
 
 use super::{Found, list_keys};
-use crate::state::object::{self, ObjectName};
-use crate::state::reach::Sight;
+use crate::state::access::reach::Sight;
+use crate::state::buckets::object::{self, ObjectName};
 use crate::state::rights::bits;
 use crate::state::{limits, read};
 use crate::store::StateError;

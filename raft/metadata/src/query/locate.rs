@@ -4,10 +4,12 @@ use skep_placement::ids::EntryId;
 
 use super::{Found, absent, look_up};
 use crate::keys::ByIdKey;
-use crate::state::path::{self, Located};
-use crate::state::reach::Sight;
+use crate::state::access::reach::Sight;
+use crate::state::files::path::{self, Located};
+use crate::state::files::{entry, freed_name};
+use crate::state::past::bin_role;
 use crate::state::rights::bits;
-use crate::state::{bin_role, entry, freed_name, limits, read};
+use crate::state::{limits, read};
 use crate::store::{Direction, StateError};
 use crate::wire::meta::v1::{LocateAnswer, LocateManyAnswer, LocateManyQuery, LocateQuery};
 

@@ -8,8 +8,8 @@ use skep_placement::ids::EntryId;
 
 use super::{Found, look_up, path_bytes};
 use crate::keys::{ByIdKey, LockKey, StampKey};
-use crate::state::lock::{self, is_live};
-use crate::state::reach::Sight;
+use crate::state::access::reach::Sight;
+use crate::state::files::lock::{self, is_live};
 use crate::state::{limits, read};
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::{HeldLock, LockRecord, LocksPage, LocksQuery};

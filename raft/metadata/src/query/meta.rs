@@ -5,9 +5,10 @@ use skep_placement::ids::{EntryId, RecordId};
 use super::{Found, absent, look_up_within, page, path_bytes};
 use crate::command::by_value;
 use crate::keys::{ByIdKey, EntryMetaKey, MetaValueKey, TerminatedName, TrailingName, UserNoteKey};
-use crate::state::path::{self, Located};
-use crate::state::reach::Sight;
-use crate::state::{entry, limits, read};
+use crate::state::access::reach::Sight;
+use crate::state::files::entry;
+use crate::state::files::path::{self, Located};
+use crate::state::{limits, read};
 use crate::store::{Direction, StateError};
 use crate::wire::meta::v1::{Absence, EntryMetaRecord, FoundMeta, MetaPage, MetaQuery};
 

@@ -3,7 +3,8 @@
 use skep_placement::ids::{ContentId, RecordId};
 
 use crate::keys::{ContentPartsKey, MultipartKey};
-use crate::state::{multipart, read};
+use crate::state::buckets::multipart;
+use crate::state::read;
 use crate::store::{Direction, ReadState, StateError};
 use crate::wire::meta::v1::multipart_query::What;
 use crate::wire::meta::v1::{MultipartAnswer, MultipartQuery};

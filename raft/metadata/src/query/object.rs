@@ -1,10 +1,12 @@
 //! Finds the rules of a bucket, and single versions of its keys.
 
 use super::{Found, absent};
+use crate::state::access::reach::Sight;
+use crate::state::buckets::object::ObjectName;
+use crate::state::buckets::{hold, root_rules};
+use crate::state::files::entry;
 use crate::state::implicit::KEY_NOTE;
-use crate::state::object::ObjectName;
-use crate::state::reach::Sight;
-use crate::state::{entry, hold, read, root_rules};
+use crate::state::read;
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::{Absence, ContentAnswer, Entry, ObjectAnswer, ObjectQuery};
 

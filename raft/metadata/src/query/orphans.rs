@@ -9,7 +9,8 @@ use skep_placement::ids::{ChunkId, InstanceId};
 
 use super::Found;
 use crate::keys::{ChunkKey, DeleteKey, HorizonKey, SurplusKey};
-use crate::state::{chunk, limits, read};
+use crate::state::contents::chunk;
+use crate::state::{limits, read};
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::{FoundInstance, OrphansAnswer, OrphansQuery, ShardCopy, StrayCopy};
 

@@ -14,8 +14,8 @@ use crate::keys::{
     self, ByIdKey, CurrentKey, Descending, GoneKey, HistoryHorizonKey, HistoryKey, StateKey,
     SumsKey, TerminatedName,
 };
-use crate::state::path::{Located, PathStart};
-use crate::state::reach::{Sight, Trail};
+use crate::state::access::reach::{Sight, Trail};
+use crate::state::files::path::{Located, PathStart};
 use crate::state::rights::bits;
 use crate::state::{name, read};
 use crate::store::{LastRow, ReadState, StateError};

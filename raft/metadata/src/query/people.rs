@@ -8,8 +8,9 @@ use crate::keys::{
     ChangeKey, DeletedMessageKey, InboxKey, MailDueKey, MessageKey, ParticipantKey, ReadMarkKey,
     Room, RoomKey, SignalKey, StateKey, WatchByUserKey, WatchKey,
 };
+use crate::state::files::{notice, path};
 use crate::state::people::{optional_id, record_bytes};
-use crate::state::{limits, notice, path, read};
+use crate::state::{limits, read};
 use crate::store::{Direction, ReadState, StateError};
 use crate::wire::meta::v1::people_query::What;
 use crate::wire::meta::v1::{

@@ -15,8 +15,8 @@ use crate::keys::{
     VersionKey,
 };
 use crate::state::ages::Ages;
+use crate::state::past::version_window::{self, VersionWindow};
 use crate::state::policy::{PolicyVersion, Rules};
-use crate::state::version_window::{self, VersionWindow};
 use crate::state::{limits, read};
 use crate::store::{Direction, ReadState, StateError};
 use crate::wire::meta::v1::{ByIdRecord, EntryKind, PartlyDropped, PruneAnswer, PruneQuery};

@@ -22,10 +22,11 @@ pub(super) use skipping::noted_path;
 use super::{Found, absent, look_up, not_a_folder, past, path_bytes};
 use crate::keys::ByIdKey;
 use crate::level::Level;
-use crate::state::path::{self, Located, Lookup};
-use crate::state::reach::{Sight, Trail};
-use crate::state::tree::bytes_of;
-use crate::state::{entry, limits, read};
+use crate::state::access::reach::{Sight, Trail};
+use crate::state::files::entry;
+use crate::state::files::path::{self, Located, Lookup};
+use crate::state::files::tree::bytes_of;
+use crate::state::{limits, read};
 use crate::store::StateError;
 use crate::wire::meta::v1::{CurrentRecord, EntryPath, RestorePlan, RestoreQuery, RestoreStep};
 

@@ -2,8 +2,9 @@
 
 use super::{Found, absent, look_up, page};
 use crate::keys::{Descending, VersionByIdKey, VersionKey};
-use crate::state::reach::Sight;
-use crate::state::{entry, read};
+use crate::state::access::reach::Sight;
+use crate::state::files::entry;
+use crate::state::read;
 use crate::store::StateError;
 use crate::wire::meta::v1::{VersionPage, VersionRecord, VersionsQuery};
 

@@ -10,9 +10,10 @@ use skep_placement::ids::EntryId;
 
 use super::{Found, list, notes_bytes, page, past};
 use crate::keys::ByIdKey;
-use crate::state::path::Located;
-use crate::state::reach::{Sight, Trail};
-use crate::state::{entry, limits, read};
+use crate::state::access::reach::{Sight, Trail};
+use crate::state::files::entry;
+use crate::state::files::path::Located;
+use crate::state::{limits, read};
 use crate::store::StateError;
 use crate::wire::meta::v1::{Entry, EntryKind, EntryPage, ListQuery};
 

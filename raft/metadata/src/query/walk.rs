@@ -8,9 +8,11 @@ use skep_placement::ids::EntryId;
 use super::past::Members;
 use super::{Found, look_up_at, not_a_folder, page, past, path_bytes};
 use crate::keys::CurrentKey;
-use crate::state::reach::{Sight, Trail};
+use crate::state::access::reach::{Sight, Trail};
+use crate::state::files::entry;
+use crate::state::past::{bin_role, hidden_version};
 use crate::state::rights::bits;
-use crate::state::{bin_role, entry, hidden_version, limits, read};
+use crate::state::{limits, read};
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::{CurrentRecord, EntryKind, WalkEntry, WalkPage, WalkQuery};
 

@@ -8,10 +8,13 @@ use bytes::Bytes;
 use skep_placement::ids::{DatasourceId, EntryId, RecordId};
 
 use crate::keys::{CurrentKey, EntryMetaKey, LockKey, NoteUserKey, StateKey, SumsKey};
-use crate::state::path::{self, Located};
+use crate::state::access::root;
+use crate::state::files::path::{self, Located};
+use crate::state::files::{lock, tree};
+use crate::state::past::bin_role;
 use crate::state::rejection::{Stop, invalid};
 use crate::state::transaction::Transaction;
-use crate::state::{bin_role, lineage, lock, read, rights, root, tree};
+use crate::state::{lineage, read, rights};
 use crate::store::{Direction, ReadState, StateError};
 use crate::system_view::SystemView;
 use crate::wire::meta::v1::{Change, CurrentRecord, EntryPath};

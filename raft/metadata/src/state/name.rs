@@ -15,7 +15,7 @@ use unicode_normalization::{UnicodeNormalization, is_nfc};
 
 use crate::keys::{CurrentKey, GoneKey};
 use crate::level::Level;
-use crate::state::path::{self, Located};
+use crate::state::files::path::{self, Located};
 use crate::state::rejection::{Stop, refuse};
 use crate::state::transaction::Transaction;
 use crate::state::{limits, read};

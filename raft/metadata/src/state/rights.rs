@@ -36,8 +36,8 @@ pub use files::{
 pub use heir::{Obstacle, Prospect, Succession, Surroundings, shares_that_keep_their_limits};
 pub use who_may::{Holder, HolderLine, Holders, who_may};
 
+pub use crate::state::access::reach::rights_at;
 pub use crate::state::people::ROOT_GROUP;
-pub use crate::state::reach::rights_at;
 use crate::state::read;
 use crate::store::StateError;
 use crate::system_view::SystemView;

@@ -4,7 +4,8 @@ use skep_placement::ids::{DatasourceId, RecordId};
 
 use super::SystemView;
 use crate::keys::{SpaceKey, TrailingName, UserByLoginKey};
-use crate::state::{parts, read};
+use crate::state::machines::parts;
+use crate::state::read;
 use crate::store::StateError;
 use crate::wire::meta::v1::{
     DatasourceRecord, SpreadDatasource, WorkspaceRecord, WorkspaceRoot, cluster_command,

@@ -21,8 +21,8 @@ use bytes::Bytes;
 use skep_placement::ids::{EntryId, VersionId};
 
 use super::{is_same_file, recreate_parents};
+use crate::state::access::reach::origin::is_bin_name;
 use crate::state::lineage;
-use crate::state::reach::origin::is_bin_name;
 use crate::wire::meta::v1::batch_step::What;
 use crate::wire::meta::v1::{
     CreateFolder, CurrentRecord, DeleteEntry, Difference, EntryKind, EntryPath, MoveEntry,

@@ -7,9 +7,9 @@ use skep_placement::ids::EntryId;
 
 use super::{PastName, RestorePlanner, id_of};
 use crate::query::past;
-use crate::state::hidden_version::is_missing;
-use crate::state::last_place::LastPlace;
-use crate::state::path;
+use crate::state::files::path;
+use crate::state::past::hidden_version::is_missing;
+use crate::state::past::last_place::LastPlace;
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::{EntryKind, RestoreStep, ReturnEntry};
 

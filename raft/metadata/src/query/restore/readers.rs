@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 use skep_placement::ids::EntryId;
 
 use super::{PastFolder, PastName, id_of};
-use crate::state::last_place::LastPlace;
-use crate::state::tree::bytes_of;
+use crate::state::files::tree::bytes_of;
+use crate::state::past::last_place::LastPlace;
 use crate::state::{limits, lineage};
 use crate::store::StateError;
 use crate::wire::meta::v1::RestorePlan;

@@ -4,9 +4,11 @@ use skep_placement::ids::EntryId;
 
 use super::{NewerEntry, PastName, RestorePlanner, id_of, path_in};
 use crate::query::past;
-use crate::state::last_place::LastPlace;
+use crate::state::files::path;
+use crate::state::lineage;
+use crate::state::past::bin_role;
+use crate::state::past::last_place::LastPlace;
 use crate::state::rights::bits;
-use crate::state::{bin_role, lineage, path};
 use crate::store::StateError;
 use crate::wire::meta::v1::{CurrentRecord, EntryKind};
 

@@ -7,9 +7,10 @@ use skep_placement::ids::EntryId;
 use super::{NewerEntry, PastFolder, PastName, RestorePlanner, id_of};
 use crate::keys::{CurrentKey, Descending, VersionKey};
 use crate::query::past::{self, NameState};
-use crate::state::last_place::LastPlace;
+use crate::state::files::path;
+use crate::state::past::last_place::LastPlace;
+use crate::state::read;
 use crate::state::rights::bits;
-use crate::state::{path, read};
 use crate::store::StateError;
 use crate::wire::meta::v1::{CurrentRecord, EntryKind, RestoreStep, ReturnEntry, VersionRecord};
 

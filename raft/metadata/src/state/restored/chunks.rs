@@ -13,8 +13,9 @@ use skep_placement::ids::{ChunkId, DatasourceId, DeviceId, InstanceId, Revision,
 use skep_placement::profile::Code;
 
 use crate::keys::{ChunkKey, SurplusKey};
+use crate::state::contents::{chunk, repair_queue};
 use crate::state::transaction::{Transaction, take};
-use crate::state::{ApplyPosition, GroupKind, chunk, limits, read, repair_queue};
+use crate::state::{ApplyPosition, GroupKind, limits, read};
 use crate::store::{Changes, Direction, ReadState, StateError};
 use crate::wire::meta::v1::{self, ChunkRecord};
 

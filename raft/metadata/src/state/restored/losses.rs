@@ -3,7 +3,8 @@
 use skep_placement::ids::{ContentId, EntryId};
 
 use crate::keys::{ByIdKey, ChunkKey, ContentKey, Descending, KeptKey, VersionKey};
-use crate::state::{chunk, manifest, read};
+use crate::state::contents::{chunk, manifest};
+use crate::state::read;
 use crate::store::{Direction, ReadState, StateError};
 use crate::wire::meta::v1::{KeptVersion, VersionRecord};
 

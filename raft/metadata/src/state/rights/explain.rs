@@ -7,7 +7,7 @@ use skep_placement::ids::{EntryId, RecordId};
 use super::gate::Rules;
 use super::layers::{Evaluation, Layers};
 use super::{Denial, Facts, Identity, Principal, Target, rights_at};
-use crate::state::reach::judge;
+use crate::state::access::reach::judge;
 use crate::store::StateError;
 use crate::system_view::SystemView;
 use crate::wire::meta::v1::{PolicyGroupRecord, WorkspaceRecord};

@@ -14,8 +14,8 @@ use super::{
     own_layer, rights_at,
 };
 use crate::keys::{OwnedKind, RightsRevisionKey, WorkspaceKey};
-use crate::state::reach::BIN;
-use crate::state::tree::bytes_of;
+use crate::state::access::reach::BIN;
+use crate::state::files::tree::bytes_of;
 use crate::state::{lineage, people, read};
 use crate::store::StateError;
 use crate::system_view::SystemView;

@@ -14,7 +14,7 @@ use super::gate::{Person, Rules};
 use super::layers::{Evaluation, Layers};
 use super::{Principal, bits, cache};
 use crate::keys::OwnedKind;
-use crate::state::reach::judge;
+use crate::state::access::reach::judge;
 use crate::state::{lineage, people, read};
 use crate::store::StateError;
 use crate::system_view::SystemView;

@@ -12,8 +12,8 @@ use skep_placement::ids::{DatasourceId, EntryId, RecordId};
 use super::gate::{Asking, Person, Rules};
 use super::{Cause, Denial, Facts, Finding, LayerKind, Principal, bits, cache};
 use crate::level::Level;
-use crate::state::reach::PRESENT_ONLY;
-use crate::state::tree::bytes_of;
+use crate::state::access::reach::PRESENT_ONLY;
+use crate::state::files::tree::bytes_of;
 use crate::store::StateError;
 use crate::system_view::SystemView;
 use crate::wire::meta::v1::{

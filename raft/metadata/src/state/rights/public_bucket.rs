@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use super::layers::{Evaluation, Layers};
 use super::{LayerKind, Principal, Target};
+use crate::state::access::reach::PRESENT_ONLY;
 use crate::state::people;
-use crate::state::reach::PRESENT_ONLY;
 use crate::store::StateError;
 use crate::wire::meta::v1::{KeyPattern, PublicReading, WorkspaceRecord, WorkspaceRoot};
 

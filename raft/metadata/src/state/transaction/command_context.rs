@@ -9,8 +9,8 @@ use skep_placement::ids::{ContentId, RecordId};
 
 use super::Transaction;
 use crate::keys::RightsIndexKey;
+use crate::state::access::reach::{Reaches, Sight};
 use crate::state::limits;
-use crate::state::reach::{Reaches, Sight};
 use crate::state::rejection::{Stop, refuse};
 use crate::store::StateError;
 use crate::wire::meta::v1::{Actor, Command, RejectionCode, Restrictions, Saver};

@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use super::Transaction;
-use crate::state::path::{Located, PathStart};
+use crate::state::files::path::{Located, PathStart};
 
 /// A cache of the folder that the previous batch step wrote to. The next step usually writes to the
 /// same one.

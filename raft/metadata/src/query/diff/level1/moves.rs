@@ -18,10 +18,11 @@ use skep_placement::ids::EntryId;
 use crate::keys::{ByIdKey, CurrentKey};
 use crate::query::diff::{DiffWalk, is_folder};
 use crate::query::past;
-use crate::state::path::{self, Located};
-use crate::state::reach::BIN;
+use crate::state::access::reach::BIN;
+use crate::state::files::path::{self, Located};
+use crate::state::past::bin_role;
 use crate::state::rights::bits;
-use crate::state::{bin_role, lineage, read};
+use crate::state::{lineage, read};
 use crate::store::StateError;
 use crate::wire::meta::v1::CurrentRecord;
 

@@ -7,8 +7,8 @@ use skep_placement::ids::EntryId;
 
 use crate::keys::ByIdKey;
 use crate::query::diff::{DiffWalk, LISTED_MAX, is_folder};
-use crate::state::path::Located;
-use crate::state::reach::BIN;
+use crate::state::access::reach::BIN;
+use crate::state::files::path::Located;
 use crate::state::{lineage, read};
 use crate::store::StateError;
 use crate::wire::meta::v1::CurrentRecord;

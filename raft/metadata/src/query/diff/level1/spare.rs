@@ -6,7 +6,8 @@ use skep_placement::ids::EntryId;
 
 use crate::query::diff::{DiffWalk, LISTED_MAX, is_folder};
 use crate::query::past;
-use crate::state::{lineage, path, read};
+use crate::state::files::path;
+use crate::state::{lineage, read};
 use crate::store::StateError;
 use crate::wire::meta::v1::CurrentRecord;
 

@@ -17,9 +17,9 @@ use skep_placement::ids::EntryId;
 
 use crate::query::Found;
 use crate::query::diff::{DiffWalk, walk};
+use crate::state::access::reach::Sight;
+use crate::state::files::path::Located;
 use crate::state::limits;
-use crate::state::path::Located;
-use crate::state::reach::Sight;
 use crate::store::StateError;
 use crate::wire::meta::v1::{CurrentRecord, DiffPage, DiffQuery};
 

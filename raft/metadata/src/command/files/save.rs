@@ -1,0 +1,383 @@
+//! Continues a file that a program saves in several steps: it renames or deletes the *original*,
+//! and fills the name with a fresh file, the *successor*. Windows does the like ("tunneling").
+//!
+//! Invariants:
+//! - The successor has the original's restrictions from the command in which it gets the name.
+//!   From level 3, `inheritance` sees to that even if no save is recognised.
+//! - The two become one file only once the original is deleted, so that a kept original never gets
+//!   another document's content. Shares continue only if the original was set aside under the name
+//!   of a backup, and show no version that was never current in it.
+//! - Every step leaves a complete tree. If the next one never comes, both files simply remain.
+
+mod fresh;
+mod inheritance;
+mod leftovers;
+mod names;
+
+use skep_placement::ids::{ContentId, EntryId};
+
+pub(in crate::command) use fresh::{acts_as_upload, is_set_aside_or_back};
+pub(in crate::command) use inheritance::{check_arrival_by_job, leaving};
+pub(in crate::command) use leftovers::{is_lock_file, is_spent_folder, mark_placeholder};
+
+use super::copy_entry::derive;
+use super::{note, overwrite, put_file};
+use crate::command::access::replacement::{self, Replacement};
+use crate::command::past::recycle::{self, Bin};
+use crate::keys::{ByIdKey, Descending, LockKey, VersionKey};
+use crate::level::Level;
+use crate::state::access::reach::origin;
+use crate::state::contents::content;
+use crate::state::files::path::{self, Located};
+use crate::state::files::tree::{self, Target};
+use crate::state::files::{freed_name, lock};
+use crate::state::past::bin_role;
+use crate::state::rejection::Stop;
+use crate::state::rights::bits;
+use crate::state::transaction::Transaction;
+use crate::state::{limits, lineage, read};
+use crate::store::{Direction, StateError};
+use crate::wire::meta::v1::{ByIdRecord, Change, FreedBy, FreedName, VersionRecord};
+
+/// Returns the mark for a file that is about to leave its name, if that may begin a save.
+pub(crate) fn freeing(
+    transaction: &Transaction<'_>,
+    file: &Located,
+    by: FreedBy,
+) -> Result<Option<FreedName>, StateError> {
+    let (Some(saver), Some((parent, name))) = (transaction.saver(), &file.place) else {
+        return Ok(None);
+    };
+    if file.is_folder()
+        || !transaction.source_sight().trail(file)?.allows(bits::CHANGE)
+        || bin_role::is_within_bin(transaction.state(), file)?
+    {
+        return Ok(None);
+    }
+    // A program may delete its backup before it writes the new file.
+    let earlier = freed_name::of(transaction.state(), file.entry)?;
+    if by == FreedBy::Deletion
+        && let Some(earlier) = earlier.filter(|it| is_under_way(transaction, it))
+        && is_set_aside(transaction, file, &earlier)?
+    {
+        return Ok(Some(earlier));
+    }
+    Ok(Some(FreedName {
+        credential: saver.credential.clone(),
+        parent: tree::bytes_of(*parent),
+        name: name.clone(),
+        by: by.into(),
+        freed_at: transaction.stamp(),
+        ..FreedName::default()
+    }))
+}
+
+/// Stores the result of [`freeing`], once the file has left its name.
+pub(crate) fn mark(
+    transaction: &mut Transaction<'_>,
+    entry: EntryId,
+    freed: Option<FreedName>,
+) -> Result<(), StateError> {
+    if freed.is_some() {
+        let (key, record) = tree::by_id(transaction, entry)?;
+        transaction.put(&key, &ByIdRecord { freed, ..record });
+    }
+    Ok(())
+}
+
+/// Writes a version to a free name, as a new file or as the continuation of a deleted one.
+pub(crate) fn create_file(
+    transaction: &mut Transaction<'_>,
+    target: &Target,
+    entry: EntryId,
+    version: &mut VersionRecord,
+) -> Result<Located, Stop> {
+    let saved = original_of(transaction, target)?;
+    if let Some((original, freed)) = &saved
+        && (freed.by() != FreedBy::Deletion || deletes_first(transaction))
+        && let Some(file) = take_from_bin(transaction, *original, freed, target)?
+    {
+        return put_file::add_version(transaction, target, &file, version);
+    }
+    create_successor(transaction, target, saved, entry, |transaction, entry| {
+        put_file::new_file(transaction, target, entry, version)
+    })
+}
+
+/// Lets `write` create a copy at a free name, under the id that it is given. That is `entry`,
+/// unless the copy is the successor of a restricted file.
+pub(crate) fn create_copy(
+    transaction: &mut Transaction<'_>,
+    target: &Target,
+    entry: EntryId,
+    write: impl FnOnce(&mut Transaction<'_>, EntryId) -> Result<Located, Stop>,
+) -> Result<Located, Stop> {
+    let saved = original_of(transaction, target)?;
+    create_successor(transaction, target, saved, entry, write)
+}
+
+fn create_successor(
+    transaction: &mut Transaction<'_>,
+    target: &Target,
+    saved: Option<(EntryId, FreedName)>,
+    entry: EntryId,
+    write: impl FnOnce(&mut Transaction<'_>, EntryId) -> Result<Located, Stop>,
+) -> Result<Located, Stop> {
+    let entry = match &saved {
+        Some((original, _)) if transaction.level() < Level::THREE => {
+            successor_id(transaction, *original, entry)
+        }
+        Some(_) | None => entry,
+    };
+    let made = inheritance::create(transaction, target, entry, write)?;
+    if let Some(saved) = saved {
+        pair(transaction, saved, made.entry)?;
+    }
+    Ok(made)
+}
+
+/// Prepares the move of `source` to a free name. Returns the file that has the name if that has
+/// completed the move.
+pub(crate) fn fill(
+    transaction: &mut Transaction<'_>,
+    source: &Located,
+    target: &Target,
+) -> Result<Option<Located>, Stop> {
+    let (original, freed) = match original_of(transaction, target)? {
+        Some((original, freed)) if fresh::is_fresh(transaction, source, original, &freed)? => {
+            (original, freed)
+        }
+        Some(_) | None => return inheritance::move_in(transaction, source, target),
+    };
+    let is_rename = source.chain.last() == Some(&target.folder.entry);
+    let revived =
+        if is_rename { take_from_bin(transaction, original, &freed, target)? } else { None };
+    let is_revived = revived.is_some();
+    if !is_revived && (transaction.level() >= Level::THREE || !is_restricted(transaction, original))
+    {
+        let heir = inheritance::move_in(transaction, source, target)?;
+        pair(transaction, (original, freed), heir.as_ref().unwrap_or(source).entry)?;
+        return Ok(heir);
+    }
+    // Restrictions name a lineage, so the content needs an id of that lineage.
+    let drawn = derive(&transaction.stamp().to_be_bytes(), b"entry", source.entry);
+    let id = EntryId(lineage::successor(&original.0, drawn));
+    tree::discard_duplicate(transaction, source, Change::Replaced)?;
+    let file = absorb(transaction, source, target, revived.ok_or(id))?;
+    if !is_revived {
+        pair(transaction, (original, freed), file.entry)?;
+    }
+    Ok(Some(file))
+}
+
+/// Completes a save instead of deleting its renamed original, which takes the successor's name,
+/// versions and locks. Returns false if the deletion is an ordinary one.
+pub(crate) fn complete(
+    transaction: &mut Transaction<'_>,
+    original: &Located,
+    bin: Option<&Bin<'_>>,
+) -> Result<bool, Stop> {
+    if transaction.saver().is_none() {
+        return Ok(false);
+    }
+    let freed = freed_name::of(transaction.state(), original.entry)?;
+    let freed = freed.filter(|it| it.by() == FreedBy::Rename && is_under_way(transaction, it));
+    let Some(freed) = freed else { return Ok(false) };
+    if transaction.level() >= Level::THREE && !is_set_aside(transaction, original, &freed)? {
+        return Ok(false);
+    }
+    let Some((successor, target)) = successor_of(transaction, original, &freed)? else {
+        return Ok(false);
+    };
+    let locks = lock::on(transaction.state(), successor.entry)?;
+    tree::discard_duplicate(transaction, &successor, Change::Replaced)?;
+    let file = move_back(transaction, original, &freed, &target)?;
+    keep_saved_in_bin(transaction, &file, bin)?;
+    absorb(transaction, &successor, &target, Ok(file))?;
+    for (key, held) in locks {
+        lock::put(transaction, &LockKey { entry: original.entry, ..key }, &held)?;
+    }
+    Ok(true)
+}
+
+/// Returns true if a file has left the name `freed` for one that programs use while they save.
+fn is_set_aside(
+    transaction: &Transaction<'_>,
+    file: &Located,
+    freed: &FreedName,
+) -> Result<bool, StateError> {
+    let Some((parent, name)) = &file.place else { return Ok(false) };
+    if transaction.level() < Level::THREE {
+        return Ok(fresh::is_backup_name(&freed.name, name));
+    }
+    if freed.parent == parent.0.as_slice() {
+        return Ok(names::is_backup(&freed.name, name));
+    }
+    Ok(path::names_of(transaction.state(), *parent)?.iter().any(|it| names::is_folder_of_save(it)))
+}
+
+/// Returns true if the caller's program saves a file by deleting it and uploading another.
+fn deletes_first(transaction: &Transaction<'_>) -> bool {
+    transaction.level() < Level::THREE || transaction.saver().is_some_and(|it| it.deletes_first)
+}
+
+/// Treats a save like an overwrite below level 3. From then on it is like an upload.
+fn keep_saved_in_bin(
+    transaction: &mut Transaction<'_>,
+    file: &Located,
+    bin: Option<&Bin<'_>>,
+) -> Result<(), Stop> {
+    let bin = bin.filter(|_| transaction.level() < Level::THREE);
+    overwrite::keep_in_bin(transaction, file, bin)
+}
+
+/// Returns true if the caller took the last step of this save just before the present request.
+fn is_under_way(transaction: &Transaction<'_>, freed: &FreedName) -> bool {
+    transaction.saver().is_some_and(|saver| saver.credential == freed.credential)
+        && is_recent(transaction, freed.freed_at.max(freed.filled_at), limits::SAVE_PAUSE_SECONDS)
+}
+
+/// Returns true if a saver's request began within `seconds` after `stamp`.
+fn is_recent(transaction: &Transaction<'_>, stamp: u64, seconds: u64) -> bool {
+    let passed = transaction.stamp().saturating_sub(stamp);
+    transaction
+        .saver()
+        .is_some_and(|it| passed.saturating_sub(it.request_micros) <= seconds * 1_000_000)
+}
+
+/// Returns an id to which the restrictions of `original` apply.
+fn successor_id(transaction: &Transaction<'_>, original: EntryId, drawn: EntryId) -> EntryId {
+    if is_restricted(transaction, original) {
+        EntryId(lineage::successor(&original.0, drawn.0))
+    } else {
+        drawn
+    }
+}
+
+fn is_restricted(transaction: &Transaction<'_>, file: EntryId) -> bool {
+    transaction.restrictions().entries.iter().any(|named| lineage::are_related(named, &file.0))
+}
+
+/// Returns the file that the caller has just taken from the target's name.
+fn original_of(
+    transaction: &Transaction<'_>,
+    target: &Target,
+) -> Result<Option<(EntryId, FreedName)>, StateError> {
+    if transaction.saver().is_none() {
+        return Ok(None);
+    }
+    let former = freed_name::former(transaction.state(), target.folder.entry, &target.name)?;
+    Ok(former.filter(|(_, freed)| is_under_way(transaction, freed)))
+}
+
+/// Returns the successor and its place, unless it has become a file in its own right.
+fn successor_of(
+    transaction: &Transaction<'_>,
+    original: &Located,
+    freed: &FreedName,
+) -> Result<Option<(Located, Target)>, Stop> {
+    let state = transaction.state();
+    let Ok(entry) = EntryId::try_from(freed.successor.as_ref()) else { return Ok(None) };
+    let parent = read::stored_id(&freed.parent, "a parent id")?;
+    let (Some(file), Some(folder)) = (path::locate(state, entry)?, path::locate(state, parent)?)
+    else {
+        return Ok(None);
+    };
+    let is_successor = file.place == Some((parent, freed.name.clone()))
+        && file.is_within(EntryId::ROOT)
+        && !bin_role::is_within_bin(state, &file)?
+        && transaction.sight().trail(&file)?.allows(bits::READ | bits::CHANGE)
+        && fresh::is_unattached(transaction, &file)?
+        && !Replacement::Successor(original.entry).lifts_restriction(transaction, &file)?;
+    let target = Target { folder: folder.into(), name: freed.name.clone(), existing: None };
+    Ok(is_successor.then_some((file, target)))
+}
+
+/// Records the successor. Below level 3, also gives it the notes that restrict the original.
+fn pair(
+    transaction: &mut Transaction<'_>,
+    (original, freed): (EntryId, FreedName),
+    successor: EntryId,
+) -> Result<(), StateError> {
+    if transaction.level() < Level::THREE {
+        replacement::add_restricting_notes(transaction, original, successor)?;
+    }
+    let (successor, filled_at) = (tree::bytes_of(successor), transaction.stamp());
+    mark(transaction, original, Some(FreedName { successor, filled_at, ..freed }))
+}
+
+/// Returns the original to its name if it was deleted into a recycle bin.
+fn take_from_bin(
+    transaction: &mut Transaction<'_>,
+    original: EntryId,
+    freed: &FreedName,
+    target: &Target,
+) -> Result<Option<Located>, Stop> {
+    let is_recycled = tree::by_id(transaction, original)?.1.recycled_at != 0;
+    let Some(recycled) = path::locate(transaction.state(), original)? else { return Ok(None) };
+    if !is_recycled
+        || freed.by() == FreedBy::Unspecified
+        || !transaction.sight().trail(&recycled)?.allows(bits::READ | bits::CHANGE)
+    {
+        return Ok(None);
+    }
+    let file = move_back(transaction, &recycled, freed, target)?;
+    note::write(transaction, original, recycle::NOTE, None)?;
+    let root = recycled.chain.iter().rev().nth(1).map(|root| path::of_id(*root));
+    keep_saved_in_bin(transaction, &file, Some(&Bin { root: root.as_ref(), id: &[] }))?;
+    Ok(Some(file))
+}
+
+/// Gives the original its name again. Shares of its folder go on showing its past.
+fn move_back(
+    transaction: &mut Transaction<'_>,
+    original: &Located,
+    freed: &FreedName,
+    target: &Target,
+) -> Result<Located, Stop> {
+    let file =
+        tree::relink(transaction, original, &target.folder, &target.name, Change::MovedAway)?;
+    let (_, mut record) = tree::by_id(transaction, file.entry)?;
+    record.former_places.retain(|place| place.left_at < freed.freed_at);
+    if freed.by() == FreedBy::Deletion {
+        record.shares_ended_at = transaction.stamp();
+    }
+    transaction.put(&ByIdKey { entry: file.entry }, &record);
+    Ok(file)
+}
+
+/// Adds the versions and notes of the discarded `source` to the file at the target, or to a new one
+/// with the given id. The versions keep their ids, because clients hold them as ETags.
+fn absorb(
+    transaction: &mut Transaction<'_>,
+    source: &Located,
+    target: &Target,
+    mut file: Result<Located, EntryId>,
+) -> Result<Located, Stop> {
+    let rows = read::rows::<VersionKey>(transaction.state(), &[&source.entry], Direction::Backward);
+    let rows = rows.collect::<Result<Vec<_>, StateError>>()?;
+    for (_, mut version) in rows.into_iter().filter(|(_, it)| !it.is_placeholder && !it.is_hidden())
+    {
+        content::share(transaction, ContentId(version.content))?;
+        version.created_at = transaction.stamp();
+        if version.version == source.current.version {
+            version.mtime = source.current.mtime;
+        }
+        let written = match file {
+            Ok(file) => put_file::add_version(transaction, target, &file, &mut version)?,
+            Err(entry) => put_file::new_file(transaction, target, entry, &mut version)?,
+        };
+        if version.version != source.current.version && transaction.level() >= Level::THREE {
+            let key = VersionKey { entry: written.entry, number: Descending(version.number) };
+            transaction.put(&key, &VersionRecord { is_draft: true, ..version });
+        }
+        file = Ok(written);
+    }
+    let file = file
+        .map_err(|_unused| StateError::corrupt(format!("file {} has no version", source.entry)))?;
+    note::merge(transaction, source.entry, file.entry)?;
+    // The source stays in the history, where the same restrictions must protect its content.
+    replacement::add_restricting_notes(transaction, file.entry, source.entry)?;
+    origin::add(transaction, source, &file)?;
+    Ok(file)
+}

@@ -1,5 +1,0 @@
-//! Rules that only level 1 applies. They stay unchanged, so that its logs replay to the same rows.
-
-mod overwrite;
-
-pub(super) use overwrite::can_keep_share;

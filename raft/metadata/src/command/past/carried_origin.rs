@@ -1,0 +1,56 @@
+//! Carries the origin of a recycled entry to another part, when a hand-over moves its whole bin.
+//! The entry keeps its restrictions and can be restored. Its time in the bin begins again.
+
+use skep_placement::ids::EntryId;
+
+use super::recycle;
+use crate::command::files::note;
+use crate::keys::{ByIdKey, EntryMetaKey, TrailingName};
+use crate::state::access::reach::origin::{self, BinOrigin};
+use crate::state::files::{path, tree};
+use crate::state::read;
+use crate::state::rejection::Stop;
+use crate::state::transaction::Transaction;
+use crate::store::{ReadState, StateError};
+use crate::wire::meta::v1::{ByIdRecord, CarriedOrigin};
+
+/// Reads the origin of an entry, or `None` if it has none.
+pub(crate) fn origin_of(
+    state: &dyn ReadState,
+    entry: EntryId,
+) -> Result<Option<CarriedOrigin>, StateError> {
+    let ByIdRecord { recycled_from, recycled_as, deleted_at, deleted_by, recycled_at, .. } =
+        read::get(state, &ByIdKey { entry })?.unwrap_or_default();
+    if recycled_at == 0 && recycled_from.is_empty() {
+        return Ok(None);
+    }
+    let key = EntryMetaKey { entry, namespace: TrailingName(recycle::NOTE.to_owned()) };
+    let note_json = read::get(state, &key)?.unwrap_or_default().json;
+    Ok(Some(CarriedOrigin { recycled_from, recycled_as, deleted_at, deleted_by, note_json }))
+}
+
+/// Stores the origin of an entry, unless it is in no bin or has one already.
+pub(crate) fn adopt(
+    transaction: &mut Transaction<'_>,
+    entry: EntryId,
+    carried: &CarriedOrigin,
+) -> Result<(), Stop> {
+    let Some(member) = path::locate(transaction.state(), entry)? else { return Ok(()) };
+    let Some((folder, _)) = &member.place else { return Ok(()) };
+    let (key, was) = tree::by_id(transaction, entry)?;
+    let bin = path::locate(transaction.state(), *folder)?.filter(origin::may_be_bin);
+    if bin.is_none() || was.deleted_at != 0 {
+        return Ok(());
+    }
+    if was.recycled_at == 0 {
+        BinOrigin::default().store(transaction, &member)?;
+    }
+    let CarriedOrigin { recycled_from, recycled_as, deleted_at, deleted_by, note_json } =
+        carried.clone();
+    let (_, queued) = tree::by_id(transaction, entry)?;
+    transaction
+        .put(&key, &ByIdRecord { recycled_from, recycled_as, deleted_at, deleted_by, ..queued });
+    origin::mark(transaction, &member.chain)?;
+    note::write(transaction, entry, recycle::NOTE, Some(note_json).filter(|it| !it.is_empty()))?;
+    Ok(())
+}

@@ -1,0 +1,41 @@
+//! `rules/root` and `kept/root/key/¬id`: the rules of a bucket, and the old versions of its keys.
+
+use skep_placement::ids::EntryId;
+
+use crate::keys::{Descending, TerminatedName, state_key};
+use crate::wire::meta::v1::{FormerRows, KeptVersion, RootRules};
+
+state_key!(
+    /// The key of a root's rules.
+    #[non_exhaustive]
+    RootRulesKey {
+        /// The id of the root folder.
+        root: EntryId,
+    } in Tree, RootWithin as RootRules holds RootRules
+);
+
+state_key!(
+    /// The key of a noncurrent version or of a delete marker.
+    #[non_exhaustive]
+    KeptKey {
+        /// The id of the versioned root.
+        root: EntryId,
+        /// The S3 key.
+        key: TerminatedName,
+        /// The id of the version.
+        id: Descending,
+    } in Data, Version as Kept holds KeptVersion
+);
+
+state_key!(
+    /// Lists the rows that a promoted version has left in the tree.
+    #[non_exhaustive]
+    FormerRowsKey {
+        /// The id of the versioned root.
+        root: EntryId,
+        /// The S3 key.
+        key: TerminatedName,
+        /// The id of the version.
+        id: u64,
+    } in Data, Version as FormerRows holds FormerRows
+);

@@ -1,0 +1,9 @@
+//! The rules for the past: versions, history, recycle bins and the change feed.
+
+pub(crate) mod bin_role;
+pub(crate) mod deletion;
+pub(crate) mod feed;
+pub(crate) mod hidden_version;
+pub(crate) mod history;
+pub(crate) mod last_place;
+pub(crate) mod version_window;
