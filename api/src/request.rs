@@ -3,7 +3,6 @@
 pub(crate) mod account;
 pub(crate) mod app_call;
 pub(crate) mod body;
-pub(crate) mod cells_client;
 pub(crate) mod client_address;
 pub mod conditions;
 pub mod context;
@@ -11,6 +10,7 @@ pub(crate) mod cookies;
 pub(crate) mod dav_address;
 pub(crate) mod facts;
 pub(crate) mod headers;
+pub(crate) mod quirks;
 pub(crate) mod read_ids;
 pub(crate) mod sync_request;
 pub mod transfer_retry;

@@ -35,6 +35,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::site::Site;
 use crate::request::app_call::AppCall;
 use crate::request::dav_address::{DavAddress, DavArea, destination_of};
+use crate::request::quirks::Quirk;
 use crate::service::desktops::is_desktop;
 use crate::service::files::tree::{DeleteRequest, StatRequest};
 use crate::service::paths::place::RECYCLE_BIN;
@@ -61,12 +62,10 @@ async fn handle(State(app): State<App>, site: Site, request: Request) -> Respons
     response
 }
 
-/// Returns true for ownCloud's desktop client, which opens only HTTPS addresses in the browser. A
-/// program that is offered OAuth no longer asks for a password, so no other one may get the offer.
+/// Returns true if the client is offered OAuth. It opens only HTTPS addresses in the browser.
 fn can_use_oauth(site: &Site, request: &Request) -> bool {
     let agent = request.headers().get(USER_AGENT).and_then(|agent| agent.to_str().ok());
-    site.url.starts_with("https:")
-        && agent.is_some_and(|agent| agent.contains("mirall/") && agent.contains("ownCloud"))
+    site.url.starts_with("https:") && agent.is_some_and(|agent| Quirk::OAuthOffer.applies_to(agent))
 }
 
 async fn dispatch(app: App, request: Request) -> Result<Response, Failure> {

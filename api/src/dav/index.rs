@@ -13,6 +13,7 @@ use super::xml::escaped;
 use crate::app::Caller;
 use crate::error_code::{ErrorCode, Failure};
 use crate::request::dav_address::DavArea;
+use crate::request::quirks::Quirk;
 use crate::service::files::listing::ListRequest;
 use crate::service::paths::user_path::UserPath;
 
@@ -45,9 +46,7 @@ pub(super) async fn get(
             Members::new(Vec::new(), folder)
         }
     };
-    // Without this, lftp takes the folder for a file, and uploads into its parent. Not all other
-    // programs follow a redirection.
-    if caller.context().facts.user_agent.starts_with("lftp") && !parts.uri.path().ends_with('/') {
+    if Quirk::FolderRedirect.applies(&caller.context().facts) && !parts.uri.path().ends_with('/') {
         let location = [(LOCATION, mount.href(path) + "/")];
         return Ok((StatusCode::MOVED_PERMANENTLY, location).into_response());
     }

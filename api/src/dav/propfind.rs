@@ -36,6 +36,7 @@ use crate::auth::rights::ReadTree;
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::charged_response::charged;
 use crate::request::dav_address::DavArea;
+use crate::request::quirks::Quirk;
 use crate::service::content::quota::Usage;
 use crate::service::desktops::closed_folders::subfolders_at_best;
 use crate::service::desktops::is_desktop;
@@ -45,9 +46,6 @@ use crate::service::files::properties::{PropertyName, properties_of};
 use crate::service::files::tree::{StatRequest, is_folder};
 use crate::service::paths::user_path::UserPath;
 use crate::service::sync_folder::SyncFolder;
-
-/// Finder's user agent. Its users report that it connects very slowly if it gets free space.
-const FINDER: &str = "WebDAVFS";
 
 /// The extent of a listing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -273,8 +271,9 @@ async fn locks(
 /// Returns the usage of a folder's quota, or else the free space of its disks.
 async fn usage(caller: &Caller, folder: &ListedEntry) -> Result<Option<Usage>, Failure> {
     let (service, proof) = (caller.service(), caller.at::<ReadTree>(&folder.path)?);
-    let free =
-        service.free_bytes(&proof)?.filter(|_| !caller.context().facts.user_agent.contains(FINDER));
+    let free = service
+        .free_bytes(&proof)?
+        .filter(|_| !Quirk::NoFreeSpace.applies(&caller.context().facts));
     let of_disks = free.map(|available| Usage { used: folder.entry.size, available });
     Ok(service.usage(proof, caller.context()).await?.or(of_disks))
 }

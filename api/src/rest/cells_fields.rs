@@ -9,9 +9,11 @@ use http::{Method, StatusCode};
 use serde_json::{Map, Value};
 
 use crate::app::App;
-use crate::request::cells_client::{MOBILE_CLIENT, is_java_sdk};
 use crate::request::context::RequestContext;
+use crate::request::quirks::Quirk;
 
+/// The OAuth client of Cells' mobile apps.
+const MOBILE_CLIENT: &str = "cells-mobile";
 /// Cells' numbers for the scopes of a cell and of a link.
 const ROOM_SCOPE: u8 = 2;
 const LINK_SCOPE: u8 = 3;
@@ -158,6 +160,6 @@ pub(crate) async fn trim_answer(
 pub(super) fn is_strict(app: &App, context: &RequestContext) -> bool {
     let token =
         |hash: [u8; 32]| app.service().metadata().system_stale().token_by_hash(&hash).ok()?;
-    is_java_sdk(&context.facts)
+    Quirk::OnlyCellsFields.applies(&context.facts)
         || context.token_hash().and_then(token).is_some_and(|it| it.client == MOBILE_CLIENT)
 }

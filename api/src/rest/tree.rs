@@ -20,8 +20,8 @@ use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{Context, RestRequest, RestResult, answer, answer_written};
 use crate::limits;
 use crate::ports::ByteStream;
-use crate::request::cells_client::is_cec;
 use crate::request::context::RequestContext;
+use crate::request::quirks::Quirk;
 use crate::service::content::PutRequest;
 use crate::service::files::batch::Step;
 use crate::service::files::tree::{DeleteRequest, FolderRequest, StatRequest, same_entry};
@@ -189,7 +189,8 @@ async fn create_in_one_batch(
                 let at = folders.at(&path)?;
                 let place = at.subject().clone();
                 // `cec scp` also names folders that exist, which only a recursive step accepts.
-                let recursive = message.recursive || is_cec(&caller.context().facts);
+                let recursive = message.recursive
+                    || Quirk::CreatesExistingFolders.applies(&caller.context().facts);
                 (Step::CreateFolder { at, recursive, mtime: micros(sent.mtime) }, place)
             }
             Some("LEAF") => {
@@ -259,7 +260,7 @@ async fn create_folder(
     let proof = caller.at::<WriteTree>(path)?;
     let place = proof.subject().clone();
     // `cec mkdir -p` does not send `Recursive`.
-    let existing_ok = recursive || is_cec(&context.facts);
+    let existing_ok = recursive || Quirk::CreatesExistingFolders.applies(&context.facts);
     let request = FolderRequest { recursive, existing_ok, mtime: micros(sent.mtime) };
     let entry = caller.service().create_folder(proof, request, context).await?;
     Ok(entry_node(&entry, &place, true))

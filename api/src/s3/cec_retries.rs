@@ -24,8 +24,8 @@ use super::{Address, copy};
 use crate::app::App;
 use crate::app::refusals::Refused;
 use crate::error_code::ErrorCode;
-use crate::request::cells_client::is_cec;
 use crate::request::context::{RequestContext, hash};
+use crate::request::quirks::Quirk;
 
 /// The time for which a failure counts.
 const REMEMBERED_MICROS: u64 = 60_000_000;
@@ -81,7 +81,8 @@ impl CecRetries {
         request: &mut Request,
         context: &RequestContext,
     ) -> Option<Arc<CecAttempt>> {
-        let address = address.filter(|_| is_cec(&context.facts) && is_put_object(request))?;
+        let address = address
+            .filter(|_| Quirk::RetriesWithTail.applies(&context.facts) && is_put_object(request))?;
         let length = ["x-amz-decoded-content-length", "content-length"]
             .into_iter()
             .find_map(|name| header(request.headers(), name)?.parse::<u64>().ok());

@@ -24,6 +24,7 @@ use super::xml::{self, stand_in};
 use crate::auth::rights::ReadTree;
 use crate::error_code::ErrorCode;
 use crate::limits;
+use crate::request::quirks::Quirk;
 use crate::service::objects::{self, KeyRoot, buckets};
 
 const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'/').remove(b'-').remove(b'_').remove(b'.');
@@ -220,7 +221,8 @@ fn only_workspace(call: &Call) -> S3Result<Option<String>> {
     if call.address.bucket != DATA_BUCKET || call.credential != Credential::KeyPair {
         return Ok(None);
     }
-    let walks = call.header("user-agent").is_some_and(|agent| agent.contains("rclone"));
+    let walks =
+        call.header("user-agent").is_some_and(|agent| Quirk::SyncsByLevels.applies_to(agent));
     if call.parameters.text("delimiter") == "/" && !walks {
         return Ok(None);
     }

@@ -12,9 +12,7 @@ use skep_metadata::state::rights::{self, Action, Decision, Resource};
 
 use crate::app::Caller;
 use crate::error_code::{ErrorCode, Failure};
-
-/// The word in the user agents of Nextcloud's and ownCloud's desktop clients.
-const SYNC_CLIENT: &str = "mirall";
+use crate::request::quirks::Quirk;
 
 /// The one reason for all stubs, so that it does not tell what has become of a workspace.
 pub(crate) const CLOSED: &str = "you have no access to this folder at present, so it is not \
@@ -27,7 +25,7 @@ pub(crate) fn closed() -> Failure {
 
 /// Returns true for a desktop sync client. Other programs would fail on a stub.
 pub(crate) fn is_desktop(caller: &Caller) -> bool {
-    caller.context().facts.user_agent.contains(SYNC_CLIENT)
+    Quirk::MirrorsListings.applies(&caller.context().facts)
 }
 
 /// Returns the decision on listing that another request of the caller could get, if a condition of

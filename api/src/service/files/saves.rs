@@ -18,11 +18,9 @@ use crate::app::Caller;
 use crate::auth::rights::{Action, Authorized, ReadTree, WriteTree};
 use crate::error_code::Failure;
 use crate::request::context::RequestContext;
+use crate::request::quirks::Quirk;
 use crate::service::paths::place::Place;
 use crate::service::{Service, id_bytes};
-
-/// The user agents of Finder and davfs2, which send some saves as a deletion and an upload.
-const DELETING_FIRST: [&str; 2] = ["WebDAVFS", "davfs2"];
 
 impl Service {
     /// Completes a tree command that may overwrite a file, or may be a step of a save.
@@ -66,7 +64,7 @@ impl Service {
                 credential: who.identity().user.0.into_iter().chain(token).collect(),
                 request_micros: u64::try_from(began.elapsed().as_micros()).unwrap_or(0),
                 deletes_first: self.metadata().level() >= Level::THREE
-                    && DELETING_FIRST.iter().any(|it| context.facts.user_agent.contains(it)),
+                    && Quirk::DeletesBeforeSaving.applies(&context.facts),
             });
         }
         command.restrictions = (sent != Restrictions::default()).then_some(sent);

@@ -26,7 +26,7 @@ use super::{leftovers, recoveries};
 use crate::auth::rights::{Authorized, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
-use crate::request::cells_client::is_cec;
+use crate::request::quirks::Quirk;
 use crate::service::files::tree::{StatRequest, check_same_entry, entry_id, is_folder};
 use crate::service::history::past_copy::keeps_lineage;
 use crate::service::id_bytes;
@@ -289,8 +289,8 @@ async fn free_name(
 ) -> Result<(), Failure> {
     let place = endpoints.target.subject().clone();
     let beside = endpoints.source.subject().path().parent() == place.path().parent();
-    // `cec cp` exits with success even if its job has failed.
-    let wants_number = beside || is_cec(&endpoints.target.who().facts().request);
+    let wants_number =
+        beside || Quirk::IgnoresFailedCopies.applies(&endpoints.target.who().facts().request);
     if kind != JobKind::Copy || !wants_number {
         let what = if is_folder(there) { "folder" } else { "file" };
         return Err(Failure::new(

@@ -10,14 +10,10 @@ use skep_metadata::level::Level;
 use super::SyncFolder;
 use crate::app::Caller;
 use crate::error_code::Failure;
-use crate::service::desktops::is_desktop;
+use crate::request::quirks::Quirk;
 use crate::service::paths::by_id::by_prefix::place_of_prefix;
 use crate::service::paths::by_id::preference::Preference;
 use crate::service::paths::place::Place;
-
-/// The words in the user agents of Nextcloud's and ownCloud's apps for phones.
-const PHONE_APPS: [&str; 5] =
-    ["Nextcloud-android", "Nextcloud-iOS", "ownCloud-android", "ownCloud-iOS", "ownCloudApp/"];
 
 /// The first 48 bits of an id, which fit into a number of JavaScript.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,8 +26,7 @@ impl FileId {
     /// Returns true if a sync folder shows these ids to the caller. Other programs may have stored
     /// the hashed numbers of 0.1, and so they keep them. The apps know a file by its `oc:id`.
     pub(crate) fn is_shown(caller: &Caller, folder: &SyncFolder) -> bool {
-        let agent = &caller.context().facts.user_agent;
-        folder.has_home() || is_desktop(caller) || PHONE_APPS.iter().any(|it| agent.contains(*it))
+        folder.has_home() || Quirk::LastingFileIds.applies(&caller.context().facts)
     }
 
     /// Takes the id of an entry or, for the top of a workspace, that of the workspace.
