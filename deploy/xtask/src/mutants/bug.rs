@@ -74,7 +74,15 @@ mod tests {
         let (member, target) = &bug.target;
         let mut path = workspace_root().join(member);
         path.push(if target == "lib" { "src".to_owned() } else { format!("tests/{target}") });
-        path.extend(bug.test.split("::"));
+        let mut modules = bug.test.split("::");
+        let first = modules.next().unwrap();
+        // The root of a test program may give its modules other paths.
+        let root = read(&path.with_extension("rs")).unwrap_or_default();
+        match root.split_once(&format!(".rs\"]\nmod {first};")) {
+            Some((before, _)) => path.set_file_name(before.rsplit('"').next().unwrap()),
+            None => path.push(first),
+        }
+        path.extend(modules);
         let mut files = path.ancestors().map(|module| module.with_extension("rs"));
         files.find(|file| file.exists()).unwrap()
     }
