@@ -29,9 +29,11 @@
 //! - [`apply`]: applies a log entry, with sessions and the audit log around each command.
 //! - [`lock_out`]: tries a command, to see whether it would lock its author out of the security
 //!   policies.
+//! - [`ceilings`]: the limits that a group has nearly reached.
 //! - [`invariants`]: a consistency check of a whole state.
 
 pub mod apply;
+pub mod ceilings;
 pub mod command;
 pub mod invariants;
 pub mod keys;

@@ -1,5 +1,6 @@
 //! A replica's background work. [`upkeep`] compacts the log and schedules the leader's sweeps.
 
+mod ceilings;
 mod collecting;
 mod compaction;
 mod due_rows;

@@ -16,6 +16,8 @@ pub(crate) enum WarningTopic {
     Spare(GroupId),
     /// A follower has lost entries that it had acknowledged.
     Reverted(NodeId),
+    /// A group has nearly reached some of its limits.
+    Ceilings(GroupId),
     /// Diverged states have been set aside.
     SetAside,
     /// The syncs of the log come close to the time for a vote.

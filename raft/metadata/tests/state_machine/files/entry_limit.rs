@@ -1,13 +1,17 @@
 //! Tests a datasource at the limits of its counters.
 
 use prost::Message;
-use skep_metadata::keys::{StateKey, TotalsKey};
-use skep_metadata::state::policy;
+use skep_metadata::ceilings;
+use skep_metadata::keys::{Counter, CounterKey, LimitsKey, StateKey, TotalsKey};
+use skep_metadata::level::Level;
+use skep_metadata::state::{policy, read};
 use skep_metadata::store::Changes;
 use skep_metadata::wire::meta::v1::{
-    BatchStep, CreateFolder, DeleteEntry, DeletedStrategy, GroupTotals, PruneHistory, ReapEntries,
-    RejectionCode, TreeBatch, VersioningPolicyRecord, batch_step, tree_command,
+    BatchStep, CreateFolder, DeleteEntry, DeletedStrategy, GroupTotals, PruneHistory, PruneMeta,
+    ReapEntries, RejectionCode, TreeBatch, VersioningPolicyRecord, batch_step, command,
+    tree_command,
 };
+use skep_placement::ids::GroupId;
 
 use super::group::{Group, code, path};
 
@@ -124,4 +128,38 @@ fn the_entry_limit_is_exact() {
     assert_eq!(code(group.mkdir("/d")), RejectionCode::LimitReached, "only one entry was freed");
     shift(&mut group, -others);
     group.check();
+}
+
+fn near_ceilings(group: &Group, room_bytes: u64) -> Vec<String> {
+    let near = ceilings::near(&*group.store.snapshot(), GroupId(1).into(), room_bytes).unwrap();
+    near.iter().map(ToString::to_string).collect()
+}
+
+#[test]
+fn a_limit_is_reported_from_four_fifths() {
+    let mut group = Group::datasource_at(Level::NEWEST);
+    change_totals(&mut group, |totals| totals.entries_ever = 79_999_999);
+    assert!(near_ceilings(&group, 0).is_empty());
+    shift(&mut group, 1);
+    change_totals(&mut group, |totals| totals.locks = 9_000);
+    let near = near_ceilings(&group, 0);
+    assert!(near[0].starts_with("80000000 entries") && near[1].starts_with("9000 locks"));
+}
+
+#[test]
+fn the_audit_log_is_full_only_when_its_room_runs_out() {
+    let mut group = Group::datasource_at(Level::NEWEST);
+    let mut changes = Changes::new();
+    let key = CounterKey { which: Counter::AuditWritten };
+    changes.put(CounterKey::FAMILY, key.to_bytes(), 100_000_000_u64.encode_to_vec().into());
+    group.store.commit(changes).unwrap();
+    for (room_gib, warnings, is_full) in [(100, 0, false), (26, 1, false), (20, 1, true)] {
+        let audit_lines_max = ceilings::audit_lines_max(room_gib << 30);
+        let prune = PruneMeta { limit: 1, audit_lines_max, ..PruneMeta::default() };
+        group.run(command::What::PruneMeta(prune)).unwrap();
+        let limits = read::get(&*group.store.snapshot(), &LimitsKey {}).unwrap();
+        assert_eq!(limits.unwrap_or_default().audit_is_full, is_full);
+        assert_eq!(near_ceilings(&group, room_gib << 30).len(), warnings);
+    }
+    assert_eq!(ceilings::audit_lines_max(0), 10_000_000, "level 1 would delete more lines");
 }
