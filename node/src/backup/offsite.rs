@@ -15,6 +15,7 @@ pub(crate) mod credentials;
 pub(crate) mod errors;
 pub(crate) mod extract;
 pub(crate) mod first_node;
+mod index_cache;
 pub(crate) mod key;
 pub(crate) mod limits;
 pub(crate) mod location;

@@ -21,6 +21,7 @@ use skep_raft::store::RocksStore;
 use tokio::time::Instant;
 
 use super::errors::OffsiteError;
+use super::index_cache::IndexCache;
 use super::limits::{REQUESTS_MAX, STRAY_LISTING_WAIT, STRAY_OBJECTS_FREE};
 use super::manifest::ManifestPage;
 use super::pack::{self, Pack, PackedBlob};
@@ -51,6 +52,7 @@ pub(crate) struct Catalog {
     /// The packs in which `verify` has found damage. No new backup relies on them.
     pub(super) damaged: BTreeSet<String>,
     pub(super) stored_bytes: u64,
+    cache: Option<IndexCache>,
     // The database must close before its folder is removed.
     rows: RocksStore,
     pub(crate) scratch: ScratchFolder,
@@ -63,19 +65,47 @@ impl Catalog {
         scratch: &Path,
         meter: &WorkMeter,
     ) -> Result<Self, OffsiteError> {
+        Self::load_with(target, scratch, meter, None).await
+    }
+
+    /// Like [`Self::load`], but uses the indexes that earlier runs have kept in `scratch`.
+    pub(crate) async fn load_for_run(
+        target: &BackupTarget,
+        scratch: &Path,
+        meter: &WorkMeter,
+    ) -> Result<Self, OffsiteError> {
+        let cache = IndexCache::open(target, scratch);
+        let mut catalog = Self::load_with(target, scratch, meter, cache.as_ref()).await?;
+        let Some(mut cache) = cache else { return Ok(catalog) };
+        if cache.is_doubted() {
+            drop((cache, catalog));
+            return Self::load(target, scratch, meter).await;
+        }
+        let rows = &catalog.rows;
+        cache.retain(|pack| matches!(rows.snapshot().get(BY_PACK, pack), Ok(Some(_)))).await;
+        cache.save();
+        catalog.cache = Some(cache);
+        Ok(catalog)
+    }
+
+    /// Reads and keeps the indexes of the packs that a run has added, which the next one needs.
+    pub(crate) async fn keep_new_indexes(&mut self, meter: &WorkMeter) {
+        let Some(mut cache) = self.cache.take() else { return };
+        meter.begin("listing the new packs", 0);
+        let _or_in_the_next_run = visit_packs(&self.target, Some(&cache), |_pack| Ok(())).await;
+        cache.save();
+    }
+
+    async fn load_with(
+        target: &BackupTarget,
+        scratch: &Path,
+        meter: &WorkMeter,
+        cache: Option<&IndexCache>,
+    ) -> Result<Self, OffsiteError> {
         meter.begin("listing the target", 0);
         let scratch = ScratchFolder::create(scratch)?;
         let (rows, mut stored_bytes) = (scratch.database("catalog")?, 0);
-        let packs = target.list(PACKS).map_ok(|object| Pack::read(target, object));
-        let mut packs = pin!(packs.try_buffer_unordered(REQUESTS_MAX));
-        let mut strays = StrayObjects::default();
-        while let Some(found) = packs.try_next().await? {
-            if found.as_ref().is_some_and(|pack| !pack.blobs.is_empty()) {
-                strays = StrayObjects::default();
-            } else if !strays.admit(Instant::now()) {
-                return Err(OffsiteError::EndlessListing(format!("{}/{PACKS}", target.location)));
-            }
-            let Some(pack) = found else { continue };
+        visit_packs(target, cache, |pack| {
             let mut changes = Changes::new();
             for blob in &pack.blobs {
                 let key = place_key(&blob.id, pack.name.as_bytes());
@@ -85,9 +115,11 @@ impl Catalog {
             rows.commit(changes)?;
             stored_bytes += pack.size_bytes;
             meter.advance(pack.size_bytes);
-        }
+            Ok(())
+        })
+        .await?;
         let damaged = target.names(DAMAGED).await?.into_iter().collect();
-        Ok(Self { target: target.clone(), damaged, stored_bytes, rows, scratch })
+        Ok(Self { target: target.clone(), damaged, stored_bytes, cache: None, rows, scratch })
     }
 
     /// Returns the pack that follows `name`, and advances `name` to it.
@@ -155,6 +187,26 @@ impl Catalog {
     pub(super) fn is_marked(&self, mark: BlobMark, blob: &[u8]) -> Result<bool, StateError> {
         Ok(self.rows.snapshot().get(BY_BLOB, &mark_key(mark, blob))?.is_some())
     }
+}
+
+async fn visit_packs(
+    target: &BackupTarget,
+    cache: Option<&IndexCache>,
+    mut visit: impl FnMut(Pack) -> Result<(), StateError>,
+) -> Result<(), OffsiteError> {
+    let packs = target.list(PACKS).map_ok(|object| Pack::read(target, object, cache));
+    let mut packs = pin!(packs.try_buffer_unordered(REQUESTS_MAX));
+    let mut strays = StrayObjects::default();
+    while let Some(found) = packs.try_next().await? {
+        if found.as_ref().is_some_and(|pack| !pack.blobs.is_empty()) {
+            strays = StrayObjects::default();
+        } else if !strays.admit(Instant::now()) {
+            return Err(OffsiteError::EndlessListing(format!("{}/{PACKS}", target.location)));
+        }
+        let Some(pack) = found else { continue };
+        visit(pack)?;
+    }
+    Ok(())
 }
 
 /// The objects listed since the last pack that the key opens. A server can invent them without end.

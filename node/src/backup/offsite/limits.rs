@@ -20,6 +20,10 @@ pub(super) const PAGE_BYTES_MAX: usize = 1 << 20;
 pub(super) const BATCH_BYTES: u64 = 8 << 20;
 /// The number of small requests that are in flight at once.
 pub(super) const REQUESTS_MAX: usize = 32;
+/// The number of kept indexes that each run reads from the target again.
+pub(super) const INDEXES_READ_AGAIN: usize = 8;
+/// The time without a run after which the kept indexes of a target are removed.
+pub(super) const INDEX_CACHE_UNUSED_MAX: Duration = Duration::from_secs(100 * 86_400);
 /// The number of files that are extracted at once.
 pub(super) const EXTRACTED_FILES_MAX: usize = 4;
 /// The size of a call that carries one chunk.

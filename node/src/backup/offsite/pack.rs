@@ -10,6 +10,7 @@ use prost::Message;
 use tokio::task::JoinSet;
 
 use super::errors::OffsiteError;
+use super::index_cache::IndexCache;
 use super::limits::PACK_BYTES;
 use super::target::{BackupTarget, PACKS};
 use crate::clock::System;
@@ -66,6 +67,7 @@ impl Pack {
     pub(super) async fn read(
         target: &BackupTarget,
         object: ObjectMeta,
+        cache: Option<&IndexCache>,
     ) -> Result<Option<Self>, OffsiteError> {
         let name = object.location.filename().unwrap_or_default();
         let path = object_name(name);
@@ -73,12 +75,15 @@ impl Pack {
         let Some((id, index_bytes)) = parsed else { return Ok(None) };
         // The target has chosen both numbers.
         let most = object.size.min(2 * PACK_BYTES as u64);
-        let sealed = match (1..=most).contains(&u64::from(index_bytes)) {
-            true => target.get_range(&path, 0..u64::from(index_bytes)).await?,
-            false => None,
-        };
-        let index = sealed.and_then(|sealed| target.key.open(id.as_bytes(), sealed));
-        let index = index.and_then(|index| PackIndex::decode(index).ok());
+        let open = |sealed| PackIndex::decode(target.key.open(id.as_bytes(), sealed)?).ok();
+        let mut index = cache.and_then(|cache| cache.get(name, &object)).and_then(open);
+        if index.is_none() && (1..=most).contains(&u64::from(index_bytes)) {
+            let sealed = target.get_range(&path, 0..u64::from(index_bytes)).await?;
+            index = sealed.clone().and_then(open);
+            if let Some(cache) = cache {
+                cache.record(name, &object, sealed.as_deref().filter(|_| index.is_some()));
+            }
+        }
         let mut blobs = index.unwrap_or_default().blobs;
         for blob in &mut blobs {
             blob.offset += index_bytes;

@@ -98,7 +98,7 @@ impl BackupRunArguments {
         let scratch = self.options.scratch.as_ref().unwrap_or(&config.node.data_dir);
         let lock = TargetLock::new(&target, LockHolder::Run);
         let work = self.options.watch(meter, async {
-            let catalog = Catalog::load(&target, scratch, meter).await?;
+            let mut catalog = Catalog::load_for_run(&target, scratch, meter).await?;
             meter.begin("taking snapshots", 0);
             let mut metadata = catalog.scratch.begin_backup(node_key(config)?)?;
             let highest = BackupNumber::highest(&target).await?;
@@ -106,7 +106,9 @@ impl BackupRunArguments {
             let number = highest.next_at(metadata.level());
             let mut run = BackupRun::new(&catalog, number, &metadata, meter);
             run.bytes_per_second = self.limit;
-            run.copy(calls, &lock).await
+            let summary = run.copy(calls, &lock).await?;
+            catalog.keep_new_indexes(meter).await;
+            Ok::<_, CliError>(summary)
         });
         lock.hold(work).await
     }

@@ -1,8 +1,11 @@
 //! Runs and prunes on a target in a folder. The cluster is a list of chunks.
 
 use std::fs;
+use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
+use futures_util::TryStreamExt;
+use object_store::ObjectMeta;
 use prost::Message;
 use skep_metadata::keys::{ChunkKey, StateKey};
 use skep_metadata::level::Level;
@@ -17,13 +20,15 @@ use crate::backup::folder::BackedUpGroup;
 use crate::backup::offsite::catalog::{Catalog, is_chunk};
 use crate::backup::offsite::credentials::BucketCredentials;
 use crate::backup::offsite::errors::OffsiteError;
+use crate::backup::offsite::index_cache::IndexCache;
+use crate::backup::offsite::limits::INDEXES_READ_AGAIN;
 use crate::backup::offsite::location::TargetLocation;
 use crate::backup::offsite::lock::{LockHolder, TargetLock};
 use crate::backup::offsite::manifest::{BackupManifest, BackupNumber, object_name};
 use crate::backup::offsite::prune::PrunePlan;
 use crate::backup::offsite::retention::BackupRetention;
 use crate::backup::offsite::run::{BackupRun, ChunkSupply};
-use crate::backup::offsite::target::{BackupTarget, IfNew};
+use crate::backup::offsite::target::{BackupTarget, IfNew, PACKS};
 use crate::backup::offsite::work_meter::WorkMeter;
 use crate::master_key::MasterKey;
 
@@ -95,7 +100,8 @@ impl Site {
         day: u64,
         chunks: Chunks<'_>,
     ) -> Result<String, OffsiteError> {
-        let catalog = self.catalog().await;
+        let mut catalog =
+            Catalog::load_for_run(&self.target, self.folder.path(), &self.meter).await?;
         let mut metadata = catalog.scratch.begin_backup(None)?;
         let mut file = metadata.create_rows(GROUP)?;
         file.write(&chunks.page())?;
@@ -105,7 +111,9 @@ impl Site {
         metadata.made_at = day * DAY_MICROS;
         let lock = TargetLock::new(&self.target, LockHolder::Run);
         let run = BackupRun::new(&catalog, number, &metadata, &self.meter);
-        Ok(lock.hold(run.copy(&chunks, &lock)).await?.id)
+        let summary = lock.hold(run.copy(&chunks, &lock)).await?;
+        catalog.keep_new_indexes(&self.meter).await;
+        Ok(summary.id)
     }
 
     async fn keep_last(&self, count: usize) {
@@ -192,4 +200,60 @@ async fn a_run_that_fails_before_its_last_pack_leaves_no_manifest() {
     let failed = site.run(BackupNumber(2), 2, Chunks(&["stored", "new", FAILING])).await;
     assert!(matches!(failed, Err(OffsiteError::Silent(_))));
     assert_eq!(site.ids().await, [complete]);
+}
+
+/// Makes backups until the target has twice as many packs as a run reads again.
+async fn site_with_many_packs() -> (Site, Vec<&'static str>) {
+    let site = Site::new().await;
+    let mut chunks = Vec::new();
+    for number in 0..INDEXES_READ_AGAIN {
+        chunks.push(&*format!("chunk {number}").leak());
+        site.back_up(1, &chunks).await;
+    }
+    (site, chunks)
+}
+
+fn files_below(folder: &Path) -> Vec<PathBuf> {
+    let paths = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    paths.flat_map(|path| if path.is_dir() { files_below(&path) } else { vec![path] }).collect()
+}
+
+#[tokio::test]
+async fn a_run_reads_only_a_sample_of_the_indexes_and_those_of_changed_packs() {
+    let (site, _) = site_with_many_packs().await;
+    let packs: Vec<_> = site.target.list(PACKS).try_collect().await.unwrap();
+    assert_eq!(packs.len(), 2 * INDEXES_READ_AGAIN);
+    let cache = IndexCache::open(&site.target, site.folder.path()).unwrap();
+    assert!(IndexCache::open(&site.target, site.folder.path()).is_none());
+    let kept = |change: fn(&mut ObjectMeta)| {
+        let mut listed = packs.clone();
+        listed.iter_mut().for_each(change);
+        listed.iter().filter_map(|it| cache.get(it.location.filename().unwrap(), it)).count()
+    };
+    assert_eq!(kept(|_| {}), packs.len() - INDEXES_READ_AGAIN);
+    assert_eq!(kept(|pack| pack.size -= 1), 0);
+    assert_eq!(kept(|pack| pack.e_tag = Some("other".into())), 0);
+    assert_eq!(kept(|pack| pack.e_tag = None), 0);
+}
+
+#[tokio::test]
+async fn kept_indexes_never_stand_in_for_lost_packs() {
+    let remove: fn(&Path) = |file| fs::remove_file(file).unwrap();
+    let rot: fn(&Path) = |file| {
+        let before = fs::metadata(file).unwrap();
+        fs::write(file, vec![0; before.len().try_into().unwrap()]).unwrap();
+        fs::File::open(file).unwrap().set_modified(before.modified().unwrap()).unwrap();
+    };
+    let (site, chunks) = site_with_many_packs().await;
+    let packs = "target/packs";
+    for (folder, fault) in [(packs, rot), (packs, remove), ("skep-pack-indexes", rot)] {
+        files_below(&site.folder.path().join(folder)).iter().for_each(|file| fault(file));
+        site.back_up(2, &chunks).await;
+        let catalog = site.catalog().await;
+        for chunk in &chunks {
+            assert!(catalog.chunk(&record(chunk)).await.unwrap().is_some(), "{folder}: {chunk}");
+        }
+        site.back_up(3, &chunks).await;
+        assert!(IndexCache::open(&site.target, site.folder.path()).is_some(), "{folder}");
+    }
 }
