@@ -32,7 +32,8 @@ impl RunningStep {
         self.last_output = now;
         let line = format!("... {}, {} so far", self.title, duration(now - self.began));
         let progress = self.bar.upgrade().and_then(|bar| {
-            let percent = (bar.position() * 100).checked_div(bar.length()?)?;
+            // A length may be an estimate.
+            let percent = (bar.position() * 100).checked_div(bar.length()?)?.min(99);
             Some(format!(": {percent} % {}", bar.message()))
         });
         Some(line + progress.unwrap_or_default().trim_end())
