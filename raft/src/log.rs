@@ -306,6 +306,12 @@ impl Log {
         self.files.adjust_space()
     }
 
+    /// Returns the index up to which a group must purge to give the log its room back, or 0.
+    pub(crate) fn excess_index(&self, key: GroupKey) -> u64 {
+        let excess = self.shared.excess.lock().unwrap_or_else(PoisonError::into_inner);
+        excess.get(&key).copied().unwrap_or(0)
+    }
+
     pub(crate) fn sync_times(&self) -> &Arc<SyncTimes> {
         &self.shared.sync_times
     }

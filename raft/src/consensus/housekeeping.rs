@@ -1,8 +1,9 @@
-//! A replica's background work. [`upkeep`] compacts the log and schedules the leader's sweeps.
+//! A replica's background work. [`compaction`] shortens the log, and [`upkeep`] schedules the
+//! leader's sweeps.
 
 mod ceilings;
 mod collecting;
-mod compaction;
+pub(crate) mod compaction;
 mod due_rows;
 pub(crate) mod expiring;
 mod note_index;

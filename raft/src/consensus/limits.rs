@@ -245,6 +245,9 @@ pub(crate) const APPEND_BYTES_PER_SECOND_MIN: usize = 128 * 1024;
 /// The time without progress after which no log is kept for a follower that has got a snapshot.
 pub(crate) const CATCH_UP_STALL_MAX: Duration = Duration::from_secs(60);
 
+/// The fullness of the log from which a purge no longer waits for appends to slow followers.
+pub(crate) const LOG_URGENT_PERCENT: u64 = 75;
+
 /// The pause between warnings that a snapshot cannot be sent to a member.
 pub(crate) const SNAPSHOT_WARNING_PAUSE: Duration = Duration::from_secs(300);
 

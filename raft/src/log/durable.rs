@@ -93,6 +93,25 @@ impl DurableState {
         }
     }
 
+    /// Returns each group's last index in the oldest segments: those that are retired, or do not
+    /// fit into `room_bytes`.
+    pub(crate) fn excess(
+        &self,
+        room_bytes: u64,
+        is_retired: impl Fn(u64) -> bool,
+    ) -> BTreeMap<GroupKey, u64> {
+        let mut left_bytes = self.kept_bytes();
+        let mut indexes = BTreeMap::new();
+        for (number, segment) in &self.segments {
+            if left_bytes <= room_bytes && !is_retired(*number) {
+                break;
+            }
+            left_bytes -= segment.bytes;
+            indexes.extend(&segment.last_index);
+        }
+        indexes
+    }
+
     /// Returns the end of the log, given the number of its last batch.
     pub(crate) fn end(&self, batch: u64) -> LogEnd {
         let system = self.hard_state.keys().rfind(|key| key.group == GroupId::SYSTEM);

@@ -1,6 +1,7 @@
 //! The state shared by the writer and the groups: the locked in-memory log, the condition variable
 //! that wakes the writer, and failure handling.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
@@ -44,6 +45,8 @@ pub(crate) struct LogShared {
     /// The newest segment that must be replaced because the log is damaged, or 0.
     pub(crate) retired_up_to: AtomicU64,
     pub(crate) sync_times: Arc<SyncTimes>,
+    /// The index up to which each group must purge to end the pressure.
+    pub(crate) excess: Mutex<BTreeMap<GroupKey, u64>>,
     pressure: watch::Sender<Pressure>,
     on_fatal: OnLogFailure,
 }
@@ -70,6 +73,7 @@ impl LogShared {
             end: Mutex::default(),
             retired_up_to: AtomicU64::new(0),
             sync_times: Arc::default(),
+            excess: Mutex::default(),
             pressure: watch::Sender::new(Pressure::default()),
             on_fatal,
         }

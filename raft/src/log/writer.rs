@@ -354,7 +354,10 @@ impl LogWriter {
             self.shared.memory().files.remove(&oldest);
         }
         let kept_bytes = self.durable.kept_bytes();
-        let pressed = kept_bytes > self.shared.kept_bytes_max / limits::PRESSURE_DIVISOR
+        let room_bytes = self.shared.kept_bytes_max / limits::PRESSURE_DIVISOR;
+        *self.shared.excess.lock().unwrap_or_else(PoisonError::into_inner) =
+            self.durable.excess(room_bytes, |segment| self.is_retired(segment));
+        let pressed = kept_bytes > room_bytes
             || self.durable.segments.keys().next().is_some_and(|oldest| self.is_retired(*oldest));
         let pinning = if pressed { self.durable.pinning() } else { Vec::new() };
         self.shared.publish(Pressure {

@@ -4,8 +4,10 @@
 //! a log that needs room while no device takes a spare, because a full log would also refuse the
 //! deletions that free a device.
 //!
-//! A leader also keeps what a follower needs after its snapshot, unless the log needs room.
+//! A replica also keeps the entries that other members lack. When the log needs room, it gives up
+//! only the oldest of those.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use openraft::async_runtime::watch::WatchReceiver;
@@ -16,9 +18,30 @@ use crate::consensus::limits;
 use crate::consensus::replica::Replica;
 use crate::types::LogId;
 
+/// Runs until the replica stops. It proposes nothing, so a full log cannot hold it up.
+pub(crate) async fn run(context: Arc<Context>, replica: Arc<Replica>) {
+    let mut pressure = context.log.pressure();
+    let mut compaction = LogCompaction::default();
+    loop {
+        let wake = context.next_multiple_of(limits::UPKEEP_INTERVAL);
+        tokio::select! {
+            woken = context.sleep_until(wake) => if !woken { return },
+            changed = pressure.changed() => if changed.is_err() { return },
+        }
+        let pinned = pressure.borrow_and_update().pinning.contains(&replica.log.key());
+        // Avoid compacting a damaged replica's log: it must keep the entries that follow the state
+        // being fetched from a peer.
+        if (pinned || replica.alarm.damage().is_none())
+            && replica.state.store().background_failure().is_none()
+        {
+            compaction.step(&context, &replica, pinned).await;
+        }
+    }
+}
+
 /// The compaction of one replica's log.
 #[derive(Default)]
-pub(super) struct LogCompaction {
+struct LogCompaction {
     /// The applied index at the last request for a snapshot. A second one would be identical.
     asked_at: Option<u64>,
     /// True while the purge waits for a spare, so that another snapshot would free nothing.
@@ -27,7 +50,7 @@ pub(super) struct LogCompaction {
 
 impl LogCompaction {
     /// Takes one step. `pinned` says that the replica keeps the oldest segment from being deleted.
-    pub(super) async fn step(&mut self, context: &Context, replica: &Replica, pinned: bool) {
+    async fn step(&mut self, context: &Context, replica: &Replica, pinned: bool) {
         let (options, state) = (&context.options, &replica.state);
         let [applied, snapshot, _] = indexes(replica);
         let grown = state.bytes.load(Ordering::Relaxed) >= options.snapshot_log_bytes
@@ -60,7 +83,9 @@ impl LogCompaction {
         }
         assert!(allowed <= snapshot, "the purge would pass the snapshot");
         self.is_held_back = allowed < wanted;
-        if !pinned && let Some(limit) = limit_for_followers(replica, options.kept_entries) {
+        let excess = context.log.excess_index(replica.log.key());
+        if let Some(limit) = limit_for_others(replica, options.kept_entries) {
+            let limit = limit.max(excess);
             allowed = allowed.min(limit);
         }
         if allowed > purged
@@ -68,17 +93,28 @@ impl LogCompaction {
         {
             tracing::debug!(group = %replica.group, %fatal, "the log cannot be purged");
         }
+        let kept_bytes = context.log.pressure().borrow().kept_bytes;
+        if kept_bytes >= options.log_kept_bytes / 100 * limits::LOG_URGENT_PERCENT {
+            replica.catch_ups.withdraw(allowed.min(excess));
+        }
     }
 }
 
-/// Returns the highest index that no follower needs which is catching up from a snapshot.
-fn limit_for_followers(replica: &Replica, kept_entries: u64) -> Option<u64> {
+/// Returns the highest index that no other member needs, if one can still catch up from the log.
+fn limit_for_others(replica: &Replica, kept_entries: u64) -> Option<u64> {
+    let fitness = replica.fitness.view();
     let metrics = replica.raft.metrics();
     let metrics = metrics.borrow_watched();
-    let followers = metrics.replication.as_ref()?;
-    let matched = |member: u64| followers.get(&member).copied().map(index);
+    let purged = index(metrics.purged);
+    let matched = |member: u64| Some(metrics.replication.as_ref()?.get(&member)?.as_ref()?.index);
+    let members = metrics.membership_config.membership().nodes();
+    // A follower does not know what an absent member has, but may lead when that member returns.
+    let needs = members.filter_map(|(member, node)| match matched(*member) {
+        Some(reached) => (reached >= purged).then_some(reached),
+        None => fitness.is_absent(node.node()).then_some(purged),
+    });
     let goal = index(metrics.last_applied).saturating_sub(kept_entries);
-    replica.catch_ups.purge_limit(matched, goal, Instant::now())
+    needs.chain(replica.catch_ups.purge_limit(matched, goal, Instant::now())).min()
 }
 
 /// Returns the last indexes that are applied, in a snapshot, and purged.

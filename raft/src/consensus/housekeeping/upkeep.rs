@@ -1,5 +1,4 @@
-//! A replica's periodic task. It takes snapshots so that the log can be purged, removes old
-//! folders, and runs the sweeps while the replica leads.
+//! A replica's periodic task. It removes old folders, and runs the sweeps while the replica leads.
 
 use std::sync::Arc;
 
@@ -9,7 +8,6 @@ use skep_metadata::wire::meta::v1::{
 };
 use tokio::time::Instant;
 
-use super::compaction::LogCompaction;
 use super::expiring::Expiring;
 use super::sweep_step::{propose, turns};
 use super::{collecting, due_rows, pruning};
@@ -17,24 +15,17 @@ use crate::consensus::context::Context;
 use crate::consensus::integrity::damage::Severity;
 use crate::consensus::limits;
 use crate::consensus::replica::Replica;
-use crate::log::GroupKey;
 use crate::workers::{QueuePart, WorkerName};
 
 /// Runs until the replica stops.
 pub(crate) async fn run(context: Arc<Context>, replica: Arc<Replica>) {
-    let mut pressure = context.log.pressure();
     let mut sweeps = Sweeps::new(&context, &replica);
-    let mut compaction = LogCompaction::default();
     let mut last_applied = None;
     // Groups take turns with their blocking work, so that they do not need a thread each.
     for round in replica.group.0.. {
-        let wake = context.next_multiple_of(limits::UPKEEP_INTERVAL);
-        tokio::select! {
-            woken = context.sleep_until(wake) => if !woken { return },
-            changed = pressure.changed() => if changed.is_err() { return },
+        if !context.sleep_until(context.next_multiple_of(limits::UPKEEP_INTERVAL)).await {
+            return;
         }
-        let key = GroupKey { group: replica.group, raft: replica.id };
-        let pinned = pressure.borrow_and_update().pinning.contains(&key);
         if let Some(failure) = replica.state.store().background_failure() {
             let cause =
                 format!("the state of group {} failed in the background: {failure}", replica.group);
@@ -43,11 +34,6 @@ pub(crate) async fn run(context: Arc<Context>, replica: Arc<Replica>) {
                 return (context.options.on_fatal)(&cause);
             }
             return replica.alarm.raise(Severity::Halted, cause);
-        }
-        // Avoid compacting a damaged replica's log: it must keep the entries that follow the state
-        // being fetched from a peer.
-        if pinned || replica.alarm.damage().is_none() {
-            compaction.step(&context, &replica, pinned).await;
         }
         let is_idle = last_applied == replica.state.last_applied();
         last_applied = replica.state.last_applied();

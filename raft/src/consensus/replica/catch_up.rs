@@ -6,13 +6,18 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
+use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::consensus::limits;
 
 /// The followers of one replica that are catching up, by Raft id.
 #[derive(Debug, Default)]
-pub(crate) struct CatchUps(Mutex<BTreeMap<u64, CatchUp>>);
+pub(crate) struct CatchUps {
+    followers: Mutex<BTreeMap<u64, CatchUp>>,
+    /// The index before which no entry is sent any more.
+    sent_from: watch::Sender<u64>,
+}
 
 #[derive(Debug)]
 struct CatchUp {
@@ -69,8 +74,26 @@ impl CatchUps {
         followers.values().map(|follower| follower.index).min()
     }
 
+    /// Ends the appends of entries up to `index`. openraft purges nothing that it is sending, so a
+    /// slow or hung follower would otherwise fill the leader's log.
+    pub(crate) fn withdraw(&self, index: u64) {
+        if index > 0 {
+            self.sent_from.send_modify(|from| *from = (index + 1).max(*from));
+        }
+    }
+
+    /// Returns true if the entry at `index` must not be sent.
+    pub(crate) fn is_withdrawn(&self, index: u64) -> bool {
+        index < *self.sent_from.borrow()
+    }
+
+    /// Waits until [`Self::is_withdrawn`].
+    pub(crate) async fn withdrawn(&self, index: u64) {
+        let _never_closed = self.sent_from.subscribe().wait_for(|from| index < *from).await;
+    }
+
     fn lock(&self) -> MutexGuard<'_, BTreeMap<u64, CatchUp>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.followers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -20,7 +20,7 @@ use super::spare_progress::SpareProgress;
 use super::state_machine::{LatestSnapshot, StateMachine};
 use super::timeline::ReplicaTimeline;
 use crate::consensus::context::{Context, Leadership};
-use crate::consensus::housekeeping::upkeep;
+use crate::consensus::housekeeping::{compaction, upkeep};
 use crate::consensus::integrity::damage::Severity;
 use crate::consensus::integrity::{comparison, log_alignment};
 use crate::consensus::limits;
@@ -120,6 +120,7 @@ fn spawn_tasks(
     tasks.spawn(follow_leadership(Arc::clone(context), Arc::clone(replica)));
     tasks.spawn(mark_ready_when_caught_up(Arc::clone(replica)));
     tasks.spawn(comparison::run(Arc::clone(context), Arc::clone(replica)));
+    tasks.spawn(compaction::run(Arc::clone(context), Arc::clone(replica)));
     tasks.spawn(upkeep::run(Arc::clone(context), Arc::clone(replica)));
 }
 

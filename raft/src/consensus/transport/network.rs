@@ -173,14 +173,22 @@ impl RaftNetworkV2<TypeConfig> for MemberClient {
         self.announced.fetch_max(rpc.leader_commit.map_or(0, |id| id.index), Ordering::AcqRel);
         let request = codec::append_request(&rpc, self.envelope());
         let bytes: usize = request.entries.iter().map(Bytes::len).sum();
+        let first = rpc.entries.first().map_or(u64::MAX, |entry| entry.log_id.index);
+        let too_slow = || Status::unavailable("the log needs the room of these entries");
         let sent = async {
+            if self.catch_ups.is_withdrawn(first) {
+                return Err(too_slow());
+            }
             if bytes <= limits::LINE_CALL_BYTES_MAX {
                 return self.context.lines.append(self.node, request).await.map(Response::new);
             }
             let mut client =
                 self.client().map_err(|error| Status::unavailable(error.to_string()))?;
             self.context.lines.counts.append.increment(1);
-            Box::pin(client.append(request)).await
+            tokio::select! {
+                reply = Box::pin(client.append(request)) => reply,
+                () = Box::pin(self.catch_ups.withdrawn(first)) => Err(too_slow()),
+            }
         };
         let reply = self.call(RPCTypes::AppendEntries, timeout_of(&option, bytes), sent).await?;
         let response = codec::read_append_reply(&reply, &rpc).map_err(malformed)?;

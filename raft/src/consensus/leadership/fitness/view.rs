@@ -133,6 +133,11 @@ impl FitnessView {
         own_ms >= SLOW_CALL_MS && most(reports.map(|it| own_ms / SLOWER_FACTOR >= it.round_trip_ms))
     }
 
+    /// Returns true if a node is a peer that does not answer.
+    pub(crate) fn is_absent(&self, node: NodeId) -> bool {
+        node != self.node && self.peers.get(&node).is_none_or(|peer| peer.answers == Flow::Silent)
+    }
+
     /// Returns true unless a peer is known to be a worse leader than this node.
     pub(crate) fn may_lead(&self, node: NodeId) -> bool {
         self.peers.get(&node).is_none_or(|peer| {
