@@ -257,8 +257,14 @@ pub const SNAPSHOT_DEADLINE: Duration = Duration::from_secs(60);
 /// The size of one part of a snapshot transfer.
 pub const SNAPSHOT_PART_BYTES: usize = 1024 * 1024;
 
-/// The maximum number of files in a snapshot.
-pub const SNAPSHOT_FILES_MAX: usize = 100_000;
+/// The maximum number of files in a snapshot. Their list, with hashes, must fit into one message.
+pub const SNAPSHOT_FILES_MAX: usize = 250_000;
+
+/// The size of the files from which an offer takes no more, so that they are hashed in time.
+pub(crate) const OFFERED_BYTES_MAX: u64 = 128 << 20;
+
+/// The maximum number of files in one offer.
+pub(crate) const OFFERED_FILES_MAX: usize = 256;
 
 /// The time after which an unused snapshot is removed. A new one can be built on demand.
 pub const SNAPSHOT_KEPT: Duration = Duration::from_secs(120);

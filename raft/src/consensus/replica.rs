@@ -10,6 +10,7 @@ mod brief_apply;
 pub(crate) mod catch_up;
 mod checkpoint_slot;
 pub(crate) mod config;
+mod kept_tables;
 pub mod memory;
 pub(crate) mod recount;
 pub(crate) mod replica_state;
@@ -25,6 +26,7 @@ pub(crate) mod start;
 mod state_checksum;
 pub(crate) mod state_machine;
 pub(crate) mod status;
+pub(crate) mod table_hashes;
 mod timeline;
 
 use std::collections::BTreeMap;
@@ -46,6 +48,7 @@ use tokio::time::Instant;
 
 use self::batcher::Batcher;
 use self::catch_up::CatchUps;
+use self::kept_tables::KeptTables;
 use self::replica_state::ReplicaState;
 use self::spare_progress::SpareProgress;
 use self::state_machine::{LatestSnapshot, StateMachine};
@@ -70,6 +73,7 @@ pub(crate) struct Replica {
     pub(crate) log: GroupLog,
     pub(crate) latest: Arc<LatestSnapshot>,
     pub(crate) catch_ups: Arc<CatchUps>,
+    pub(crate) kept_tables: Arc<KeptTables>,
     pub(crate) batcher: Batcher,
     pub(crate) read_ids: ReadIds,
     pub(crate) commit_notices: CommitNotices,

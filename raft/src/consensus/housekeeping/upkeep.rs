@@ -1,6 +1,7 @@
 //! A replica's periodic task. It removes old folders, and runs the sweeps while the replica leads.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use skep_metadata::state::GroupKind;
 use skep_metadata::wire::meta::v1::{
@@ -55,6 +56,9 @@ pub(crate) async fn run(context: Arc<Context>, replica: Arc<Replica>) {
 /// Removes unused snapshots and states, and lets an idle store give up its write buffers. Blocks.
 fn free_unused(replica: &Replica, is_idle: bool) {
     replica.latest.expire();
+    if !replica.receiving.load(Ordering::Acquire) {
+        replica.kept_tables.expire();
+    }
     replica.state.remove_replaced();
     if is_idle {
         replica.state.store().release_memory();

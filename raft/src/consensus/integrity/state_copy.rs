@@ -59,7 +59,9 @@ pub(crate) async fn serve(
         return Err(Status::unavailable("its replica is too far behind"));
     }
     let built = blocking(move || replica.state.build_snapshot()).await?;
-    let header = SnapshotPart { meta: encode_snapshot_meta(&built.meta), ..Default::default() };
+    let files = snapshot_sender::list_files(&built.folder).await?;
+    let header =
+        SnapshotPart { meta: encode_snapshot_meta(&built.meta), files, ..Default::default() };
     let (sender, parts) = mpsc::channel(2);
     let failure = stream::once(snapshot_sender::send_parts(sender, header, built.folder))
         .filter_map(|sent| async { Some(Err(Status::internal(sent.err()?.to_string()))) });
@@ -86,7 +88,7 @@ pub(super) async fn fetch(
     let meta = decode_snapshot_meta(&first.meta).map_err(io::Error::other)?;
     let (folder, stores) = (incoming(context).await?, Arc::clone(&context.options.stores));
     let folder =
-        snapshot_receiver::receive(folder, stores, first.files, meta.clone(), parts).await?;
+        snapshot_receiver::receive(folder, stores, first.files, meta.clone(), parts, None).await?;
     rows::hash(context, Arc::clone(&folder)).await?;
     Ok(BuiltSnapshot { meta, folder })
 }

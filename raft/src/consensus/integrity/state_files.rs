@@ -6,6 +6,7 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 use crate::consensus::replica::snapshot::sync_parent;
+use crate::consensus::replica::table_hashes::is_table;
 
 const BUFFER_BYTES: usize = 1 << 20;
 
@@ -52,7 +53,7 @@ fn twin(file: &Path, base: Option<&Path>) -> Option<PathBuf> {
     let twin = base?.join(file.file_name()?);
     let (one, other) = (file.metadata().ok()?, twin.metadata().ok()?);
     let is_same = one.len() == other.len() && one.modified().ok()? == other.modified().ok()?;
-    (is_same && matches!(file.extension()?.to_str()?, "sst" | "blob")).then_some(twin)
+    (is_same && is_table(file)).then_some(twin)
 }
 
 /// Writes every byte. `fs::copy` and `io::copy` may share blocks, and with them any damage.

@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
+use super::table_hashes::TableHashes;
 use crate::consensus::limits;
 
 /// The followers of one replica that are catching up, by Raft id.
@@ -17,6 +18,8 @@ pub(crate) struct CatchUps {
     followers: Mutex<BTreeMap<u64, CatchUp>>,
     /// The index before which no entry is sent any more.
     sent_from: watch::Sender<u64>,
+    /// The hashes of this replica's tables, which all transfers share.
+    pub(crate) hashes: Arc<Mutex<TableHashes>>,
 }
 
 #[derive(Debug)]

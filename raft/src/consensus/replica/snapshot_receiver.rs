@@ -8,13 +8,48 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use tokio_stream::{Stream, StreamExt};
-use tonic::Status;
+use tonic::{Code, Status};
 
+use super::Replica;
+use super::kept_tables::KeptTables;
 use super::snapshot::{SnapshotFolder, read_applied, sync_parent};
 use crate::consensus::limits;
 use crate::store::StoreFactory;
 use crate::types::SnapshotMeta;
 use crate::wire::raft::v1::{SnapshotFile, SnapshotPart};
+
+/// Returns the hashes of the offered files that a replica has.
+pub(crate) async fn answer_offer(
+    replica: &Replica,
+    offered: Vec<SnapshotFile>,
+) -> Result<Vec<Bytes>, Status> {
+    check_names(&offered)?;
+    let Some(kept) = reusable_tables(replica) else { return Ok(Vec::new()) };
+    blocking(move || kept.hashes(&offered)).await
+}
+
+/// Like [`receive`], for a running replica that may have some of the files.
+pub(crate) async fn receive_for(
+    replica: &Replica,
+    stores: Arc<dyn StoreFactory>,
+    announced: Vec<SnapshotFile>,
+    meta: SnapshotMeta,
+    parts: impl Stream<Item = Result<SnapshotPart, Status>>,
+) -> Result<Arc<SnapshotFolder>, Status> {
+    let folder = replica.state.new_incoming();
+    let parts = parts.map(|part| part.map_err(|broken| Status::aborted(broken.message())));
+    let received = receive(folder, stores, announced, meta, parts, reusable_tables(replica)).await;
+    // Unless the stream broke, the disk may be full or a table wrong.
+    if received.as_ref().is_err_and(|status| status.code() == Code::Internal) {
+        let kept = Arc::clone(&replica.kept_tables);
+        let _cleared = tokio::task::spawn_blocking(move || kept.clear()).await;
+    }
+    received
+}
+
+fn reusable_tables(replica: &Replica) -> Option<Arc<KeptTables>> {
+    replica.alarm.damage().is_none().then(|| Arc::clone(&replica.kept_tables))
+}
 
 /// Receives the announced files and verifies that their applied position matches `meta`.
 pub(crate) async fn receive(
@@ -23,16 +58,26 @@ pub(crate) async fn receive(
     announced: Vec<SnapshotFile>,
     meta: SnapshotMeta,
     parts: impl Stream<Item = Result<SnapshotPart, Status>>,
+    kept: Option<Arc<KeptTables>>,
 ) -> Result<Arc<SnapshotFolder>, Status> {
     check_names(&announced)?;
+    if kept.is_none() && announced.iter().any(|file| !file.hash.is_empty()) {
+        return Err(Status::failed_precondition("a damaged replica needs all files"));
+    }
     let mut parts = std::pin::pin!(parts);
     let folder = Arc::new(folder);
     let mut writing = blocking({
         let folder = Arc::clone(&folder);
-        move || IncomingFile::begin(&folder)
+        let kept = kept.clone();
+        let announced = announced.clone();
+        move || {
+            let writing = IncomingFile::begin(&folder)?;
+            kept.map_or(Ok(()), |kept| kept.reuse(&announced, folder.path()))?;
+            Ok(writing)
+        }
     })
     .await?;
-    for (index, file) in announced.iter().enumerate() {
+    for (index, file) in announced.into_iter().enumerate().filter(|(_, it)| it.hash.is_empty()) {
         let path = folder.path().join(&file.name);
         writing = blocking(move || writing.create(&path)).await?;
         loop {
@@ -52,6 +97,10 @@ pub(crate) async fn receive(
                 writing = blocking(move || writing.finish(length, crc32c)).await?;
                 break;
             }
+        }
+        if let Some(kept) = kept.clone() {
+            let folder = Arc::clone(&folder);
+            let _added = tokio::task::spawn_blocking(move || kept.add(folder.path(), &file)).await;
         }
     }
     let checked = Arc::clone(&folder);

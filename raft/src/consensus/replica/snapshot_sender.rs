@@ -1,18 +1,21 @@
 //! Streams a snapshot's files in parts. A file's checksum is sent with its last part, so that every
-//! byte is read only once.
+//! byte is read only once. Tables that the receiver already has are left out.
 
 use std::fs::File;
 use std::io::{self, Read};
-use std::sync::Arc;
+use std::path::Path;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
 use openraft::raft::SnapshotResponse;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
+use tonic::Code;
 use tonic::transport::Channel;
 
 use super::snapshot::SnapshotFolder;
 use super::state_machine::Snapshot;
+use super::table_hashes::{TableHashes, is_table};
 use crate::consensus::limits;
 use crate::format::raft_types::{FormatError, decode_vote, encode_snapshot_meta, encode_vote};
 use crate::types::{TypeConfig, Vote};
@@ -32,18 +35,33 @@ pub(crate) enum SendError {
     Malformed(#[from] FormatError),
 }
 
-/// Sends a whole snapshot and waits until it is installed.
+/// Sends a snapshot and waits until it is installed.
 pub(crate) async fn send(
     mut client: RaftClient<Channel>,
     envelope: Envelope,
     vote: Vote,
     snapshot: Snapshot,
+    hashes: Arc<Mutex<TableHashes>>,
 ) -> Result<SnapshotResponse<TypeConfig>, SendError> {
+    let mut files = list_files(&snapshot.snapshot).await?;
+    for offer in offers(&mut files) {
+        let Some(theirs) = ask_for_hashes(&mut client, &envelope, offer).await? else { break };
+        for (file, theirs) in offer.iter_mut().zip(theirs).filter(|(_, hash)| !hash.is_empty()) {
+            let name = file.name.clone();
+            let hash = move |known: &mut TableHashes, folder: &Path| known.of(folder, &name);
+            let ours = with_hashes(&hashes, &snapshot.snapshot, hash).await??;
+            if ours == theirs && is_table(&file.name) {
+                file.hash = ours;
+            }
+        }
+    }
+    with_hashes(&hashes, &snapshot.snapshot, TableHashes::keep_those_in).await?;
     let (parts, taken) = mpsc::channel(2);
     let header = SnapshotPart {
         envelope: Some(envelope),
         vote: encode_vote(&vote),
         meta: encode_snapshot_meta(&snapshot.meta),
+        files,
         ..SnapshotPart::default()
     };
     let mut answer = std::pin::pin!(client.install_snapshot(ReceiverStream::new(taken)));
@@ -59,29 +77,80 @@ pub(crate) async fn send(
     }
 }
 
+/// Divides files into lists that the receiver can hash within one call.
+fn offers(mut files: &mut [SnapshotFile]) -> Vec<&mut [SnapshotFile]> {
+    let mut offers = Vec::new();
+    while !files.is_empty() {
+        let mut bytes = 0;
+        let last = files.iter().position(|file| {
+            bytes += file.length;
+            bytes >= limits::OFFERED_BYTES_MAX
+        });
+        let count = last.map_or(files.len(), |last| last + 1).min(limits::OFFERED_FILES_MAX);
+        let (offer, rest) = files.split_at_mut(count);
+        offers.push(offer);
+        files = rest;
+    }
+    offers
+}
+
+/// Returns the receiver's hashes of these files, or `None` if its release needs every file.
+async fn ask_for_hashes(
+    client: &mut RaftClient<Channel>,
+    envelope: &Envelope,
+    files: &[SnapshotFile],
+) -> Result<Option<Vec<Bytes>>, SendError> {
+    let envelope = Some(envelope.clone());
+    let offer = SnapshotPart { envelope, offered: files.to_vec(), ..SnapshotPart::default() };
+    let asked = client.install_snapshot(tokio_stream::once(offer));
+    match tokio::time::timeout(limits::SNAPSHOT_DEADLINE, asked).await {
+        Ok(Err(status)) if status.code() == Code::InvalidArgument => Ok(None),
+        Ok(reply) => Ok(Some(reply?.into_inner().hashes)),
+        Err(_elapsed) => Err(SendError::Timeout),
+    }
+}
+
+/// Uses the hashes on a blocking thread.
+async fn with_hashes<T: Send + 'static>(
+    hashes: &Arc<Mutex<TableHashes>>,
+    folder: &Arc<SnapshotFolder>,
+    work: impl FnOnce(&mut TableHashes, &Path) -> T + Send + 'static,
+) -> io::Result<T> {
+    let hashes = Arc::clone(hashes);
+    let folder = Arc::clone(folder);
+    let work =
+        move || work(&mut hashes.lock().unwrap_or_else(PoisonError::into_inner), folder.path());
+    tokio::task::spawn_blocking(work).await.map_err(io::Error::other)
+}
+
 fn read_answer(
     reply: Result<tonic::Response<SnapshotReply>, tonic::Status>,
 ) -> Result<SnapshotResponse<TypeConfig>, SendError> {
     Ok(SnapshotResponse::new(decode_vote(&reply?.into_inner().vote)?))
 }
 
-/// Sends `header` with the list of files, and then their contents.
+/// Lists the files of a snapshot.
+pub(crate) async fn list_files(folder: &Arc<SnapshotFolder>) -> io::Result<Vec<SnapshotFile>> {
+    let folder = Arc::clone(folder);
+    let files =
+        tokio::task::spawn_blocking(move || folder.files()).await.map_err(io::Error::other)??;
+    let describe = |(name, length)| SnapshotFile { name, length, hash: Bytes::new() };
+    Ok(files.into_iter().map(describe).collect())
+}
+
+/// Sends `header`, and then the contents of the files that it lists without a hash.
 pub(crate) async fn send_parts(
     parts: mpsc::Sender<SnapshotPart>,
-    mut header: SnapshotPart,
+    header: SnapshotPart,
     folder: Arc<SnapshotFolder>,
 ) -> Result<(), SendError> {
-    let files = {
-        let folder = Arc::clone(&folder);
-        tokio::task::spawn_blocking(move || folder.files()).await.map_err(io::Error::other)??
-    };
-    header.files = files
-        .iter()
-        .map(|(name, length)| SnapshotFile { name: name.clone(), length: *length })
-        .collect();
+    let files = header.files.clone();
     send_part(&parts, header).await?;
-    for (index, (name, length)) in files.iter().enumerate() {
-        let mut reading = OutgoingFile::open(&folder, name, *length, index).await?;
+    for (index, file) in files.iter().enumerate() {
+        if !file.hash.is_empty() {
+            continue;
+        }
+        let mut reading = OutgoingFile::open(&folder, &file.name, file.length, index).await?;
         loop {
             let (part, next) = reading.next().await?;
             let last = part.last;
@@ -150,5 +219,30 @@ impl OutgoingFile {
             ..SnapshotPart::default()
         };
         Ok((part, self))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use prost::Message;
+
+    use super::*;
+
+    fn table(length: u64) -> SnapshotFile {
+        SnapshotFile { name: "1234567890.blob".to_owned(), length, hash: vec![1; 32].into() }
+    }
+
+    #[test]
+    fn offers_are_bounded_and_leave_nothing_out() {
+        let mut files = vec![table(limits::OFFERED_BYTES_MAX / 2); 3];
+        files.extend(vec![table(1); limits::OFFERED_FILES_MAX]);
+        let counts: Vec<usize> = offers(&mut files).iter().map(|offer| offer.len()).collect();
+        assert_eq!(counts, [2, limits::OFFERED_FILES_MAX, 1]);
+    }
+
+    #[test]
+    fn the_longest_list_of_files_fits_into_a_message() {
+        let header = SnapshotPart { files: vec![table(1 << 30)], ..SnapshotPart::default() };
+        assert!(header.encoded_len() * limits::SNAPSHOT_FILES_MAX < limits::MESSAGE_BYTES_MAX);
     }
 }

@@ -15,6 +15,7 @@ use super::Replica;
 use super::batcher::{Packer, Stamps, batcher};
 use super::brief_apply::BriefApply;
 use super::config::config;
+use super::kept_tables::KeptTables;
 use super::replica_state::ReplicaState;
 use super::spare_progress::SpareProgress;
 use super::state_machine::{LatestSnapshot, StateMachine};
@@ -84,6 +85,7 @@ pub(crate) async fn start_replica(
         log,
         latest,
         catch_ups,
+        kept_tables: Arc::new(KeptTables::new(folder)),
         batcher,
         read_ids,
         announced_commit,
@@ -101,8 +103,6 @@ pub(crate) async fn start_replica(
         tasks: Mutex::new(JoinSet::new()),
     });
     spawn_tasks(context, &replica, packer, fetcher);
-    replica.latest.run();
-    replica.raft.run();
     replica.elect_alone().await;
     tracing::info!(%group, %id, "started a replica");
     Ok(replica)
@@ -122,6 +122,8 @@ fn spawn_tasks(
     tasks.spawn(comparison::run(Arc::clone(context), Arc::clone(replica)));
     tasks.spawn(compaction::run(Arc::clone(context), Arc::clone(replica)));
     tasks.spawn(upkeep::run(Arc::clone(context), Arc::clone(replica)));
+    replica.latest.run();
+    replica.raft.run();
 }
 
 /// Publishes changes of leadership, and reports failures of Raft. A panic stops the process.

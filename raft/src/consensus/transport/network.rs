@@ -257,7 +257,9 @@ impl RaftNetworkV2<TypeConfig> for MemberClient {
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
         let client = self.client()?;
         let index = snapshot.meta.last_log_id.map_or(0, |id| id.index);
-        let sending = Box::pin(snapshot_sender::send(client, self.envelope(), vote, snapshot));
+        let hashes = Arc::clone(&self.catch_ups.hashes);
+        let sending =
+            Box::pin(snapshot_sender::send(client, self.envelope(), vote, snapshot, hashes));
         let sent = tokio::select! {
             closed = cancel => return Err(closed.into()),
             sent = self.catch_ups.track(self.to.0, index, sending) => sent,

@@ -175,6 +175,10 @@ impl RaftCalls for RaftService {
         let first =
             first.ok_or_else(|| Status::invalid_argument("the snapshot has no parts"))??;
         let replica = member_call(&self.context, identity, first.envelope.as_ref()).await?;
+        if !first.offered.is_empty() {
+            let hashes = snapshot_receiver::answer_offer(&replica, first.offered).await?;
+            return Ok(Response::new(SnapshotReply { hashes, ..SnapshotReply::default() }));
+        }
         let vote = decode_vote(&first.vote).map_err(malformed)?;
         let meta = decode_snapshot_meta(&first.meta).map_err(malformed)?;
         contradiction::check_committed(&replica, meta.last_log_id).await?;
@@ -187,17 +191,12 @@ impl RaftCalls for RaftService {
             .then(|| FlagGuard::take(&self.context.is_receiving).ok_or_else(busy))
             .transpose()?;
         let stores = Arc::clone(&self.context.options.stores);
-        let snapshot = snapshot_receiver::receive(
-            replica.state.new_incoming(),
-            stores,
-            first.files,
-            meta.clone(),
-            parts,
-        )
-        .await?;
+        let snapshot =
+            snapshot_receiver::receive_for(&replica, stores, first.files, meta.clone(), parts)
+                .await?;
         let installed = replica.raft.install_full_snapshot(vote, Snapshot { meta, snapshot }).await;
         let response = installed.map_err(|fatal: Fatal<TypeConfig>| stopped(fatal))?;
-        Ok(Response::new(SnapshotReply { vote: encode_vote(&response.vote) }))
+        Ok(Response::new(SnapshotReply { vote: encode_vote(&response.vote), hashes: Vec::new() }))
     }
 }
 
