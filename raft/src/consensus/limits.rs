@@ -379,8 +379,8 @@ pub const DUE_ROWS_COUNTED_MAX: usize = 10_000;
 pub const META_PRUNE_STEPS_MAX: usize = 500;
 /// The maximum number of consecutive steps of one kind, before other sweeps get a turn.
 pub const PRUNING_STEPS_MAX: usize = 100;
-/// The time after which a sweep starts no further step of one kind.
-pub const SWEEP_TIME_MAX: Duration = Duration::from_secs(2);
+/// The time after which a sweep starts no further step of one kind. A busy group rests for half.
+pub const SWEEP_TIME_MAX: Duration = Duration::from_secs(4);
 /// The time in each round of upkeep during which a leader carries out lifecycle rules.
 pub(crate) const EXPIRY_TURN: Duration = Duration::from_millis(100);
 /// The number of expiries that a leader proposes at once.

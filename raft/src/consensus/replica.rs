@@ -75,6 +75,8 @@ pub(crate) struct Replica {
     pub(crate) catch_ups: Arc<CatchUps>,
     pub(crate) kept_tables: Arc<KeptTables>,
     pub(crate) batcher: Batcher,
+    /// The number of commands and reads that have had to wait for the state machine.
+    pub(crate) waits: AtomicU64,
     pub(crate) read_ids: ReadIds,
     pub(crate) commit_notices: CommitNotices,
     /// The highest commit index that this replica has sent to another.

@@ -1,8 +1,7 @@
 //! Keeps a datasource's note index in step with the indexable namespaces, and backfills existing
 //! notes.
 //!
-//! The group records what it indexes, so this module keeps no state. If a leader does not finish a
-//! scan, the next leader restarts it.
+//! The group records what it indexes. If a leader does not finish a scan, the next one restarts it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,7 +12,7 @@ use skep_metadata::store::{Direction, ReadState, StateError};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{IndexNotes, TreeCommand, command, tree_command};
 
-use super::sweep_step::propose;
+use super::sweep_step::{propose, turns};
 use crate::consensus::context::Context;
 use crate::consensus::limits;
 use crate::consensus::replica::Replica;
@@ -28,12 +27,13 @@ pub(super) fn inspect(state: &dyn ReadState) -> Result<IndexedNamespaces, StateE
     rows.map(|row| row.map(|(key, record)| (key.namespace.0, record.complete))).collect()
 }
 
-/// Scans all notes if the index does not match the indexable namespaces.
+/// Continues the scan of all notes at `step` if the index does not match the indexable namespaces.
 pub(super) async fn run(
     context: &Arc<Context>,
     replica: &Replica,
     view: &SystemView,
     current: &IndexedNamespaces,
+    step: &mut IndexNotes,
 ) {
     let wanted = match wanted(view) {
         Ok(wanted) => wanted,
@@ -46,21 +46,23 @@ pub(super) async fn run(
         }
     };
     if !is_due(&wanted, current) {
+        *step = IndexNotes::default();
         return;
     }
-    let mut step = IndexNotes {
-        namespaces: wanted.into_iter().collect(),
-        limit: limits::PRUNED_ROWS_MAX,
-        ..IndexNotes::default()
-    };
-    loop {
-        let what = tree_command::What::IndexNotes(step.clone());
-        match propose(context, replica, command::What::Tree(TreeCommand { what: Some(what) })).await
-        {
-            Some(done) if !done.cursor.is_empty() => {
-                (step.after, step.begun) = (done.cursor, done.number);
-            }
-            Some(_) | None => return,
+    if step.after.is_empty() || !step.namespaces.iter().eq(&wanted) {
+        *step = IndexNotes {
+            namespaces: wanted.into_iter().collect(),
+            limit: limits::PRUNED_ROWS_MAX,
+            ..IndexNotes::default()
+        };
+    }
+    for () in turns(limits::PRUNING_STEPS_MAX) {
+        let tree = TreeCommand { what: Some(tree_command::What::IndexNotes(step.clone())) };
+        let Some(done) = propose(context, replica, command::What::Tree(tree)).await else { return };
+        step.after = done.cursor;
+        step.begun = done.number;
+        if step.after.is_empty() {
+            return;
         }
     }
 }

@@ -19,8 +19,8 @@ use skep_metadata::store::{Direction, ReadState, StateError};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     CopyFreeze, DatasourceLimits, DatasourceRecord, Done, EmptyBins, ExpireLocks, FlagBins,
-    PruneHistory, PruneVersions, QueuePruning, ReapEntries, SetAllowance, SetDatasourceQuota,
-    TreeCommand, command, tree_command,
+    IndexNotes, PruneHistory, PruneVersions, QueuePruning, ReapEntries, SetAllowance,
+    SetDatasourceQuota, TreeCommand, command, tree_command,
 };
 use skep_placement::ids::DatasourceId;
 
@@ -30,12 +30,22 @@ use crate::consensus::context::Context;
 use crate::consensus::limits;
 use crate::consensus::replica::Replica;
 
-/// Runs the pruning steps that are due. `bins_after` is the cursor of [`empty_bins`].
+/// The points at which the walks over a datasource continue in the next sweep. Another leader
+/// starts an unfinished walk again.
+#[derive(Default)]
+pub(super) struct WalkCursors {
+    emptied_bins: Bytes,
+    flagged_bins: Bytes,
+    queued_files: QueuePruning,
+    indexed_notes: IndexNotes,
+}
+
+/// Runs the pruning steps that are due.
 pub(super) async fn run(
     context: &Arc<Context>,
     replica: &Replica,
     datasource: DatasourceId,
-    bins_after: &mut Bytes,
+    cursors: &mut WalkCursors,
 ) {
     // A stale view could have settings that keep less than those in force.
     let deadline = tokio::time::Instant::now() + limits::DEFAULT_DEADLINE;
@@ -60,16 +70,16 @@ pub(super) async fn run(
     let Ok(Ok(due)) = due else { return };
     sync_quotas(context, replica, &record, due.limits).await;
     if !due.limits.are_bins_flagged && view.level().is_ok_and(|level| level >= Level::TWO) {
-        flag_bins(context, replica).await;
+        flag_bins(context, replica, &mut cursors.flagged_bins).await;
     }
     sync_freeze(context, replica, &view, &record, due.limits).await;
-    note_index::run(context, replica, &view, &due.indexed).await;
-    if record.policy_changed_at > due.limits.policy_changed_at {
-        queue_all(context, replica, record.policy_changed_at).await;
-    }
+    note_index::run(context, replica, &view, &due.indexed, &mut cursors.indexed_notes).await;
+    let has_new_policy = record.policy_changed_at > due.limits.policy_changed_at;
+    let is_queued = !has_new_policy
+        || queue_all(context, replica, record.policy_changed_at, &mut cursors.queued_files).await;
     let limit = limits::PRUNED_ROWS_MAX;
     if due.recycled.is_some_and(|since| bins_are_due(&record, since, &due.ages)) {
-        empty_bins(context, replica, &record, bins_after).await;
+        empty_bins(context, replica, &record, &mut cursors.emptied_bins).await;
     }
     if due.locks {
         steps(context, replica, || tree_command::What::ExpireLocks(ExpireLocks { limit })).await;
@@ -87,17 +97,17 @@ pub(super) async fn run(
         })
         .await;
     }
+    // A file that the walk has not reached may be in the middle of a pass under the old policy.
+    if !is_queued {
+        return;
+    }
     if due.reaps || forgets {
         policy_steps(context, replica, &record, || {
             tree_command::What::ReapEntries(ReapEntries { policy: Some(policy.clone()), limit })
         })
         .await;
     }
-    if due.versions
-        || due.reaps
-        || forgets
-        || record.policy_changed_at > due.limits.policy_changed_at
-    {
+    if due.versions || due.reaps || forgets || has_new_policy {
         let has_short_steps = context.directory().level >= Level::THREE;
         let files_max = if has_short_steps { limits::PRUNED_FILES_MAX } else { 0 };
         let step = PruneVersions { policy: Some(policy), limit, files_max };
@@ -203,28 +213,24 @@ async fn sync_freeze(
     }
 }
 
-/// Queues every file for pruning after a policy change. If the leader changes before the scan is
-/// finished, the new leader starts it again.
-async fn queue_all(context: &Arc<Context>, replica: &Replica, changed_at: u64) {
-    let mut after = Bytes::new();
-    loop {
-        let queue = QueuePruning { after, limit: limits::PRUNED_ROWS_MAX, changed_at };
-        match change(context, replica, tree_command::What::QueuePruning(queue)).await {
-            Some(done) if !done.cursor.is_empty() => after = done.cursor,
-            Some(_) | None => return,
-        }
+/// Queues further files for pruning after a policy change. Returns true once all are queued.
+async fn queue_all(
+    context: &Arc<Context>,
+    replica: &Replica,
+    changed_at: u64,
+    next: &mut QueuePruning,
+) -> bool {
+    if next.changed_at != changed_at {
+        *next = QueuePruning { after: Bytes::new(), limit: limits::PRUNED_ROWS_MAX, changed_at };
     }
+    let limit = next.limit;
+    let step = |after| tree_command::What::QueuePruning(QueuePruning { after, limit, changed_at });
+    walk(context, replica, &mut next.after, step).await
 }
 
-/// Flags the recycle bins of level 1. A new leader starts an unfinished scan again.
-async fn flag_bins(context: &Arc<Context>, replica: &Replica) {
-    let mut after = Bytes::new();
-    loop {
-        match change(context, replica, tree_command::What::FlagBins(FlagBins { after })).await {
-            Some(done) if !done.cursor.is_empty() => after = done.cursor,
-            Some(_) | None => return,
-        }
-    }
+/// Flags further recycle bins of level 1.
+async fn flag_bins(context: &Arc<Context>, replica: &Replica, after: &mut Bytes) {
+    walk(context, replica, after, |after| tree_command::What::FlagBins(FlagBins { after })).await;
 }
 
 /// Sweeps all recycle bins, oldest item first. It continues where the last sweep stopped, so that
@@ -235,20 +241,32 @@ async fn empty_bins(
     record: &DatasourceRecord,
     after: &mut Bytes,
 ) {
-    for () in turns(limits::PRUNING_STEPS_MAX) {
-        let empty = EmptyBins {
+    let step = |after| {
+        tree_command::What::EmptyBins(EmptyBins {
             seconds: record.recycle_seconds,
             bytes: record.recycle_bytes,
             limit: limits::PRUNED_ROWS_MAX,
-            after: after.clone(),
-        };
-        let step = tree_command::What::EmptyBins(empty);
-        let Some(done) = change(context, replica, step).await else { return };
+            after,
+        })
+    };
+    walk(context, replica, after, step).await;
+}
+
+/// Continues a walk for one turn, and moves its cursor. Returns true if it has reached the end.
+async fn walk(
+    context: &Arc<Context>,
+    replica: &Replica,
+    after: &mut Bytes,
+    step: impl Fn(Bytes) -> tree_command::What,
+) -> bool {
+    for () in turns(limits::PRUNING_STEPS_MAX) {
+        let Some(done) = change(context, replica, step(after.clone())).await else { break };
         *after = done.cursor;
         if after.is_empty() {
-            return;
+            return true;
         }
     }
+    false
 }
 
 /// Repeats a step until it is finished or the step limit is reached.

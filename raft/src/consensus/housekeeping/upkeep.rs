@@ -95,8 +95,7 @@ struct Sweeps {
     pruning: Instant,
     collecting: Instant,
     expiring: Expiring,
-    /// The point at which the sweep of the recycle bins continues.
-    bins_after: bytes::Bytes,
+    cursors: pruning::WalkCursors,
     /// The number of rows that were still due after the last pruning sweep, for the worker's
     /// report.
     queue: QueuePart,
@@ -112,7 +111,7 @@ impl Sweeps {
             sessions: now + context.options.session_sweep_interval,
             uploads: now + context.options.upload_sweep_interval,
             pruning: now + context.options.prune_sweep_interval,
-            bins_after: bytes::Bytes::new(),
+            cursors: pruning::WalkCursors::default(),
             expiring: Expiring::default(),
             queue: context.workers.get(WorkerName::Pruning).queue_part(0),
             collecting: now + collecting::interval(context.options.collect_after),
@@ -145,7 +144,7 @@ impl Sweeps {
             && let GroupKind::Datasource(datasource) = replica.kind
         {
             self.pruning = now + context.options.prune_sweep_interval;
-            pruning::run(context, replica, datasource, &mut self.bins_after).await;
+            pruning::run(context, replica, datasource, &mut self.cursors).await;
             self.queue.set(due_rows::count(context, replica).await);
             self.expiring.plan(context, replica).await;
         }

@@ -87,6 +87,7 @@ pub(crate) async fn start_replica(
         catch_ups,
         kept_tables: Arc::new(KeptTables::new(folder)),
         batcher,
+        waits: 0.into(),
         read_ids,
         announced_commit,
         commit_notices: CommitNotices::default(),

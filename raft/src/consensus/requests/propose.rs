@@ -311,6 +311,7 @@ impl Context {
         let room = replica.quorum_room_bytes.load(std::sync::atomic::Ordering::Relaxed);
         let command = proposal.command.as_ref().filter(|command| self.space.admits(command, room));
         let disk_room = self.space.set_room_aside(command.ok_or(NoOutcome::NoSpace)?, room);
+        replica.waits.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
         replica.batcher.propose(proposal, disk_room.ok_or(NoOutcome::Busy)?).await
     }
 

@@ -5,6 +5,7 @@
 //! and never falls back to stale data.
 
 use std::borrow::Cow;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 
 use skep_heap::ThreadGrowth;
@@ -289,6 +290,7 @@ async fn wait_for_index(
     index: u64,
     deadline: Instant,
 ) -> Result<(), QueryError> {
+    replica.waits.fetch_add(1, Ordering::Relaxed);
     let mut applied = replica.state.applied();
     match tokio::time::timeout_at(deadline, applied.wait_for(|applied| *applied >= index)).await {
         Ok(Ok(_)) => Ok(()),
