@@ -61,6 +61,8 @@ pub(crate) struct Context {
     pub(crate) is_rejoining: AtomicBool,
     /// Set while the snapshot of a datasource is being received.
     pub(crate) is_receiving: AtomicBool,
+    /// Set once the node has begun to hand its groups over, in order to stop.
+    pub(crate) is_draining: AtomicBool,
     /// Held by the task that is starting, stopping or removing replicas. Requests never take it.
     pub(crate) lifecycle: tokio::sync::Mutex<()>,
     /// Wakes the task that starts replicas, after a damaged one was stopped.
@@ -138,6 +140,7 @@ impl Context {
             warnings: Warnings::default(),
             is_rejoining: AtomicBool::new(raft_id_floor.is_some()),
             is_receiving: AtomicBool::new(false),
+            is_draining: AtomicBool::new(false),
             lifecycle: tokio::sync::Mutex::default(),
             replicas_changed: tokio::sync::Notify::new(),
             sessions: Sessions::default(),

@@ -311,6 +311,9 @@ pub const VOTERS_MAX: usize = 7;
 /// The time that a leader waits for its successor to take over.
 pub const HAND_OVER_DEADLINE: Duration = Duration::from_secs(5);
 
+/// The syncs that a hand-over can need: two for the successor's log, and two for the votes.
+pub(crate) const HAND_OVER_SYNCS: u32 = 4;
+
 /// The maximum number of queued recovery orders for the system replica.
 pub const ORDERS_MAX: usize = 4;
 

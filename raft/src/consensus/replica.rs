@@ -95,6 +95,8 @@ pub(crate) struct Replica {
     pub(crate) changing: AtomicBool,
     /// Set once the replica has caught up for the first time.
     ready: AtomicBool,
+    /// The time at which this replica last heard of a transfer of leadership.
+    transfer_at: Mutex<Option<Instant>>,
     /// The last term in which this replica led, and when that leadership started.
     led: Mutex<Option<(u64, Instant)>>,
     tasks: Mutex<JoinSet<()>>,
@@ -182,10 +184,25 @@ impl Replica {
         members.voter_ids().filter_map(|voter| Some(members.get_node(&voter)?.node())).collect()
     }
 
-    /// Returns true while slow disks may still finish the election in which this replica voted.
+    /// Returns true while slow disks may still finish a transfer, or an election with this vote.
     pub(crate) fn awaits_election(&self) -> bool {
         let their_sync = self.fitness.view().quorum_sync(&self.voter_nodes());
         self.log.synced_vote.awaits_result(their_sync, std::time::Instant::now())
+            || self.awaits_transfer()
+    }
+
+    /// Records that the leader has asked a voter to take over.
+    pub(crate) fn note_transfer(&self) {
+        *self.transfer_at.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+    }
+
+    /// Returns true while a successor may still be syncing its log and its vote. openraft gives it
+    /// only one election timeout, however slow the disks are.
+    pub(crate) fn awaits_transfer(&self) -> bool {
+        let sync = self.fitness.view().quorum_sync(&self.voter_nodes());
+        let patience = sync.saturating_mul(limits::HAND_OVER_SYNCS).min(limits::HAND_OVER_DEADLINE);
+        let began = *self.transfer_at.lock().unwrap_or_else(PoisonError::into_inner);
+        began.is_some_and(|at| at.elapsed() < patience)
     }
 
     /// Sets whether this replica may stand for election. It votes in any case.

@@ -1,5 +1,6 @@
 //! Starts and stops the replicas and tasks of a node.
 
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 
 use futures_util::future::BoxFuture;
@@ -86,7 +87,9 @@ impl Metadata {
     }
 
     /// Transfers the leadership of each group that this node leads to an up-to-date member, if any.
+    /// From then on, the node starts no election in a group that has other voters.
     pub async fn drain(&self) {
+        self.context.is_draining.store(true, Ordering::Release);
         let mut transfers = Vec::new();
         for replica in self.context.replicas() {
             transfers.extend(replica.leads().then_some(async move {

@@ -3,6 +3,8 @@
 //! Invariant: **a replica's choice of term and candidate is durable before it is announced.** Only
 //! the news that this candidate has won may be written later. A crash that loses it leaves a vote
 //! that refuses the same rivals, and no entry of the winner, because the log writes in order.
+//! openraft reads that news after a restart only for leases and to restore a leader. Skep's reads
+//! use no lease, and it restores no leader.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};

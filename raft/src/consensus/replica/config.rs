@@ -25,6 +25,8 @@ pub(crate) fn config(
         heartbeat_interval: milliseconds(options.heartbeat * 2).min(election_timeout_min - 1),
         election_timeout_min,
         election_timeout_max,
+        // The fitness monitor allows campaigns, once the node can send a leader's heartbeats.
+        enable_elect: false,
         enable_pre_vote: Some(true),
         // A follower whose disks were all put back gets its entries again, and `reversion.rs`
         // reports it. Refusing to send them would protect nothing: any later leader does so.
@@ -108,6 +110,7 @@ mod tests {
             (Some(true), Some(true)),
             "elections"
         );
+        assert!(!config.enable_elect, "an opened replica does not campaign");
         assert_eq!(config.snapshot_policy, SnapshotPolicy::Never, "snapshots");
     }
 }

@@ -100,6 +100,7 @@ pub(crate) async fn start_replica(
         receiving: AtomicBool::new(false),
         changing: AtomicBool::new(false),
         ready: AtomicBool::new(false),
+        transfer_at: Mutex::new(None),
         led: Mutex::new(None),
         tasks: Mutex::new(JoinSet::new()),
     });

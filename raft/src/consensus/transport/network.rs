@@ -276,6 +276,7 @@ impl RaftNetworkV2<TypeConfig> for MemberClient {
         let mut client = self.client()?;
         let mut request = codec::transfer_request(&rpc, self.envelope());
         if let Some(replica) = self.context.replica(self.group) {
+            replica.note_transfer();
             request.set_reason(replica.timeline.hand_over_reason());
         }
         let reply = self

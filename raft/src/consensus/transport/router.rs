@@ -10,6 +10,7 @@ use std::sync::Arc;
 use futures_util::stream::BoxStream;
 use futures_util::{Stream, StreamExt};
 use openraft::errors::Fatal;
+use openraft::raft::TransferLeaderError;
 use skep_placement::ids::{GroupId, NodeId, RaftId};
 use tonic::{Request, Response, Status, Streaming};
 
@@ -158,8 +159,16 @@ impl RaftCalls for RaftService {
             let term = rpc.from_leader().leader_id.term;
             replica.timeline.asked_to_lead(term, request.get_ref().reason());
         }
-        let response = replica.raft.handle_transfer_leader(rpc).await.map_err(stopped)?;
-        Ok(Response::new(codec::transfer_reply(&response)))
+        replica.note_transfer();
+        loop {
+            // Each attempt waits one election timeout for the log.
+            let response =
+                replica.raft.handle_transfer_leader(rpc.clone()).await.map_err(stopped)?;
+            let is_syncing = matches!(response, Err(TransferLeaderError::LogNotFlushed { .. }));
+            if !(is_syncing && replica.awaits_transfer()) {
+                return Ok(Response::new(codec::transfer_reply(&response)));
+            }
+        }
     }
 
     async fn install_snapshot(

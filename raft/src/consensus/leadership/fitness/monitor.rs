@@ -1,6 +1,7 @@
 //! Acts on this node's fitness: it hands its groups over, and stays out of their elections.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use skep_placement::ids::NodeId;
@@ -49,7 +50,8 @@ impl Monitor {
         for replica in context.replicas() {
             let voters = replica.voter_nodes();
             let reason = view.reason_to_stand_back(&voters);
-            replica.allow_campaigns(reason.is_none());
+            let is_leaving = context.is_draining.load(Ordering::Acquire) && voters.len() > 1;
+            replica.allow_campaigns(reason.is_none() && !is_leaving);
             let shortcoming = match reason {
                 Some(ElectionReason::SlowDisk) => Shortcoming::SlowDisk,
                 Some(_) => Shortcoming::Unreachable,
