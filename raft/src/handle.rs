@@ -194,7 +194,7 @@ impl Metadata {
             )));
         }
         out_of_line::boxed(|| wait_until_fresh(&replica, deadline)).await?;
-        Ok(replica.watched_state())
+        Ok(replica.alarm.watch(replica.state.store().snapshot_for_walk()))
     }
 
     /// Returns the cluster's level as this node knows it. The real level may already be higher.

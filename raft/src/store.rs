@@ -23,6 +23,11 @@ pub trait ReplicaStore: Send + Sync {
     /// Returns an immutable snapshot that stays readable for as long as it is held.
     fn snapshot(&self) -> Box<dyn ReadState>;
 
+    /// Like [`Self::snapshot`], for reading many rows once. Its scans push nothing out of a cache.
+    fn snapshot_for_walk(&self) -> Box<dyn ReadState> {
+        self.snapshot()
+    }
+
     /// Applies all changes atomically.
     ///
     /// # Errors

@@ -236,6 +236,13 @@ impl RocksStore {
         Ok(Self { db: Arc::new(db) })
     }
 
+    /// Returns a snapshot whose scans add nothing to the caches.
+    pub(crate) fn snapshot_for_walk(&self) -> Box<dyn ReadState> {
+        let mut snapshot = OwnedSnapshot::of(Arc::clone(&self.db));
+        snapshot.caches_scans = false;
+        Box::new(snapshot)
+    }
+
     /// Commits changes, or fails with [`StateError::NotInMemory`] while writes are stalled.
     pub(crate) fn commit_at_once(&self, changes: &Changes) -> Result<(), StateError> {
         let mut options = WriteOptions::default();

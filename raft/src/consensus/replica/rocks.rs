@@ -43,6 +43,10 @@ impl ReplicaStore for RocksReplica {
         self.0.snapshot()
     }
 
+    fn snapshot_for_walk(&self) -> Box<dyn ReadState> {
+        self.0.snapshot_for_walk()
+    }
+
     fn commit(&self, changes: Changes) -> Result<(), StateError> {
         self.0.commit(changes)
     }

@@ -188,8 +188,12 @@ impl Context {
     ) -> Result<Answer, QueryError> {
         fair_share::pause_within(Some(deadline)).await;
         let little = is_cheap_query(&query);
-        let state: Arc<dyn ReadState> =
-            if little { replica.state.shared() } else { Arc::from(replica.state.snapshot()) };
+        let state: Arc<dyn ReadState> = match query.what {
+            _ if little => replica.state.shared(),
+            // Workers page through all chunks with this query.
+            Some(What::Placed(_)) => Arc::from(replica.state.store().snapshot_for_walk()),
+            _ => Arc::from(replica.state.snapshot()),
+        };
         let kind = replica.kind;
         let at_once = if little {
             from_memory(state.as_ref(), kind, &query)

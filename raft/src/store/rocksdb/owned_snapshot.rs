@@ -22,6 +22,8 @@ pub(super) struct OwnedSnapshot {
     snapshot: Snapshot<'static>,
     db: Arc<DB>,
     gaps: PerFamily<Gaps>,
+    /// If false, the blocks that scans read are not cached.
+    pub(super) caches_scans: bool,
 }
 
 impl OwnedSnapshot {
@@ -33,7 +35,7 @@ impl OwnedSnapshot {
         // snapshot first. The extended lifetime never leaves this module: `Snapshot` is covariant
         // in it, and the accessor below shortens it to that of `&self`.
         let snapshot = unsafe { mem::transmute::<Snapshot<'_>, Snapshot<'static>>(snapshot) };
-        Self { snapshot, db, gaps: PerFamily::default() }
+        Self { snapshot, db, gaps: PerFamily::default(), caches_scans: true }
     }
 
     pub(super) fn gaps(&self, family: Family) -> &Gaps {

@@ -177,6 +177,7 @@ fn cursor<'a>(
     }
     let mut options = ReadOptions::default();
     options.set_read_tier(tier);
+    options.fill_cache(state.caches_scans);
     options.set_total_order_seek(seek == Seek::Ordered);
     options.set_prefix_same_as_start(seek == Seek::ByPrefix);
     options.set_iterate_lower_bound(lower);
