@@ -23,7 +23,7 @@
 //! - A command that may have been proposed is never reported as not applied.
 
 pub(crate) mod context;
-mod housekeeping;
+pub(crate) mod housekeeping;
 pub(crate) mod integrity;
 pub(crate) mod leadership;
 pub mod limits;

@@ -55,6 +55,22 @@ pub trait ReplicaStore: Send + Sync {
     /// Starts to write buffered changes out, if other stores need the memory.
     fn release_memory(&self) {}
 
+    /// Merges one run of small files, and returns false if there is none. Calls must not overlap.
+    ///
+    /// # Errors
+    /// The files stay as they are, and the store stays usable.
+    fn merge_small_files(&self) -> Result<bool, StateError> {
+        Ok(false)
+    }
+
+    /// Lets the store keep about this number of files open, if that exceeds its own minimum.
+    ///
+    /// # Errors
+    /// The old number may still apply.
+    fn allow_open_files(&self, _count: u64) -> Result<(), StateError> {
+        Ok(())
+    }
+
     /// Estimates the bytes that a copy of the state takes on disk.
     fn size_bytes(&self) -> u64 {
         0

@@ -8,5 +8,6 @@ mod due_rows;
 pub(crate) mod expiring;
 mod note_index;
 mod pruning;
+pub(crate) mod store_files;
 mod sweep_step;
 pub(crate) mod upkeep;

@@ -10,6 +10,7 @@ use skep_placement::ids::GroupId;
 use super::Metadata;
 use crate::consensus::Leadership;
 use crate::consensus::context::Context;
+use crate::consensus::housekeeping::store_files;
 use crate::consensus::integrity::log_opening::{open_or_abandon_log, unusable};
 use crate::consensus::integrity::{
     device_marks, diverged, rebuild, rejoin, rollback, spare_keeper,
@@ -77,6 +78,7 @@ impl Metadata {
         tasks.spawn(out_of_line::boxed(|| rejoin::run(Arc::clone(&self.context))));
         tasks.spawn(out_of_line::boxed(|| device_marks::run(Arc::clone(&self.context))));
         tasks.spawn(out_of_line::boxed(|| spare_keeper::run(Arc::clone(&self.context))));
+        tasks.spawn(out_of_line::boxed(|| store_files::run(Arc::clone(&self.context))));
         tasks.spawn(out_of_line::boxed(|| diverged::run(Arc::clone(&self.context))));
         tasks.spawn(out_of_line::boxed(|| growth::run(Arc::clone(&self.context))));
         tasks.spawn(out_of_line::boxed(|| full_leader::run(Arc::clone(&self.context))));

@@ -11,11 +11,13 @@ mod footprint;
 mod gaps;
 mod owned_snapshot;
 mod read;
+mod small_tables;
 
 use std::borrow::Cow;
 use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 
 use bytes::Bytes;
 use rocksdb::checkpoint::Checkpoint;
@@ -61,6 +63,10 @@ const TOMBSTONE_RUN: usize = 1 << 16;
 /// The largest size of the level into which flushed tables are merged. Ids are random, so each such
 /// merge rewrites most of that level, and it adds only a few MiB.
 const BASE_LEVEL_BYTES: u64 = 32 << 20;
+/// The number of files that every store may keep open.
+const OPEN_FILES_MIN: u16 = 512;
+/// The oldest part of the blob files, whose contents a compaction moves into new ones.
+const BLOB_AGE_CUTOFF: f64 = 0.25;
 /// The size of the caches that each opened checkpoint has to itself.
 const CHECKPOINT_CACHE_BYTES: usize = 8 << 20;
 
@@ -129,7 +135,7 @@ impl RocksShared {
         options.set_max_background_jobs(self.background_jobs);
         options.set_atomic_flush(true);
         options.set_paranoid_checks(true);
-        options.set_max_open_files(512);
+        options.set_max_open_files(OPEN_FILES_MIN.into());
         options.set_keep_log_file_num(4);
         options.set_max_log_file_size(1 << 20);
         options.set_bytes_per_sync(1 << 20);
@@ -181,6 +187,7 @@ impl RocksShared {
             options.set_blob_file_size(64 << 20);
             options.set_blob_compression_type(DBCompressionType::Lz4);
             options.set_enable_blob_gc(true);
+            options.set_blob_gc_age_cutoff(BLOB_AGE_CUTOFF);
         }
         Ok(options)
     }
@@ -197,6 +204,7 @@ impl RocksShared {
 #[derive(Clone)]
 pub struct RocksStore {
     db: Arc<DB>,
+    open_files_max: Arc<AtomicU64>,
 }
 
 impl fmt::Debug for RocksStore {
@@ -214,7 +222,7 @@ impl RocksStore {
     pub fn open(dir: &Path, shared: &RocksShared) -> Result<Self, StateError> {
         let db = DB::open_cf_descriptors(&shared.database_options()?, dir, shared.descriptors()?)
             .map_err(failed)?;
-        Ok(Self { db: Arc::new(db) })
+        Ok(Self::of(db))
     }
 
     /// Opens a checkpoint read-only.
@@ -233,7 +241,11 @@ impl RocksStore {
             false,
         )
         .map_err(failed)?;
-        Ok(Self { db: Arc::new(db) })
+        Ok(Self::of(db))
+    }
+
+    fn of(db: DB) -> Self {
+        Self { db: Arc::new(db), open_files_max: Arc::new(AtomicU64::new(OPEN_FILES_MIN.into())) }
     }
 
     /// Returns a snapshot whose scans add nothing to the caches.

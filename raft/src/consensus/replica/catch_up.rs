@@ -77,6 +77,11 @@ impl CatchUps {
         followers.values().map(|follower| follower.index).min()
     }
 
+    /// Returns true if no follower is catching up.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.lock().is_empty()
+    }
+
     /// Ends the appends of entries up to `index`. openraft purges nothing that it is sending, so a
     /// slow or hung follower would otherwise fill the leader's log.
     pub(crate) fn withdraw(&self, index: u64) {
