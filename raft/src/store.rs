@@ -6,7 +6,8 @@
 #[cfg(feature = "rocksdb")]
 pub mod rocksdb;
 
-use std::path::Path;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use skep_cipher::DiskKey;
@@ -90,6 +91,21 @@ pub trait StoreFactory: Send + Sync {
     /// # Errors
     /// The folder holds no state, or a damaged one.
     fn peek(&self, folder: &Path) -> Result<Box<dyn ReadState>, StateError>;
+
+    /// Verifies the checksums in some `files` of the checkpoint in `folder`, unless it is told to
+    /// stop. It may write to the empty folder `scratch`, which is on the same file system.
+    ///
+    /// # Errors
+    /// The files are not known to be intact. Reading all rows decides that.
+    fn verify_files(
+        &self,
+        _folder: &Path,
+        _files: &BTreeSet<PathBuf>,
+        _scratch: &Path,
+        _is_stopping: &dyn Fn() -> bool,
+    ) -> Result<(), StateError> {
+        Err(StateError::Storage { detail: "this store cannot read single files".to_owned() })
+    }
 
     /// Returns the key that encrypts the stores. The node's log is then encrypted with it too.
     fn disk_key(&self) -> Option<DiskKey> {

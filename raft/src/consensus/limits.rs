@@ -430,6 +430,8 @@ pub(crate) const SPARE_PAUSE_MIN: Duration = Duration::from_secs(10);
 pub(crate) const SPARE_PAUSE_FACTOR: u32 = 20;
 /// The size up to which a spare copy is renewed after every snapshot.
 pub const SPARE_SMALL_BYTES: u64 = 64 * 1024 * 1024;
+/// The size up to which all files of a renewed spare copy are read.
+pub(crate) const SPARE_READ_WHOLE_BYTES: u64 = 2 * 1024 * 1024;
 /// The interval at which a node looks for diverged states that were set aside.
 pub const SET_ASIDE_INTERVAL: Duration = Duration::from_secs(2);
 /// The time for which the status shows a fault that has been repaired.

@@ -7,6 +7,7 @@
 //! together with that entry's log id.
 
 mod caches;
+mod file_check;
 mod footprint;
 mod gaps;
 mod owned_snapshot;

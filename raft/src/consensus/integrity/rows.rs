@@ -1,9 +1,10 @@
 //! Reads all rows of a state from its files, which also verifies the store's checksums.
 
-use std::io;
+use std::collections::BTreeSet;
 use std::ops::Bound;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::{fs, io};
 
 use bytes::Bytes;
 use skep_metadata::keys::KeyKind;
@@ -48,6 +49,24 @@ impl RowReader {
         let state = self.stores.peek(folder).map_err(io::Error::other)?;
         self.hash(state.as_ref())?;
         read_applied(state.as_ref())
+    }
+
+    /// Like [`Self::verify`], but tries to read only these files, because the others are verified.
+    pub(super) fn verify_files(
+        &self,
+        folder: &Path,
+        files: &BTreeSet<PathBuf>,
+    ) -> io::Result<SnapshotMeta> {
+        let scratch = folder.join("scratch");
+        fs::create_dir(&scratch)?;
+        let verified = self.stores.verify_files(folder, files, &scratch, &|| *self.stop.borrow());
+        fs::remove_dir_all(scratch)?;
+        fs::File::open(folder)?.sync_all()?;
+        if let Err(error) = verified {
+            tracing::info!(%error, "cannot verify the new files of a copy, so all are read");
+            return self.verify(folder);
+        }
+        read_applied(self.stores.peek(folder).map_err(io::Error::other)?.as_ref())
     }
 
     fn hash(&self, state: &dyn ReadState) -> io::Result<Bytes> {

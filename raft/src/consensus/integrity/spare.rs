@@ -1,7 +1,8 @@
 //! *Spares*: verified copies of a state on the node's devices. A group's only voter has no peer to
 //! rebuild from, so it uses a spare and the log that follows it. All functions block.
 //!
-//! Invariant: **a folder has a spare's name only after all its rows have been read back.**
+//! Invariant: **a folder has a spare's name only after all its rows have been read back.** Files
+//! that it shares with the previous spare were read for that one.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -10,6 +11,7 @@ use skep_placement::ids::{GroupId, RaftId};
 
 use super::rows::RowReader;
 use super::{remove_folder, state_files};
+use crate::consensus::limits;
 use crate::consensus::replica::snapshot::{BuiltSnapshot, SnapshotFolder};
 use crate::log::{GroupKey, GroupLog, LogPosition};
 use crate::options::{FREE_SPACE_FLOOR_BYTES_MAX, FREE_SPACE_FLOOR_PERCENT};
@@ -62,9 +64,17 @@ impl Spare {
         let unfinished = SnapshotFolder::new(device.join(UNFINISHED));
         remove_folder(unfinished.path())?;
         state_files::create_private_folder(device)?;
-        check_room(device, state_files::bytes_to_copy(checkpoint.folder.path(), base)?)?;
+        let new_bytes = state_files::bytes_to_copy(checkpoint.folder.path(), base)?;
+        check_room(device, new_bytes)?;
         state_files::copy(checkpoint.folder.path(), unfinished.path(), base)?;
-        spare.verify(unfinished.path(), reader)?;
+        // Single files are read twice, which pays only if most of a large state is old.
+        let is_mostly_old = state_files::bytes_to_copy(unfinished.path(), None)?
+            > 2 * new_bytes + limits::SPARE_READ_WHOLE_BYTES;
+        let base = base.filter(|_| is_mostly_old);
+        match base.map_or(Ok(None), |base| state_files::added(unfinished.path(), base))? {
+            Some(added) => spare.check_end(reader.verify_files(unfinished.path(), &added)?)?,
+            None => spare.verify(unfinished.path(), reader)?,
+        };
         remove_folder(&spare.folder)?;
         unfinished.move_to(&spare.folder)?;
         Ok(spare)
@@ -80,7 +90,10 @@ impl Spare {
 
     /// Reads all rows in `folder`, which holds this spare or a copy of it. Returns its position.
     pub(super) fn verify(&self, folder: &Path, reader: &RowReader) -> io::Result<SnapshotMeta> {
-        let meta = reader.verify(folder)?;
+        self.check_end(reader.verify(folder)?)
+    }
+
+    fn check_end(&self, meta: SnapshotMeta) -> io::Result<SnapshotMeta> {
         if meta.last_log_id.map(LogPosition::from) != Some(self.last) {
             return Err(io::Error::other("the copy ends at another entry than its name says"));
         }
@@ -99,3 +112,6 @@ pub(super) fn check_room(device: &Path, bytes: u64) -> io::Result<()> {
     }
     Ok(())
 }
+
+#[cfg(all(test, feature = "rocksdb"))]
+mod tests;

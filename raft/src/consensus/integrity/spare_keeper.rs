@@ -185,7 +185,7 @@ impl SpareKeeper {
         })
     }
 
-    /// Each new spare is read whole, so a large one is renewed only when the log needs the room.
+    /// A large state rewrites many tables, so its spare is renewed only when the log needs room.
     fn is_worth_renewing(&self, spare: &Spare) -> io::Result<bool> {
         let bytes = state_files::bytes_to_copy(&spare.folder, None)?;
         Ok(bytes <= limits::SPARE_SMALL_BYTES

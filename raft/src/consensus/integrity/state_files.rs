@@ -1,8 +1,9 @@
 //! Copies the files of a closed state or a checkpoint. All functions block.
 
+use std::collections::BTreeSet;
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Read, Write};
-use std::os::unix::fs::DirBuilderExt;
+use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
 use crate::consensus::replica::snapshot::sync_parent;
@@ -28,6 +29,22 @@ pub(crate) fn copy(from: &Path, to: &Path, base: Option<&Path>) -> io::Result<()
 pub(super) fn bytes_to_copy(from: &Path, base: Option<&Path>) -> io::Result<u64> {
     let new = children(from).into_iter().filter(|file| twin(file, base).is_none());
     new.map(|file| file.metadata().map(|found| found.len())).sum()
+}
+
+/// Returns the files that [`copy`] has written to `to`, or `None` if it has written one again that
+/// `base` has too.
+pub(super) fn added(to: &Path, base: &Path) -> io::Result<Option<BTreeSet<PathBuf>>> {
+    let mut added = BTreeSet::new();
+    for file in fs::read_dir(to)? {
+        let file = file?.path();
+        let old = base.join(file.file_name().unwrap_or_default());
+        if !is_table(&file) || !fs::exists(&old)? {
+            added.insert(file);
+        } else if old.metadata()?.ino() != file.metadata()?.ino() {
+            return Ok(None);
+        }
+    }
+    Ok(Some(added))
 }
 
 /// Lists a folder in order. A folder that cannot be read counts as empty.

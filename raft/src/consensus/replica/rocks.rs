@@ -1,6 +1,7 @@
 //! Replica stores in RocksDB, as used in production.
 
-use std::path::Path;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use skep_cipher::DiskKey;
@@ -29,6 +30,17 @@ impl StoreFactory for RocksStores {
 
     fn peek(&self, folder: &Path) -> Result<Box<dyn ReadState>, StateError> {
         Ok(RocksStore::open_read_only(folder, &self.shared)?.snapshot())
+    }
+
+    fn verify_files(
+        &self,
+        folder: &Path,
+        files: &BTreeSet<PathBuf>,
+        scratch: &Path,
+        is_stopping: &dyn Fn() -> bool,
+    ) -> Result<(), StateError> {
+        let checkpoint = RocksStore::open_read_only(folder, &self.shared)?;
+        checkpoint.verify_files(&self.shared, files, scratch, is_stopping)
     }
 
     fn disk_key(&self) -> Option<DiskKey> {
