@@ -39,6 +39,11 @@ mod space;
 mod spares;
 #[path = "consensus/status.rs"]
 mod status;
+#[cfg(feature = "rocksdb")]
+#[path = "consensus/store_files.rs"]
+mod store_files;
+#[path = "consensus/walks.rs"]
+mod walks;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,11 +1,16 @@
-//! Tests a follower whose snapshot is on its way while the writes go on.
+//! Tests followers that catch up while the writes go on.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use crate::harness::{Cluster, DATA, Settings, later, make_folder, until};
+use skep_placement::ids::NodeId;
+
+use crate::harness::{
+    Cluster, DATA, Node, Settings, has_folder, later, make_folder, put_inline, until,
+};
 
 const SNAPSHOT_COMMANDS: u64 = 50;
+const SEGMENT_BYTES: u64 = 64 * 1024;
 
 /// Writes until the first node has taken two more snapshots, and so has had its turn to purge.
 async fn write_two_snapshots(cluster: &Cluster) {
@@ -34,6 +39,85 @@ async fn one_snapshot_is_enough_however_long_it_takes() {
     write_two_snapshots(&cluster).await;
     drop(held);
     cluster.settle(2, 2).await;
-    assert_eq!(transfers.begun.load(Ordering::Relaxed), 1);
+    assert_eq!(transfers.begun.load(Ordering::Relaxed), 2, "one offer and one transfer");
+    cluster.close().await;
+}
+
+/// Waits until the third node has applied all that the first has.
+async fn wait_for_third(cluster: &Cluster) {
+    let applied = async |node| Some(cluster.node(node).replica(DATA).await?.applied_index);
+    let goal = applied(1).await;
+    until("the third node catches up", || async { applied(3).await >= goal }).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_returning_voter_needs_no_snapshot_while_the_log_has_room() {
+    let settings =
+        Settings { snapshot_commands: SNAPSHOT_COMMANDS, kept_entries: 0, ..Settings::default() };
+    let mut cluster = Cluster::grown(3, settings).await;
+    let absent = cluster.kill(NodeId(3)).await;
+    write_two_snapshots(&cluster).await;
+    cluster.restart(absent).await;
+    wait_for_third(&cluster).await;
+    assert_eq!(cluster.world.transfers.begun.load(Ordering::Relaxed), 0);
+    cluster.close().await;
+}
+
+/// Writes more than the log holds, but no faster than it is purged. Returns the next number.
+async fn outgrow_log(node: &Node, first: u128) -> u128 {
+    let end = first + u128::from(SEGMENT_BYTES * 8 / 4_000);
+    for number in first..end {
+        until("the log has room", || async { node.log_bytes() <= SEGMENT_BYTES * 7 }).await;
+        put_inline(node, number).await;
+    }
+    end
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_hung_follower_does_not_fill_the_log() {
+    let settings = Settings { log_segment_bytes: SEGMENT_BYTES, ..Settings::default() };
+    let cluster = Cluster::grown(3, settings).await;
+    let hung = &cluster.world.transfers.hung_node;
+    hung.store(3, Ordering::Relaxed);
+    futures_util::future::join_all((0..40).map(|number| put_inline(cluster.node(1), number))).await;
+    outgrow_log(cluster.node(1), 40).await;
+    hung.store(0, Ordering::Relaxed);
+    wait_for_third(&cluster).await;
+    assert!(has_folder(cluster.node(3), "f0", later()).await.unwrap());
+    cluster.close().await;
+}
+
+#[cfg(feature = "rocksdb")]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_second_snapshot_brings_only_new_and_damaged_tables() {
+    use std::fs::{self, File};
+    use std::os::unix::fs::{FileExt, MetadataExt};
+
+    let settings = Settings { log_segment_bytes: SEGMENT_BYTES, ..Settings::default() };
+    let mut cluster = Cluster::grown(2, settings).await;
+    let next = outgrow_log(cluster.node(1), 0).await;
+    let next = outgrow_log(cluster.node(1), next).await;
+    cluster.join().await;
+    cluster.settle(3, 3).await;
+    wait_for_third(&cluster).await;
+    let id = cluster.node(3).replica(DATA).await.unwrap().raft_id;
+    let absent = cluster.kill(NodeId(3)).await;
+    let replica = absent.folder().join(format!("groups/{DATA}-{id}"));
+    let state = || replica.join(fs::read_to_string(replica.join("CURRENT")).unwrap().trim());
+    let mut names: Vec<_> =
+        fs::read_dir(state()).unwrap().map(|it| it.unwrap().file_name()).collect();
+    names.retain(|name| name.to_string_lossy().ends_with(".blob"));
+    names.sort();
+    // An open file keeps its inode number from being used again.
+    let open = |blob: usize| File::options().write(true).open(state().join(&names[blob])).unwrap();
+    let before = [0, 1].map(open);
+    before[1].write_all_at(b"damage", 100).unwrap();
+
+    let next = outgrow_log(cluster.node(1), next).await;
+    cluster.restart(absent).await;
+    wait_for_third(&cluster).await;
+    let inode = |file: &File| file.metadata().unwrap().ino();
+    assert_eq!([0, 1].map(|blob| inode(&open(blob)) == inode(&before[blob])), [true, false]);
+    assert!(has_folder(cluster.node(3), &format!("f{}", next - 1), later()).await.unwrap());
     cluster.close().await;
 }

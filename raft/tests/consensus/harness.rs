@@ -17,8 +17,9 @@ use hyper_util::rt::{TokioExecutor, TokioIo};
 use skep_metadata::store::{Changes, ReadState, StateError};
 use skep_metadata::wire::meta::v1::{
     AddNode, ClusterCommand, ClusterRecord, Command, CreateFolder, DeviceRecord, EntryPath,
-    InitCluster, MemberRole, NodeRecord, PlaceMember, Profile, PutJoinToken, Query, StatQuery,
-    TreeCommand, UserRecord, answer, cluster_command, command, query, tree_command,
+    InitCluster, MemberRole, NewContent, NodeRecord, PlaceMember, Profile, PutFile, PutJoinToken,
+    Query, StatQuery, TreeCommand, UserRecord, answer, cluster_command, command, new_content,
+    query, tree_command,
 };
 use skep_placement::ids::{BootNumber, ClusterId, GroupId, NodeId, RaftId};
 use skep_raft::errors::{PeerError, ProposeError};
@@ -197,6 +198,8 @@ impl ReplicaStore for FailingReplica {
 pub(crate) struct Transfers {
     pub(crate) begun: AtomicU64,
     pub(crate) gate: tokio::sync::Mutex<()>,
+    /// The node whose large appends hang, or 0.
+    pub(crate) hung_node: AtomicU64,
 }
 
 /// The simulated environment that all nodes share.
@@ -404,6 +407,11 @@ async fn serve(
                 transfers.begun.fetch_add(1, Ordering::Relaxed);
                 drop(transfers.gate.lock().await);
             }
+            if request.uri().path().ends_with("/Append")
+                && transfers.hung_node.load(Ordering::Relaxed) == own.0
+            {
+                std::future::pending::<()>().await;
+            }
             if request.uri().path().starts_with("/skep.raft.v1.Raft/") {
                 raft.call(request).await
             } else {
@@ -576,7 +584,7 @@ impl Cluster {
 
 /// Returns RocksDB stores, as used in production.
 #[cfg(feature = "rocksdb")]
-fn stores() -> Arc<dyn StoreFactory> {
+pub(crate) fn stores() -> Arc<dyn StoreFactory> {
     let options = skep_raft::store::rocksdb::RocksOptions {
         block_cache_bytes: 8 << 20,
         write_buffer_bytes: 8 << 20,
@@ -657,6 +665,24 @@ pub(crate) async fn make_folder(
     deadline: Instant,
 ) -> Result<Proposed, ProposeError> {
     node.metadata.propose(DATA, create_folder(name, number), deadline).await
+}
+
+/// Stores a file of 4,000 bytes in the log and the state.
+pub(crate) async fn put_inline(node: &Node, number: u128) {
+    let id = Bytes::copy_from_slice(&(number + 1).to_be_bytes());
+    let from = Some(new_content::From::Inlined(id.repeat(250).into()));
+    let put = PutFile {
+        path: Some(EntryPath::new(vec![0; 16].into(), vec![format!("f{number}")])),
+        entry: id.clone(),
+        version: id.clone(),
+        size: 4_000,
+        blake3: id.repeat(2).into(),
+        content: Some(NewContent { from, key_version: 0 }),
+        ..PutFile::default()
+    };
+    let tree = TreeCommand { what: Some(tree_command::What::PutFile(put)) };
+    let command = Command { what: Some(command::What::Tree(tree)), ..Command::default() };
+    node.metadata.propose(DATA, command, later()).await.expect("the log has room");
 }
 
 /// Checks with a linearizable read whether a folder exists.
