@@ -5,7 +5,8 @@
 //! that voter. Replicas answer as in `requests/standing.rs`, and the answers count as in
 //! `requests/read_rounds/quorum.rs`. A leader's metrics lag, and it may never learn that it was
 //! deposed or removed. With "split commits", it commits, applies and announces in separate steps.
-//! Votes are granted one by one, without leases. Members change through a joint configuration.
+//! Votes are granted one by one, without leases. Members change through a joint configuration,
+//! but one voter comes or goes in one step, once the leader has committed an entry of its own.
 //!
 //! **Abstracted.** Rounds change nothing and share nothing, so one stands for all. Only its worst
 //! case is searched: the reader arrives just before the first answer, and answers that would raise
@@ -21,7 +22,7 @@
 mod group;
 pub mod requests;
 
-use group::{Budget, Group, REPLICAS, Replica, Set, Step, Vote, require};
+use group::{Budget, Change, Group, REPLICAS, Replica, Set, Step, Vote, require};
 use stateright::{Model, Property};
 
 /// A deliberate mistake in the protocol.
@@ -36,6 +37,7 @@ enum Fault {
     AnnouncedIgnored,
     JointIgnored,
     VotersFromMap,
+    TwoVotersAtOnce,
 }
 
 /// The model under one rule set.
@@ -111,6 +113,8 @@ impl ReadRounds {
         let growing = Self { voters: Set::of([0]), ..fixed };
         let shrinking = Self { goal: Set::of([1]), ..fixed };
         let replacing = Self { goal: Set::of([1, 2, 3]), ..learner };
+        let second = Self { goal: Set::of([0, 1]), ..growing };
+        let third = Self { voters: second.goal, ..fixed };
         let split = |model| Self { splits_commits: true, ..model };
         let writing = split(writing);
         let plant = |fault, model| Self { fault: Some(fault), ..model };
@@ -125,6 +129,11 @@ impl ReadRounds {
             ("repaired, growth, two elections", Self { voters: growing.voters, ..rivals }),
             ("repaired, shrinking, two elections", Self { goal: shrinking.goal, ..rivals }),
             ("repaired, the leader is replaced", replacing),
+            ("repaired, a second voter joins", split(second)),
+            ("repaired, a third voter joins", split(third)),
+            ("repaired, a follower leaves", Self { goal: second.goal, ..fixed }),
+            ("repaired, the leader leaves", Self { goal: Set::of([1, 2]), ..fixed }),
+            ("planted: two voters join in one step", plant(Fault::TwoVotersAtOnce, growing)),
             ("planted: less than a majority confirms", plant(Fault::Minority, fixed)),
             ("planted: a vote for another leader counts", plant(Fault::OtherVote, fixed)),
             ("planted: a learner counts", plant(Fault::Learner, learner)),
@@ -232,9 +241,11 @@ impl Model for ReadRounds {
             }
             Action::Replica(id, step) => {
                 require(self.splits_commits || !matches!(step, Step::AnnounceCommitTo(_)))?;
-                state.group.take(id, step, self.goal)?;
+                let direct_max = if self.has(Fault::TwoVotersAtOnce) { 2 } else { 1 };
+                let change = Change { goal: self.goal, direct_max };
+                state.group.take(id, step, change)?;
                 if !self.splits_commits {
-                    state.group.take(id, Step::Apply, self.goal)?;
+                    state.group.take(id, Step::Apply, change)?;
                 }
                 if state.round.standings == [None; REPLICAS] {
                     state.round.needed = state.group.visible;

@@ -1,4 +1,4 @@
-//! The Raft group that a round asks: openraft's elections, replication and joint changes.
+//! The Raft group that a round asks: openraft's elections, replication and changes of members.
 
 pub(super) const REPLICAS: usize = 4;
 
@@ -36,6 +36,14 @@ impl Members {
         let agreed = Set::of((0..REPLICAS).filter(|replica| agrees(*replica)));
         agreed.is_majority_of(self.old) && agreed.is_majority_of(self.new)
     }
+}
+
+/// The change of members that a leader carries out.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Change {
+    pub(super) goal: Set,
+    /// The number of voters that may come or go without a joint configuration.
+    pub(super) direct_max: usize,
 }
 
 /// A vote. As in openraft, a higher candidate of the same term can replace it.
@@ -131,10 +139,14 @@ impl Replica {
         });
     }
 
-    /// Appends the next half of a change, once the previous one has been applied.
-    fn change_members(&mut self, goal: Set) -> Option<()> {
+    /// Appends the next step of a change, once the previous one has been applied.
+    fn change_members(&mut self, Change { goal, direct_max }: Change) -> Option<()> {
         let members = self.members();
         require(members.old != goal && self.entry(self.stored).members == members)?;
+        if Set(members.old.0 ^ goal.0).count() <= direct_max {
+            require(self.entry(self.committed).leader == self.vote)?;
+            return self.append(Members { old: goal, new: goal });
+        }
         self.append(Members { old: members.new, new: goal })
     }
 }
@@ -200,8 +212,8 @@ impl Group {
         }
     }
 
-    /// Takes a step, or returns `None` if it is impossible. Changes of members lead to `goal`.
-    pub(super) fn take(&mut self, id: usize, step: Step, goal: Set) -> Option<()> {
+    /// Takes a step, or returns `None` if it is impossible.
+    pub(super) fn take(&mut self, id: usize, step: Step, change: Change) -> Option<()> {
         let replica = &mut self.replicas[id];
         match step {
             Step::Campaign => {
@@ -221,7 +233,7 @@ impl Group {
                 self.left.writes = self.left.writes.checked_sub(1)?;
                 replica.append(replica.members())?;
             }
-            Step::ChangeMembers => replica.change_members(goal)?,
+            Step::ChangeMembers => replica.change_members(change)?,
             Step::SendEntriesTo(follower) => self.replicate(id, follower)?,
             Step::Commit => self.commit(id)?,
             Step::AnnounceCommitTo(follower) => self.announce(id, follower)?,
