@@ -104,6 +104,12 @@ impl InvariantChecker<'_> {
             self.ensure(points_back, || {
                 format!("entry {entry} does not point back to {}/{}", key.parent, key.name.0)
             });
+            let has_copies = by_id.get(&entry).is_none_or(|record| {
+                record.created_at == current.created_at && record.unnoted == current.unnoted
+            });
+            self.ensure(current.created_at == 0 || has_copies, || {
+                format!("the current record of entry {entry} has stale copies")
+            });
             let gone = read::get(self.state, &GoneKey::new(key.parent, &key.name.0))?.is_some();
             self.ensure(!gone, || {
                 format!("{}/{} has both an entry and a tombstone", key.parent, key.name.0)

@@ -36,8 +36,8 @@ use skep_placement::ids::{ChunkId, EntryId};
 
 pub use self::expiry::ExpirySweep;
 use crate::keys::{
-    AppliedIndexKey, ByIdKey, ChunkKey, DownloadCountKey, RightsIndexKey, ScrubKey, StampKey,
-    TimeGapsKey, TotalsKey,
+    AppliedIndexKey, ChunkKey, DownloadCountKey, RightsIndexKey, ScrubKey, StampKey, TimeGapsKey,
+    TotalsKey,
 };
 use crate::state::access::reach::{self, Sight, Trail};
 use crate::state::files::path::{Located, Lookup, PathStart};
@@ -177,15 +177,15 @@ fn stat(sight: &Sight<'_>, query: &StatQuery) -> Result<Found, StateError> {
         },
     };
     let mut shown = entry::show(state, &located, false)?;
-    let by_id = read::get(state, &ByIdKey { entry: located.entry })?;
+    let by_id = entry::ByIdFields::of(state, &located.current)?;
     if query.with_meta {
-        shown.meta = entry::notes(state, located.entry, by_id.as_ref())?;
+        shown.meta = entry::notes(state, located.entry, by_id)?;
         shown.meta.extend(entry::own_note(state, located.entry, &query.user)?);
     }
     if query.with_author {
         entry::add_author(state, &mut shown)?;
     }
-    shown.created_at = by_id.map_or(0, |record| record.created_at);
+    shown.created_at = by_id.created_at;
     let mut shown = sight.present(shown, &sight.trail(&located)?);
     shown.visible_since = sight.since_of(located.entry)?;
     Ok(Found::Entry(shown))

@@ -39,10 +39,15 @@ impl Group {
     /// Returns an empty datasource that has risen to a level.
     pub(crate) fn datasource_at(level: Level) -> Self {
         let mut group = Self::datasource();
+        group.rise_to(level);
+        group
+    }
+
+    /// Raises the level with a command that changes nothing else.
+    pub(crate) fn rise_to(&mut self, level: Level) {
         let what = Some(tree(tree_command::What::ExpireLocks(ExpireLocks { limit: 1 })));
         let command = Some(Command { what, level: level.to_wire(), ..Command::default() });
-        group.batch(vec![Proposal { command, ..Proposal::default() }]);
-        group
+        self.batch(vec![Proposal { command, ..Proposal::default() }]);
     }
 
     pub(crate) fn system() -> Self {

@@ -12,8 +12,8 @@ use skep_metadata::level::Level;
 use skep_metadata::state::ApplyPosition;
 use skep_metadata::store::{Direction, Family, ReadState, Rows, StateError};
 use skep_metadata::wire::meta::v1::{
-    Actor, Batch, Command, DeleteEntry, MoveEntry, OpenSession, Origin, Proposal, Saver, command,
-    new_content, outcome, tree_command,
+    Actor, Batch, Command, DeleteEntry, ListQuery, MoveEntry, OpenSession, Origin, Proposal, Query,
+    Saver, SetMeta, StatQuery, answer, command, new_content, outcome, query, tree_command,
 };
 
 use super::group::{Group, id, path, put_of, tree};
@@ -112,4 +112,45 @@ fn small_changes_touch_the_listed_rows() {
         found += &format!("{title}\n{}", counted(&mut group, opened.session, number, what));
     }
     assert!(found == fs::read_to_string(EXPECTED).unwrap(), "row_counts.txt should be:\n{found}");
+}
+
+/// Answers a query, and counts the by-id rows that it has looked up.
+fn by_id_reads(group: &Group, what: query::What) -> (answer::What, usize) {
+    let state = group.store.snapshot();
+    let state = WatchedState { state, looked_up: Mutex::default(), scans: Mutex::default() };
+    let asked = Query { what: Some(what), reach: None };
+    let found = skep_metadata::query::answer(&state, group.kind, &asked).unwrap().what.unwrap();
+    let keys = state.looked_up.into_inner().unwrap();
+    (found, keys.iter().filter(|key| key[0] == KeyKind::ById.number()).count())
+}
+
+#[test]
+fn listings_and_stats_read_by_id_only_for_rows_of_older_levels() {
+    let [old, new] = [Level::THREE, Level::FOUR].map(|level| {
+        let mut group = Group::datasource_at(Level::THREE);
+        group.mkdir("/d").unwrap();
+        group.put("/d/old", b"1").unwrap();
+        group.rise_to(level);
+        for at in ["/d/plain", "/d/noted", "/d/saved"] {
+            group.put(at, b"1").unwrap();
+        }
+        for at in ["/d/noted", "/d/saved"] {
+            let note = SetMeta {
+                path: path(at),
+                namespace: "n".into(),
+                json: "1".into(),
+                ..SetMeta::default()
+            };
+            let done = group.tree(tree_command::What::SetMeta(note)).unwrap();
+            assert_eq!(done.entry.unwrap().meta.len(), 1);
+        }
+        group.put("/d/saved", b"2").unwrap();
+        group.check();
+        let list = ListQuery { path: path("/d"), with_meta: true, ..ListQuery::default() };
+        let stat = StatQuery { path: path("/d/noted"), with_meta: true, ..StatQuery::default() };
+        [query::What::List(list), query::What::Stat(stat)].map(|what| by_id_reads(&group, what))
+    });
+    assert_eq!([&old[0].0, &old[1].0], [&new[0].0, &new[1].0]);
+    assert_eq!([old[0].1, old[1].1], [5, 1]);
+    assert_eq!([new[0].1, new[1].1], [2, 0]);
 }

@@ -16,7 +16,7 @@ use crate::level::Level;
 use crate::state::access::reach::Trail;
 use crate::state::buckets::object::{FoundVersion, ObjectName};
 use crate::state::files::path::{self, Located};
-use crate::state::files::{lock, precondition};
+use crate::state::files::{lock, precondition, tree};
 use crate::state::implicit::KEY_NOTE;
 use crate::state::rejection::{Stop, invalid, refuse, text};
 use crate::state::rights::bits;
@@ -69,7 +69,7 @@ fn finish_write(transaction: &mut Transaction<'_>, name: &ObjectName) -> Result<
     let written = name.current(transaction.state())?.ok_or_else(other_spelling)?;
     let stamp = transaction.stamp();
     let mtime = if written.is_folder() { stamp } else { written.current.mtime };
-    set_id(transaction, &written, stamp, mtime);
+    set_id(transaction, &written, stamp, mtime)?;
     Ok(written)
 }
 
@@ -77,11 +77,17 @@ fn other_spelling() -> Stop {
     refuse(RejectionCode::NameInvalid, "the key would be stored in another spelling")
 }
 
-fn set_id(transaction: &mut Transaction<'_>, located: &Located, object_id: u64, mtime: u64) {
+fn set_id(
+    transaction: &mut Transaction<'_>,
+    located: &Located,
+    object_id: u64,
+    mtime: u64,
+) -> Result<(), StateError> {
     if let Some((parent, name)) = &located.place {
         let record = CurrentRecord { object_id, mtime, implicit: false, ..located.current.clone() };
-        transaction.put(&CurrentKey::new(*parent, name), &record);
+        tree::put_current(transaction, &CurrentKey::new(*parent, name), &record)?;
     }
+    Ok(())
 }
 
 /// Makes the latest version or marker of a key a noncurrent one. Returns its entries.

@@ -31,7 +31,7 @@ use crate::wire::meta::v1::{
 
 /// Writes or deletes a note.
 pub(crate) fn set(transaction: &mut Transaction<'_>, command: &SetMeta) -> Result<Done, Stop> {
-    let located = reach::existing(transaction, command.path.as_ref())?;
+    let mut located = reach::existing(transaction, command.path.as_ref())?;
     text(&command.namespace, "namespace", limits::NAME_BYTES_MAX)?;
     text(&command.json, "note", limits::NOTE_BYTES_MAX)?;
     if command.namespace.is_empty() {
@@ -48,6 +48,7 @@ pub(crate) fn set(transaction: &mut Transaction<'_>, command: &SetMeta) -> Resul
     check_room(transaction, located.entry, command)?;
     let json = (!command.json.is_empty()).then(|| command.json.clone());
     write(transaction, located.entry, &command.namespace, json)?;
+    located.current.unnoted = false;
     if !namespace::is_reserved(&command.namespace) {
         mark_changed(transaction, &located)?;
     }
@@ -138,7 +139,9 @@ pub(crate) fn write(
 fn mark_has_notes(transaction: &mut Transaction<'_>, entry: EntryId) -> Result<(), StateError> {
     let key = ByIdKey { entry };
     if let Some(record) = transaction.get(&key)?.filter(|record| record.unnoted) {
-        transaction.put(&key, &ByIdRecord { unnoted: false, ..record });
+        let record = ByIdRecord { unnoted: false, ..record };
+        transaction.put(&key, &record);
+        tree::refresh_current(transaction, &record)?;
     }
     Ok(())
 }
@@ -342,7 +345,7 @@ pub(crate) fn set_times(
         tree::save_history(transaction, parent, &name, &located.current, Change::Times)?;
     let current =
         CurrentRecord { mtime: command.mtime, changed_at: transaction.stamp(), ..located.current };
-    transaction.put(&CurrentKey::new(parent, &name), &current);
+    tree::put_current(transaction, &CurrentKey::new(parent, &name), &current)?;
     located.current = current;
     mark_changed(transaction, &located)?;
     let changed =

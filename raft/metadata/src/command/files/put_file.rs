@@ -183,7 +183,7 @@ pub(crate) fn add_version(
         Change::NewVersion,
     )?;
     let current = tree::current_of(existing.entry, version, transaction.stamp());
-    transaction.put(&CurrentKey::new(parent, &target.name), &current);
+    tree::put_current(transaction, &CurrentKey::new(parent, &target.name), &current)?;
     tree::subtract(
         transaction,
         &existing.chain,

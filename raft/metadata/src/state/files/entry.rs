@@ -10,9 +10,7 @@ use crate::state::files::lock;
 use crate::state::files::path::Located;
 use crate::state::{namespace, read};
 use crate::store::{Direction, ReadState, StateError};
-use crate::wire::meta::v1::{
-    ByIdRecord, CurrentRecord, Entry, EntryKind, EntryMeta, FolderSums, LockKind,
-};
+use crate::wire::meta::v1::{CurrentRecord, Entry, EntryKind, EntryMeta, FolderSums, LockKind};
 
 /// Builds the client view of a located entry.
 pub(crate) fn show(
@@ -46,7 +44,7 @@ pub(crate) fn show_record(
     let (parent, name) = place.map_or((bytes::Bytes::new(), String::new()), |(parent, name)| {
         (parent.0.to_vec().into(), name.to_owned())
     });
-    let by_id = if with_meta { read::get(state, &ByIdKey { entry })? } else { None };
+    let by_id = if with_meta { ByIdFields::of(state, current)? } else { ByIdFields::default() };
     Ok(Entry {
         entry: current.entry.clone(),
         parent,
@@ -62,15 +60,34 @@ pub(crate) fn show_record(
         blake3: current.blake3.clone(),
         checksum: current.checksum.clone(),
         sums,
-        meta: if with_meta { notes(state, entry, by_id.as_ref())? } else { Vec::new() },
+        meta: if with_meta { notes(state, entry, by_id)? } else { Vec::new() },
         etag,
-        created_at: by_id.map_or(0, |record| record.created_at),
+        created_at: by_id.created_at,
         author: bytes::Bytes::new(),
         rights: None,
         visible_since: 0,
         expiry: None,
         object_id: Some(current.object_id).filter(|id| *id != 0),
     })
+}
+
+/// The fields of a by-id record that the client view needs.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct ByIdFields {
+    pub(crate) created_at: u64,
+    unnoted: bool,
+}
+
+impl ByIdFields {
+    /// Takes the fields from a current record, or looks them up if it has no copies.
+    pub(crate) fn of(state: &dyn ReadState, current: &CurrentRecord) -> Result<Self, StateError> {
+        if current.created_at != 0 {
+            return Ok(Self { created_at: current.created_at, unnoted: current.unnoted });
+        }
+        let entry = read::stored_id(&current.entry, "an entry id")?;
+        let record = read::get(state, &ByIdKey { entry })?.unwrap_or_default();
+        Ok(Self { created_at: record.created_at, unnoted: record.unnoted })
+    }
 }
 
 /// Adds the author of a file's version. A folder has none.
@@ -119,10 +136,10 @@ fn version_etag(version: &[u8]) -> Result<String, StateError> {
 pub(crate) fn notes(
     state: &dyn ReadState,
     entry: EntryId,
-    by_id: Option<&ByIdRecord>,
+    by_id: ByIdFields,
 ) -> Result<Vec<EntryMeta>, StateError> {
     let mut notes = Vec::new();
-    if by_id.is_none_or(|record| !record.unnoted) {
+    if !by_id.unnoted {
         let rows = read::rows::<EntryMetaKey>(state, &[&entry], Direction::Forward)
             .map(|row| {
                 row.map(|(key, record)| EntryMeta { namespace: key.namespace.0, json: record.json })

@@ -7,12 +7,14 @@
 //! - A folder's sums equal the totals of its members.
 //! - A record enters its name's history as soon as it stops being current.
 
+mod current;
 mod never_visible;
 mod target;
 
 use bytes::Bytes;
 use skep_placement::ids::{EntryId, Stamp};
 
+pub(crate) use current::{put_current, refresh_current};
 pub(crate) use target::{Parents, Target, target};
 
 use crate::keys::{
@@ -264,7 +266,7 @@ pub(crate) fn link(
     name: &str,
     current: &CurrentRecord,
 ) -> Result<(), StateError> {
-    transaction.put(&CurrentKey::new(parent, name), current);
+    put_current(transaction, &CurrentKey::new(parent, name), current)?;
     if transaction.sums(parent)?.is_some_and(|sums| sums.no_name_gone) {
         return Ok(());
     }
@@ -297,7 +299,9 @@ pub(crate) fn save_history(
     // rights.
     let (_, ByIdRecord { recycled_from, recycled_as, deleted_at, .. }) =
         by_id(transaction, read::stored_id(&was.entry, "an entry id")?)?;
-    let (was, why) = (Some(was.clone()), why.into());
+    // Nothing would keep these copies up to date.
+    let was = Some(CurrentRecord { created_at: 0, unnoted: false, ..was.clone() });
+    let why = why.into();
     transaction.put(&key, &HistoryRecord { was, why, recycled_from, recycled_as, deleted_at });
     Ok(true)
 }

@@ -254,6 +254,19 @@ fn try_all(group: &mut Group, lines: &[(String, u8)]) {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(64))]
+
+    #[test]
+    fn current_records_keep_true_copies_after_an_upgrade(before in lines(), after in lines()) {
+        let mut group = Group::datasource_at(Level::THREE);
+        group.mkdir("w").unwrap();
+        try_all(&mut group, &before);
+        group.rise_to(Level::FOUR);
+        try_all(&mut group, &after);
+    }
+}
+
+proptest! {
     #[test]
     fn a_restore_brings_back_every_id_and_deletes_nothing(
         before in lines(),
