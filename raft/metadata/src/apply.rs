@@ -27,7 +27,7 @@ use self::entry_shares::EntryShares;
 use crate::keys::{AppliedIndexKey, FormatKey, StampKey};
 use crate::level::Level;
 use crate::state::transaction::Transaction;
-use crate::state::{ApplyPosition, GroupKind, ages, read};
+use crate::state::{ApplyPosition, GroupKind, ages, indexes, read};
 use crate::store::{Changes, ReadState, StateError};
 use crate::system_view::SystemView;
 use crate::wire::meta::v1::{Batch, Command, Outcome, Outcomes, Proposal, Rejection, outcome};
@@ -70,7 +70,12 @@ pub fn apply_batch(
     transaction.keep();
     transaction.put(&StampKey {}, &transaction.stamp());
     transaction.put(&AppliedIndexKey {}, &position.index);
-    Ok((transaction.into_changes(), Outcomes { outcomes, written_bytes }))
+    let has_indexes = kind == GroupKind::System && transaction.level() >= Level::FOUR;
+    let mut changes = transaction.into_changes();
+    if has_indexes {
+        indexes::follow(state, position.index, &mut changes)?;
+    }
+    Ok((changes, Outcomes { outcomes, written_bytes }))
 }
 
 /// Applies a proposal and raises the level if its command says so.

@@ -18,6 +18,7 @@ mod contents;
 mod counter;
 mod files;
 mod idempotent;
+pub(crate) mod indexes;
 mod job;
 mod machines;
 mod part;
@@ -262,6 +263,14 @@ impl KeyKind {
 #[derive(Clone, Copy, Debug)]
 #[repr(u8)]
 pub(crate) enum LaterKind {
+    IndexCursor = 160,
+    GrantByEntry = 161,
+    WorkspaceByClass = 162,
+    ClassSize = 163,
+    RootFilter = 164,
+    JobByUser = 165,
+    HolderByName = 166,
+    WorkspacesRevision = 167,
     DesktopWorkspaces = 220,
     Hidden = 225,
     HiddenExpiry = 226,

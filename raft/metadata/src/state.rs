@@ -17,6 +17,7 @@ pub(crate) mod decoded;
 pub(crate) mod files;
 pub(crate) mod idempotent;
 pub mod implicit;
+pub(crate) mod indexes;
 pub mod limits;
 pub mod lineage;
 pub(crate) mod machines;

@@ -5,6 +5,7 @@
 
 mod account;
 mod decoded;
+pub(crate) mod indexed;
 pub(crate) mod memo;
 mod parts;
 mod roots;
@@ -18,13 +19,15 @@ use std::sync::Arc;
 use skep_placement::cluster_view::ClusterView;
 use skep_placement::ids::{DatasourceId, DeviceId, GroupId, NodeId, PgId, PoolId, RecordId};
 
+pub use self::indexed::WorkspacePage;
 use crate::keys::{
     AppliedIndexKey, ClusterKey, DatasourceByNameKey, DatasourceKey, DeviceKey, DeviceNonceKey,
-    GrantByWorkspaceKey, GrantKey, GroupKey, JobByStateKey, JobKey, JoinTokenKey, KeyKind, KeyPart,
-    NamespaceKey, NodeKey, PgKey, PolicyKey, PoolKey, StampKey, StateKey, TokenByUserKey, TokenKey,
-    TrailingName, UserByLoginKey, UserKey, WorkspaceKey,
+    GrantByWorkspaceKey, GrantKey, GroupKey, JobKey, JoinTokenKey, KeyKind, KeyPart, NamespaceKey,
+    NodeKey, PgKey, PolicyKey, PoolKey, StampKey, StateKey, TokenByUserKey, TokenKey, TrailingName,
+    UserByLoginKey, UserKey, WorkspaceKey,
 };
 use crate::level::Level;
+pub use crate::state::indexes::derived::WorkspaceClass;
 use crate::state::rights::cache::RightsCache;
 use crate::state::{namespace, policy, read};
 use crate::store::{Changes, Direction, Family, MemoryStore, ReadState, StateError, StateStore};
@@ -431,9 +434,8 @@ impl SystemView {
         let states = vec![JobState::Queued, JobState::Running];
         let mut jobs = self.jobs(&JobFilter { user: Some(user), states, limit: 0 })?;
         for state in [JobState::Finished, JobState::Failed, JobState::Cancelled] {
-            let state = JobByStateKey::number(state);
-            for row in read::rows::<JobByStateKey>(&*self.state, &[&state], Direction::Backward) {
-                let (key, ()) = row?;
+            for key in self.job_keys(Some(user), state, Direction::Backward)? {
+                let key = key?;
                 if key.since.0 <= stamp {
                     break;
                 }
@@ -461,15 +463,11 @@ impl SystemView {
         let limit = if filter.limit == 0 { usize::MAX } else { filter.limit };
         let mut jobs = Vec::new();
         for state in states {
-            for row in read::rows::<JobByStateKey>(
-                &*self.state,
-                &[&JobByStateKey::number(*state)],
-                direction,
-            ) {
+            for key in self.job_keys(filter.user, *state, direction)? {
                 if jobs.len() >= limit {
                     return Ok(jobs);
                 }
-                let job = read::expect(&*self.state, &JobKey { job: row?.0.job })?;
+                let job = read::expect(&*self.state, &JobKey { job: key?.job })?;
                 if filter.user.is_none_or(|user| job.user.as_ref() == user.0.as_slice()) {
                     jobs.push(JobRecord {
                         parameters_json: String::new(),

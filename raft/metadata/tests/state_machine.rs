@@ -44,6 +44,8 @@ mod holds;
 mod identities;
 #[path = "state_machine/files/identity.rs"]
 mod identity;
+#[path = "state_machine/access/indexes.rs"]
+mod indexes;
 #[path = "state_machine/contents/instances.rs"]
 mod instances;
 #[path = "state_machine/machines/levels.rs"]

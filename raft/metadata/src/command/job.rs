@@ -19,6 +19,9 @@ use crate::wire::meta::v1::{
 /// The terminal states of a job.
 const ENDED: [JobState; 3] = [JobState::Finished, JobState::Failed, JobState::Cancelled];
 
+/// The name of the jobs that only record a deletion.
+const DELETION: &str = "delete";
+
 impl JobRecord {
     /// Returns true if the job can be run again: it has ended early, still has its parameters, and
     /// has not been repeated yet.
@@ -27,6 +30,16 @@ impl JobRecord {
         matches!(self.state(), JobState::Failed | JobState::Cancelled)
             && !self.parameters_json.is_empty()
             && self.log.last().is_none_or(|event| event.kind() != JobEventKind::Repeated)
+    }
+
+    /// Returns the job's key in the index by state.
+    pub(crate) fn by_state(&self, key: &JobKey) -> JobByStateKey {
+        let since = if ENDED.contains(&state(self)) { self.changed_at } else { self.created_at };
+        JobByStateKey {
+            state: JobByStateKey::number(state(self)),
+            since: Stamp(since),
+            job: key.job,
+        }
     }
 }
 
@@ -234,28 +247,69 @@ fn log(transaction: &Transaction<'_>, job: &mut JobRecord, kind: JobEventKind) {
 }
 
 /// Deletes terminated jobs after the retention period, or earlier if there are too many. The oldest
-/// of each state come first.
+/// of each state come first, but the records of deletions never push out other jobs.
 pub(super) fn prune(transaction: &mut Transaction<'_>, command: &PruneJobs) -> Result<Done, Stop> {
     let most = usize::try_from(command.limit).unwrap_or(usize::MAX).clamp(1, limits::PAGE_MAX);
     let until =
         transaction.clock().saturating_sub(command.retention_seconds.saturating_mul(1_000_000));
+    let spares_work = transaction.level() >= Level::FOUR;
     let mut old = Vec::new();
     for state in ENDED {
         let number = JobByStateKey::number(state);
         let rows =
             |direction| read::rows::<JobByStateKey>(transaction.state(), &[&number], direction);
-        let surplus = rows(Direction::Backward).nth(limits::ENDED_JOBS_KEPT_MAX).transpose()?;
+        let surplus = if state == JobState::Finished && spares_work {
+            None
+        } else {
+            rows(Direction::Backward).nth(limits::ENDED_JOBS_KEPT_MAX).transpose()?
+        };
         let until = surplus.map_or(until, |(key, ())| key.since.0.max(until));
         let rows = rows(Direction::Forward)
             .take_while(|row| row.as_ref().map_or(true, |(key, ())| key.since.0 <= until))
             .take(most - old.len());
         old.extend(rows.collect::<Result<Vec<_>, StateError>>()?);
     }
-    for (key, ()) in &old {
-        transaction.delete(&JobKey { job: key.job });
-        transaction.delete(key);
+    old.iter().for_each(|(key, ())| delete(transaction, key));
+    let mut count = old.len();
+    if spares_work && count < most {
+        let surplus = surplus_of_finished(transaction, most - count)?;
+        surplus.iter().for_each(|key| delete(transaction, key));
+        count += surplus.len();
     }
-    Ok(Done { count: u64::try_from(old.len()).unwrap_or(u64::MAX), ..Done::default() })
+    Ok(Done { count: u64::try_from(count).unwrap_or(u64::MAX), ..Done::default() })
+}
+
+/// Chooses up to `most` finished jobs beyond the cap: the oldest deletions, then the oldest others.
+fn surplus_of_finished(
+    transaction: &Transaction<'_>,
+    most: usize,
+) -> Result<Vec<JobByStateKey>, StateError> {
+    let finished = JobByStateKey::number(JobState::Finished);
+    let keys = read::rows::<JobByStateKey>(transaction.state(), &[&finished], Direction::Forward)
+        .take(limits::ENDED_JOBS_KEPT_MAX + most)
+        .collect::<Result<Vec<_>, StateError>>()?;
+    let surplus = keys.len().saturating_sub(limits::ENDED_JOBS_KEPT_MAX);
+    let mut deletions = Vec::new();
+    let mut others = Vec::new();
+    for (key, ()) in keys {
+        // Large records must not make the command fail, or no job would ever be deleted.
+        if deletions.len() == surplus || transaction.reads() > limits::READS_WITHOUT_PAUSE {
+            break;
+        }
+        if read::expect(transaction.state(), &JobKey { job: key.job })?.name == DELETION {
+            deletions.push(key);
+        } else {
+            others.push(key);
+        }
+    }
+    others.truncate(surplus - deletions.len());
+    let until = transaction.stamp().saturating_sub(limits::DELETION_JOB_SECONDS_MIN * 1_000_000);
+    Ok(deletions.into_iter().filter(|key| key.since.0 <= until).chain(others).collect())
+}
+
+fn delete(transaction: &mut Transaction<'_>, key: &JobByStateKey) {
+    transaction.delete(&JobKey { job: key.job });
+    transaction.delete(key);
 }
 
 fn existing(transaction: &Transaction<'_>, job: &[u8]) -> Result<(JobKey, JobRecord), Stop> {
@@ -273,15 +327,10 @@ fn write(
     job: &JobRecord,
 ) {
     if let Some(was) = was {
-        transaction.delete(&by_state(key, was));
+        transaction.delete(&was.by_state(key));
     }
-    transaction.put(&by_state(key, job), &());
+    transaction.put(&job.by_state(key), &());
     transaction.put(key, job);
-}
-
-fn by_state(key: &JobKey, job: &JobRecord) -> JobByStateKey {
-    let since = if ENDED.contains(&state(job)) { job.changed_at } else { job.created_at };
-    JobByStateKey { state: JobByStateKey::number(state(job)), since: Stamp(since), job: key.job }
 }
 
 fn state(job: &JobRecord) -> JobState {

@@ -1,11 +1,11 @@
-//! Checks the grants of the system group, and recounts the indexes of grants and roots.
+//! Checks the grants of the system group, and recounts its indexes.
 
 use std::collections::BTreeSet;
 use std::fmt::Debug;
 
 use crate::keys::{GrantByWorkspaceKey, GrantKey, StateKey, WorkspaceByRootKey, WorkspaceKey};
 use crate::state::rights::DENIALS;
-use crate::state::{people, read};
+use crate::state::{indexes, people, read};
 use crate::store::{Direction, ReadState, StateError};
 use crate::wire::meta::v1::WorkspaceScope;
 
@@ -32,6 +32,7 @@ pub fn rights_violations(state: &dyn ReadState) -> Result<Vec<String>, StateErro
     }
     found.extend(differences(state, &grants)?);
     found.extend(differences(state, &roots)?);
+    found.extend(indexes::violations(state)?);
     Ok(found)
 }
 

@@ -11,10 +11,12 @@ use crate::keys::{CurrentKey, EntryMetaKey, LockKey, NoteUserKey, StateKey, Sums
 use crate::state::access::root;
 use crate::state::files::path::{self, Located};
 use crate::state::files::{lock, tree};
+use crate::state::indexes::derived::GrantEffect;
 use crate::state::past::bin_role;
+use crate::state::read;
 use crate::state::rejection::{Stop, invalid};
+use crate::state::rights::by_entry;
 use crate::state::transaction::Transaction;
-use crate::state::{lineage, read, rights};
 use crate::store::{Direction, ReadState, StateError};
 use crate::system_view::SystemView;
 use crate::wire::meta::v1::{Change, CurrentRecord, EntryPath};
@@ -83,11 +85,11 @@ pub(crate) fn set(
 pub struct NamedFolders<'a> {
     view: &'a SystemView,
     datasource: DatasourceId,
-    entries: Vec<Bytes>,
+    workspace: RecordId,
 }
 
 impl<'a> NamedFolders<'a> {
-    /// Reads the grants and policies of a workspace.
+    /// Prepares the lookups in a workspace.
     ///
     /// # Errors
     /// The store has failed or is corrupt.
@@ -96,10 +98,7 @@ impl<'a> NamedFolders<'a> {
         datasource: DatasourceId,
         workspace: RecordId,
     ) -> Result<Self, StateError> {
-        let mut entries = rights::restrictions(view)?.entries;
-        entries
-            .extend(view.grants_on(workspace)?.into_iter().flat_map(|it| it.at).map(|it| it.entry));
-        Ok(Self { view, datasource, entries })
+        Ok(Self { view, datasource, workspace })
     }
 
     /// Returns a key's parents, which are given from the deepest up, until the first named one.
@@ -121,8 +120,13 @@ impl<'a> NamedFolders<'a> {
     }
 
     pub(crate) fn contains(&self, folder: &[u8]) -> Result<bool, StateError> {
+        for row in by_entry::rows_naming(self.view, GrantEffect::Gives, folder)? {
+            if row?.workspace == self.workspace {
+                return Ok(true);
+            }
+        }
         Ok(self.view.is_root(self.datasource, EntryId::try_from(folder).unwrap_or_default())?
-            || self.entries.iter().any(|entry| lineage::are_related(entry, folder)))
+            || by_entry::is_restricted(self.view, folder)?)
     }
 }
 

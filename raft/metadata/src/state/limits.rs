@@ -237,6 +237,8 @@ pub(crate) const LOCKS_MAX: usize = 10_000;
 pub(crate) const LOCKS_HELD_PER_FREE_MAX: u64 = 3;
 /// The number of ended jobs of each state beyond which the oldest are deleted early.
 pub(crate) const ENDED_JOBS_KEPT_MAX: usize = 20_000;
+/// The time for which the job of a deletion is kept even beyond that, so that its client finds it.
+pub(crate) const DELETION_JOB_SECONDS_MIN: u64 = 60;
 /// The maximum number of (shared) locks on one entry.
 pub(crate) const LOCKS_PER_ENTRY_MAX: usize = 64;
 /// The maximum number of `If` header lists per command, and of tests per list.
@@ -389,8 +391,13 @@ pub(crate) const GRANT_ROWS_MAX: usize = 256;
 pub(crate) const DENIALS_PER_ROLE_MAX: usize = 1_024;
 /// The number of cached roles, grants and grant rows at which the rights cache is cleared.
 pub(crate) const RIGHTS_CACHED_MAX: usize = 65_536;
-/// The maximum number of workspace roots that a view caches for each first byte of their ids.
+/// The maximum number of workspace roots with the same first byte from which a view builds a
+/// filter, if none is stored.
 pub(crate) const ROOTS_PER_BUCKET_MAX: usize = 64;
+/// The maximum number of older rows that one log entry adds to the system group's indexes.
+pub(crate) const BACKFILL_ROWS_MAX: usize = 1_000;
+/// The size of such rows after which a log entry indexes no further one.
+pub(crate) const BACKFILL_BYTES_MAX: usize = 1 << 20;
 /// The number of parts of a spread datasource in a small cluster, which can later hand them to
 /// nodes that join.
 pub const PARTS_MIN: usize = 8;

@@ -153,7 +153,7 @@ fn range<'a, K: StateKey + 'a>(
         })
 }
 
-fn decode<K: StateKey>(key: &[u8], value: Bytes) -> Result<K::Record, StateError> {
+pub(crate) fn decode<K: StateKey>(key: &[u8], value: Bytes) -> Result<K::Record, StateError> {
     K::Record::decode(value).map_err(|error| undecodable::<K>(key, &error))
 }
 

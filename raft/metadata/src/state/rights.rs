@@ -9,6 +9,7 @@
 //! - A denial applies through every workspace.
 
 pub mod bits;
+pub(crate) mod by_entry;
 pub(crate) mod cache;
 pub mod entry_rules;
 mod explain;
@@ -28,6 +29,10 @@ use std::sync::Arc;
 
 use skep_placement::ids::{DatasourceId, EntryId, RecordId};
 
+pub use by_entry::{
+    grants_opening, has_restricted_entries, is_named, is_restricted, note_restrictions,
+    restricted_relative,
+};
 pub use explain::{Cause, Explanation, Finding, LayerKind, Question, explain};
 pub use files::{
     Target, confidential_entries, granted_entries, has_rules_on_paths, is_denied, member_rights,

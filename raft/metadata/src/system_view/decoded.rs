@@ -48,6 +48,8 @@ pub(crate) struct DecodedRecords {
     pub(crate) rules: OnceLock<Arc<Rules>>,
     pub(crate) rights_revision: OnceLock<u64>,
     pub(crate) audit_settings: OnceLock<AuditSettings>,
+    pub(crate) has_restricted_entries: OnceLock<bool>,
+    pub(super) is_indexed: OnceLock<bool>,
     pub(super) level: OnceLock<Level>,
     pub(super) index: OnceLock<u64>,
     pub(super) stamp: OnceLock<u64>,

@@ -1,23 +1,26 @@
 //! Finds the workspaces that have an entry as a root.
 //!
 //! A listing asks this for each of its entries, and few of them are roots. A view therefore caches
-//! the roots, in buckets by the first byte of their id, instead of scanning the store every time.
+//! a filter for each first byte of their ids, instead of scanning the store every time.
 //!
 //! Invariant: the cache is never stale, because it belongs to one snapshot.
 
 use std::sync::{PoisonError, RwLock};
 
+use bytes::Bytes;
 use skep_placement::ids::{DatasourceId, EntryId, RecordId};
 
 use super::SystemView;
+use crate::keys::indexes::RootFilterKey;
 use crate::keys::{WorkspaceByRootKey, WorkspaceKey};
+use crate::state::indexes::derived::fingerprint;
 use crate::state::{limits, read};
 use crate::store::cache_map::CacheMap;
 use crate::store::{Direction, StateError};
 
-/// The buckets that have been read. A bucket with too many roots is `None`.
+/// The filters that have been read. `None` lets every entry pass.
 #[derive(Default)]
-pub(super) struct RootBuckets(RwLock<CacheMap<u8, Option<Vec<EntryId>>>>);
+pub(super) struct RootBuckets(RwLock<CacheMap<u8, Option<Bytes>>>);
 
 impl RootBuckets {
     pub(super) fn clear(&self) {
@@ -71,26 +74,34 @@ impl SystemView {
     /// Returns false only if no workspace has this entry as a root.
     fn may_be_root(&self, entry: EntryId) -> Result<bool, StateError> {
         let (buckets, [first, ..]) = (&self.roots.0, entry.0);
-        let may_contain =
-            |bucket: Option<&[EntryId]>| bucket.is_none_or(|roots| roots.contains(&entry));
+        let may_contain = |bucket: Option<&[u8]>| {
+            bucket.is_none_or(|it| it.as_chunks::<2>().0.binary_search(&fingerprint(entry)).is_ok())
+        };
         if let Some(bucket) = buckets.read().unwrap_or_else(PoisonError::into_inner).get(&first) {
             return Ok(may_contain(bucket.as_deref()));
         }
-        let roots = read::rows::<WorkspaceByRootKey>(self.state(), &[&first], Direction::Forward)
-            .take(limits::ROOTS_PER_BUCKET_MAX + 1)
-            .map(|row| Ok(row?.0.entry))
-            .collect::<Result<Vec<_>, StateError>>()?;
-        let bucket = (roots.len() <= limits::ROOTS_PER_BUCKET_MAX).then_some(roots);
+        let bucket = self.root_filter(first)?;
         let answer = may_contain(bucket.as_deref());
         buckets.write().unwrap_or_else(PoisonError::into_inner).insert(first, bucket);
         Ok(answer)
+    }
+
+    fn root_filter(&self, first: u8) -> Result<Option<Bytes>, StateError> {
+        if self.is_indexed()? {
+            return Ok(Some(self.one(&RootFilterKey { first })?.unwrap_or_default()));
+        }
+        let mut roots =
+            read::rows::<WorkspaceByRootKey>(self.state(), &[&first], Direction::Forward)
+                .take(limits::ROOTS_PER_BUCKET_MAX + 1)
+                .map(|row| Ok(fingerprint(row?.0.entry)))
+                .collect::<Result<Vec<_>, StateError>>()?;
+        roots.sort_unstable();
+        Ok((roots.len() <= limits::ROOTS_PER_BUCKET_MAX).then(|| roots.into_flattened().into()))
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use bytes::Bytes;
-
     use super::*;
     use crate::keys::StateKey;
     use crate::store::{Changes, MemoryStore, StateStore};

@@ -10,8 +10,11 @@ use std::sync::{Arc, OnceLock, PoisonError, RwLock};
 use bytes::Bytes;
 use skep_placement::ids::RecordId;
 
-use super::{DENIALS, Principal, ROOT_GROUP, bits};
+use super::{DENIALS, Principal, ROOT_GROUP, bits, by_entry};
 use crate::keys::OwnedKind;
+use crate::keys::indexes::GrantByEntryKey;
+use crate::state::files::tree::bytes_of;
+use crate::state::indexes::derived::{self, GrantEffect};
 use crate::state::{limits, people, read};
 use crate::store::StateError;
 use crate::store::cache_map::CacheMap;
@@ -28,6 +31,8 @@ pub(crate) struct RightsCache {
     frozen: OnceLock<Vec<u64>>,
     /// The entries on which a grant or a denial withholds a right.
     restricted: OnceLock<Vec<Bytes>>,
+    /// The stand-in for the stored index, while that is incomplete.
+    by_entry: OnceLock<BTreeSet<GrantByEntryKey>>,
 }
 
 impl RightsCache {
@@ -76,8 +81,26 @@ pub(super) fn restricted_by_grants(view: &SystemView) -> Result<&[Bytes], StateE
     if let Some(known) = view.rights_cache().restricted.get() {
         return Ok(known);
     }
-    let entries = entries_without(view, bits::ALL)?;
-    Ok(view.rights_cache().restricted.get_or_init(|| entries.into_iter().collect()))
+    let mut entries = BTreeSet::new();
+    for row in by_entry::scan(view, GrantEffect::Withholds, &[])? {
+        entries.insert(row?.entry);
+    }
+    Ok(view.rights_cache().restricted.get_or_init(|| entries.into_iter().map(bytes_of).collect()))
+}
+
+/// Builds the index of grants by entry in memory.
+pub(super) fn grants_by_entry(view: &SystemView) -> Result<&BTreeSet<GrantByEntryKey>, StateError> {
+    if let Some(known) = view.rights_cache().by_entry.get() {
+        return Ok(known);
+    }
+    let mut keys = BTreeSet::new();
+    for workspace in view.owned(ROOT_GROUP, OwnedKind::AdminWorkspace)?.into_iter().chain([DENIALS])
+    {
+        for grant in view.grants_on(workspace)? {
+            keys.extend(derived::by_entry(&grant)?);
+        }
+    }
+    Ok(view.rights_cache().by_entry.get_or_init(|| keys))
 }
 
 /// Reads the entries on which a grant or a denial can withhold one of `rights` from anybody.

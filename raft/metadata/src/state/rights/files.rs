@@ -10,12 +10,13 @@ use super::cache::{self, Standing};
 use super::gate::Rules;
 use super::layers::Evaluation;
 use super::{
-    Action, DENIALS, Decision, Denial, Facts, Identity, Principal, ROOT_GROUP, Resource, bits,
+    Action, Decision, Denial, Facts, Identity, Principal, ROOT_GROUP, Resource, bits, by_entry,
     own_layer, rights_at,
 };
-use crate::keys::{OwnedKind, RightsRevisionKey, WorkspaceKey};
+use crate::keys::{GrantKey, OwnedKind, RightsRevisionKey, WorkspaceKey};
 use crate::state::access::reach::BIN;
 use crate::state::files::tree::bytes_of;
+use crate::state::indexes::derived::{GrantEffect, WorkspaceClass};
 use crate::state::{lineage, people, read};
 use crate::store::StateError;
 use crate::system_view::SystemView;
@@ -269,8 +270,12 @@ pub fn is_denied(
 /// # Errors
 /// [`StateError`] if the state cannot be read.
 pub fn restricts_any(view: &SystemView, entries: &[Bytes]) -> Result<bool, StateError> {
-    let lineages: BTreeSet<&[u8]> = entries.iter().map(|entry| lineage::of(entry)).collect();
-    Ok(restrictions(view)?.entries.iter().any(|named| lineages.contains(lineage::of(named))))
+    for entry in entries {
+        if by_entry::is_restricted(view, entry)? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// Returns true if one of these entries may have readers that its folder does not have. This is so
@@ -284,13 +289,9 @@ pub fn opens_any(
     entries: &BTreeSet<Bytes>,
 ) -> Result<bool, StateError> {
     for entry in entries {
-        if view.is_root(datasource, read::stored_id(entry, "an entry id")?)? {
-            return Ok(true);
-        }
-    }
-    for workspace in view.owned(ROOT_GROUP, OwnedKind::AdminWorkspace)? {
-        let mut rows = view.grants_on(workspace)?.into_iter().flat_map(|grant| grant.at);
-        if rows.any(|row| row.rights != 0 && entries.contains(&row.entry)) {
+        if view.is_root(datasource, read::stored_id(entry, "an entry id")?)?
+            || !by_entry::grants_opening(view, entry)?.is_empty()
+        {
             return Ok(true);
         }
     }
@@ -298,7 +299,7 @@ pub fn opens_any(
 }
 
 /// Returns the entries and notes by which grants, denials and security policies can withhold a
-/// right from anybody.
+/// right from anybody. The list grows with the cluster, so prefer [`super::restricted_relative`].
 ///
 /// # Errors
 /// [`StateError`] if the state cannot be read.
@@ -306,8 +307,7 @@ pub fn restrictions(view: &SystemView) -> Result<Restrictions, StateError> {
     let rules = Rules::of(view)?;
     let mut entries = cache::restricted_by_grants(view)?.to_vec();
     entries.extend(rules.folders().map(bytes_of));
-    let (namespaces, opening) = (rules.tested_namespaces(), rules.opening_tests());
-    Ok(Restrictions { entries, namespaces, opening, ..Restrictions::default() })
+    Ok(Restrictions { entries, ..by_entry::note_restrictions(view)? })
 }
 
 /// Returns the entries on which a row of a grant gives a right to a user, or to the owner of an
@@ -363,23 +363,23 @@ pub fn restricts_alike(
         0 => lineage::are_related(&row.entry, &target.entry),
         rights => row.entry == target.entry && rights & !of_source.rights == 0,
     };
-    for workspace in view.owned(ROOT_GROUP, OwnedKind::AdminWorkspace)?.into_iter().chain([DENIALS])
-    {
-        for grant in view.grants_on(workspace)? {
-            let mut of_source = grant.at.iter().filter(|row| {
-                bits::may_withhold(&grant, row, bits::ALL)
-                    && lineage::are_related(&row.entry, &source.entry)
-            });
-            if !of_source.all(|of_source| grant.at.iter().any(|row| covers(row, of_source))) {
-                return Ok(false);
-            }
+    for key in by_entry::rows_naming(view, GrantEffect::Withholds, &source.entry)? {
+        let key = key?;
+        let grant =
+            read::expect(view.state(), &GrantKey { user: key.role, workspace: key.workspace })?;
+        let mut of_source = grant.at.iter().filter(|row| {
+            bits::may_withhold(&grant, row, bits::ALL)
+                && lineage::are_related(&row.entry, &source.entry)
+        });
+        if !of_source.all(|of_source| grant.at.iter().any(|row| covers(row, of_source))) {
+            return Ok(false);
         }
     }
     Ok(true)
 }
 
-/// Returns the workspaces in which a caller may have any right, ordered by id. It reads no cell or
-/// link of other people.
+/// Returns the workspaces in which a caller may have any right, ordered by id. It evaluates only
+/// those that the caller owns, has a grant in, or may open without one.
 ///
 /// # Errors
 /// [`StateError`] if the state cannot be read.
@@ -393,7 +393,7 @@ pub fn workspaces_of(
     if who.link {
         candidates.insert(who.user);
     } else {
-        candidates.extend(view.owned(ROOT_GROUP, OwnedKind::AdminWorkspace)?);
+        candidates.extend(view.ids_in(WorkspaceClass::OpenByDefault)?);
         candidates.extend(view.owned(who.user, OwnedKind::Cell)?);
     }
     let standing = Standing::of(view, &principal)?;

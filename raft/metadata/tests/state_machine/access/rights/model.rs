@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use proptest::prelude::any;
 use proptest::test_runner::{Config, TestRunner};
 use skep_metadata::invariants;
+use skep_metadata::level::Level;
 use skep_metadata::state::rights::{
     self, Action, Decision, Holder, Identity, Question, Resource, bits,
 };
@@ -20,6 +21,7 @@ use skep_metadata::wire::meta::v1::{
 use skep_placement::ids::{DatasourceId, EntryId};
 
 use super::group::{id, path};
+use super::indexes::check_lookups;
 use super::rights_reference::Right::{self, Add, Change, Download, Read, Remove};
 use super::rights_reference::{Asker, BIN, Person, Reference, Share, Space, Statement, Way};
 use super::rights_world::{LINK, World, destroying, grant_of, moving, record_id, root_at, who};
@@ -58,7 +60,10 @@ fn decisions_agree_with_the_reference_evaluator() {
         let result = TestRunner::new(config).run(&any::<u64>(), |seed| {
             let mut pair = WorldPair::new(seed);
             let mut before = pair.compare(&cases);
-            for _ in 0..STEPS {
+            for step in 0..STEPS {
+                if step == STEPS / 3 {
+                    pair.world.system.rise_to(Level::FOUR);
+                }
                 before = pair.step(&before, &cases);
                 allowed.set(allowed.get() + before.len());
             }
@@ -407,12 +412,19 @@ impl WorldPair {
         self.view = self.world.system.view().succeeding(&self.view);
         let state = self.world.system.store.snapshot();
         assert_eq!(invariants::rights_violations(&*state).unwrap(), [""; 0]);
+        check_lookups(&self.view, (0..=30).map(id));
         let askers =
             USERS.into_iter().chain([LINK, LINK + 1]).map(|number| Asker { number, scope: None });
         let mut allowed = Allowed::new();
         for asker in askers.chain([Asker { number: USERS[0], scope: Some(3) }]) {
             let open =
                 rights::workspaces_of(&self.view, &identity(asker), &self.world.facts()).unwrap();
+            let mut all = self.view.workspaces().unwrap();
+            all.retain(|it| {
+                rights::rights_in(&self.view, &identity(asker), &self.world.facts(), it).unwrap()
+                    != 0
+            });
+            assert_eq!(open, all);
             for (&workspace, space) in &self.model.spaces {
                 let before = allowed.len();
                 for way in space.roots.iter().map(|&root| Way { workspace, root }) {
