@@ -12,7 +12,7 @@ use skep_metadata::wire::meta::v1::InboxQuery;
 use skep_metadata::wire::meta::v1::people_query::What;
 use skep_placement::ids::{DatasourceId, RecordId};
 use tokio::sync::mpsc::Sender;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::idle_checks::aligned;
 use super::is_transient;
@@ -31,53 +31,87 @@ use crate::service::scan_turns::ScanKind;
 
 /// Sends the changes to the user's workspaces and jobs that are newer than the caller's system
 /// view.
-pub(super) async fn forward_account(mut caller: Caller, to: Sender<SubscriptionEvent>) {
+pub(super) async fn forward_account(caller: Caller, to: Sender<SubscriptionEvent>) {
     let mut system = caller.service().metadata().watch_system();
-    let mut digest = None;
+    let mut account =
+        AccountCursor { compared: caller, digest: None, due: Instant::now(), jobs_stamp: None };
     loop {
         system.borrow_and_update();
-        let events = Box::pin(account_events(&mut caller, &mut digest)).await;
+        let events = Box::pin(account.next()).await;
         if !forward(events, &to).await {
             return;
         }
         sleep(limits::ACCOUNT_EVENTS_PAUSE).await;
-        // A share can also expire, which changes nothing in the system group.
-        let _look_again = timeout(aligned(limits::STREAM_RIGHTS_CHECK), system.changed()).await;
+        let _look_again = timeout_at(account.due, system.changed()).await;
     }
 }
 
-/// `digest` is the hash of the workspaces of `before`, which saves reading them a second time.
-async fn account_events(
-    before: &mut Caller,
-    digest: &mut Option<u64>,
-) -> Result<Vec<SubscriptionEvent>, Failure> {
-    let (now, _turn) = before.in_turn(ScanKind::SocketAccount).await?;
-    let known = *digest;
-    let compare = || {
-        let shown = workspaces(&now)?;
-        let hash = Some(BuildHasherDefault::<DefaultHasher>::new().hash_one(&shown));
-        let changes = if hash == known { Vec::new() } else { changed_workspaces(before, shown)? };
-        Ok::<_, Failure>((hash, changes))
-    };
-    let (hash, changes) = now.service().scan_turns().update_socket(compare).await?;
-    let mut events = Vec::new();
-    if !changes.is_empty() {
-        events.push(SubscriptionEvent::WorkspacesChanged);
+struct AccountCursor {
+    /// The caller as of the last comparison of workspaces.
+    compared: Caller,
+    /// The hash of those workspaces, which saves reading them a second time.
+    digest: Option<u64>,
+    /// The latest time of the next comparison. A share expires without a change of any row.
+    due: Instant,
+    /// The stamp up to which the changes of jobs have been sent.
+    jobs_stamp: Option<u64>,
+}
+
+impl AccountCursor {
+    async fn next(&mut self) -> Result<Vec<SubscriptionEvent>, Failure> {
+        let (now, _turn) = self.compared.in_turn(ScanKind::SocketAccount).await?;
+        let sent_until = self.jobs_stamp.map_or_else(|| self.compared.view().stamp(), Ok)?;
+        let stamp = now.view().stamp()?;
+        let mut of_jobs = Vec::new();
+        if stamp != sent_until {
+            let view = now.view().clone();
+            let user = now.user();
+            let read = move || view.jobs_changed_after(user, sent_until).map_err(Failure::from);
+            for job in run_blocking(read).await? {
+                let job = job_message(&job);
+                of_jobs.push(event(
+                    now.app(),
+                    &json!({"TaskUpdated": job.tasks.first(), "Job": job}),
+                )?);
+            }
+        }
+        let mut events = if self.may_differ(&now)? { self.compare(now).await? } else { Vec::new() };
+        events.append(&mut of_jobs);
+        self.jobs_stamp = Some(stamp);
+        Ok(events)
     }
-    for (kind, workspace) in changes {
-        let message = json!({"@type": "idm", "Type": kind, "Workspace": workspace});
-        events.push(event(now.app(), &message)?);
+
+    /// Returns false after changes such as sign-ins and jobs, which affect nobody's workspaces.
+    fn may_differ(&self, now: &Caller) -> Result<bool, Failure> {
+        let before = self.compared.view();
+        Ok(Instant::now() >= self.due
+            || before.workspaces_revision()? != now.view().workspaces_revision()?
+            || before.shared_user(now.user())? != now.view().shared_user(now.user())?)
     }
-    let (view, user, stamp) = (now.view().clone(), now.user(), before.view().stamp()?);
-    let read = move || view.jobs_changed_after(user, stamp).map_err(Failure::from);
-    let is_unchanged = now.view().index()? == before.view().index()?;
-    let jobs = if is_unchanged { Vec::new() } else { run_blocking(read).await? };
-    for job in jobs {
-        let job = job_message(&job);
-        events.push(event(now.app(), &json!({"TaskUpdated": job.tasks.first(), "Job": job}))?);
+
+    async fn compare(&mut self, now: Caller) -> Result<Vec<SubscriptionEvent>, Failure> {
+        let compare = || {
+            let shown = workspaces(&now)?;
+            let hash = Some(BuildHasherDefault::<DefaultHasher>::new().hash_one(&shown));
+            let is_same = hash == self.digest;
+            let changes =
+                if is_same { Vec::new() } else { changed_workspaces(&self.compared, shown)? };
+            Ok::<_, Failure>((hash, changes))
+        };
+        let (hash, changes) = now.service().scan_turns().update_socket(compare).await?;
+        let mut events = Vec::new();
+        if !changes.is_empty() {
+            events.push(SubscriptionEvent::WorkspacesChanged);
+        }
+        for (kind, workspace) in changes {
+            let message = json!({"@type": "idm", "Type": kind, "Workspace": workspace});
+            events.push(event(now.app(), &message)?);
+        }
+        self.compared = now;
+        self.digest = hash;
+        self.due = Instant::now() + aligned(limits::STREAM_RIGHTS_CHECK);
+        Ok(events)
     }
-    (*before, *digest) = (now, hash);
-    Ok(events)
 }
 
 /// Returns each workspace that differs, with the kind of its change.
