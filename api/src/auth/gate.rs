@@ -9,7 +9,7 @@ use std::sync::Arc;
 use skep_metadata::lock_out;
 use skep_metadata::state::rights::Facts;
 use skep_metadata::state::rights::gate::{self, Closed, Person, Rules};
-use skep_metadata::system_view::SystemView;
+use skep_metadata::system_view::{SystemView, WorkspaceClass};
 use skep_metadata::wire::meta::v1::{Command, UserRecord};
 
 use super::authenticator::SignedIn;
@@ -101,7 +101,7 @@ pub(crate) fn admit_password(
     if verdict.is_err()
         && let Some(path) = context.sync.as_ref().and_then(|sync| sync.subject.as_ref())
     {
-        for home in view.admin_workspaces()?.iter().filter(|it| is_home(it)) {
+        for home in view.workspaces_in(WorkspaceClass::Homes)?.iter().filter(|it| is_home(it)) {
             let request = path.facts(&context.facts, &format!("{}/{}", home.slug, path.first));
             if rules.admit(&person, &Facts { request, now_micros }).is_ok() {
                 return Ok(());

@@ -6,6 +6,7 @@ pub mod locks;
 pub(crate) mod merge;
 pub mod metadata;
 pub(crate) mod page_hints;
+mod pinned_moves;
 pub mod properties;
 pub(super) mod restrictions;
 pub(crate) mod saves;

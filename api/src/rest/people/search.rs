@@ -3,6 +3,8 @@
 //! Invariant: filters and totals see only what the caller would be shown, so a search cannot probe
 //! for hidden people or fields.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 use skep_metadata::state::people::{ROOT_GROUP, RoleHolder, parse_role, role_text};
 use skep_metadata::state::resource_policy::{ObjectAction, Subjects, Visibility};
@@ -187,26 +189,45 @@ fn find_users(
     options: &PeopleSearchOptions,
 ) -> Result<UsersCollection, Failure> {
     let mut found = Vec::new();
-    for group in viewer.view.user_groups()? {
-        if viewer.may(&Visibility::of_group(&group), ObjectAction::Read) {
-            let shown = UserMessage::of_group(viewer, &group)?;
-            if options.combine(queries, |query| query.matches(&shown, &[])) {
-                found.push((false, shown.full_path, record_id(&group.id)));
-            }
-        }
-    }
     let mut asked = Vec::new();
     for role in queries.iter().filter_map(|query| parse_role(&query.has_role)) {
         asked.extend(viewer.holder(role)?.map(|_visible| role));
     }
-    for user in viewer.view.each_user() {
-        let user = user?;
-        if viewer.may(&Visibility::of_user(&user), ObjectAction::Read) {
-            let (shown, roles) = (UserMessage::brief(viewer, &user)?, held(viewer, &user, &asked)?);
-            if options.combine(queries, |query| query.matches(&shown, &roles)) {
-                found.push((true, user.login, record_id(&user.id)));
+    let mut consider = |holder: RoleHolder| {
+        match holder {
+            RoleHolder::Group(group)
+                if viewer.may(&Visibility::of_group(&group), ObjectAction::Read) =>
+            {
+                let shown = UserMessage::of_group(viewer, &group)?;
+                if options.combine(queries, |query| query.matches(&shown, &[])) {
+                    found.push((false, shown.full_path, record_id(&group.id)));
+                }
             }
+            RoleHolder::User(user)
+                if viewer.may(&Visibility::of_user(&user), ObjectAction::Read) =>
+            {
+                let shown = UserMessage::brief(viewer, &user)?;
+                let roles = held(viewer, &user, &asked)?;
+                if options.combine(queries, |query| query.matches(&shown, &roles)) {
+                    found.push((true, user.login, record_id(&user.id)));
+                }
+            }
+            RoleHolder::Group(_) | RoleHolder::User(_) | RoleHolder::Role(_) => {}
         }
+        Ok::<_, Failure>(())
+    };
+    if let Some(ids) = candidates(viewer, queries, options)? {
+        for id in ids.into_iter().filter(|id| *id != ROOT_GROUP) {
+            viewer.view.role_holder(id)?.map_or(Ok(()), &mut consider)?;
+        }
+    } else {
+        viewer
+            .view
+            .user_groups()?
+            .into_iter()
+            .map(RoleHolder::Group)
+            .try_for_each(&mut consider)?;
+        viewer.view.each_user().try_for_each(|user| consider(RoleHolder::User(user?)))?;
     }
     let mut page = UsersCollection { total: found.len(), ..UsersCollection::default() };
     for (_, _, id) in options.page(found) {
@@ -217,6 +238,23 @@ fn find_users(
         }
     }
     Ok(page)
+}
+
+/// Returns ids that include all results of a search, or `None` if it must look at everybody.
+fn candidates(
+    viewer: &Viewer,
+    queries: &[UserQuery],
+    options: &PeopleSearchOptions,
+) -> Result<Option<BTreeSet<RecordId>>, Failure> {
+    let mut all: Option<BTreeSet<RecordId>> = None;
+    for query in queries {
+        match query.candidates(viewer)? {
+            Some(ids) => all.get_or_insert_default().extend(ids),
+            None if options.operation == "AND" => {}
+            None => return Ok(None),
+        }
+    }
+    Ok(all)
 }
 
 /// Returns the roles in `asked` that a user has.
@@ -314,6 +352,19 @@ impl PeopleSearchOptions {
 }
 
 impl UserQuery {
+    /// Returns ids that include all matches, if the filter has an id or a whole name.
+    fn candidates(&self, viewer: &Viewer) -> Result<Option<Vec<RecordId>>, Failure> {
+        if self.is_inverted {
+            return Ok(None);
+        }
+        if !self.uuid.is_empty() {
+            return Ok(Some(Vec::from_iter(parse_role(&self.uuid))));
+        }
+        let login = Some(self.login.as_str()).filter(|it| !it.is_empty() && !it.contains('*'));
+        let Some(name) = login.or_else(|| names(&self.full_path).last()) else { return Ok(None) };
+        Ok(viewer.view.holders_named(name)?)
+    }
+
     fn matches(&self, shown: &UserMessage, roles: &[RecordId]) -> bool {
         let (kind, name) =
             if shown.is_group { ("GROUP", &shown.group_label) } else { ("USER", &shown.login) };

@@ -3,10 +3,12 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 use skep_admission::fair_share::pause;
 use skep_metadata::keys::OwnedKind;
 use skep_metadata::state::resource_policy::Subjects;
+use skep_metadata::system_view::{WorkspaceClass, WorkspacePage};
 use skep_metadata::wire::meta::v1::WorkspaceScope;
 use skep_placement::ids::{EntryId, RecordId};
 
@@ -48,22 +50,11 @@ pub(crate) async fn list_shares(request: RestRequest) -> RestResult {
     let mut limit =
         if limit == 0 { limits::SHARES_LISTED } else { limit.min(limits::SHARES_LISTED) };
     let subject = subject_of(&caller, &sent.subject)?;
-    let owner = subject.as_ref().filter(|_| sent.owned_by_subject).map(|subject| subject.user);
-    let (mut found, own) = (Vec::new(), viewer(&caller)?.subjects);
-    for id in candidates(&caller, subject.as_ref(), &sent.node_uuid).await? {
-        if let Some(share) = Share::read_for(caller.view(), id, &own)?
-            && scope.is_none_or(|scope| scope == share.record.scope())
-            && owner.is_none_or(|owner| owner == share.owner())
-            && share.is_visible(&caller, &own).await?
-        {
-            found.push((Reverse(share.record.created_at), id));
-        }
-        pause().await;
-    }
-    found.sort_unstable();
+    let positions = offset..offset.saturating_add(limit);
+    let page = find_page(&caller, &sent, subject.as_ref(), scope, positions).await?;
     let mut resources = Vec::new();
     let mut memory = caller.service().collected_size();
-    for (_, id) in found.iter().skip(offset).take(limit) {
+    for id in &page.ids {
         // Others decide how large their cells are, and that must not fail the list.
         if memory.bytes() > limits::COLLECTED_BYTES / 2 {
             limit = resources.len();
@@ -80,7 +71,48 @@ pub(crate) async fn list_shares(request: RestRequest) -> RestResult {
     } else {
         Vec::new()
     };
-    Ok(answer(SharesResponse { resources, offset, limit, total: found.len(), public_buckets }))
+    Ok(answer(SharesResponse { resources, offset, limit, total: page.total, public_buckets }))
+}
+
+/// Returns the shares at some positions of the list, which has the newest first.
+async fn find_page(
+    caller: &Caller,
+    sent: &ListSharesRequest,
+    subject: Option<&Subjects>,
+    scope: Option<WorkspaceScope>,
+    positions: Range<usize>,
+) -> Result<WorkspacePage, Failure> {
+    let own = viewer(caller)?.subjects;
+    let class = match scope {
+        None => WorkspaceClass::Shares,
+        Some(WorkspaceScope::Link) => WorkspaceClass::Links,
+        Some(_) => WorkspaceClass::Cells,
+    };
+    // An administrator sees every share, so only those on the page need to be read.
+    if own.is_admin()
+        && subject.is_none()
+        && sent.node_uuid.is_empty()
+        && let Some(page) = caller.view().workspace_page(class, positions.clone())?
+    {
+        return Ok(page);
+    }
+    let owner = subject.filter(|_| sent.owned_by_subject).map(|subject| subject.user);
+    let mut found = Vec::new();
+    for id in candidates(caller, subject, &sent.node_uuid).await? {
+        if let Some(share) = Share::read_for(caller.view(), id, &own)?
+            && scope.is_none_or(|scope| scope == share.record.scope())
+            && owner.is_none_or(|owner| owner == share.owner())
+            && share.is_visible(caller, &own).await?
+        {
+            found.push((Reverse(share.record.created_at), id));
+        }
+        pause().await;
+    }
+    found.sort_unstable();
+    let mut page = WorkspacePage::default();
+    page.ids.extend(found.iter().take(positions.end).skip(positions.start).map(|(_, id)| *id));
+    page.total = found.len();
+    Ok(page)
 }
 
 /// Returns the user whom a request asks about, or `None` for everybody.

@@ -66,7 +66,7 @@ pub(super) fn reading_ahead(
     Box::pin(body.chain(stream::poll_fn(move |_context| {
         let metadata = service.metadata();
         // The commit then asks whether the upload takes the place of a restricted file.
-        if rights::restrictions(&metadata.system_stale()).is_ok_and(|all| !all.entries.is_empty()) {
+        if rights::has_restricted_entries(&metadata.system_stale()) == Ok(true) {
             metadata.read_ahead(group);
         }
         metadata.read_ahead(GroupId::SYSTEM);

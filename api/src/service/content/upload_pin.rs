@@ -10,7 +10,7 @@
 use futures_util::{StreamExt, stream};
 use serde::{Deserialize, Serialize};
 use skep_metadata::level::Level;
-use skep_metadata::state::{lineage, rights};
+use skep_metadata::state::rights;
 use skep_metadata::wire::meta::v1::{
     Absence, Command, Entry, PathPin, Precondition, Query, StatQuery, TreeCommand, answer, command,
     query, tree_command,
@@ -91,15 +91,19 @@ impl Service {
         place: &Place,
         context: &RequestContext,
     ) -> Result<UploadPin, Failure> {
-        let restricted = rights::restrictions(&self.metadata().system_stale())?.entries;
-        let Some(deepest) = pin.folder.filter(|_| !restricted.is_empty()).map(EntryId) else {
+        let view = self.metadata().system_stale();
+        let may_be_restricted = rights::has_restricted_entries(&view)?;
+        let Some(deepest) = pin.folder.filter(|_| may_be_restricted).map(EntryId) else {
             return Ok(UploadPin { folder: None, ..pin });
         };
         let (_, above) =
             self.locate(place.datasource(), deepest, context).await?.unwrap_or_default();
-        let mut folders = above.into_iter().chain([deepest]).map(|folder| folder.0);
-        let folder = folders.rfind(|id| restricted.iter().any(|it| lineage::are_related(it, id)));
-        Ok(UploadPin { folder, ..pin })
+        for EntryId(folder) in above.into_iter().chain([deepest]).rev() {
+            if rights::is_restricted(&view, &folder)? {
+                return Ok(UploadPin { folder: Some(folder), ..pin });
+            }
+        }
+        Ok(UploadPin { folder: None, ..pin })
     }
 
     /// Adds a pin to the condition of a commit. An unrestricted file is not pinned, so the upload
@@ -132,10 +136,10 @@ impl Service {
         }
         let Some(file) = file else { return Ok(condition) };
         // This view is at least as recent as the one that authorized the request.
-        let restrictions = rights::restrictions(&self.metadata().system_stale())?;
+        let view = self.metadata().system_stale();
         // Any file may have got a note that a policy tests.
-        if !restrictions.namespaces.is_empty()
-            || restrictions.entries.iter().any(|named| lineage::are_related(named, &file))
+        if !rights::note_restrictions(&view)?.namespaces.is_empty()
+            || rights::is_restricted(&view, &file)?
         {
             condition.get_or_insert_default().entry = id_bytes(file);
         }
@@ -157,13 +161,13 @@ pub(in crate::service) async fn review(
     // If there are too many changes, the next attempt reports that.
     let Some(answer::What::PathChanges(found)) = answer.what else { return Ok(()) };
     let view = service.metadata().system(deadline).await?;
-    let restrictions = rights::restrictions(&view)?;
+    let restrictions = rights::note_restrictions(&view)?;
     pin.reviewed_at = answer.stamp;
     pin.accepted.clear();
     for change in found.changes {
         let adds_readers = if change.has_left {
             (!change.is_folder && !restrictions.namespaces.is_empty())
-                || restrictions.entries.iter().any(|it| lineage::are_related(it, &change.entry))
+                || rights::is_restricted(&view, &change.entry)?
         } else {
             rights::opens_any(&view, DatasourceId(group.0), &[change.entry.clone()].into())?
         };

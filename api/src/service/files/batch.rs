@@ -15,6 +15,7 @@ use skep_placement::chunk::FileHasher;
 use skep_placement::ids::{DatasourceId, VersionId};
 use skep_raft::handle::Proposed;
 
+use super::pinned_moves;
 use super::transfer::check_move;
 use crate::auth::rights::{Action, Authorized, ReadTree, WriteContent, WriteNamespace, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
@@ -293,10 +294,7 @@ impl Service {
             }
             Ok(())
         };
-        let what = tree_command_for(
-            steps.iter().map(|step| BatchStep { what: Some(self.step(step)) }).collect(),
-        );
-        let done = match steps[0].propose(self, what, context, &others).await {
+        let done = match Box::pin(propose(self, &steps, context, &others)).await {
             Ok(proposed) => proposed.done,
             Err(mut failure) if failure.code == ErrorCode::Gone => {
                 let policy = self.policy_of(datasource).unwrap_or_default();
@@ -381,6 +379,25 @@ impl Service {
             }
         }
     }
+}
+
+/// Proposes the steps with pinned moves if possible, and again without if a pin may have failed.
+async fn propose(
+    service: &Service,
+    steps: &[Step],
+    context: &RequestContext,
+    others: &FurtherDecisions<'_>,
+) -> Result<Proposed, Failure> {
+    let first = &steps[0];
+    let plain: Vec<_> =
+        steps.iter().map(|step| BatchStep { what: Some(service.step(step)) }).collect();
+    if let Some(pinned) = pinned_moves::pin(service, first.place(), &plain, context).await? {
+        match first.propose(service, tree_command_for(pinned), context, others).await {
+            Err(Failure { code: ErrorCode::Conflict | ErrorCode::PreconditionFailed, .. }) => {}
+            outcome => return outcome,
+        }
+    }
+    first.propose(service, tree_command_for(plain), context, others).await
 }
 
 /// Wraps the steps in a batch. A lone note is sent as its own command instead, so that the audit

@@ -4,9 +4,7 @@
 //! may have shares, grants or restrictions of its own: those of the source would stay behind, and
 //! those of the target would open what arrives.
 
-use std::collections::BTreeSet;
-
-use skep_metadata::state::{lineage, rights};
+use skep_metadata::state::rights;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{Entry, JobRecord, Precondition};
 
@@ -17,7 +15,6 @@ use crate::auth::rights::{ReadContent, ReadTree, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::service::jobs::TransferSources;
 use crate::service::paths::user_path::UserPath;
-use crate::service::people::identity::record_id;
 
 /// Two entries that are to become one.
 #[derive(Debug)]
@@ -79,10 +76,8 @@ pub(crate) async fn add_version(
     Ok(Some(Box::pin(service.queue_one(to, sources, request, caller.context())).await?.job))
 }
 
-/// The rules on which access to single entries depends, apart from their shares.
+/// The rules on which access to single entries depends, apart from their shares and grants.
 struct AccessRules {
-    /// The lineages of the entries that a grant, a denial or a security policy names.
-    named: BTreeSet<Vec<u8>>,
     /// The namespaces of the notes that security policies test.
     namespaces: Vec<String>,
 }
@@ -95,14 +90,7 @@ struct ExaminedEntry {
 
 impl AccessRules {
     fn of(view: &SystemView) -> Result<Self, Failure> {
-        let restrictions = rights::restrictions(view)?;
-        let mut named = restrictions.entries;
-        for workspace in view.admin_workspaces()? {
-            let grants = view.grants_on(record_id(&workspace.id))?;
-            named.extend(grants.into_iter().flat_map(|grant| grant.at).map(|row| row.entry));
-        }
-        let named = named.iter().map(|id| lineage::of(id).to_vec()).collect();
-        Ok(Self { named, namespaces: restrictions.namespaces })
+        Ok(Self { namespaces: rights::note_restrictions(view)?.namespaces })
     }
 
     async fn examine(&self, caller: &Caller, end: &MergeEnd) -> Result<ExaminedEntry, Failure> {
@@ -116,7 +104,7 @@ impl AccessRules {
         let found = Box::pin(caller.service().stat_if_exists(&mut proof, wanted, &context)).await?;
         let entry = found.ok_or_else(|| Failure::not_found(&end.path.to_string()))?;
         let is_shared = caller.view().is_root(proof.subject().datasource(), entry_id(&entry))?;
-        let is_named = self.named.contains(lineage::of(&entry.entry));
+        let is_named = rights::is_named(caller.view(), &entry.entry)?;
         Ok(ExaminedEntry { entry, has_own_access: is_shared || is_named })
     }
 

@@ -16,6 +16,7 @@ use skep_metadata::wire::meta::v1::{
 };
 use skep_placement::ids::EntryId;
 
+use super::pinned_moves;
 use super::tree::{entry_id, is_folder};
 use crate::auth::rights::{Action, Authorized};
 use crate::error_code::Failure;
@@ -91,49 +92,62 @@ impl Service {
         let Some(ends) = overwrites(what) else { return Ok(Restrictions::default()) };
         let ends = self.entries_at(place, &ends, context).await?;
         let view = self.metadata().system(context.deadline()).await?;
-        let mut restrictions = rights::restrictions(&view)?;
+        let mut restrictions = rights::note_restrictions(&view)?;
         for file in ends.iter().flatten().filter(|entry| !is_folder(entry)) {
             if view.is_root(place.datasource(), entry_id(file))? {
                 restrictions.shared.push(file.entry.clone());
             }
         }
-        let is_named = |entry: &Entry| {
-            restrictions.entries.iter().any(|named| lineage::are_related(named, &entry.entry))
-        };
-        // The list of restrictions can be long, so it is not sent with an ordinary rename or save.
+        // The list of all restrictions can be long, so an ordinary rename or save goes without it.
         let needs_list = |target: &Entry| {
-            is_folder(target)
-                || is_named(target)
-                || !restrictions.namespaces.is_empty()
-                || !restrictions.shared.is_empty()
+            Ok::<_, Failure>(
+                is_folder(target)
+                    || rights::is_restricted(&view, &target.entry)?
+                    || !restrictions.namespaces.is_empty()
+                    || !restrictions.shared.is_empty(),
+            )
         };
+        let mut entries = Vec::new();
+        match (what, ends.as_slice()) {
+            // A step of a save can also join files that the command does not name.
+            (What::Batch(batch), _)
+                if context.save_step_at.is_none()
+                    && pinned_moves::replace_only(&batch.steps, &ends) =>
+            {
+                for file in ends.iter().flatten() {
+                    entries.extend(rights::restricted_relative(&view, &file.entry)?);
+                }
+            }
+            (What::MoveEntry(_) | What::CopyEntry(_), [source, target])
+                if !target.as_ref().map_or(Ok(false), needs_list)? =>
+            {
+                // No path finds a source that a job has staged, but the command names its id.
+                if let What::MoveEntry(command) = what {
+                    let moved = source.as_ref().map_or(&command.expected, |it| &it.entry);
+                    entries.extend(rights::restricted_relative(&view, moved)?);
+                }
+            }
+            _ => entries = rights::restrictions(&view)?.entries,
+        }
         match (what, ends.as_slice()) {
             (What::Batch(batch), _) => {
                 let kept: BTreeSet<_> = batch.steps.iter().filter_map(created_lineage).collect();
-                restrictions.entries.retain(|named| !kept.contains(lineage::of(named)));
-            }
-            (_, [source, target]) if !target.as_ref().is_some_and(needs_list) => {
-                // No path finds a source that a job has staged, but the command names its id.
-                let moved = moves(what)
-                    .next()
-                    .map(|command| source.as_ref().map_or(&command.expected, |it| &it.entry));
-                restrictions
-                    .entries
-                    .retain(|named| moved.is_some_and(|it| lineage::are_related(named, it)));
+                entries.retain(|named| !kept.contains(lineage::of(named)));
             }
             // The target has the same restrictions as the source, so the moved content stays
             // restricted. The source's restrictions can therefore be left off the list.
             (What::MoveEntry(_), [Some(source), Some(target)])
                 if !is_folder(target)
-                    && is_named(source)
+                    && rights::is_restricted(&view, &source.entry)?
+                    && needs_list(target)?
                     && !lineage::are_related(&source.entry, &target.entry)
                     && rights::restricts_alike(&view, source, target)? =>
             {
-                restrictions.entries.retain(|named| !lineage::are_related(named, &source.entry));
+                entries.retain(|named| !lineage::are_related(named, &source.entry));
             }
             _ => {}
         }
-        Ok(restrictions)
+        Ok(Restrictions { entries, ..restrictions })
     }
 
     /// Returns the entry at each path, even if it is hidden from the caller.
@@ -183,7 +197,7 @@ pub(in crate::service) fn confine_notes(
 ) -> Result<(), Failure> {
     if source.home().is_some() {
         let restrictions = command.restrictions.get_or_insert_default();
-        let all = rights::restrictions(view)?;
+        let all = rights::note_restrictions(view)?;
         (restrictions.namespaces, restrictions.opening) = (all.namespaces, all.opening);
         restrictions.source_home = Some(source.root());
     }
@@ -255,7 +269,7 @@ fn created_lineage(step: &BatchStep) -> Option<&[u8]> {
 }
 
 /// Returns true if a step can put another entry, or another file's content, in an entry's place.
-fn may_replace(step: &BatchStep) -> bool {
+pub(super) fn may_replace(step: &BatchStep) -> bool {
     match &step.what {
         Some(batch_step::What::MoveEntry(command)) => command.overwrite,
         Some(batch_step::What::DeleteEntry(command)) => {

@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use skep_metadata::level::Level;
 use skep_metadata::state::policy::Rules;
-use skep_metadata::state::{lineage, rights};
+use skep_metadata::state::rights;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::tree_command::What;
 use skep_metadata::wire::meta::v1::{
@@ -45,12 +45,10 @@ impl Service {
         let mut sent = command.restrictions.take().unwrap_or_default();
         sent.keeps_overwritten = is_policy_shorter_than_bin(&view, place)?;
         if let Some(began) = began {
-            let all = rights::restrictions(&view)?;
-            let files = self.files_of_save(place, what, &all, context).await?;
+            let all = rights::note_restrictions(&view)?;
+            let files = self.files_of_save(place, what, &view, context).await?;
             for file in &files {
-                sent.entries.extend(
-                    all.entries.iter().filter(|it| lineage::are_related(it, file)).cloned(),
-                );
+                sent.entries.extend(rights::restricted_relative(&view, file)?);
                 if view.is_root(
                     place.datasource(),
                     EntryId::try_from(file.as_ref()).unwrap_or_default(),
@@ -76,14 +74,15 @@ impl Service {
         &self,
         place: &Place,
         what: &What,
-        all: &Restrictions,
+        view: &SystemView,
         context: &RequestContext,
     ) -> Result<Vec<Bytes>, Failure> {
+        let may_inherit = rights::has_restricted_entries(view)?;
         // A new file has no shares, so most uploads need no query.
         let paths = match what {
-            What::PutFile(put) if !all.entries.is_empty() => vec![&put.path],
-            What::SetLock(lock) if !all.entries.is_empty() => vec![&lock.path],
-            What::CopyEntry(copy) if !all.entries.is_empty() => vec![&copy.to],
+            What::PutFile(put) if may_inherit => vec![&put.path],
+            What::SetLock(lock) if may_inherit => vec![&lock.path],
+            What::CopyEntry(copy) if may_inherit => vec![&copy.to],
             What::MoveEntry(moved) => vec![&moved.from, &moved.to],
             What::DeleteEntry(delete) => vec![&delete.path],
             What::Batch(batch) => match batch.steps.first().and_then(|it| it.what.as_ref()) {
@@ -116,9 +115,8 @@ impl Service {
         let Some(source) = found.pop().and_then(|found| found.entry) else { return Ok(files) };
         // A file that already has all restrictions of its predecessor has none to inherit.
         let view = self.metadata().system_stale();
-        let restricted = rights::restrictions(&view)?.entries;
         let predecessor = Entry { entry: last.predecessor, ..Entry::default() };
-        if restricted.iter().any(|it| lineage::are_related(it, &source.entry))
+        if rights::is_restricted(&view, &source.entry)?
             && rights::restricts_alike(&view, &predecessor, &source)?
         {
             files.retain(|id| *id != predecessor.entry);

@@ -8,12 +8,12 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use skep_metadata::state::lineage;
+use skep_metadata::state::{lineage, rights};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     Actor, AdoptAttachments, AttachmentsQuery, CarriedDownloads, DownloadsQuery, EntryPath,
-    FollowMove, GrantId, JobRecord, LocateQuery, WalkPage, WorkspaceCommand, WorkspaceRecord,
-    answer, command, query, tree_command, workspace_command,
+    FollowMove, JobRecord, LocateQuery, WalkPage, WorkspaceCommand, WorkspaceRecord, answer,
+    command, query, tree_command, workspace_command,
 };
 use skep_placement::ids::{DatasourceId, EntryId, GroupId};
 
@@ -25,7 +25,6 @@ use super::staged_copy::staged_root;
 use super::unrestricted::Unrestricted;
 use super::worker::cluster_context;
 use crate::error_code::Failure;
-use crate::service::people::identity::record_id;
 use crate::service::sharing::moved_root::MovedEntry;
 use crate::service::{Service, command_of, id_bytes};
 
@@ -46,8 +45,8 @@ pub(super) async fn complete(
     let hidden = hidden_source_path(job_id(job), position.item);
     let Some(source) = from.stat(hidden.clone()).await? else { return Ok(()) };
     let view = service.metadata().system(cluster_context("job-cleanup").deadline()).await?;
-    let (grants, root) = (grants_by_entry(&view)?, id_bytes(staged_root(job, position).0));
-    let arrival = ArrivedItem { service, position, from, to, view, grants };
+    let root = id_bytes(staged_root(job, position).0);
+    let arrival = ArrivedItem { service, position, from, to, view };
     arrival.follow(&Successors::from([(source.entry, root.clone())])).await?;
     let mut after = Vec::new();
     while let Some(mut page) = from.walk(hidden.clone(), 0, &after).await? {
@@ -64,7 +63,6 @@ struct ArrivedItem<'a> {
     from: Unrestricted<'a>,
     to: Unrestricted<'a>,
     view: SystemView,
-    grants: BTreeMap<Bytes, Vec<GrantId>>,
 }
 
 impl ArrivedItem<'_> {
@@ -115,7 +113,8 @@ impl ArrivedItem<'_> {
     async fn redirect(&self, entry: &Bytes, successor: &Bytes) -> Result<(), Failure> {
         let id = EntryId::try_from(entry.as_ref()).unwrap_or_default();
         let mut shares = self.view.workspaces_at(self.from.datasource, id)?;
-        let mut grants = self.grants.get(entry).cloned().unwrap_or_default();
+        // Restrictions follow the lineage anyway.
+        let mut grants = rights::grants_opening(&self.view, entry)?;
         if shares.is_empty() && grants.is_empty() {
             return Ok(());
         }
@@ -170,18 +169,4 @@ impl ArrivedItem<'_> {
         }
         self.to.change(tree_command::What::AdoptAttachments(attachments)).await
     }
-}
-
-/// Returns the grants that give a right on each entry. Restrictions follow its lineage anyway.
-fn grants_by_entry(view: &SystemView) -> Result<BTreeMap<Bytes, Vec<GrantId>>, Failure> {
-    let mut named = BTreeMap::<_, Vec<_>>::new();
-    for workspace in view.admin_workspaces()? {
-        for grant in view.grants_on(record_id(&workspace.id))? {
-            let id = GrantId { role: grant.user, workspace: grant.workspace, granted_at_was: 0 };
-            for row in grant.at.into_iter().filter(|row| row.rights != 0) {
-                named.entry(row.entry).or_default().push(id.clone());
-            }
-        }
-    }
-    Ok(named)
 }

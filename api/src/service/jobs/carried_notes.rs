@@ -33,7 +33,7 @@ pub(super) async fn carry(
     entries: Vec<(EntryId, EntryPath)>,
 ) -> Result<(), Failure> {
     let view = running.service().metadata().system(running.context().deadline()).await?;
-    let tested = rights::restrictions(&view)?.namespaces;
+    let tested = rights::note_restrictions(&view)?.namespaces;
     for some in entries.chunks(ENTRIES_PER_QUERY) {
         let ids: Vec<Bytes> = some.iter().map(|(entry, _)| id_bytes(entry.0)).collect();
         let shared =

@@ -188,13 +188,16 @@ impl Worker {
             }),
         ];
         for what in sweeps {
-            // Repeat while each command deletes a full batch, until the deadline.
+            // Repeat while each command deletes a full batch, until the deadline. After an upgrade,
+            // the commands also drive the backfill of indexes, which an idle group would not end.
             let context = cluster_context("sweep");
             while Instant::now() < context.deadline() {
                 let command = command_of(Actor::default(), 0, what.clone(), &context);
                 let deadline = Instant::now() + limits::METADATA_WAIT;
                 match self.service.metadata().propose(GroupId::SYSTEM, command, deadline).await {
                     Ok(step) if step.done.count >= u64::from(limits::HOUSEKEEPING_STEP) => {}
+                    Ok(_)
+                        if self.service.metadata().system_stale().is_backfilling() == Ok(true) => {}
                     Ok(_) => break,
                     Err(error) => {
                         tracing::info!(%error, "old jobs and tokens will be deleted later");

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use skep_metadata::state::people::is_internal;
 use skep_metadata::state::rights::{self, Identity};
+use skep_metadata::system_view::WorkspaceClass;
 use skep_metadata::wire::meta::v1::{
     LinkRecord, PublicReading, PutWorkspace, WorkspaceCommand, WorkspaceRecord, command,
     workspace_command,
@@ -108,7 +109,7 @@ pub(crate) fn list(
     caller: &Caller,
     author: Option<RecordId>,
 ) -> Result<Vec<WorkspaceRecord>, Failure> {
-    let mut found = caller.view().admin_workspaces()?;
+    let mut found = caller.view().workspaces_in(WorkspaceClass::PublicBuckets)?;
     found.retain(|it| is_managed(caller, it) && author.is_none_or(|author| is_by(it, author)));
     found.sort_by(|one, other| one.slug.cmp(&other.slug));
     Ok(found)

@@ -1,6 +1,6 @@
 //! Lists home folders from the trees, so that it also finds those which no account names.
 
-use skep_metadata::system_view::SystemView;
+use skep_metadata::system_view::{SystemView, WorkspaceClass};
 use skep_metadata::wire::meta::v1::{
     Entry, EntryKind, EntryPath, FolderSums, ListQuery, UserRecord, WorkspaceRoot, answer, query,
 };
@@ -30,7 +30,7 @@ pub(crate) async fn ownerless(caller: &Caller) -> Result<Vec<OwnerlessHome>, Fai
         Ok(home.sums.as_ref().is_some_and(is_in_use) && view.user(user)?.is_none())
     };
     let mut found = Vec::new();
-    for mut workspace in view.admin_workspaces()? {
+    for mut workspace in view.workspaces_in(WorkspaceClass::Homes)? {
         workspace.roots.retain(|root| root.folder_per_user);
         for root in &workspace.roots {
             let homes = matching(service, view, root, 0, &is_left).await?;

@@ -9,7 +9,7 @@ use std::pin::pin;
 use skep_admission::out_of_line;
 use skep_metadata::level::Level;
 use skep_metadata::state::rights::Identity;
-use skep_metadata::system_view::SystemView;
+use skep_metadata::system_view::{SystemView, WorkspaceClass};
 use skep_metadata::wire::meta::v1::{
     Answer, Command, CreateFolder, EntryPath, FolderSums, Query, StatQuery, UserRecord,
     WorkspaceRecord, answer, query, tree_command,
@@ -90,7 +90,7 @@ impl Service {
         context: &RequestContext,
     ) -> Result<Vec<(WorkspaceRecord, FolderSums)>, Failure> {
         let mut sizes = Vec::new();
-        for workspace in view.admin_workspaces()? {
+        for workspace in view.workspaces_in(WorkspaceClass::Homes)? {
             for root in workspace.roots.iter().filter(|root| root.folder_per_user) {
                 let names = vec![home_name(record_id(&user.id))];
                 let path = Some(EntryPath::new(root.entry.clone(), names));

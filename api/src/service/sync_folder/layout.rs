@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use skep_metadata::state::limits::DESKTOP_WORKSPACES_MAX;
 use skep_metadata::state::name::composed;
 use skep_metadata::state::rights::{self, Action, Resource};
-use skep_metadata::system_view::SystemView;
+use skep_metadata::system_view::{SystemView, WorkspaceClass};
 use skep_metadata::wire::meta::v1::{
     DesktopWorkspace, DesktopWorkspaces, EntryPath, ListQuery, PutSyncLayout, SyncLayout,
     WorkspaceRecord, WorkspaceScope, answer, identity_command, query,
@@ -150,7 +150,7 @@ impl<'a> Planner<'a> {
 
     /// Returns the oldest workspace in which the user has a folder of their own.
     fn home(&self) -> Result<Option<DesktopWorkspace>, Failure> {
-        let mut all = self.view.admin_workspaces()?;
+        let mut all = self.view.workspaces_in(WorkspaceClass::Homes)?;
         all.sort_by_key(|it| it.created_at);
         for workspace in all.iter().filter(|it| is_home(it)) {
             if self.may(Action::ReadTree, workspace)? {
