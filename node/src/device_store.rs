@@ -14,6 +14,7 @@ mod allocation;
 mod appender;
 mod batch;
 mod cached_read;
+mod candidates;
 mod cipher;
 mod compaction;
 mod errors;
@@ -56,6 +57,7 @@ use skep_placement::ids::{DeviceId, InstanceId, PgId, Revision};
 use tokio::sync::{mpsc, oneshot};
 
 pub(crate) use adoption::adopt;
+pub(crate) use candidates::SweepCandidates;
 pub use errors::{ChangeError, IndexError, OpenError, PutError, ReadError};
 pub use events::DeviceEvent;
 pub use failpoints::{FAILPOINTS, SKIP_SYNC};
@@ -180,6 +182,10 @@ impl DeviceStore {
     /// and whenever it has dropped a damaged record.
     pub(crate) fn take_check_request(&self) -> bool {
         self.shared.needs_check.swap(false, Ordering::AcqRel)
+    }
+
+    pub(crate) fn sweep_candidates(&self) -> Arc<SweepCandidates> {
+        Arc::clone(&self.shared.candidates)
     }
 
     /// Returns the device's id.

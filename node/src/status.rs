@@ -5,7 +5,7 @@
 mod connectors;
 mod deleted;
 mod details;
-mod device_warning;
+pub(crate) mod device_warning;
 mod divergence;
 mod expiry;
 mod growth;

@@ -136,6 +136,7 @@ impl Storage {
             Arc::clone(&transport),
             collection.orphan_after,
         );
+        let sweep = sweep.following(local.clone(), health.clone());
         tasks.spawn("sweep", sweep.run(metadata.clone(), tasks.stopping()));
         let placement =
             PlacementWorker::new(metadata.clone(), maps.clone(), health.clone(), healing_grace);

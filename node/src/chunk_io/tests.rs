@@ -11,6 +11,7 @@ mod repairing;
 mod rig;
 mod scripted_groups;
 mod slow_clients;
+mod sweeping;
 mod writing;
 
 use super::FAILPOINTS;

@@ -27,7 +27,7 @@ use super::segment::{DATA_START, RecordFault, Segment, SegmentClass, is_damage};
 use super::segment_set::SegmentSet;
 use intake::Intake;
 
-const INDEX_FOLDER: &str = "index";
+pub(super) const INDEX_FOLDER: &str = "index";
 pub(super) const REBUILD_MARK: &str = "skep-index-rebuild";
 /// A marker file. It is created when records are found to be lost, and removed once the cluster has
 /// been told.

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use super::allocation::Allocation;
+use super::candidates::SweepCandidates;
 use super::errors::IndexError;
 use super::events::{DeviceEvent, Events};
 use super::files::DeviceFiles;
@@ -31,6 +32,7 @@ pub(super) struct DeviceContext {
     pub(super) index: ShardIndex,
     pub(super) events: Events,
     pub(super) counts: DeviceCounters,
+    pub(super) candidates: Arc<SweepCandidates>,
     /// True if the index may lack shards, and no index check has been scheduled for that yet.
     pub(super) needs_check: AtomicBool,
     /// True if the file system had no room for the last shard, although it reported enough.
@@ -69,6 +71,7 @@ pub(super) struct DeviceParts {
 impl DeviceContext {
     pub(super) fn new(parts: DeviceParts) -> Self {
         let DeviceParts { folder, identity, files, reserve, segments, index, events, lock } = parts;
+        let candidates = SweepCandidates::with_cursor_in(&folder.join(recovery::INDEX_FOLDER));
         Self {
             folder,
             identity,
@@ -78,6 +81,7 @@ impl DeviceContext {
             index,
             events,
             counts: DeviceCounters::default(),
+            candidates: Arc::new(candidates),
             needs_check: AtomicBool::new(true),
             was_refused: AtomicBool::new(false),
             stall: Arc::default(),

@@ -158,6 +158,12 @@ impl DeviceWriter {
         self.count_appends();
         synced.map_err(|error| Fatal::Device(format!("an fdatasync failed: {error}")))?;
         self.index_batch(batch)?;
+        // A batch without a put holds at most the copies that compaction makes of known shards.
+        for change in batch.changes.iter().filter(|_| batch.written > 0) {
+            if let IndexChange::Insert(entry) = change {
+                self.shared.candidates.add(entry.header.instance);
+            }
+        }
         fail::fail_point!(super::failpoints::BEFORE_ACKNOWLEDGE);
         self.shared.count(&self.shared.counts.writes, metrics::SHARDS_WRITTEN, batch.written);
         self.shared.count(&self.shared.counts.deletions, metrics::SHARDS_DELETED, batch.deleted);

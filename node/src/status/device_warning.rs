@@ -14,15 +14,14 @@ const ROOM_BYTES_MIN: u64 = 256 << 20;
 
 /// Returns the warning about a device. That about full ones comes with the size of deleted files.
 pub(super) fn of(usage: &DeviceUsage) -> Option<String> {
-    let DeviceUsage { device, reason, total_bytes, .. } = usage;
+    let DeviceUsage { device, reason, .. } = usage;
     match usage.condition() {
         DeviceCondition::Failed => Some(format!("device {device} has failed: {reason}")),
         DeviceCondition::Working if !reason.is_empty() => {
             Some(format!("device {device} refuses writes: {reason}"))
         }
         DeviceCondition::Working => {
-            let least = ROOM_BYTES_MIN.clamp(total_bytes / 100 * ROOM_PERCENT_MIN, total_bytes / 4);
-            let room = HumanBytes(usage.room_bytes.filter(|room| *room < least)?);
+            let room = HumanBytes(usage.room_bytes.filter(|_| is_nearly_full(usage))?);
             Some(format!(
                 "device {device} is nearly full, and takes only {room} more: add a disk, or delete \
                  files permanently and run `skep purge`"
@@ -30,6 +29,13 @@ pub(super) fn of(usage: &DeviceUsage) -> Option<String> {
         }
         DeviceCondition::Full | DeviceCondition::Unspecified => None,
     }
+}
+
+/// Returns true if a device has little or no room left.
+pub(crate) fn is_nearly_full(usage: &DeviceUsage) -> bool {
+    let total_bytes = usage.total_bytes;
+    let least = ROOM_BYTES_MIN.clamp(total_bytes / 100 * ROOM_PERCENT_MIN, total_bytes / 4);
+    usage.room_bytes.is_some_and(|room| room < least)
 }
 
 #[cfg(test)]

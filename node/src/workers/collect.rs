@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use futures_util::{StreamExt, stream};
+use skep_metadata::level::Level;
 use skep_metadata::state::recovered::LOST_ENTRIES_MAX;
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::cluster_view::DeviceState;
@@ -51,6 +52,17 @@ pub struct CollectWorker {
     pub(super) transport: Arc<dyn ShardTransport>,
     chunks: Chunks,
     worker: WorkerHandle,
+    level: Level,
+}
+
+/// The outcome of deleting listed shards, from best to worst.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum ShardDeletion {
+    /// They are deleted, or their device is lost.
+    Done,
+    /// The wait for a device was too long, which leaves its shard to the orphan sweep.
+    Abandoned,
+    Pending,
 }
 
 impl CollectWorker {
@@ -62,7 +74,7 @@ impl CollectWorker {
         chunks: Chunks,
     ) -> Self {
         let worker = WorkerHandle::unregistered(WorkerName::Collection);
-        Self { metadata, maps, transport, chunks, worker }
+        Self { metadata, maps, transport, chunks, worker, level: Level::FOUR }
     }
 
     /// Runs until `stop` is cancelled, for the groups that `raft` leads.
@@ -72,6 +84,7 @@ impl CollectWorker {
         while stop.run_until_cancelled(tokio::time::sleep(INTERVAL)).await.is_some() {
             let datasources: Vec<DatasourceId> =
                 self.maps.current().datasources.keys().copied().collect();
+            self.level = raft.level();
             let mut queue = 0;
             for datasource in datasources {
                 let group = GroupId::from(datasource);
@@ -128,15 +141,15 @@ impl CollectWorker {
         }
         loop {
             let page = self.page(group, after).await?;
-            let mut deletions: Vec<BoxFuture<'_, Option<meta::InstanceId>>> = Vec::new();
+            let mut deletions: Vec<BoxFuture<'_, _>> = Vec::new();
             for record in page.instances.iter().filter(|record| record.index <= replicated) {
                 deletions.push(Box::pin(self.delete(group, record, replicated)));
             }
             let deletions = stream::iter(deletions).buffer_unordered(CONCURRENCY);
-            let gone: Vec<meta::InstanceId> =
-                deletions.filter_map(std::future::ready).collect().await;
-            deleted += gone.len();
-            self.remove_from_list(group, gone).await?;
+            let outcomes = deletions.filter_map(std::future::ready).collect().await;
+            let (instances, leaves_shards) = self.unlisted(outcomes);
+            deleted += instances.len();
+            self.remove_from_list(group, meta::DeletesDone { instances, leaves_shards }).await?;
             after = page.instances.last().and_then(|record| record.instance.as_ref()?.instance);
             if !page.more || after.is_none() {
                 return Ok(deleted);
@@ -144,14 +157,21 @@ impl CollectWorker {
         }
     }
 
-    /// Deletes all shards of an instance. Returns the instance's id once no device in service has
-    /// any of its shards.
+    /// Returns the items that leave their list, and whether the sweeps must be told about them.
+    pub(super) fn unlisted<T>(&self, mut outcomes: Vec<(T, ShardDeletion)>) -> (Vec<T>, bool) {
+        outcomes.retain(|(_, outcome)| *outcome != ShardDeletion::Pending);
+        let leaves_shards = self.level >= Level::FOUR
+            && outcomes.iter().any(|(_, outcome)| *outcome == ShardDeletion::Abandoned);
+        (outcomes.into_iter().map(|(item, _)| item).collect(), leaves_shards)
+    }
+
+    /// Deletes all shards of an instance. Returns `None` if it must be kept.
     async fn delete(
         &self,
         group: GroupId,
         record: &meta::DeleteRecord,
         replicated: u64,
-    ) -> Option<meta::InstanceId> {
+    ) -> Option<(meta::InstanceId, ShardDeletion)> {
         let stored = record.instance.as_ref()?;
         if precedes_recovery(record.index, replicated)
             && !self.chunks.secure_successor(DatasourceId(group.0), stored).await
@@ -159,37 +179,41 @@ impl CollectWorker {
             return None;
         }
         let instance = instance_id(stored.instance.as_ref()?);
-        let mut is_gone = true;
+        let mut worst = ShardDeletion::Done;
         for (shard, device) in (0..).zip(&stored.devices) {
             let key = ShardKey { instance, shard };
-            is_gone &= self.delete_shard(DeviceId(*device), key, Revision::MAX, record.since).await;
+            let outcome =
+                self.delete_shard(DeviceId(*device), key, Revision::MAX, record.since).await;
+            worst = worst.max(outcome);
         }
-        is_gone.then(|| instance_record(instance))
+        Some((instance_record(instance), worst))
     }
 
-    /// Deletes a shard that was listed for deletion at the stamp `since`. Returns true if the shard
-    /// was deleted. Also returns true if its device is lost or the wait was too long, which leaves
-    /// the shard to the orphan sweep.
+    /// Deletes a shard that was listed for deletion at the stamp `since`.
     pub(super) async fn delete_shard(
         &self,
         device: DeviceId,
         key: ShardKey,
         up_to: Revision,
         since: u64,
-    ) -> bool {
+    ) -> ShardDeletion {
         let state = self.maps.current().view.state(device);
         if !state.is_gone() {
             self.worker.admit(1).await;
             match self.transport.delete_up_to(device, key, up_to).await {
                 Ok(()) => {
                     self.worker.done(1);
-                    return true;
+                    return ShardDeletion::Done;
                 }
                 Err(error) => tracing::debug!(%device, %key, %error, "a shard is not deleted yet"),
             }
         }
         let waited = Duration::from_micros(clock_stamp().0.saturating_sub(since));
-        state == DeviceState::Lost || waited > WAITED_FOR_MAX
+        match state {
+            DeviceState::Lost => ShardDeletion::Done,
+            _ if waited > WAITED_FOR_MAX => ShardDeletion::Abandoned,
+            _ => ShardDeletion::Pending,
+        }
     }
 
     async fn page(
@@ -211,12 +235,12 @@ impl CollectWorker {
     async fn remove_from_list(
         &self,
         group: GroupId,
-        instances: Vec<meta::InstanceId>,
+        gone: meta::DeletesDone,
     ) -> Result<(), String> {
-        if instances.is_empty() {
+        if gone.instances.is_empty() {
             return Ok(());
         }
-        let what = meta::content_command::What::DeletesDone(meta::DeletesDone { instances });
+        let what = meta::content_command::What::DeletesDone(gone);
         let content = meta::ContentCommand { what: Some(what) };
         let command = meta::Command {
             what: Some(meta::command::What::Content(content)),

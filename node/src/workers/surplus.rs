@@ -17,7 +17,7 @@ use skep_placement::ids::{DeviceId, Revision};
 use skep_raft::errors::ProposeError;
 
 use super::calls::{GroupCallError, GroupCalls};
-use super::collect::{CONCURRENCY, CollectWorker, PAGE, precedes_recovery};
+use super::collect::{CONCURRENCY, CollectWorker, PAGE, ShardDeletion, precedes_recovery};
 use crate::chunk_rpc::{ShardTransport, TransportError};
 use crate::device_store::{ShardHeader, ShardKey};
 
@@ -38,15 +38,17 @@ impl CollectWorker {
             page.copies.retain(|record| record.index <= replicated);
             let deletions =
                 stream::iter(page.copies).map(|record| self.free(group, record, replicated));
-            let copies: Vec<_> = deletions
+            let outcomes = deletions
                 .buffer_unordered(CONCURRENCY)
                 .filter_map(std::future::ready)
                 .collect()
                 .await;
+            let (copies, leaves_shards) = self.unlisted(outcomes);
             if !copies.is_empty() {
                 fail::fail_point!("move-freed");
                 deleted += copies.len();
-                group.propose(What::SurplusDeleted(meta::SurplusDeleted { copies })).await?;
+                let gone = meta::SurplusDeleted { copies, leaves_shards };
+                group.propose(What::SurplusDeleted(gone)).await?;
             }
             if after.is_none() {
                 return Ok(deleted);
@@ -59,7 +61,7 @@ impl CollectWorker {
         group: GroupCalls<'_>,
         record: meta::SurplusRecord,
         replicated: u64,
-    ) -> Option<meta::SurplusRecord> {
+    ) -> Option<(meta::SurplusRecord, ShardDeletion)> {
         let copy = record.copy?;
         let key = ShardKey { instance: copy.instance?.into(), shard: copy.shard.try_into().ok()? };
         if precedes_recovery(record.index, replicated) {
@@ -67,7 +69,7 @@ impl CollectWorker {
         }
         fail::fail_point!("move-before-free");
         let up_to = Revision(record.index);
-        self.delete_shard(DeviceId(copy.device), key, up_to, record.since).await.then_some(record)
+        Some((record, self.delete_shard(DeviceId(copy.device), key, up_to, record.since).await))
     }
 
     /// Checks that the copy on `device` can be deleted, and returns `None` if the chunk may still

@@ -130,6 +130,7 @@ fn find(sight: &Sight<'_>, query: &Query) -> Result<Found, StateError> {
         Some(What::Unreadable(query)) => unreadable::versions(state, query),
         Some(What::Surplus(query)) => queues::surplus(state, query),
         Some(What::Placed(query)) => queues::placed(state, query),
+        Some(What::OnDevices(query)) => queues::on_devices(state, query),
         Some(What::Condemned(query)) => queues::delete_list(state, query),
         Some(What::Orphans(query)) => orphans::orphans(state, query),
         Some(What::Changes(query)) => feed::changes(sight, query),

@@ -34,11 +34,11 @@ pub(super) fn gateway(rig: &Rig, group: &Arc<LocalGroup>) -> Chunks {
 }
 
 pub(super) async fn sweep(rig: &Rig, group: &Arc<LocalGroup>, datasource: DatasourceId) -> u64 {
-    let worker =
+    let mut worker =
         SweepWorker::new(group.clone(), rig.maps.clone(), rig.devices.clone(), Duration::ZERO);
     let map = rig.maps.current();
     let present = map.view.devices().filter(|device| !device.state.is_gone());
-    let devices: Vec<_> = present.map(|device| device.id).collect();
+    let devices = present.map(|device| (device.id, Arc::default())).collect();
     worker.sweep(&devices, &[datasource]).await
 }
 

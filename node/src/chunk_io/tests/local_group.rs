@@ -2,7 +2,7 @@
 
 use std::fmt;
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use futures_util::future::BoxFuture;
 use skep_metadata::apply::apply_batch;
@@ -24,8 +24,13 @@ const KIND: GroupKind = GroupKind::Datasource(DATASOURCE);
 #[derive(Default)]
 pub(super) struct LocalGroup {
     store: MemoryStore,
-    index: Mutex<u64>,
+    pub(super) index: Mutex<u64>,
     clock_ahead_micros: AtomicU64,
+    pub(super) clock_behind_micros: AtomicU64,
+    /// The shards that sweeps have asked about.
+    pub(super) asked: Mutex<Vec<meta::FoundInstance>>,
+    /// Makes the next such query fail.
+    pub(super) fails_once: AtomicBool,
     in_flight: Mutex<Option<meta::Command>>,
     /// Notified after each proposal.
     pub(super) proposed: Notify,
@@ -42,6 +47,7 @@ impl LocalGroup {
         let mut index = self.index.lock().unwrap();
         *index += 1;
         let clock = clock_stamp().0 + self.clock_ahead_micros.load(Ordering::Relaxed);
+        let clock = clock - self.clock_behind_micros.load(Ordering::Relaxed);
         let proposals = vec![meta::Proposal { command: Some(command), ..Default::default() }];
         let batch = meta::Batch { clock, proposals, ..Default::default() };
         let position = ApplyPosition { index: *index, term: 1 };
@@ -113,6 +119,12 @@ impl Groups for LocalGroup {
         query: meta::Query,
         _: Instant,
     ) -> BoxFuture<'_, Result<meta::Answer, QueryError>> {
+        if let Some(meta::query::What::Orphans(orphans)) = &query.what {
+            self.asked.lock().unwrap().extend(&orphans.instances);
+            if self.fails_once.swap(false, Ordering::Relaxed) {
+                return Box::pin(async { Ok(meta::Answer::default()) });
+            }
+        }
         Box::pin(async move { Ok(self.answer(&query)) })
     }
 

@@ -333,3 +333,17 @@ also_encrypted!(
     failed_write_makes_the_device_read_only,
     unreadable_sector_is_damage_and_a_lack_of_descriptors_is_not,
 );
+
+#[tokio::test]
+async fn a_write_is_a_candidate_and_an_opening_needs_a_full_pass() {
+    let bench = TestDevice::new();
+    let store = bench.open();
+    let candidates = store.sweep_candidates();
+    candidates.finish_full_pass();
+    store.put(shard(1, 300)).await.expect("stored");
+    assert!(candidates.take()[0].contains(&key(1).instance));
+    assert!(!candidates.needs_full_pass(Duration::MAX));
+    assert!(candidates.needs_full_pass(Duration::ZERO));
+    store.crash().await;
+    assert!(bench.open().sweep_candidates().needs_full_pass(Duration::MAX));
+}

@@ -18,13 +18,25 @@ pub(super) fn orphans(state: &dyn ReadState, query: &OrphansQuery) -> Result<Fou
     let horizon = read::get(state, &HorizonKey {})?.unwrap_or(0);
     let mut answer = OrphansAnswer::default();
     for (place, found) in (0_u32..).zip(query.instances.iter().take(limits::INSTANCES_NAMED_MAX)) {
-        if found.begun < horizon && is_unknown(state, found)? {
+        if is_recorded(state, found)? {
+            answer.recorded.push(place);
+        } else if found.begun < horizon && is_unknown(state, found)? {
             answer.places.push(place);
         } else {
             answer.strays.extend(stray(state, found, place)?);
         }
     }
     Ok(Found::Orphans(answer))
+}
+
+/// Returns true if a shard is on the device that its record names. It can leave the record only by
+/// way of the delete list or the surplus list.
+fn is_recorded(state: &dyn ReadState, found: &FoundInstance) -> Result<bool, StateError> {
+    let key = ChunkKey { chunk: ChunkId(found.chunk.unwrap_or_default().into()) };
+    let shard = usize::try_from(found.shard).unwrap_or(usize::MAX);
+    Ok(read::get(state, &key)?.is_some_and(|record| {
+        record.instance == found.instance && record.devices.get(shard) == Some(&found.device)
+    }))
 }
 
 /// Returns true if an instance is neither in its chunk's record nor on the delete list. Instances

@@ -10,8 +10,8 @@ use crate::keys::{ChunkKey, DamagedKey, DeleteKey, RepairKey, StateKey, SurplusK
 use crate::state::read;
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::{
-    ChunkRecord, CondemnedQuery, DamagedQuery, DeletePage, PlacedChunk, PlacedQuery, RepairPage,
-    RepairQuery, SurplusPage, SurplusQuery,
+    ChunkRecord, CondemnedQuery, DamagedQuery, DeletePage, OnDevicesPage, OnDevicesQuery,
+    PlacedChunk, PlacedQuery, RepairPage, RepairQuery, SurplusPage, SurplusQuery,
 };
 
 pub(super) fn repair(state: &dyn ReadState, query: &RepairQuery) -> Result<Found, StateError> {
@@ -49,6 +49,19 @@ pub(super) fn placed(state: &dyn ReadState, query: &PlacedQuery) -> Result<Found
     let (rows, more) = rows_after(state, &after, query.limit)?;
     let chunks = rows.into_iter().map(|(key, record)| placed_chunk(key.chunk, record)).collect();
     Ok(Found::Placed(RepairPage { chunks, more }))
+}
+
+/// Examines a page of chunk records, and returns those that name one of the devices.
+pub(super) fn on_devices(
+    state: &dyn ReadState,
+    query: &OnDevicesQuery,
+) -> Result<Found, StateError> {
+    let after = ChunkKey { chunk: ChunkId(query.after.unwrap_or_default().into()) };
+    let (mut rows, more) = rows_after(state, &after, query.limit)?;
+    let last = rows.last().filter(|_| more).map(|(key, _)| key.chunk.0.into());
+    rows.retain(|(_, record)| record.devices.iter().any(|id| query.devices.contains(id)));
+    let chunks = rows.into_iter().map(|(key, record)| placed_chunk(key.chunk, record)).collect();
+    Ok(Found::OnDevices(OnDevicesPage { chunks, last }))
 }
 
 /// Returns the delete list, page by page.

@@ -107,7 +107,8 @@ fn step() -> impl Strategy<Value = command::What> {
         1 => (1..9_u64)
             .prop_map(|of| content(What::PinContent(PinContent { content: of, lease_seconds: 3 }))),
         1 => (1..30_u64).prop_map(|instance| content(What::DeletesDone(DeletesDone {
-            instances: drawn(instance).into_iter().collect()
+            instances: drawn(instance).into_iter().collect(),
+            leaves_shards: false,
         }))),
         1 => (0..4_u64, 0..3_u8, any::<bool>(), any::<bool>()).prop_map(
             |(name, value, searchable, own)| {

@@ -6,7 +6,7 @@
 
 use skep_placement::ids::{ContentId, InstanceId, Stamp};
 
-use crate::keys::{CondemnedKey, ContentKey, PinKey};
+use crate::keys::{CondemnedKey, ContentKey, PinKey, ScrubKey};
 use crate::state::contents::{chunk, content};
 use crate::state::rejection::{Stop, invalid, refuse};
 use crate::state::transaction::Transaction;
@@ -101,7 +101,18 @@ pub(crate) fn deletes_done(
     for instance in &command.instances {
         count += u64::from(chunk::unlist(transaction, InstanceId::from(*instance))?);
     }
+    if command.leaves_shards {
+        note_abandoned(transaction)?;
+    }
     Ok(Done { count, ..Done::default() })
+}
+
+/// Records that old shards have become orphans, so that the sweeps look at all shards again.
+pub(super) fn note_abandoned(transaction: &mut Transaction<'_>) -> Result<(), Stop> {
+    let mut record = transaction.get(&ScrubKey {})?.unwrap_or_default();
+    record.abandoned_index = transaction.position().index;
+    transaction.put(&ScrubKey {}, &record);
+    Ok(())
 }
 
 /// Protects a content from collection for the duration of a lease. The outcome contains the expiry

@@ -64,6 +64,9 @@ pub(crate) fn deleted(
     if command.copies.len() > limits::INSTANCES_NAMED_MAX {
         return Err(invalid("the command lists too many copies"));
     }
+    if command.leaves_shards {
+        super::collect::note_abandoned(transaction)?;
+    }
     for deleted in &command.copies {
         let key = SurplusKey::from(deleted.copy.unwrap_or_default());
         if transaction.get(&key)? == Some(*deleted) {

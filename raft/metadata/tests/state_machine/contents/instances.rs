@@ -246,6 +246,7 @@ fn the_sweep_deletes_only_what_no_command_can_name_any_more() {
     group
         .content(What::DeletesDone(DeletesDone {
             instances: vec![drawn(1).unwrap(), drawn(9).unwrap()],
+            leaves_shards: false,
         }))
         .unwrap();
     group.check();

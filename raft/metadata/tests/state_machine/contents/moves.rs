@@ -59,10 +59,17 @@ fn a_copy_that_is_listed_again_outlives_the_earlier_deletion() {
     assert_eq!((first.len(), first[0].copy.unwrap().device), (1, 2));
     group.content(move_to(&group, 2, 0)).unwrap();
     group.content(move_to(&group, 3, 0)).unwrap();
-    group.content(What::SurplusDeleted(SurplusDeleted { copies: first })).unwrap();
+    group
+        .content(What::SurplusDeleted(SurplusDeleted { copies: first, leaves_shards: false }))
+        .unwrap();
     assert_eq!(totals(&group).surplus_bytes, 10_000);
     group.check();
-    group.content(What::SurplusDeleted(SurplusDeleted { copies: surplus(&group) })).unwrap();
+    group
+        .content(What::SurplusDeleted(SurplusDeleted {
+            copies: surplus(&group),
+            leaves_shards: false,
+        }))
+        .unwrap();
     assert_eq!(totals(&group).surplus_copies, 0);
     group.check();
 }
