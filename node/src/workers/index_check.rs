@@ -13,8 +13,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1 as meta;
-use skep_placement::ids::{DatasourceId, DeviceId};
+use skep_placement::ids::{DatasourceId, DeviceId, InstanceId};
 use skep_raft::handle::Metadata;
 use skep_raft::workers::WorkerName;
 use tokio::time::{Instant, sleep, timeout};
@@ -29,8 +30,8 @@ use crate::device_store::ShardKey;
 
 /// The interval at which the worker looks for devices to check, and retries a group.
 const INTERVAL: Duration = Duration::from_secs(1);
-/// The time after which a check is repeated once. The uploads and repairs that were under way at
-/// the first one have recorded their shards or timed out by then.
+/// The time after which a check repeats the part that it has walked. The uploads and repairs that
+/// were under way at its start have recorded their shards or timed out by then.
 const REPEAT_AFTER: Duration = Duration::from_secs(5 * 60);
 /// The number of chunks that are checked and reported concurrently.
 const CHUNKS_AT_ONCE: usize = 32;
@@ -48,13 +49,17 @@ pub(crate) async fn run(
     loop {
         sleep(INTERVAL).await;
         let requested = local.iter().filter(|(_, store)| store.take_check_request());
-        let due = repeats.due(requested.map(|(device, _)| device).collect(), Instant::now());
+        let requested = requested.map(|(device, _)| device).collect();
+        let repeated = repeats.due(&requested, Instant::now());
         // A datasource that this node does not know yet is left to the repetition.
         let map = maps.current();
         for datasource in map.datasources.keys() {
             let walk = walks.entry(*datasource).or_default();
-            walk.request(&due);
-            while !walk.is_finished() && !worker.is_paused() {
+            walk.level = Some(metadata.level());
+            walk.request(&requested);
+            walk.repeat(&repeated);
+            while !walk.is_finished() && !worker.is_paused() && !repeats.is_due() {
+                worker.admit(1).await;
                 let _busy = worker.busy();
                 if let Err(error) =
                     walk.step(GroupCalls::new(&metadata, *datasource), &*transport).await
@@ -73,27 +78,44 @@ pub(crate) async fn run(
 struct Repeats(BTreeMap<DeviceId, Instant>);
 
 impl Repeats {
-    /// Schedules the repetition of the requested checks, and returns all devices that are due.
-    fn due(&mut self, mut requested: BTreeSet<DeviceId>, now: Instant) -> BTreeSet<DeviceId> {
+    /// Schedules the repetition of the requested checks, and returns the repetitions that are due.
+    fn due(&mut self, requested: &BTreeSet<DeviceId>, now: Instant) -> BTreeSet<DeviceId> {
         self.0.extend(requested.iter().map(|device| (*device, now + REPEAT_AFTER)));
-        requested.extend(self.0.iter().filter(|(_, at)| **at <= now).map(|(device, _)| *device));
+        let due = self.0.iter().filter(|(_, at)| **at <= now).map(|(device, _)| *device).collect();
         self.0.retain(|_, at| *at > now);
-        requested
+        due
+    }
+
+    fn is_due(&self) -> bool {
+        self.0.values().any(|at| *at <= Instant::now())
     }
 }
+
+/// The last chunk that each device is checked for, or `None` for all chunks.
+type CheckedDevices = BTreeMap<DeviceId, Option<InstanceId>>;
 
 /// A walk over the chunk records of one datasource.
 #[derive(Debug, Default)]
 pub(crate) struct RecordWalk {
-    devices: BTreeSet<DeviceId>,
+    /// The cluster's level, which decides whether the group can filter the records.
+    pub(crate) level: Option<Level>,
+    devices: CheckedDevices,
     after: Option<meta::InstanceId>,
     /// The devices that wait for the next walk, because this one has passed some of their records.
-    waiting: BTreeSet<DeviceId>,
+    waiting: CheckedDevices,
 }
 
 impl RecordWalk {
     pub(crate) fn request(&mut self, devices: &BTreeSet<DeviceId>) {
-        self.waiting.extend(devices);
+        self.waiting.extend(devices.iter().map(|device| (*device, None)));
+    }
+
+    /// Checks devices again for the records that their last requested walk has already passed.
+    pub(crate) fn repeat(&mut self, devices: &BTreeSet<DeviceId>) {
+        for device in devices {
+            let passed = self.after.filter(|_| self.devices.contains_key(device));
+            self.waiting.entry(*device).or_insert_with(|| passed.map(InstanceId::from));
+        }
     }
 
     pub(crate) fn is_finished(&self) -> bool {
@@ -109,21 +131,37 @@ impl RecordWalk {
         if self.after.is_none() {
             self.devices.append(&mut self.waiting);
         }
-        let query = meta::PlacedQuery { after: self.after, limit: PAGE };
-        let page = group.chunks(meta::query::What::Placed(query)).await?;
+        let page = self.next_page(group).await?;
         for some in page.chunks.chunks(CHUNKS_AT_ONCE) {
             let checks = some.iter().map(|placed| self.check(placed, group, transport));
             let checked = join_all(checks).await;
             for failed in checked {
                 // Such a device is checked again when it is reopened, and must not stall others.
-                self.devices = &self.devices - &failed?;
+                let failed = failed?;
+                self.devices.retain(|device, _| !failed.contains(device));
             }
         }
-        self.after = end_of(&page).filter(|_| !self.devices.is_empty());
-        if self.after.is_none() {
-            self.devices.clear();
-        }
+        let last = page.last.map(InstanceId::from);
+        self.devices.retain(|_, end| last.is_some_and(|last| end.is_none_or(|end| last < end)));
+        self.after = page.last.filter(|_| !self.devices.is_empty());
         Ok(())
+    }
+
+    async fn next_page(
+        &self,
+        group: GroupCalls<'_>,
+    ) -> Result<meta::OnDevicesPage, GroupCallError> {
+        if self.level < Some(Level::FOUR) {
+            let query = meta::PlacedQuery { after: self.after, limit: PAGE };
+            let page = group.chunks(meta::query::What::Placed(query)).await?;
+            return Ok(meta::OnDevicesPage { last: end_of(&page), chunks: page.chunks });
+        }
+        let devices = self.devices.keys().map(|device| device.0).collect();
+        let query = meta::OnDevicesQuery { after: self.after, limit: PAGE, devices };
+        match group.ask(meta::query::What::OnDevices(query)).await? {
+            meta::answer::What::OnDevices(page) => Ok(page),
+            _other => Err(GroupCallError::Answer),
+        }
     }
 
     /// Reports the absent shards of a chunk. Returns the devices that could not answer.
@@ -138,7 +176,7 @@ impl RecordWalk {
         let instance = record.instance.unwrap_or_default().into();
         let mut absent = 0_u32;
         for (shard, device) in (0_u8..).zip(record.device_ids()) {
-            if !self.devices.contains(&device) || record.missing & (1 << shard) != 0 {
+            if !self.devices.contains_key(&device) || record.missing & (1 << shard) != 0 {
                 continue;
             }
             let stat = transport.stat(device, ShardKey { instance, shard });
@@ -173,9 +211,9 @@ mod tests {
         let device = BTreeSet::from([DeviceId(1)]);
         let start = Instant::now();
         let mut repeats = Repeats::default();
-        assert_eq!(repeats.due(device.clone(), start), device);
-        assert!(repeats.due(BTreeSet::new(), start + INTERVAL).is_empty());
-        assert_eq!(repeats.due(BTreeSet::new(), start + REPEAT_AFTER), device);
-        assert!(repeats.due(BTreeSet::new(), start + 3 * REPEAT_AFTER).is_empty());
+        assert!(repeats.due(&device, start).is_empty());
+        assert!(repeats.due(&BTreeSet::new(), start + INTERVAL).is_empty());
+        assert_eq!(repeats.due(&BTreeSet::new(), start + REPEAT_AFTER), device);
+        assert!(repeats.due(&BTreeSet::new(), start + 3 * REPEAT_AFTER).is_empty());
     }
 }

@@ -1,5 +1,8 @@
 //! Tests that shards which a device has lost are noticed, before and after they are recorded.
 
+use std::collections::BTreeSet;
+
+use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::DeviceId;
 
@@ -48,4 +51,39 @@ async fn the_index_check_reports_neither_moved_shards_nor_silent_devices() {
     assert!(walk.is_finished());
     assert_eq!(group.file("f").chunks.remove(0).record.unwrap().missing, 0b010);
     assert!(rig.devices.reads().is_empty());
+}
+
+#[tokio::test]
+async fn the_index_check_repeats_only_the_pages_that_it_has_passed() {
+    let rig = Rig::new(&Settings::default());
+    let group = LocalGroup::default();
+    let stored = rig.store(&large()).await.remove(0);
+    let numbered = |counter: u64| {
+        let id = Some(meta::InstanceId { counter, ..stored.chunk.unwrap() });
+        meta::StoredChunk { chunk: id, instance: id, ..stored.clone() }
+    };
+    for (number, chunks) in (100..1_200).map(numbered).collect::<Vec<_>>().chunks(16).enumerate() {
+        group.apply(put(&number.to_string(), chunks)).unwrap();
+    }
+    let lost = |name: &str, counter: u64| {
+        let mut chunk = numbered(counter);
+        chunk.devices[0] = rig.set[3].0;
+        group.apply(put(name, &[chunk])).unwrap();
+    };
+    let devices = BTreeSet::from([rig.set[3]]);
+    let calls = GroupCalls::new(&group, DATASOURCE);
+    let mut walk = RecordWalk::default();
+    walk.level = Some(Level::FOUR);
+    walk.request(&devices);
+    walk.step(calls, &*rig.devices).await.unwrap();
+    lost("behind", 50);
+    lost("ahead", 5_000);
+    // The part that was passed must still fit into one page.
+    group.delete_and_collect("0");
+    walk.repeat(&devices);
+    for name in ["ahead", "behind"] {
+        walk.step(calls, &*rig.devices).await.unwrap();
+        assert_eq!(group.file(name).chunks.remove(0).record.unwrap().missing, 1, "{name}");
+    }
+    assert!(walk.is_finished(), "the second page is read once");
 }
