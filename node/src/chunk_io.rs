@@ -63,7 +63,7 @@ pub use chunk_store::StoreError;
 pub use groups::Groups;
 pub use instance_ids::NotRegistered;
 pub use repairer::{RepairError, Repaired};
-pub(crate) use scrubber::ShardFindings;
+pub(crate) use scrubber::{DeviceTurns, ShardFindings};
 pub use tail_check::{TailCheck, TailReport};
 
 /// A report of damaged or missing shards, for the repair queue.

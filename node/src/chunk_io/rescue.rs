@@ -11,7 +11,7 @@ use super::chunk_reader::fetch_record;
 use super::chunk_store::DurableChunk;
 use super::durability_check::rewrite_chunk;
 use super::repairer::ChunkRepair;
-use super::{Chunks, Repaired, StoreError, instance_id};
+use super::{Chunks, DeviceTurns, Repaired, StoreError, instance_id};
 
 /// The two chunk records that a rescue works with.
 struct Rescue<'a> {
@@ -61,7 +61,8 @@ impl Chunks {
             Err(_unavailable) => return false,
         };
         let _memory = self.shared.repairs.acquire_many(current.length.div_ceil(1 << 20)).await;
-        let found = self.scrub(datasource, chunk, &current).await.unwrap_or_default();
+        let turns = DeviceTurns::new();
+        let found = self.scrub(datasource, chunk, &current, &turns).await.unwrap_or_default();
         let (intact, code) = (found.intact.count_ones(), current.code.unwrap_or_default());
         let rescue = Rescue { from: &listed.into(), current: &current };
         intact == code.data + code.parity

@@ -1,19 +1,24 @@
 //! Checks one chunk for the scrub. Unlike a download, it reads every shard, including parity.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use futures_util::future::join_all;
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::checksum::block_count;
-use skep_placement::choose::DeviceFailure;
 use skep_placement::chunk::ChunkChecksum;
 use skep_placement::erasure::{decode, encode, shard_length};
 use skep_placement::ids::{ChunkId, DatasourceId, DeviceId};
 use skep_placement::profile::Code;
+use tokio::sync::Semaphore;
 
 use super::encoded::run_cpu_bound;
 use super::{ChunkReadError, ChunkSource, Chunks, shard_search};
 use crate::chunk_rpc::TransportError;
 use crate::device_store::ShardKey;
+
+/// The limit on concurrent reads of each device. A device that is not listed has none.
+pub(crate) type DeviceTurns = BTreeMap<DeviceId, Semaphore>;
 
 /// The state of a chunk's shards, as bit masks. Shards that already await repair are in no mask.
 #[derive(Clone, Copy, Debug, Default)]
@@ -37,16 +42,20 @@ impl Chunks {
         datasource: DatasourceId,
         chunk: ChunkId,
         record: &meta::ChunkRecord,
+        turns: &DeviceTurns,
     ) -> Result<ShardFindings, ChunkReadError> {
         let source = ChunkSource::of_record(datasource, chunk, record)?;
         let ChunkSource { instance, code, length, blake3, .. } = source;
         let blocks = u32::try_from(block_count(shard_length(code, length))).unwrap_or(u32::MAX);
-        let failures = self.shared.health.failures();
-        let read = |(shard, device): (u8, DeviceId)| {
-            let is_skipped = record.missing & (1 << shard) != 0
-                || failures.get(&device) == Some(&DeviceFailure::Down);
-            let read = self.shared.transport.read(device, ShardKey { instance, shard }, 0..blocks);
-            async move { if is_skipped { None } else { Some(read.await) } }
+        let read = |(shard, device): (u8, DeviceId)| async move {
+            let _turn = match turns.get(&device) {
+                Some(turns) => turns.acquire().await.ok(),
+                None => None,
+            };
+            if record.missing & (1 << shard) != 0 || !self.shared.health.answers(device) {
+                return None;
+            }
+            Some(self.shared.transport.read(device, ShardKey { instance, shard }, 0..blocks).await)
         };
         let reads = join_all((0..code.total()).zip(record.device_ids()).map(read)).await;
         let (mut findings, mut shards) = (ShardFindings::default(), Vec::new());

@@ -7,18 +7,21 @@
 //! Invariant: the position of a pass is stored in the group, and moves past a chunk only after the
 //! group has recorded that chunk's damage. Any later leader can therefore continue.
 
+pub(crate) mod reads;
 mod schedule;
 
 use std::time::Duration;
 
+use futures_util::StreamExt;
 use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{self as meta, ScrubPass, scrub_command};
-use skep_placement::ids::{ChunkId, DatasourceId, GroupId};
+use skep_placement::ids::{DatasourceId, GroupId};
 use skep_raft::errors::ProposeError;
 use skep_raft::handle::Metadata;
 use skep_raft::workers::{Progress, WorkerHandle, WorkerName};
 use tokio::time::{Instant, sleep};
 
+use self::reads::{ScrubbedChunk, read_page};
 use self::schedule::{ScrubSchedule, ScrubStep};
 use super::calls::{GroupCallError, GroupCalls};
 use crate::chunk_io::limits::BACKGROUND_DEADLINE;
@@ -188,19 +191,24 @@ impl ScrubWorker {
         mut pass: ScrubPass,
         now: u64,
     ) -> Result<ScrubPass, GroupCallError> {
-        let (_busy, started) = (self.worker.busy(), Instant::now());
+        let _busy = self.worker.busy();
         let query = meta::PlacedQuery { after: pass.after, limit: STEP_CHUNKS_MAX };
         let calls = GroupCalls::new(&self.metadata, datasource);
-        let page = calls.chunks(meta::query::What::Placed(query)).await?;
-        for placed in &page.chunks {
-            if !self.check_chunk(datasource, placed, &mut pass).await? {
+        let mut page = calls.chunks(meta::query::What::Placed(query)).await?;
+        let last = page.chunks.last().and_then(|placed| placed.chunk);
+        page.chunks.retain(|it| it.record.as_ref().is_some_and(|it| !schedule::skips(&pass, it)));
+        let wanted = page.chunks.len();
+        let mut reads =
+            read_page(self.chunks.clone(), self.worker.clone(), datasource, page.chunks);
+        for _chunk in 0..wanted {
+            let Some(scrubbed) = reads.next().await else { return Ok(pass) };
+            let chunk = scrubbed.placed.chunk;
+            if !self.note_findings(datasource, scrubbed, &mut pass).await? {
                 return Ok(pass);
             }
-            pass.after = placed.chunk;
-            if started.elapsed() > STEP_TIME_MAX {
-                return Ok(pass);
-            }
+            pass.after = chunk;
         }
+        pass.after = last.or(pass.after);
         if !page.more {
             schedule::finish(&mut pass, self.metadata.cluster_time().unwrap_or(now));
             tracing::info!(%datasource, ?pass, "the scrub has finished a pass");
@@ -208,20 +216,15 @@ impl ScrubWorker {
         Ok(pass)
     }
 
-    /// Checks a chunk and counts it in `pass`. Returns false if it has to be checked again.
-    async fn check_chunk(
+    /// Reports a chunk's damage and counts it in `pass`. Returns false if it must be read again.
+    async fn note_findings(
         &mut self,
         datasource: DatasourceId,
-        placed: &meta::PlacedChunk,
+        ScrubbedChunk { placed, found }: ScrubbedChunk,
         pass: &mut ScrubPass,
     ) -> Result<bool, ProposeError> {
         let (Some(chunk), Some(record)) = (placed.chunk, &placed.record) else { return Ok(true) };
-        if schedule::skips(pass, record) {
-            return Ok(true);
-        }
         let length = u64::from(record.length);
-        self.worker.admit(length).await;
-        let found = self.chunks.scrub(datasource, ChunkId(chunk.into()), record).await;
         let found = found.unwrap_or_else(|error| {
             tracing::error!(%datasource, %error, "the scrub has found a chunk beyond repair");
             self.worker.failed(error);

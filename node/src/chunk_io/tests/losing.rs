@@ -2,9 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use futures_util::{FutureExt, StreamExt};
 use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1 as meta;
 use skep_placement::ids::DeviceId;
+use skep_raft::workers::{WorkerHandle, WorkerName};
 
 use super::local_group::{LocalGroup, put};
 use super::rig::{DATASOURCE, DeviceFault, Rig, Settings, at_once, large};
@@ -12,6 +14,7 @@ use crate::chunk_io::content_command;
 use crate::chunk_io::limits::CONFIRM_AFTER;
 use crate::workers::calls::GroupCalls;
 use crate::workers::index_check::RecordWalk;
+use crate::workers::scrub::reads::read_page;
 
 #[tokio::test]
 async fn only_a_write_that_has_lost_a_shard_is_refused() {
@@ -86,4 +89,25 @@ async fn the_index_check_repeats_only_the_pages_that_it_has_passed() {
         assert_eq!(group.file(name).chunks.remove(0).record.unwrap().missing, 1, "{name}");
     }
     assert!(walk.is_finished(), "the second page is read once");
+}
+
+#[tokio::test]
+async fn the_scrub_keeps_one_read_in_flight_on_each_device() {
+    let rig = Rig::new(&Settings { nodes: 6, ..Settings::default() });
+    let stored = rig.store(&large()).await.remove(0);
+    let on = |devices: &[DeviceId]| {
+        let devices = devices.iter().map(|device| device.0).collect();
+        let record = meta::ChunkRecord { devices, ..meta::ChunkRecord::from(&stored) };
+        meta::PlacedChunk { chunk: stored.chunk, record: Some(record) }
+    };
+    let page = vec![on(&rig.set[..3]), on(&rig.set[..3]), on(&rig.set[3..])];
+    let worker = WorkerHandle::unregistered(WorkerName::Damage);
+    let reads = || read_page(rig.chunks.clone(), worker.clone(), DATASOURCE, page.clone());
+    rig.set.iter().for_each(|device| rig.devices.set(*device, DeviceFault::Silent));
+    assert!(reads().next().now_or_never().is_none());
+    let asked: Vec<_> = rig.devices.reads().into_iter().map(|(device, _)| device).collect();
+    assert_eq!(asked, rig.set);
+    rig.set.iter().for_each(|device| rig.devices.heal(*device));
+    let absent: Vec<_> = reads().map(|chunk| chunk.found.unwrap().absent).collect().await;
+    assert_eq!(absent, [0, 0, 0b111]);
 }
