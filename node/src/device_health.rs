@@ -78,6 +78,13 @@ impl DeviceHealth {
         self.state().unwritable.contains(&device)
     }
 
+    /// Returns true if a device's node answers, and is making progress in opening it.
+    pub(crate) fn is_opening(&self, device: DeviceId) -> bool {
+        let state = self.state();
+        state.unwritable.contains(&device)
+            && state.usage.get(&device).is_some_and(|usage| usage.opening_percent.is_some())
+    }
+
     /// Records a failed request. Returns how a writer should treat the device, or `None` if the
     /// error is not a device failure.
     pub fn note(&self, device: DeviceId, error: &TransportError) -> Option<DeviceFailure> {
@@ -255,5 +262,18 @@ mod tests {
         assert_eq!(health.slow_after(), Duration::from_millis(2_800));
         health.note_slow(DeviceId(1));
         assert_eq!(health.failures().get(&DeviceId(1)), Some(&DeviceFailure::Slow));
+    }
+
+    #[test]
+    fn an_opening_excuses_a_device_only_while_its_node_answers() {
+        let health = DeviceHealth::default();
+        let device = DeviceId(3);
+        let condition = DeviceCondition::Failed.into();
+        let usage =
+            DeviceUsage { device: 3, condition, opening_percent: Some(0), ..Default::default() };
+        health.record_ping(NodeId(1), &[device], Ok(vec![usage]));
+        assert!(health.is_opening(device) && !health.answers(device));
+        health.record_ping(NodeId(1), &[device], Err(TransportError::UnknownDevice(device)));
+        assert!(!health.is_opening(device));
     }
 }

@@ -28,6 +28,7 @@ mod inspect;
 pub mod limits;
 pub mod metrics;
 mod options;
+mod progress;
 mod reader;
 mod record;
 mod recovery;
@@ -68,6 +69,7 @@ pub use index::{Change, IndexBackend, IndexProvider, KeyValue, MemoryIndexes, Ro
 pub(crate) use inspect::inspect_with_key;
 pub use inspect::{InspectedRecord, SegmentInspection, inspect_segment};
 pub use options::{DeviceOptions, OptionFault};
+pub(crate) use progress::OpenProgress;
 pub use record::{Location, RecordHeader, RecordKind};
 pub(crate) use recovery::needs_rebuild;
 pub use segment::{RecordFault, SegmentClass, SegmentHeader};
@@ -116,8 +118,17 @@ impl DeviceStore {
     /// Like [`Self::open`]. A device that is initialized with a key is encrypted, and opens only
     /// with that key.
     pub(crate) fn open_with_key(
+        options: DeviceOptions,
+        key: Option<DiskKey>,
+    ) -> Result<DeviceStore, OpenError> {
+        Self::open_watched(options, key, &OpenProgress::default())
+    }
+
+    /// Like [`Self::open_with_key`], but another thread can watch and cancel the opening.
+    pub(crate) fn open_watched(
         mut options: DeviceOptions,
         key: Option<DiskKey>,
+        progress: &OpenProgress,
     ) -> Result<DeviceStore, OpenError> {
         let faults = options.validate();
         if !faults.is_empty() {
@@ -138,7 +149,7 @@ impl DeviceStore {
         let segments = Arc::new(segments);
         let events = Events { device: options.identity.device, sender: options.events.clone() };
         let recovery::RecoveredDevice { index, appender, corrupt } =
-            recovery::recover(&options, &segments, &events).inspect_err(|error| {
+            recovery::recover(&options, &segments, &events, progress).inspect_err(|error| {
                 // A damaged index may open successfully and fail only when recovery looks up a key.
                 if matches!(error, OpenError::Index { .. }) {
                     let _best_effort = recovery::mark_for_rebuild(folder);

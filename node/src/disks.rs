@@ -14,6 +14,7 @@
 pub(crate) mod file_system;
 pub(crate) mod folder;
 mod mount_table;
+pub(crate) mod openings;
 mod origin;
 pub(crate) mod report;
 pub(crate) mod watch;
@@ -34,7 +35,8 @@ use crate::admin_rpc::wire::{OfferFolderReply, OfferFolderRequest};
 use crate::config::{Config, DeviceConfig};
 use crate::device_folders::{DeviceFolder, DeviceFolders, DeviceFoldersError, weigh};
 use crate::device_store::{
-    DeviceEvent, DeviceIdentity, DeviceOptions, DeviceStore, RocksIndexes, original_identity,
+    DeviceEvent, DeviceIdentity, DeviceOptions, DeviceStore, OpenProgress, RocksIndexes,
+    original_identity,
 };
 use crate::identity::StoredIdentity;
 use crate::node::NodeStartError;
@@ -118,6 +120,7 @@ impl Disks {
         &self,
         entry: &DeviceFolder,
         device: DeviceId,
+        progress: &OpenProgress,
     ) -> Result<DeviceStore, NodeStartError> {
         let identity = self.identity_of(device);
         let mut options = DeviceOptions::new(entry.path.clone(), identity, self.indexes.clone());
@@ -137,7 +140,7 @@ impl Disks {
             folder::check_mounted(entry, &self.config.node.data_dir)?;
             crate::durable_file::create_folder(&entry.path)?;
         }
-        let store = DeviceStore::open_with_key(options, self.key.clone())?;
+        let store = DeviceStore::open_watched(options, self.key.clone(), progress)?;
         self.record_mount(entry)?;
         tracing::info!(%device, folder = %entry.path.display(), "the device is open");
         Ok(store)

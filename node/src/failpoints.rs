@@ -5,7 +5,7 @@
 //! return an error instead. `name:on` skips the named sync, which lets the power-cut tests prove
 //! that they would detect a missing one. `log-slow-sync:n` delays each sync of the log by n
 //! milliseconds. `state-flip-bit:n` corrupts the nth and all later inline contents that this node
-//! stores.
+//! stores. `device-slow-replay:n` delays by n milliseconds each record that an opening replays.
 
 /// Returns the names of all failpoints in the write path, repair and recovery.
 pub fn all() -> Vec<&'static str> {
@@ -65,6 +65,10 @@ pub fn arm() -> Result<(), String> {
             let good = hits.saturating_sub(1);
             fail::cfg(name, &format!("{good}*off->return"))
                 .map_err(|error| format!("SKEP_FAILPOINTS: {error}"))?;
+            continue;
+        }
+        if name == "device-slow-replay" {
+            fail::cfg(name, &format!("sleep({hits})"))?;
             continue;
         }
         if !all().contains(&name) {

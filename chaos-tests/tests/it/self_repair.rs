@@ -1,5 +1,6 @@
 //! Bits are flipped in the files of real nodes, which must repair themselves without an operator.
 
+mod device_index;
 mod leaders;
 mod log;
 mod lost_writes;

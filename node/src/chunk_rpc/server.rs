@@ -19,7 +19,8 @@ use super::wire::request::What;
 use super::wire::{DeviceCondition, DeviceUsage, RepairChunk, Reply, Request, Status};
 use crate::chunk_io::{Chunks, Repaired};
 use crate::device_store::{
-    BlockCheck, ChangeError, DeviceStore, DeviceStoreState, PutError, ReadError, ShardRecord,
+    BlockCheck, ChangeError, DeviceStore, DeviceStoreState, OpenProgress, PutError, ReadError,
+    ShardRecord,
 };
 
 /// The maximum number of shards in one listing reply.
@@ -38,6 +39,8 @@ struct DeviceTable {
     stores: BTreeMap<DeviceId, Arc<DeviceStore>>,
     /// Devices that could not be opened, with the reason.
     failed: BTreeMap<DeviceId, String>,
+    /// Those of the failed devices that are being opened.
+    opening: BTreeMap<DeviceId, Arc<OpenProgress>>,
 }
 
 impl LocalDevices {
@@ -47,7 +50,8 @@ impl LocalDevices {
         boot: BootNumber,
         stores: BTreeMap<DeviceId, Arc<DeviceStore>>,
     ) -> Self {
-        let devices = Arc::new(RwLock::new(DeviceTable { stores, failed: BTreeMap::new() }));
+        let table = DeviceTable { stores, failed: BTreeMap::new(), opening: BTreeMap::new() };
+        let devices = Arc::new(RwLock::new(table));
         Self { node, boot, devices }
     }
 
@@ -59,10 +63,16 @@ impl LocalDevices {
         self
     }
 
+    /// Reports the progress of a failed device's opening, until it is inserted or taken.
+    pub(crate) fn watch_opening(&self, device: DeviceId, progress: Arc<OpenProgress>) {
+        self.table_mut().opening.insert(device, progress);
+    }
+
     /// Starts serving a device.
     pub(crate) fn insert(&self, store: Arc<DeviceStore>) {
         let mut table = self.table_mut();
         table.failed.remove(&store.device());
+        table.opening.remove(&store.device());
         table.stores.insert(store.device(), store);
     }
 
@@ -75,6 +85,7 @@ impl LocalDevices {
     ) -> Option<Arc<DeviceStore>> {
         let mut table = self.table_mut();
         table.failed.remove(&device);
+        table.opening.remove(&device);
         table.failed.extend(failure.map(|reason| (device, reason)));
         table.stores.remove(&device)
     }
@@ -106,7 +117,16 @@ impl LocalDevices {
     pub fn report(&self) -> super::NodeReport {
         let opened = self.iter().map(|(id, store)| usage(id, &store));
         let failed = self.table().failed.clone();
-        let failed = failed.into_iter().map(|(id, reason)| failed_usage(id, reason));
+        let failed = failed.into_iter().map(|(id, reason)| {
+            let now = std::time::Instant::now();
+            match self.table().opening.get(&id).map(|progress| progress.percent(now)) {
+                None => failed_usage(id, reason),
+                Some(None) => failed_usage(id, "its disk hangs while it is opened".to_owned()),
+                Some(opening_percent) => {
+                    DeviceUsage { opening_percent, ..failed_usage(id, reason) }
+                }
+            }
+        });
         super::NodeReport { boot: self.boot.0, devices: opened.chain(failed).collect() }
     }
 
@@ -271,6 +291,7 @@ pub fn usage(id: DeviceId, store: &DeviceStore) -> DeviceUsage {
         reason,
         written_bytes: usage.bytes_written,
         syncs: usage.fsyncs,
+        opening_percent: None,
     }
 }
 

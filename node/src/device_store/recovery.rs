@@ -21,6 +21,7 @@ use super::events::{DeviceEvent, Events};
 use super::index::{IndexedPosition, ShardIndex};
 use super::limits::FLUSH_BYTES_FREE;
 use super::options::DeviceOptions;
+use super::progress::OpenProgress;
 use super::record::{Location, RecordKind};
 use super::scan::{ScanItem, SegmentScan};
 use super::segment::{DATA_START, RecordFault, Segment, SegmentClass, is_damage};
@@ -60,6 +61,7 @@ pub(super) fn recover(
     options: &DeviceOptions,
     segments: &Arc<SegmentSet>,
     events: &Events,
+    progress: &OpenProgress,
 ) -> Result<RecoveredDevice, OpenError> {
     let folder = options.folder.as_path();
     let index_failed = |source| OpenError::Index { folder: folder.to_owned(), source };
@@ -78,7 +80,8 @@ pub(super) fn recover(
         syncs: 0,
         bytes_written: 0,
     };
-    let mut intake = Intake::new(&index, segments, events);
+    progress.begin(segments.count());
+    let mut intake = Intake::new(&index, segments, events, progress);
     // The order of replay matters. Tombstones are stored in small segments, so replay the large
     // segments first: a tombstone then finds its target in the index. The exception is the newest
     // large segment, which comes last. By then its deleted records are known, so their punched
@@ -253,8 +256,9 @@ fn read_class(
     folder: &Path,
 ) -> Result<Newest, OpenError> {
     let start = position.unwrap_or(Location { segment: 0, offset: DATA_START });
-    let numbers: Vec<u64> =
-        segments.numbers(class).into_iter().filter(|number| *number >= start.segment).collect();
+    let (indexed, numbers): (Vec<u64>, Vec<u64>) =
+        segments.numbers(class).into_iter().partition(|number| *number < start.segment);
+    intake.progress.pass_segments(indexed.len());
     let newest = numbers.last().copied();
     let mut reached = position;
     for number in numbers {
@@ -274,6 +278,7 @@ fn read_class(
                 .map_err(|source| OpenError::io(folder, source))?,
             Err(_damaged) => intake.report(None, Location { segment: number, offset: 0 }),
         }
+        intake.progress.pass_segments(1);
     }
     Ok(Newest::Nothing(reached))
 }

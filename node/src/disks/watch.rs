@@ -6,7 +6,7 @@
 //! Invariant: a device is replaced without an operator only if its folder exists, is empty and is
 //! mounted as before, and all its data can be rebuilt from devices that respond.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -20,6 +20,7 @@ use skep_raft::workers::{WorkerHandle, WorkerName};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
+use super::openings::{BEING_OPENED, DeviceOpenings, FinishedOpening};
 use super::{Disks, folder};
 use crate::chunk_rpc::server::LocalDevices;
 use crate::cluster_actions::{ClusterActions, DEADLINE};
@@ -48,6 +49,10 @@ pub(crate) struct DiskWatcher {
     absent: BTreeMap<DeviceId, AbsentDisk>,
     /// The time of the last attempt to rebuild each device's index.
     reindexed: BTreeMap<DeviceId, Instant>,
+    openings: DeviceOpenings,
+    /// The devices whose last opening has failed. They count as failed during further attempts, or
+    /// endless attempts would keep their data from being rebuilt elsewhere.
+    unopenable: BTreeSet<DeviceId>,
 }
 
 struct AbsentDisk {
@@ -64,9 +69,21 @@ enum FolderSight {
 }
 
 impl DiskWatcher {
-    pub(crate) fn new(actions: ClusterActions, local: LocalDevices) -> Self {
+    pub(crate) fn new(
+        actions: ClusterActions,
+        local: LocalDevices,
+        openings: DeviceOpenings,
+    ) -> Self {
         let worker = actions.metadata.worker(WorkerName::Replacement);
-        Self { actions, local, worker, absent: BTreeMap::new(), reindexed: BTreeMap::new() }
+        Self {
+            actions,
+            local,
+            worker,
+            absent: BTreeMap::new(),
+            reindexed: BTreeMap::new(),
+            openings,
+            unopenable: BTreeSet::new(),
+        }
     }
 
     /// Runs until `stop` is cancelled.
@@ -81,11 +98,19 @@ impl DiskWatcher {
                 // A new device is opened at once, because writers may already choose it.
                 tokio::select! {
                     () = sleep(INTERVAL) => {}
+                    Some(opening) = self.openings.finished() => self.finish_opening(opening),
                     _added = maps.wait_for(|map| map.view.devices().count() != devices) => {}
                 }
             }
         };
         stop.run_until_cancelled(join(watching, probing)).await;
+        // The folders must be unlocked, because the node may start again within this process.
+        self.openings.cancel();
+        while let Some(opening) = self.openings.finished().await {
+            if let Ok(store) = opening.store {
+                self.local.insert(Arc::new(store));
+            }
+        }
     }
 
     async fn round(&mut self) {
@@ -93,15 +118,23 @@ impl DiskWatcher {
         for device in map.view.devices().filter(|device| device.node == self.actions.node) {
             if device.state == DeviceState::Lost {
                 self.absent.remove(&device.id);
+                if let Some(progress) = self.openings.under_way().get(&device.id) {
+                    progress.cancel();
+                }
                 self.close(device.id, None).await;
             }
         }
         for (entry, has_vanished) in self.actions.disks.run(survey).await {
             let Some(id) = entry.device() else { continue };
-            if !has_vanished && map.view.state(id) != DeviceState::Lost {
-                self.rebuild_index(&entry, id).await;
+            if self.openings.under_way().contains_key(&id) {
+                continue;
             }
-            if self.local.get(id).is_none() {
+            let is_present = !has_vanished && map.view.state(id) != DeviceState::Lost;
+            if is_present && self.is_rebuild_due(&entry, id).await {
+                self.close(id, Some(BEING_OPENED.to_owned())).await;
+                self.reindexed.insert(id, Instant::now());
+                self.open(entry, id);
+            } else if self.local.get(id).is_none() {
                 if map.view.state(id) != DeviceState::Lost {
                     self.revive(entry, id).await;
                 }
@@ -115,25 +148,18 @@ impl DiskWatcher {
         self.worker.set_queue(self.absent.len() as u64);
     }
 
-    /// Opens a device again if its index has failed, which rebuilds the index from the segments.
-    async fn rebuild_index(&mut self, entry: &DeviceFolder, id: DeviceId) {
+    /// Returns true if a device's index has failed. Opening it again rebuilds the index.
+    async fn is_rebuild_due(&self, entry: &DeviceFolder, id: DeviceId) -> bool {
         let path = entry.path.clone();
-        if self.reindexed.get(&id).is_none_or(|at| at.elapsed() >= REINDEX_PAUSE)
+        self.reindexed.get(&id).is_none_or(|at| at.elapsed() >= REINDEX_PAUSE)
             && self.actions.disks.run(move |_disks| needs_rebuild(&path)).await
-        {
-            self.close(id, Some("its index is being rebuilt".to_owned())).await;
-            self.open(entry.clone(), id).await;
-            self.reindexed.insert(id, Instant::now());
-        }
     }
 
     async fn revive(&mut self, entry: DeviceFolder, id: DeviceId) {
         if !entry.made {
             if !self.absent.contains_key(&id) || self.is_due(id) {
                 self.note_absent(id);
-                if self.open(entry, id).await {
-                    self.absent.remove(&id);
-                }
+                self.open(entry, id);
             }
             return;
         }
@@ -144,7 +170,7 @@ impl DiskWatcher {
                 // The folder holds the device, but the device is not open. Reopen it only if its
                 // folder was missing before. Otherwise it failed for some other reason.
                 if self.absent.remove(&id).is_some() {
-                    self.open(entry, id).await;
+                    self.open(entry, id);
                 }
                 return;
             }
@@ -175,11 +201,28 @@ impl DiskWatcher {
         Ok(())
     }
 
-    /// Opens a device. Returns false if that failed.
-    async fn open(&self, entry: DeviceFolder, id: DeviceId) -> bool {
-        let opened = self.actions.disks.run(move |disks| disks.open(&entry, id)).await;
-        let served = opened.map(|store| self.local.insert(Arc::new(store)));
-        served.inspect_err(|error| self.fail(id, error.to_string())).is_ok()
+    /// Begins to open a device.
+    fn open(&mut self, entry: DeviceFolder, id: DeviceId) {
+        let is_expected_back = entry.made && !self.unopenable.contains(&id);
+        self.openings.begin(&self.actions.disks, entry, id);
+        if is_expected_back {
+            self.local.watch_opening(id, Arc::clone(&self.openings.under_way()[&id]));
+        }
+    }
+
+    fn finish_opening(&mut self, FinishedOpening { id, store }: FinishedOpening) {
+        self.reindexed.entry(id).and_modify(|at| *at = Instant::now());
+        match store {
+            Ok(store) => {
+                self.absent.remove(&id);
+                self.unopenable.remove(&id);
+                self.local.insert(Arc::new(store));
+            }
+            Err(error) => {
+                self.unopenable.insert(id);
+                self.fail(id, error.to_string());
+            }
+        }
     }
 
     async fn close(&self, id: DeviceId, failure: Option<String>) {

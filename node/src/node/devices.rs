@@ -15,25 +15,29 @@ use tokio::sync::mpsc;
 use super::{NodeBase, NodeStartError};
 use crate::config::DeviceConfig;
 use crate::device_folders::{DeviceFolder, weigh};
-use crate::device_store::{DeviceEvent, DeviceStore};
+use crate::device_store::{DeviceEvent, DeviceStore, OpenProgress};
 use crate::disks::Disks;
 use crate::disks::folder::check_unused;
+use crate::disks::openings::{BEING_OPENED, DeviceOpenings, FinishedOpening};
 use crate::form::device_record;
 
 const DEADLINE: Duration = Duration::from_secs(4);
 const RETRY_PAUSE: Duration = Duration::from_millis(300);
 const EVENTS_QUEUED: usize = 256;
+/// The time after which the node serves without the devices that are still being opened.
+const OPEN_WAIT_MAX: Duration = Duration::from_secs(10);
 
 /// The devices of this node.
 pub(super) struct OpenedDevices {
     pub(super) stores: BTreeMap<DeviceId, Arc<DeviceStore>>,
-    /// Known devices that could not be opened, with the reason.
+    /// Known devices that are not open, with the reason.
     pub(super) failed: BTreeMap<DeviceId, String>,
+    pub(super) openings: DeviceOpenings,
     pub(super) disks: Arc<Disks>,
     pub(super) events: mpsc::Receiver<DeviceEvent>,
 }
 
-/// Opens all devices that are configured or were added by a command.
+/// Opens all devices that are configured or were added by a command. Known ones open in parallel.
 ///
 /// **A dead disk does not take the node down.** A known device that cannot be opened is reported as
 /// failed, just as if it had failed after start-up. Only a failure on a new device aborts start-up,
@@ -47,6 +51,7 @@ pub(super) async fn open(
     let disks =
         Arc::new(Disks::load(base.config.clone(), base.identity, key, metadata.clone(), sender)?);
     let (mut stores, mut failed) = (BTreeMap::new(), BTreeMap::new());
+    let mut openings = DeviceOpenings::default();
     for entry in disks.folders() {
         if disks.is_lost(&entry) {
             continue;
@@ -63,10 +68,20 @@ pub(super) async fn open(
                 id
             }
         };
-        let is_known = entry.made || entry.added;
-        match disks.run(move |disks| disks.open(&entry, id)).await {
+        if entry.made || entry.added {
+            openings.begin(&disks, entry, id);
+        } else {
+            let open = move |disks: &Disks| disks.open(&entry, id, &OpenProgress::default());
+            stores.insert(id, Arc::new(disks.run(open).await?));
+        }
+    }
+    let deadline = tokio::time::Instant::now() + OPEN_WAIT_MAX;
+    while let Ok(Some(FinishedOpening { id, store })) =
+        tokio::time::timeout_at(deadline, openings.finished()).await
+    {
+        match store {
             Ok(store) => drop(stores.insert(id, Arc::new(store))),
-            Err(error) if is_known => {
+            Err(error) => {
                 tracing::error!(
                     device = %id,
                     %error,
@@ -74,11 +89,14 @@ pub(super) async fn open(
                 );
                 failed.insert(id, error.to_string());
             }
-            Err(error) => return Err(error),
         }
     }
+    for device in openings.under_way().keys() {
+        tracing::warn!(%device, "the node serves without this device until its index is ready");
+        failed.insert(*device, BEING_OPENED.to_owned());
+    }
     disks.run(Disks::update_report).await;
-    Ok(OpenedDevices { stores, failed, disks, events })
+    Ok(OpenedDevices { stores, failed, openings, disks, events })
 }
 
 /// Registers a device and returns its id, retrying until the cluster responds.

@@ -152,13 +152,19 @@ impl Port {
         Self { readiness, metrics, status, recent, actions, tasks, master }
     }
 
-    /// Returns true if the node should store shards but cannot.
-    fn have_all_devices_failed(&self) -> bool {
+    /// Returns the reason why the node cannot store shards, although it should.
+    fn why_no_device_works(&self) -> Option<&'static str> {
         let map = self.status.maps.current();
         let own = map.view.devices().filter(|device| device.node == self.status.node);
         let present = own.filter(|device| device.state != DeviceState::Lost);
-        let failed: Vec<_> = present.map(|it| self.status.health.is_unwritable(it.id)).collect();
-        !failed.is_empty() && !failed.contains(&false)
+        let ids: Vec<_> = present.map(|device| device.id).collect();
+        if ids.is_empty() || !ids.iter().all(|id| self.status.health.is_unwritable(*id)) {
+            None
+        } else if ids.iter().any(|id| self.status.health.is_opening(*id)) {
+            Some("no device of this node works until an index is rebuilt")
+        } else {
+            Some(DEVICES_FAILED)
+        }
     }
 
     pub(super) fn details(&self) -> &DetailsSource {
@@ -169,9 +175,7 @@ impl Port {
 impl NodePort for Port {
     fn ready(&self) -> skep_api::ports::Readiness {
         let mut reasons = self.readiness.reasons();
-        if self.have_all_devices_failed() {
-            reasons.push(DEVICES_FAILED.to_owned());
-        }
+        reasons.extend(self.why_no_device_works().map(str::to_owned));
         let fault = self.status.metadata.fault_against_serving();
         reasons.extend(fault.map(|fault| format!("this node {fault}")));
         skep_api::ports::Readiness { ready: reasons.is_empty(), reasons }

@@ -28,6 +28,7 @@ use crate::backup::offsite::scheduler::BackupScheduler;
 use crate::clock::{ClusterClock, System};
 use crate::cluster_actions::ClusterActions;
 use crate::disks::Disks;
+use crate::disks::openings::DeviceOpenings;
 use crate::disks::watch::DiskWatcher;
 use crate::encryption::AtRest;
 use crate::health::MetricsSource;
@@ -163,12 +164,17 @@ impl StartingNode {
 
     /// Opens the devices and starts the components that depend on them.
     pub(super) async fn finish(&self, base: &NodeBase) -> Result<NodeServices, NodeStartError> {
-        let opened = devices::open(base, &self.metadata).await?;
+        let mut opened = devices::open(base, &self.metadata).await?;
         let disks = Arc::clone(&opened.disks);
+        let openings = std::mem::take(&mut opened.openings);
         let storage = self.start_storage(base, opened).await?;
+        for (device, progress) in openings.under_way() {
+            storage.local.watch_opening(*device, Arc::clone(progress));
+        }
+        storage.health.ping(base.identity.node, &storage.maps.current(), &*storage.transport).await;
         storage.spawn_scrub(&self.metadata, base.config.scrub_period, &self.tasks);
         self.shards.provide(storage.local.clone(), storage.chunks.clone());
-        let port = Arc::new(self.start_port(base, &storage, disks));
+        let port = Arc::new(self.start_port(base, &storage, disks, openings));
         let parts = AppParts {
             metadata: self.metadata.clone(),
             chunks: Arc::new(storage.chunks.clone()),
@@ -218,7 +224,13 @@ impl StartingNode {
         Ok(NodeServices { storage, app, port })
     }
 
-    fn start_port(&self, base: &NodeBase, storage: &Storage, disks: Arc<Disks>) -> Port {
+    fn start_port(
+        &self,
+        base: &NodeBase,
+        storage: &Storage,
+        disks: Arc<Disks>,
+        openings: DeviceOpenings,
+    ) -> Port {
         let status = StatusSource {
             deleted: Default::default(),
             node: base.identity.node,
@@ -251,7 +263,7 @@ impl StartingNode {
             peers: base.peers.clone(),
             disks,
         };
-        let watcher = DiskWatcher::new(actions.clone(), storage.local.clone());
+        let watcher = DiskWatcher::new(actions.clone(), storage.local.clone(), openings);
         self.tasks.spawn("disks", watcher.run(self.tasks.stopping()));
         self.tasks.spawn("removal", RemovalWorker::new(actions.clone()).run(self.tasks.stopping()));
         let metrics = MetricsSource {

@@ -15,6 +15,12 @@ const ROOM_BYTES_MIN: u64 = 256 << 20;
 /// Returns the warning about a device. That about full ones comes with the size of deleted files.
 pub(super) fn of(usage: &DeviceUsage) -> Option<String> {
     let DeviceUsage { device, reason, .. } = usage;
+    if let Some(percent) = usage.opening_percent {
+        return Some(format!(
+            "device {device} is rebuilding its index ({percent} % done), and returns by itself; a \
+             restart of its node begins that again"
+        ));
+    }
     match usage.condition() {
         DeviceCondition::Failed => Some(format!("device {device} has failed: {reason}")),
         DeviceCondition::Working if !reason.is_empty() => {

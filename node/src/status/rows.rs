@@ -91,6 +91,7 @@ pub(super) fn device_row(
 ) -> DeviceStatus {
     let state = match (alive, usage.map(DeviceUsage::condition)) {
         (false, _) | (true, None) => "silent",
+        _ if usage.is_some_and(|usage| usage.opening_percent.is_some()) => "silent",
         (true, Some(DeviceCondition::Working | DeviceCondition::Full))
             if record.leaving_since != 0 =>
         {

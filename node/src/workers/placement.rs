@@ -63,6 +63,7 @@ impl PlacementWorker {
             tokio::time::sleep(INTERVAL).await;
             let map = self.maps.current();
             self.silent.observe(&map, &self.health);
+            self.silent.excuse_openings(&self.health);
             if map.topology != topology {
                 (topology, since) = (map.topology, Instant::now());
             }

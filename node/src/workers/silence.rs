@@ -22,6 +22,11 @@ impl SilentDevices {
         self.0 = down.map(|device| (device, since(device))).collect();
     }
 
+    /// Restarts the time of the devices that are being opened. Their shards are still there.
+    pub(super) fn excuse_openings(&mut self, health: &DeviceHealth) {
+        self.0.retain(|device, _| !health.is_opening(*device));
+    }
+
     /// Returns the devices that have been down at every observation for this long.
     pub(super) fn for_at_least(&self, time: Duration) -> BTreeSet<DeviceId> {
         let silent = self.0.iter().filter(|(_, since)| since.elapsed() >= time);

@@ -12,6 +12,7 @@ use crate::device_store::errors::IndexError;
 use crate::device_store::events::{DeviceEvent, Events};
 use crate::device_store::index::{IndexChange, IndexEntry, ShardIndex};
 use crate::device_store::limits::RECOVERY_BATCH_MAX;
+use crate::device_store::progress::OpenProgress;
 use crate::device_store::record::{Location, RecordHeader, RecordKind};
 use crate::device_store::segment::{RecordBlocks, RecordFault, SegmentClass};
 use crate::device_store::segment_set::SegmentSet;
@@ -22,6 +23,7 @@ pub(super) struct Intake<'a> {
     index: &'a ShardIndex,
     segments: &'a SegmentSet,
     events: &'a Events,
+    pub(super) progress: &'a OpenProgress,
     changes: Vec<IndexChange>,
     touched: BTreeSet<ShardKey>,
     /// The newest large segment. It is replayed after the tombstones, so tombstones that point into
@@ -35,13 +37,19 @@ pub(super) struct Intake<'a> {
 }
 
 impl<'a> Intake<'a> {
-    pub(super) fn new(index: &'a ShardIndex, segments: &'a SegmentSet, events: &'a Events) -> Self {
+    pub(super) fn new(
+        index: &'a ShardIndex,
+        segments: &'a SegmentSet,
+        events: &'a Events,
+        progress: &'a OpenProgress,
+    ) -> Self {
         let newest_large = segments.numbers(SegmentClass::Large).last().copied();
         let (changes, touched, deleted, quarantined) = Default::default();
         Self {
             index,
             segments,
             events,
+            progress,
             changes,
             touched,
             newest_large,

@@ -50,6 +50,7 @@ pub(super) fn read_sealed(
     let mut last_end = from;
     let mut replayed = 0;
     for item in scan.by_ref() {
+        intake.progress.advance()?;
         match item {
             ScanItem::Record { offset, header, end } => {
                 intake.take(place(offset), &header)?;
@@ -101,6 +102,7 @@ pub(super) fn read_newest(
     let mut good_end = from;
     let mut is_unreadable = false;
     for item in scan.by_ref() {
+        intake.progress.advance()?;
         match item {
             ScanItem::Bad { offset } => suspects.push(SuspectRegion { offset, header: None }),
             ScanItem::Record { offset, header, end } => {

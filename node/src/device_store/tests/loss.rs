@@ -157,3 +157,26 @@ also_encrypted!(
     shards_that_were_unreadable_at_one_start_are_found_again,
     a_segment_that_was_missing_at_one_start_is_indexed_when_it_returns,
 );
+
+#[tokio::test]
+async fn a_cancelled_rebuild_is_completed_at_the_next_opening() {
+    let mut bench = TestDevice::new();
+    let store = bench.open();
+    let records = [shard(1, 300), shard(2, 400_000), shard(3, 400_000), shard(4, 400_000)];
+    for record in &records {
+        store.put(record.clone()).await.expect("stored");
+    }
+    store.crash().await;
+    bench.lose_index();
+    let cancelled = OpenProgress::default();
+    cancelled.cancel();
+    DeviceStore::open_watched(bench.options(), None, &cancelled).expect_err("it is cancelled");
+    let progress = OpenProgress::default();
+    let store = DeviceStore::open_watched(bench.options(), None, &progress).expect("it opens");
+    let now = std::time::Instant::now();
+    assert!(matches!(progress.percent(now), Some(1..100)));
+    assert_eq!(progress.percent(now + Duration::from_secs(3_600)), None, "that would be a hang");
+    for record in &records {
+        assert_stored(&store, record).await;
+    }
+}
