@@ -42,6 +42,7 @@ struct ReadinessState {
     is_open: bool,
     is_stopping: bool,
     boot_registered: bool,
+    why_not_registered: Option<String>,
     is_rejoining: bool,
     is_arriving: bool,
     fresh_at: Option<Instant>,
@@ -67,6 +68,11 @@ impl ReadinessTracker {
     /// Records that the cluster has registered this process's boot number.
     pub(super) fn boot_registered(&self) {
         self.facts().boot_registered = true;
+    }
+
+    /// Records why the latest attempt to register has failed.
+    pub(super) fn registration_failed(&self, why: String) {
+        self.facts().why_not_registered = Some(why);
     }
 
     /// Records whether the node has abandoned its log and does not vote again yet.
@@ -105,7 +111,8 @@ impl ReadinessTracker {
             reasons.push("this node is starting".to_owned());
         }
         if !facts.boot_registered {
-            reasons.push("this process is not registered with the cluster yet".to_owned());
+            let why = facts.why_not_registered.as_deref().unwrap_or("no answer yet");
+            reasons.push(format!("this process is not registered with the cluster yet: {why}"));
         }
         if facts.is_arriving {
             reasons.push("this node is catching up with the others".to_owned());
@@ -268,6 +275,9 @@ mod tests {
         let readiness = ReadinessTracker::default();
         assert_eq!(readiness.reasons().len(), 3);
         readiness.opened();
+        readiness.registration_failed("no leader".to_owned());
+        readiness.registration_failed("the log is full".to_owned());
+        assert!(readiness.reasons()[0].ends_with("cluster yet: the log is full"));
         readiness.boot_registered();
         readiness.read(Err("no leader".to_owned()));
         assert_eq!(readiness.reasons(), ["the metadata cannot be read: no leader"]);

@@ -157,11 +157,15 @@ impl Registration {
     async fn propose(&self, boot: BootNumber, command: meta::Command) {
         let mut logged = false;
         loop {
-            match self
-                .metadata
-                .propose(GroupId::SYSTEM, command.clone(), tokio::time::Instant::now() + DEADLINE)
-                .await
-            {
+            let deadline = tokio::time::Instant::now() + DEADLINE;
+            let answer = self.metadata.propose(GroupId::SYSTEM, command.clone(), deadline).await;
+            if let Err(error) = &answer {
+                self.readiness.registration_failed(match error {
+                    ProposeError::Rejected(rejection) => rejection.detail.clone(),
+                    other => other.to_string(),
+                });
+            }
+            match answer {
                 Ok(_done) => {
                     self.registered.send_replace(Some(boot));
                     self.readiness.boot_registered();
