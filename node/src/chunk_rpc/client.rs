@@ -130,7 +130,8 @@ impl ShardClient {
                 }
             }
         };
-        let dialled = timeout_at(began + DIAL_TIMEOUT.min(limit), self.dialer.dial(node)).await;
+        let deadline = pool.stalled_since(began) + DIAL_TIMEOUT.min(limit);
+        let dialled = timeout_at(deadline, self.dialer.dial(node)).await;
         drop(turn);
         let stream = match dialled {
             Ok(Ok(stream)) => stream,
@@ -139,6 +140,7 @@ impl ShardClient {
                 return Err(unreachable(format!("no connection in {:?}", DIAL_TIMEOUT.min(limit))));
             }
         };
+        pool.note_handshake(Instant::now());
         metrics::counter!(CONNECTIONS_OPENED).increment(1);
         match timeout(limit, exchange(stream, &request, payload)).await {
             Ok(Ok((stream, reply, bytes))) => {

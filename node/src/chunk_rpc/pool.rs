@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use skep_placement::ids::NodeId;
 use tokio::sync::{Notify, Semaphore, SemaphorePermit};
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, timeout_at};
 
 /// The idle connections to one node that never expire. Further ones are its *surplus*.
 const LASTING: usize = 32;
@@ -22,6 +22,7 @@ const IDLE_TOTAL_MAX: usize = 768;
 /// The handshakes with one node that run at a time.
 const DIALS_MAX: usize = 8;
 /// The wait after which a request dials out of turn, so that a queue never makes a node look dead.
+/// Each successful handshake restarts it, because the queue is then moving.
 const TURN_WAIT_MAX: Duration = Duration::from_millis(500);
 
 /// The pools of all nodes that have been called.
@@ -33,6 +34,8 @@ pub(super) struct ConnectionPool<C> {
     idle: Mutex<VecDeque<IdleConnection<C>>>,
     returned: Notify,
     dials: Semaphore,
+    /// The end of the last successful handshake.
+    connected_at: Mutex<Option<Instant>>,
 }
 
 struct IdleConnection<C> {
@@ -56,7 +59,12 @@ impl<C> ConnectionPools<C> {
         let mut pools = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         Arc::clone(pools.entry(node).or_insert_with(|| {
             let dials = Semaphore::new(DIALS_MAX);
-            Arc::new(ConnectionPool { idle: Mutex::default(), returned: Notify::new(), dials })
+            Arc::new(ConnectionPool {
+                idle: Mutex::default(),
+                returned: Notify::new(),
+                dials,
+                connected_at: Mutex::default(),
+            })
         }))
     }
 
@@ -83,8 +91,7 @@ impl<C> ConnectionPool<C> {
 
     /// Waits for an idle connection or for a turn to dial, whichever comes first.
     pub(super) async fn take(&self) -> Offer<'_, C> {
-        let mut turn =
-            pin!(async { timeout(TURN_WAIT_MAX, self.dials.acquire()).await.ok()?.ok() });
+        let mut turn = pin!(self.turn());
         loop {
             if let Some(connection) = self.pop() {
                 return Offer::Idle(connection);
@@ -95,6 +102,30 @@ impl<C> ConnectionPool<C> {
                 () = self.returned.notified() => {}
             }
         }
+    }
+
+    /// Waits for a turn to dial. Returns `None` once the queue has stopped moving.
+    async fn turn(&self) -> Option<SemaphorePermit<'_>> {
+        let began = Instant::now();
+        let deadline = || self.stalled_since(began) + TURN_WAIT_MAX;
+        let mut turn = pin!(self.dials.acquire());
+        loop {
+            match timeout_at(deadline(), &mut turn).await {
+                Ok(turn) => return turn.ok(),
+                Err(_elapsed) if deadline() <= Instant::now() => return None,
+                Err(_restarted) => {}
+            }
+        }
+    }
+
+    pub(super) fn note_handshake(&self, now: Instant) {
+        *self.connected_at.lock().unwrap_or_else(PoisonError::into_inner) = Some(now);
+    }
+
+    /// Returns the time since which a request has waited without seeing a handshake succeed.
+    pub(super) fn stalled_since(&self, began: Instant) -> Instant {
+        let connected_at = *self.connected_at.lock().unwrap_or_else(PoisonError::into_inner);
+        connected_at.map_or(began, |at| at.max(began))
     }
 
     pub(super) fn close_all(&self) {
@@ -139,5 +170,17 @@ mod tests {
         pools.keep(&pool, 7, Instant::now());
         assert!(matches!(waiting.now_or_never(), Some(Offer::Idle(7))));
         assert!(matches!(pool.take().await, Offer::Dial(None)));
+    }
+
+    #[tokio::test]
+    async fn a_handshake_restarts_the_wait_for_a_turn() {
+        let pool = ConnectionPools::<()>::new().of(NodeId(2));
+        let _dials: Vec<_> = (0..DIALS_MAX).filter_map(|_| pool.take().now_or_never()).collect();
+        let mut waiting = pin!(pool.take());
+        assert!(waiting.as_mut().now_or_never().is_none());
+        let connected_at = Instant::now() + TURN_WAIT_MAX / 2;
+        pool.note_handshake(connected_at);
+        assert!(matches!(waiting.await, Offer::Dial(None)));
+        assert!(connected_at.elapsed() >= TURN_WAIT_MAX);
     }
 }
