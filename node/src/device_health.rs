@@ -29,6 +29,8 @@ const SLOW_PENALTY: Duration = Duration::from_secs(10);
 const LATENCIES: usize = 256;
 /// The lower bound of the slowness threshold for one shard.
 const SLOW_AFTER_MIN: Duration = Duration::from_secs(1);
+/// The average time of a sync from which a disk is treated as a hard disk.
+const SLOW_SYNC_MICROS_MIN: u64 = 5_000;
 
 #[derive(Debug, Default)]
 struct HealthState {
@@ -125,6 +127,14 @@ impl DeviceHealth {
         let place =
             (state.latencies.len() * 99 / 100).checked_sub(state.latencies.len() - long.len());
         place.and_then(|place| long.get(place)).map_or(SLOW_AFTER_MIN, |p99| 4 * **p99)
+    }
+
+    /// Returns true if a device that takes writes has slow syncs.
+    pub(crate) fn has_slow_syncs(&self) -> bool {
+        let state = self.state();
+        state.usage.iter().any(|(device, usage)| {
+            usage.sync_micros >= SLOW_SYNC_MICROS_MIN && !state.failed.contains_key(device)
+        })
     }
 
     /// Returns the latest usage report of each device.

@@ -325,6 +325,11 @@ impl DeviceStore {
         self.shared.was_refused.load(Ordering::Relaxed)
     }
 
+    /// Returns the moving average of the time that a batch waits for its sync.
+    pub(crate) fn sync_micros(&self) -> u64 {
+        self.shared.counts.sync_micros.load(Ordering::Relaxed)
+    }
+
     /// Finishes queued requests, flushes the index, stops the threads and unlocks the folder. Later
     /// requests fail with `Closed`. Closing is idempotent.
     ///

@@ -26,7 +26,8 @@ use super::chunk_store::{DurableChunk, Plaintext, StoreError, store};
 use super::durability_check::{self, AppendedChunks};
 use super::file_hashes::FileHashes;
 use super::limits::{
-    APPEND_CHUNKS_MAX, BODY_IDLE_MAX, CHUNKS_IN_FLIGHT_MAX, MAP_WAIT_MAX, UNREGISTERED_BYTES_MAX,
+    APPEND_CHUNKS_MAX, BODY_IDLE_MAX, CHUNKS_IN_FLIGHT_MAX, MAP_WAIT_MAX,
+    SLOW_CHUNKS_IN_FLIGHT_MAX, UNREGISTERED_BYTES_MAX,
 };
 use super::md5_lanes::RunningMd5;
 use super::memory::FillOutcome;
@@ -132,7 +133,7 @@ impl ContentWrite {
             if !cut.bytes.is_empty() {
                 self.begin_chunk(Plaintext { bytes: cut.bytes, blake3 });
             }
-            while self.in_flight.len() >= if last { 1 } else { CHUNKS_IN_FLIGHT_MAX } {
+            while self.in_flight.len() >= if last { 1 } else { self.chunks_in_flight_max() } {
                 self.finish_chunk().await?;
             }
             self.register(last).await?;
@@ -164,6 +165,14 @@ impl ContentWrite {
             None => meta::new_content::From::Chunks(meta::ChunkList { chunks }),
         };
         Ok(self.written(from, owner).await)
+    }
+
+    fn chunks_in_flight_max(&self) -> usize {
+        if self.shared.health.has_slow_syncs() {
+            SLOW_CHUNKS_IN_FLIGHT_MAX
+        } else {
+            CHUNKS_IN_FLIGHT_MAX
+        }
     }
 
     fn is_inline(&self) -> bool {

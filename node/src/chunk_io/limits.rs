@@ -17,8 +17,11 @@ pub(super) const CONFIRM_AFTER: Duration = Duration::from_secs(1);
 /// How long a write waits for these confirmations.
 pub(super) const CONFIRM_TIME_MAX: Duration = Duration::from_secs(1);
 
-/// The most chunks of one file that are encoded and sent concurrently.
+/// The most chunks of one file that are encoded and sent concurrently, if syncs are fast.
 pub const CHUNKS_IN_FLIGHT_MAX: usize = 4;
+
+/// The same if syncs are slow. More shards then share each sync.
+pub(super) const SLOW_CHUNKS_IN_FLIGHT_MAX: usize = 8;
 
 /// The size up to which a piece's MD5 is computed on a thread of the runtime.
 pub(super) const MD5_INLINE_BYTES_MAX: usize = 64 << 10;

@@ -292,6 +292,7 @@ pub fn usage(id: DeviceId, store: &DeviceStore) -> DeviceUsage {
         written_bytes: usage.bytes_written,
         syncs: usage.fsyncs,
         opening_percent: None,
+        sync_micros: store.sync_micros(),
     }
 }
 

@@ -51,6 +51,8 @@ pub(super) struct DeviceCounters {
     pub(super) deletions: AtomicU64,
     pub(super) bytes_written: AtomicU64,
     pub(super) fsyncs: AtomicU64,
+    /// The moving average of the time that a batch waits for its sync.
+    pub(super) sync_micros: AtomicU64,
     pub(super) blocks_read: AtomicU64,
     pub(super) corrupt: AtomicU64,
 }

@@ -9,6 +9,7 @@ mod relocation;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Instant;
 
 use skep_placement::checksum::verify_blocks;
 use skep_placement::ids::Revision;
@@ -153,8 +154,12 @@ impl DeviceWriter {
         if self.shared.failure().is_some() {
             return Ok(());
         }
+        let began = Instant::now();
         fail::fail_point!(super::failpoints::BEFORE_SYNC);
         let synced = self.appender.sync();
+        if self.appender.syncs > 0 {
+            self.note_sync(began);
+        }
         self.count_appends();
         synced.map_err(|error| Fatal::Device(format!("an fdatasync failed: {error}")))?;
         self.index_batch(batch)?;
@@ -352,6 +357,12 @@ impl DeviceWriter {
             self.unflushed_bytes = 0;
         }
         Ok(())
+    }
+
+    fn note_sync(&self, began: Instant) {
+        let average = &self.shared.counts.sync_micros;
+        let took = u64::try_from(began.elapsed().as_micros()).unwrap_or(u64::MAX);
+        average.store(average.load(Ordering::Relaxed) / 8 * 7 + took / 8, Ordering::Relaxed);
     }
 
     fn count_appends(&mut self) {

@@ -8,13 +8,14 @@ use futures_util::FutureExt;
 use skep_api::ports::{ChunkIo, ContentWriteRequest, WriteError};
 use skep_metadata::wire::meta::v1 as meta;
 use skep_metadata::wire::meta::v1::content_command::What;
-use skep_placement::ids::{DatasourceId, DeviceId};
+use skep_placement::ids::{DatasourceId, DeviceId, NodeId};
 use skep_raft::errors::ProposeError;
 
 use super::rig::{
     DATASOURCE, DeviceFault, Rig, Settings, at_once, body, instance_of, large, map, request,
 };
 use crate::chunk_io::Times;
+use crate::chunk_rpc::wire::DeviceUsage;
 
 fn code(stored: &meta::StoredChunk) -> (u32, u32) {
     stored.code.map(|code| (code.data, code.parity)).unwrap()
@@ -284,4 +285,18 @@ async fn a_write_to_a_new_datasource_waits_for_the_map() {
     let _inlined = inline.await.unwrap();
     let _written = chunked.await.unwrap();
     assert!(rig.devices.stored().len() >= 2, "a write quorum of shards is stored");
+}
+
+#[tokio::test]
+async fn more_chunks_are_in_flight_if_syncs_are_slow() {
+    let rig = Rig::new(&Settings { budget_bytes: 168 << 20, ..Settings::default() });
+    let usage = DeviceUsage { device: 1, sync_micros: 8_000, ..DeviceUsage::default() };
+    rig.health.record_ping(NodeId(1), &[], Ok(vec![usage]));
+    // No chunk becomes durable, and no device is given up as slow.
+    rig.health.note_latency(Duration::from_secs(60));
+    rig.set[1..].iter().for_each(|device| rig.devices.set(*device, DeviceFault::Silent));
+    tokio::select! {
+        _ended = rig.write(at_once(&vec![7; 40 << 20].into())) => panic!("the devices hang"),
+        () = rig.devices.until("eight chunks", |devices| devices.stored().len() == 8) => {}
+    }
 }
