@@ -198,11 +198,13 @@ pub struct LimitsConfig {
 pub(crate) struct LaterConfig {
     /// The maximum number of change streams, sockets and long polls.
     pub(crate) feeds_max: usize,
+    /// The size of the block cache that the devices' indexes share.
+    pub(crate) index_cache_bytes: usize,
 }
 
 impl Default for LaterConfig {
     fn default() -> Self {
-        Self { feeds_max: skep_api::limits::FEEDS_OPEN }
+        Self { feeds_max: skep_api::limits::FEEDS_OPEN, index_cache_bytes: 64 << 20 }
     }
 }
 

@@ -44,9 +44,6 @@ use folder::FolderRefusal;
 use origin::Origin;
 use report::FolderReport;
 
-/// The size of the block cache that the devices' indexes share.
-const INDEX_CACHE_BYTES: usize = 64 << 20;
-
 /// The device folders of this node.
 pub(crate) struct Disks {
     config: Config,
@@ -68,6 +65,7 @@ impl Disks {
         key: Option<DiskKey>,
         metadata: Metadata,
         events: mpsc::Sender<DeviceEvent>,
+        index_cache_bytes: usize,
     ) -> Result<Self, DeviceFoldersError> {
         let mut list = DeviceFolders::load(&config.node.data_dir)?;
         list.follow_moves(&config.devices, |path| {
@@ -76,7 +74,7 @@ impl Disks {
                 .then_some(found.device)
         })?;
         list.of(&config.devices)?;
-        let indexes = Arc::new(RocksIndexes::new(Cache::new_lru_cache(INDEX_CACHE_BYTES), None));
+        let indexes = Arc::new(RocksIndexes::new(Cache::new_lru_cache(index_cache_bytes), None));
         let report = tokio::sync::watch::Sender::new(FolderReport::default());
         Ok(Self {
             config,

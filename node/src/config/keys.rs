@@ -250,6 +250,11 @@ pub(super) const SECTIONS: &[Section] = &[
                 "Buffer for metadata that is logged but not yet flushed to its database, in MiB \
                  (8 to 65536).",
             ),
+            optional(
+                "index_cache_mib",
+                "64",
+                "Cache that the indexes of the node's devices share, in MiB (8 to 1048576).",
+            ),
         ],
     },
     Section {

@@ -262,7 +262,11 @@ fn log(source: &mut Source) -> LoggingOptions {
 
 fn later(source: &mut Source) -> LaterConfig {
     let feeds = source.number("limits.feeds_max", 16..=1_000_000, 1024);
-    LaterConfig { feeds_max: usize::try_from(feeds).expect("a million fits") }
+    let index_cache = MIB * source.number("memory.index_cache_mib", 8..=1_048_576, 64);
+    LaterConfig {
+        feeds_max: usize::try_from(feeds).expect("a million fits"),
+        index_cache_bytes: usize::try_from(index_cache).unwrap_or(usize::MAX),
+    }
 }
 
 fn limits(source: &mut Source) -> LimitsConfig {

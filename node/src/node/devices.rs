@@ -48,8 +48,14 @@ pub(super) async fn open(
 ) -> Result<OpenedDevices, NodeStartError> {
     let (sender, events) = mpsc::channel(EVENTS_QUEUED);
     let key = base.disk_key.clone();
-    let disks =
-        Arc::new(Disks::load(base.config.clone(), base.identity, key, metadata.clone(), sender)?);
+    let disks = Arc::new(Disks::load(
+        base.config.clone(),
+        base.identity,
+        key,
+        metadata.clone(),
+        sender,
+        base.later.index_cache_bytes,
+    )?);
     let (mut stores, mut failed) = (BTreeMap::new(), BTreeMap::new());
     let mut openings = DeviceOpenings::default();
     for entry in disks.folders() {
