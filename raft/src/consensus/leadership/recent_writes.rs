@@ -55,6 +55,8 @@ impl MetadataWriter {
 struct WrittenBytes {
     of_accounts: BTreeMap<MetadataWriter, AccountWrites>,
     faded_at: Option<Instant>,
+    /// Each [`LargeWrite`] of any account holds a clone of this.
+    large_writes: Arc<()>,
 }
 
 #[derive(Debug, Default)]
@@ -69,7 +71,17 @@ struct AccountWrites {
 /// The room that is set aside for a copy or a batch, until this is dropped.
 #[derive(Debug, Default)]
 pub(crate) struct LargeWrite {
-    _counted: Option<Arc<()>>,
+    _of_account: Option<Arc<()>>,
+    _of_node: Option<Arc<()>>,
+}
+
+/// The room that large writes may take while they are in flight.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct LargeWriteRoom {
+    /// The room for one account, including what it has recently written.
+    pub(crate) account_bytes: u64,
+    /// The room for all accounts together.
+    pub(crate) node_bytes: u64,
 }
 
 impl RecentWrites {
@@ -101,13 +113,26 @@ impl RecentWrites {
     }
 
     /// Sets room aside for a command whose rows can be counted only after it has been applied.
-    /// Returns `None` if the writer's earlier ones may yet use up the `allowed` bytes.
-    pub(crate) fn begin_large(&self, writer: MetadataWriter, allowed: u64) -> Option<LargeWrite> {
+    /// Returns `None` if earlier ones may yet use up the room. Only the node's first is exempt.
+    pub(crate) fn begin_large(
+        &self,
+        writer: MetadataWriter,
+        room: LargeWriteRoom,
+    ) -> Option<LargeWrite> {
         let mut written = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let own = written.of_accounts.entry(writer).or_default();
-        let earlier = Arc::strong_count(&own.large_writes) as u64 - 1;
-        (earlier == 0 || own.bytes + earlier * limits::LARGE_WRITE_ROOM_BYTES < allowed)
-            .then(|| LargeWrite { _counted: Some(Arc::clone(&own.large_writes)) })
+        let WrittenBytes { of_accounts, large_writes, .. } = &mut *written;
+        let own = of_accounts.entry(writer).or_default();
+        let set_aside = |writes: &Arc<()>| {
+            (Arc::strong_count(writes) as u64 - 1) * limits::LARGE_WRITE_ROOM_BYTES
+        };
+        let of_account = set_aside(&own.large_writes);
+        let of_node = set_aside(large_writes);
+        let fits_account = of_account == 0 || own.bytes + of_account < room.account_bytes;
+        let fits_node = of_node == 0 || of_node + limits::LARGE_WRITE_ROOM_BYTES <= room.node_bytes;
+        (fits_account && fits_node).then(|| LargeWrite {
+            _of_account: Some(Arc::clone(&own.large_writes)),
+            _of_node: Some(Arc::clone(large_writes)),
+        })
     }
 
     /// Forgets a hundredth of each count, if that is due.

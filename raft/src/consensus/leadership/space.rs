@@ -15,7 +15,7 @@ use skep_metadata::wire::meta::v1::{
 };
 use tokio::time::Instant;
 
-use super::recent_writes::{LargeWrite, MetadataWriter, RecentWrites};
+use super::recent_writes::{LargeWrite, LargeWriteRoom, MetadataWriter, RecentWrites};
 use crate::consensus::limits;
 use crate::options::{FREE_SPACE_FLOOR_BYTES_MAX, FreeSpace};
 
@@ -62,7 +62,7 @@ impl SpaceGauge {
     }
 
     /// Sets room aside if a command can write far more than its size. Returns `None` if it must
-    /// wait for its account's earlier ones, which could otherwise pass the floor all at once.
+    /// wait for earlier ones, which could otherwise pass the floor all at once.
     pub(crate) fn set_room_aside(
         &self,
         command: &Command,
@@ -76,9 +76,13 @@ impl SpaceGauge {
             _ => false,
         };
         match MetadataWriter::of(command).filter(|_| is_large) {
-            Some(writer) => self
-                .recent_writes
-                .begin_large(writer, self.allowed_bytes(writer, quorum_room_bytes)),
+            Some(writer) => {
+                let room = LargeWriteRoom {
+                    account_bytes: self.allowed_bytes(writer, quorum_room_bytes),
+                    node_bytes: self.room_bytes().min(quorum_room_bytes),
+                };
+                self.recent_writes.begin_large(writer, room)
+            }
             None => Some(LargeWrite::default()),
         }
     }

@@ -169,12 +169,14 @@ fn external_users_cannot_use_up_their_owners_reserve() {
 fn large_commands_run_side_by_side_only_if_all_of_them_fit() {
     let large = batch(vec![batch_step::What::PutFile(PutFile::default()); 100]);
     let of = |account: u8| Command { account: vec![account; 16].into(), ..large.clone() };
-    for (free_mib, at_once) in [(200, 1), (1_900, 4)] {
+    for (free_mib, at_once, of_others) in [(200, 1, 0), (1_900, 4, 3)] {
         let gauge = SpaceGauge::new(Arc::new(Fixed(free_mib << 20, 2_000 << 20)), 5);
         let mut held: Vec<_> =
             (0..20).filter_map(|_| gauge.set_room_aside(&of(1), u64::MAX)).collect();
         assert_eq!(held.len(), at_once);
-        assert!(gauge.set_room_aside(&of(2), u64::MAX).is_some());
+        let others: Vec<_> =
+            (2..50).filter_map(|account| gauge.set_room_aside(&of(account), u64::MAX)).collect();
+        assert_eq!(others.len(), of_others, "further accounts share what is left");
         assert!(gauge.set_room_aside(&deletion_by(1), u64::MAX).is_some());
         held.pop();
         assert!(gauge.set_room_aside(&of(1), u64::MAX).is_some());
