@@ -3,7 +3,7 @@
 //! Invariant: devices are always iterated in id order, so that all nodes make the same decisions
 //! from the same view.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use crate::ids::{DeviceId, NodeId};
@@ -127,13 +127,15 @@ pub struct ClusterView {
     devices: BTreeMap<DeviceId, Device>,
     /// The original device behind each replacement. If C replaced B, which replaced A, C maps to A.
     ancestors: BTreeMap<DeviceId, DeviceId>,
+    /// The removed nodes whose successors have not joined yet.
+    vacancies: BTreeSet<NodeId>,
 }
 
 impl ClusterView {
     /// Creates a view of these devices. If two have the same id, the later one wins.
     pub fn new(devices: impl IntoIterator<Item = Device>) -> Self {
         let devices = devices.into_iter().map(|device| (device.id, device)).collect();
-        Self { devices, ancestors: BTreeMap::new() }
+        Self { devices, ..Self::default() }
     }
 
     /// Adds a device that takes over the positions of `replaced` in all device sets, so that no
@@ -141,6 +143,16 @@ impl ClusterView {
     pub fn insert_replacement(&mut self, device: Device, replaced: DeviceId) {
         self.ancestors.insert(device.id, self.ranked_as(replaced));
         self.insert(device);
+    }
+
+    /// Returns true if the devices are the same, or if one has taken over the other's positions.
+    pub fn have_same_positions(&self, one: DeviceId, other: DeviceId) -> bool {
+        self.ranked_as(one) == self.ranked_as(other)
+    }
+
+    /// Lets a removed node count for the `auto` profile, because a successor is expected.
+    pub fn insert_vacancy(&mut self, node: NodeId) {
+        self.vacancies.insert(node);
     }
 
     /// Returns the id by which a device is ranked in preference lists.
@@ -185,12 +197,13 @@ impl ClusterView {
     }
 
     /// Returns the `auto` profile for this cluster, counting only nodes and devices that are
-    /// eligible for sets. Devices that are out count too: an outage must not lower the profile.
+    /// eligible for sets. Devices that are out and vacancies count too: neither an outage nor a
+    /// replacement may lower the profile.
     pub fn auto_profile(&self) -> Profile {
         let counts = |state: DeviceState| state.keeps_places() || state == DeviceState::Out;
         let placed = || self.devices().filter(|device| counts(device.state) && device.weight > 0);
-        let nodes: std::collections::BTreeSet<NodeId> =
-            placed().map(|device| device.node).collect();
+        let nodes: BTreeSet<NodeId> =
+            placed().map(|device| device.node).chain(self.vacancies.iter().copied()).collect();
         Profile::auto(nodes.len(), placed().count())
     }
 }

@@ -104,12 +104,24 @@ pub enum WaitReason {
 /// Plans the next repair action for a chunk. `request` is the same as for writing a new instance of
 /// it.
 pub fn plan_repair(request: &PlacementRequest<'_>, record: &ChunkRecord) -> RepairPlan {
-    Repair { request, record, wanted: Code::for_chunk(request.profile, record.length) }.plan()
+    plan_repair_within(request, record, &|_device, _code| true)
+}
+
+/// Plans like [`plan_repair`], but gives a device a shard of an erasure code only if `has_room`
+/// agrees. A lack of room never reduces k, because that would take even more room.
+pub fn plan_repair_within(
+    request: &PlacementRequest<'_>,
+    record: &ChunkRecord,
+    has_room: &dyn Fn(DeviceId, Code) -> bool,
+) -> RepairPlan {
+    let wanted = Code::for_chunk(request.profile, record.length);
+    Repair { request, record, wanted, has_room }.plan()
 }
 
 struct Repair<'a> {
     request: &'a PlacementRequest<'a>,
     record: &'a ChunkRecord,
+    has_room: &'a dyn Fn(DeviceId, Code) -> bool,
     wanted: Code,
 }
 
@@ -189,9 +201,13 @@ impl<'a> Repair<'a> {
         }
         let vacant = || home.iter().copied().filter(|id| !self.record.devices.contains(id));
         let devices: Vec<_> = vacant().filter(|device| !self.takes_shards(*device)).collect();
+        let is_full = |device: &DeviceId| {
+            failures.get(device) == Some(&DeviceFailure::Full)
+                || !(self.has_room)(*device, self.record.code)
+        };
         if devices.is_empty() {
             RepairPlan::Fill(away.into_iter().zip(vacant()).collect())
-        } else if devices.iter().any(|device| failures.get(device) == Some(&DeviceFailure::Full)) {
+        } else if devices.iter().any(is_full) {
             self.evacuate_or(WaitReason::HomeNotWritable { devices })
         } else {
             // Wait, because a slow or unresponsive device will soon either recover or be marked
@@ -207,10 +223,17 @@ impl<'a> Repair<'a> {
         self.fill(&draining).unwrap_or(RepairPlan::Wait(reason))
     }
 
-    /// Returns the layout of a new instance, unless it needs a slow or draining device.
+    /// Returns the layout of a new instance, unless it needs a slow, draining or full device.
     fn layout(&self) -> Option<Layout> {
-        let layout = Candidates::new(self.request).lay_out(self.wanted, false)?;
-        layout.devices.iter().all(|device| self.takes_shards(*device)).then_some(layout)
+        let mut candidates = Candidates::new(self.request);
+        let code = candidates.lay_out(self.wanted, false)?.code;
+        for device in self.request.view.devices() {
+            if !(self.has_room)(device.id, code) {
+                candidates.exclude(device.id, DeviceFailure::Full);
+            }
+        }
+        let layout = candidates.lay_out(self.wanted, false).filter(|layout| layout.code == code)?;
+        layout.devices.iter().all(|device| self.works(*device)).then_some(layout)
     }
 
     fn shards(&self, holds: impl Fn(u8, DeviceId) -> bool) -> Vec<u8> {
@@ -227,7 +250,12 @@ impl<'a> Repair<'a> {
             && self.request.failures.get(&device) != Some(&DeviceFailure::Down)
     }
 
+    /// Returns true if a device can take a shard of the current instance.
     fn takes_shards(&self, device: DeviceId) -> bool {
+        self.works(device) && (self.has_room)(device, self.record.code)
+    }
+
+    fn works(&self, device: DeviceId) -> bool {
         self.request.view.state(device) == DeviceState::Up
             && !self.request.failures.contains_key(&device)
     }
