@@ -47,6 +47,14 @@ impl From<meta::v1::InstanceId> for InstanceId {
     }
 }
 
+impl meta::v1::NodeRecord {
+    /// Returns true if the node was removed, but counts for the profiles until a successor joins.
+    #[must_use]
+    pub fn awaits_successor(&self) -> bool {
+        self.replaced && self.successor == 0 && !self.forgotten
+    }
+}
+
 impl meta::v1::ChunkRecord {
     /// Returns the device of each shard.
     #[must_use]

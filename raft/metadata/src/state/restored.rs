@@ -52,7 +52,7 @@ pub fn system(state: &dyn ReadState, restored: &RestoredCluster) -> Result<Chang
     for row in read::rows::<NodeKey>(state, &[], Direction::Forward) {
         let (key, node) = row?;
         let state = NodeState::Removed.into();
-        put(&mut changes, &key, &NodeRecord { state, leaving_since: 0, ..node });
+        put(&mut changes, &key, &NodeRecord { state, leaving_since: 0, replaced: false, ..node });
     }
     for row in read::rows::<DeviceKey>(state, &[], Direction::Forward) {
         let (key, device) = row?;

@@ -7,6 +7,7 @@ use skep_placement::limits::DEVICES_MAX;
 
 use super::node;
 use super::operator::capacity::{self, Redundancy};
+use super::operator::succession;
 use crate::keys::{DeviceKey, DeviceNonceKey};
 use crate::state::machines::cluster;
 use crate::state::rejection::{Stop, id, invalid, refuse, required, text};
@@ -20,9 +21,10 @@ use crate::wire::meta::v1::{
 /// Adds a device. A device folder that was added before, identified by its nonce, keeps its id.
 pub(crate) fn add(transaction: &mut Transaction<'_>, command: &AddDevice) -> Result<Done, Stop> {
     let device = required(command.device.as_ref(), "device")?;
-    node::existing(transaction, NodeId(device.node))?;
+    let owner = node::existing(transaction, NodeId(device.node))?;
     let nonce = id(&command.nonce, "nonce")?;
     let Some(known) = transaction.get(&DeviceNonceKey { nonce })? else {
+        succession::finish(transaction, &owner)?;
         let number = create(transaction, device.clone(), Some(&command.nonce))?;
         return Ok(Done { number, created: true, ..Done::default() });
     };

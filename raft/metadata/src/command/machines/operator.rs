@@ -5,7 +5,9 @@
 
 pub(crate) mod capacity;
 mod removal;
+pub(crate) mod succession;
 
+use skep_placement::cluster_view::ClusterView;
 use skep_placement::ids::{DatasourceId, GroupId, NodeId};
 
 use super::{backup, device, node, placement};
@@ -13,7 +15,7 @@ use crate::command::AuditDescription;
 use crate::command::access::rights_revision;
 use crate::command::contents::scrub;
 use crate::keys::{ClusterKey, DatasourceKey, GroupKey, NodeKey, PoolKey};
-use crate::state::machines::cluster;
+use crate::state::machines::{cluster, topology};
 use crate::state::rejection::{Stop, invalid, refuse, required, text};
 use crate::state::transaction::Transaction;
 use crate::state::{ApplyPosition, GroupKind, limits, read};
@@ -41,11 +43,22 @@ pub fn dry_run(
     view: &SystemView,
     what: cluster_command::What,
 ) -> Result<Option<Rejection>, StateError> {
+    Ok(devices_after(view, what)?.err())
+}
+
+/// Runs a command like [`dry_run`]. Returns the devices as it would leave them, or its rejection.
+///
+/// # Errors
+/// The store has failed or is corrupt.
+pub fn devices_after(
+    view: &SystemView,
+    what: cluster_command::What,
+) -> Result<Result<ClusterView, Rejection>, StateError> {
     let position = ApplyPosition { index: view.index()? + 1, term: 0 };
     let mut transaction = Transaction::begin(view.state(), GroupKind::System, position)?;
     match crate::command::cluster(&mut transaction, &ClusterCommand { what: Some(what) }) {
-        Ok(_done) => Ok(None),
-        Err(Stop::Refused(rejection)) => Ok(Some(rejection)),
+        Ok(_done) => topology::view(transaction.state()).map(Ok),
+        Err(Stop::Refused(rejection)) => Ok(Err(rejection)),
         Err(Stop::Failed(error)) => Err(error),
     }
 }
@@ -96,6 +109,7 @@ pub(crate) fn about(command: &OperatorCommand) -> Option<AuditDescription<'stati
         What::SetNodeState(set) => ("drain-node", set.node.to_string()),
         What::SetZone(set) => ("set-zone", format!("{} to {}", set.node, set.zone)),
         What::SetWeight(set) => ("set-weight", format!("{} to {}", set.device, set.weight)),
+        What::RemoveNode(removal) if removal.awaits_successor => ("replace-node", removed(removal)),
         What::RemoveNode(removal) => ("remove-node", removed(removal)),
         What::ForgetNode(forget) => ("forget-node", forget.node.to_string()),
         What::RemoveDevice(removal) => ("remove-device", removed(removal)),

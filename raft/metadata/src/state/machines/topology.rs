@@ -38,7 +38,11 @@ pub(crate) fn view(state: &dyn ReadState) -> Result<ClusterView, StateError> {
     let mut view = ClusterView::default();
     for row in read::rows::<DeviceKey>(state, &[], Direction::Forward) {
         let (_, record) = row?;
-        let device = device(&record, read::expect(state, &NodeKey { node: NodeId(record.node) })?);
+        let node = read::expect(state, &NodeKey { node: NodeId(record.node) })?;
+        if node.awaits_successor() {
+            view.insert_vacancy(NodeId(node.id));
+        }
+        let device = device(&record, node);
         match record.replaces {
             0 => view.insert(device),
             replaced => view.insert_replacement(device, DeviceId(replaced)),

@@ -11,6 +11,7 @@
 use skep_placement::ids::NodeId;
 
 use super::capacity::{self, Redundancy};
+use super::succession;
 use crate::command::machines::{device, node};
 use crate::keys::{DeviceKey, NodeKey};
 use crate::state::machines::cluster;
@@ -33,7 +34,11 @@ pub(super) fn remove_node(
     }
     let mut record = node::existing(transaction, key.node)?;
     record.set_state(NodeState::Draining);
-    if let Some(redundancy) = check(transaction, removal, &mut record.leaving_since)? {
+    let redundancy = check(transaction, removal, &mut record.leaving_since)?;
+    if removal.awaits_successor {
+        // The successor brings the failure domain back, so even a fixed profile may lack it.
+        succession::begin(transaction, removal)?;
+    } else if let Some(redundancy) = redundancy {
         capacity::put(transaction, &key, &record, redundancy)?;
     }
     if removal.step() != RemovalStep::Begin {
