@@ -31,6 +31,8 @@ pub mod metrics;
 mod open_upload;
 mod owned_instances;
 mod range_read;
+mod repair_memory;
+mod repair_room;
 mod repairer;
 mod rescue;
 mod scrubber;
@@ -62,6 +64,7 @@ pub use chunk_reader::{ChunkReadError, ChunkSource};
 pub use chunk_store::StoreError;
 pub use groups::Groups;
 pub use instance_ids::NotRegistered;
+pub(crate) use repair_room::LACKS_ROOM;
 pub use repairer::{RepairError, Repaired};
 pub(crate) use scrubber::{DeviceTurns, ShardFindings};
 pub use tail_check::{TailCheck, TailReport};
@@ -100,8 +103,9 @@ struct ChunkIoContext {
     times: Times,
     /// Allows only one search for wrong shards (valid checksums, but the wrong bytes) at a time.
     searches: tokio::sync::Mutex<()>,
-    /// Bounds the memory of repairs, with one permit per MiB of a chunk.
-    repairs: tokio::sync::Semaphore,
+    repairs: repair_memory::RepairMemory,
+    /// Allows only one re-encoding at a time to borrow from a device's last room for uploads.
+    borrowing: tokio::sync::Mutex<()>,
 }
 
 /// Timeouts for slow clients and devices. Tests shorten them.
@@ -214,7 +218,8 @@ impl Chunks {
             damages: options.damages,
             times: options.times,
             searches: tokio::sync::Mutex::default(),
-            repairs: tokio::sync::Semaphore::new(limits::REPAIRS_MIB_MAX),
+            borrowing: tokio::sync::Mutex::default(),
+            repairs: repair_memory::RepairMemory::new(options.budget_bytes),
         };
         Self { shared: Arc::new(shared) }
     }

@@ -29,6 +29,15 @@ pub trait ShardTransport: Send + Sync + fmt::Debug {
         device: DeviceId,
         record: ShardRecord,
     ) -> BoxFuture<'_, Result<(), TransportError>>;
+    /// Stores a shard like [`Self::put`], and asks the device to count as full at a limit.
+    fn put_within(
+        &self,
+        device: DeviceId,
+        record: ShardRecord,
+        _limit: wire::FillLimit,
+    ) -> BoxFuture<'_, Result<(), TransportError>> {
+        self.put(device, record)
+    }
     /// Reads 64 KiB blocks of a shard; checksums were verified by the device and are verified again
     /// on arrival.
     fn read(

@@ -22,6 +22,7 @@ mod events;
 mod failpoints;
 mod fields;
 mod files;
+mod fullness;
 mod identity;
 mod index;
 mod inspect;
@@ -54,6 +55,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
 use skep_cipher::DiskKey;
+use skep_frames::wire::FillLimit;
 use skep_placement::ids::{DeviceId, InstanceId, PgId, Revision};
 use tokio::sync::{mpsc, oneshot};
 
@@ -63,6 +65,7 @@ pub use errors::{ChangeError, IndexError, OpenError, PutError, ReadError};
 pub use events::DeviceEvent;
 pub use failpoints::{FAILPOINTS, SKIP_SYNC};
 pub use files::{DeviceFiles, SegmentFile, Space, SystemFiles};
+pub(crate) use fullness::Fullness;
 pub use identity::{DeviceIdentity, GROWTH_MARK_FILE, IDENTITY_FILE, identity_of};
 pub(crate) use identity::{RECORDS_FOLDER, check_key, is_vacant, original_identity};
 pub use index::{Change, IndexBackend, IndexProvider, KeyValue, MemoryIndexes, RocksIndexes};
@@ -213,10 +216,25 @@ impl DeviceStore {
     /// # Cancel safety
     /// If the future is dropped, the shard may or may not be stored.
     pub async fn put(&self, record: ShardRecord) -> Result<(), PutError> {
+        self.put_within(record, FillLimit::Full).await
+    }
+
+    /// Returns the part of the reserve that [`FillLimit::HalfReserve`] may use at this usage.
+    pub(crate) fn spare_reserve_bytes(&self, usage: &DeviceUsage) -> u64 {
+        let space = Space { total_bytes: usage.total_bytes, free_bytes: usage.free_bytes };
+        self.shared.reserve.spare(space)
+    }
+
+    /// Stores a shard like [`Self::put`], but counts the device as full at `limit`.
+    pub(crate) async fn put_within(
+        &self,
+        record: ShardRecord,
+        limit: FillLimit,
+    ) -> Result<(), PutError> {
         let (answer, answered) = oneshot::channel();
         let writes = self.queues().ok_or(PutError::Closed)?.writes;
         writes
-            .send(WriterRequest::Put { record, answer })
+            .send(WriterRequest::Put { record, limit, answer })
             .await
             .map_err(|_closed| PutError::Closed)?;
         drop(writes);

@@ -17,6 +17,7 @@ mod rows;
 mod scrub;
 mod stop_check;
 pub(crate) mod voters;
+mod waiting;
 pub(crate) mod workers;
 pub(crate) mod working_voters;
 
@@ -154,6 +155,7 @@ impl StatusSource {
         reports.into_iter().for_each(|report| report.add_to(&mut status));
         let now = self.metadata.cluster_time().unwrap_or_else(|| crate::clock::System.now_micros());
         expiry::add_to(&mut status, now / 1_000_000);
+        waiting::add_to(&mut status, &map);
         workers::sum_up(&mut status, &map, &counted);
         voters::check(&mut status, &current, &VoterTargets::read(&system).unwrap_or_default());
         // Report full redundancy only if the view and the map are up to date. Otherwise, just after

@@ -80,8 +80,14 @@ pub const REGISTRATION_WAIT_MAX: Duration = Duration::from_secs(4);
 /// How long a write waits for a new datasource to appear in this node's cluster map.
 pub(super) const MAP_WAIT_MAX: Duration = Duration::from_secs(4);
 
-/// The total size of the chunks that one node repairs or moves at a time.
+/// The total size of the chunks that one node repairs or moves at a time, for each of its devices.
 pub const REPAIRS_MIB_MAX: usize = 16;
+
+/// The factor by which those chunks stay below the memory budget, on a node with several devices.
+pub(super) const REPAIRS_BUDGET_DIVISOR: usize = 4;
+
+/// The room for uploads below which a node's re-encodings borrow from it one at a time.
+pub(super) const SHARED_BORROWING_BYTES_MIN: u64 = 4 << 30;
 
 /// How often a writer tries to repair a chunk while background work keeps changing its record.
 pub const REPAIR_ATTEMPTS_MAX: usize = 3;

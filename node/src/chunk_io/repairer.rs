@@ -30,13 +30,16 @@ use tokio::time::Instant;
 use super::chunk_reader::{ChunkReadError, ChunkSource, fetch_record, read_source};
 use super::encoded::{Encoded, InstanceHeader};
 use super::instance_ids::NotRegistered;
-use super::limits::BACKGROUND_DEADLINE;
+use super::limits::{BACKGROUND_DEADLINE, SHARED_BORROWING_BYTES_MIN};
 use super::metrics::CHUNKS_REPAIRED;
 use super::owned_instances::OwnedInstances;
+use super::repair_room::{LACKS_ROOM, RepairRoom};
 use super::{ChunkIoContext, Chunks, content_command, instance_id, instance_record};
 use crate::chunk_rpc::TransportError;
+use crate::chunk_rpc::wire::FillLimit;
 use crate::cluster_map::{ClusterMap, code_record, placement_of};
 use crate::device_store::{ShardBlocks, ShardHeader, ShardKey, ShardRecord};
+use crate::workers::calls::GroupCalls;
 
 /// The outcome of a repair.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -83,10 +86,13 @@ pub(super) struct ChunkRepair<'a> {
     record: &'a meta::ChunkRecord,
     seen: ChunkRecord,
     header: InstanceHeader,
+    /// The limits of background work. With `None`, shards may fill a device as uploads do.
+    room: Option<RepairRoom>,
 }
 
 impl Chunks {
-    /// Returns the step that [`Self::repair`] would take for this record, without any I/O.
+    /// Returns the step that [`Self::repair`] would take for this record if it could fill devices
+    /// as an upload does. It does no I/O.
     ///
     /// # Errors
     /// [`RepairError::Record`].
@@ -97,6 +103,21 @@ impl Chunks {
         record: &meta::ChunkRecord,
     ) -> Result<RepairPlan, RepairError> {
         ChunkRepair::new(&self.shared, datasource, chunk, record, 0)?.plan()
+    }
+
+    /// Returns the step that [`Self::repair`] would take, or `None` if there is no room for it.
+    pub(crate) fn plan_within_room(
+        &self,
+        datasource: DatasourceId,
+        chunk: ChunkId,
+        record: &meta::ChunkRecord,
+    ) -> Result<Option<RepairPlan>, RepairError> {
+        ChunkRepair::new(&self.shared, datasource, chunk, record, 0)?.plan_within_room()
+    }
+
+    /// Returns the devices that are in service and not believed to be down.
+    pub(crate) fn answering_devices(&self) -> Vec<DeviceId> {
+        self.shared.answering_devices()
     }
 
     /// Runs one repair step to give the chunk the erasure code and placement its profile requires.
@@ -111,8 +132,11 @@ impl Chunks {
         let Some(record) = fetch_record(&self.shared, datasource, chunk).await? else {
             return Ok(Repaired::Done);
         };
-        let _memory = self.shared.repairs.acquire_many(record.length.div_ceil(1 << 20)).await;
-        let repair = ChunkRepair::new(&self.shared, datasource, chunk, &record, 0)?;
+        let map = self.shared.maps.current();
+        let own = map.view.devices().filter(|device| device.node == self.shared.node);
+        self.shared.repairs.grow_to(own.filter(|device| device.state.keeps_places()).count());
+        let _memory = self.shared.repairs.acquire(record.length).await;
+        let mut repair = ChunkRepair::new(&self.shared, datasource, chunk, &record, 0)?;
         let (_, topology) = repair.assess(&repair.seen)?;
         // Wait if the placement is older than the record. If no shard is missing, also wait until
         // the placement has caught up with the current topology. Otherwise shards would go to the
@@ -120,7 +144,9 @@ impl Chunks {
         if topology < record.topology || (record.missing == 0 && topology < repair.map.topology) {
             return Ok(Repaired::Waits("the placement is being updated".to_owned()));
         }
-        match repair.plan()? {
+        let lacks_room = || Ok(Repaired::Waits(LACKS_ROOM.to_owned()));
+        let Some(plan) = repair.plan_within_room()? else { return lacks_room() };
+        let repaired = match plan {
             RepairPlan::Nothing => repair.fill(&[]).await,
             RepairPlan::Fill(shards) => repair.fill(&shards).await,
             RepairPlan::ReEncode { code, devices } => repair.reencode(code, devices).await,
@@ -131,6 +157,10 @@ impl Chunks {
                 }
             }
             RepairPlan::Wait(reason) => Ok(Repaired::Waits(reason.to_string())),
+        };
+        match repaired {
+            Err(RepairError::Device(TransportError::Full(_))) => lacks_room(),
+            other => other,
         }
     }
 }
@@ -153,10 +183,29 @@ impl<'a> ChunkRepair<'a> {
         let instance = instance_id(record.instance.as_ref().ok_or_else(unfit)?);
         let began = Stamp(record.begun);
         let header = InstanceHeader { datasource, chunk, instance, code: seen.code, began, pg };
-        Ok(Self { shared, map, record, seen, header })
+        Ok(Self { shared, map, record, seen, header, room: None })
     }
 
     pub(super) fn plan(&self) -> Result<RepairPlan, RepairError> {
+        self.with_request(|request| plan_repair(request, &self.seen))
+    }
+
+    /// Plans background work, and makes the plan's writes keep to its limits.
+    fn plan_within_room(&mut self) -> Result<Option<RepairPlan>, RepairError> {
+        let usage = self.shared.health.usage();
+        let room = RepairRoom { map: Arc::clone(&self.map), usage, record: self.seen.clone() };
+        let plan = self.with_request(|request| room.plan(request))?;
+        // The salvage of an unreadable chunk is worth any room.
+        if !matches!(plan, Some(RepairPlan::Wait(_))) {
+            self.room = Some(room);
+        }
+        Ok(plan)
+    }
+
+    fn with_request<T>(
+        &self,
+        plan: impl FnOnce(&PlacementRequest<'_>) -> T,
+    ) -> Result<T, RepairError> {
         let InstanceHeader { datasource, chunk, pg, .. } = self.header;
         let found = self.map.datasources.get(&datasource).zip(self.map.place(pg.pool, &chunk));
         let (datasource, (_, group, pool)) = found.ok_or(RepairError::Record(chunk))?;
@@ -169,7 +218,7 @@ impl<'a> ChunkRepair<'a> {
             view: &self.map.view,
             failures: &self.shared.health.failures(),
         };
-        Ok(plan_repair(&request, &self.seen))
+        Ok(plan(&request))
     }
 
     pub(super) fn key(&self, shard: u8) -> ShardKey {
@@ -276,8 +325,18 @@ impl<'a> ChunkRepair<'a> {
     async fn reencode(&self, code: Code, devices: Vec<DeviceId>) -> Result<Repaired, RepairError> {
         let placed = ChunkRecord { code, devices, missing: 0, length: self.seen.length };
         let (Assessment { away, below_profile, .. }, topology) = self.assess(&placed)?;
-        if below_profile && self.is_short_of_space(&placed.devices) {
-            return Ok(Repaired::Waits(format!("too little space is left to store it as {code}")));
+        let tight = self.room.as_ref().and_then(|room| room.borrowed_room(&placed.devices, code));
+        // The delete list does not count the chunks in flight, which alone could use up small room.
+        let _turn = match tight {
+            Some(bytes) if bytes < SHARED_BORROWING_BYTES_MIN => {
+                Some(self.shared.borrowing.lock().await)
+            }
+            Some(_) | None => None,
+        };
+        if let Some(room_bytes) = tight
+            && !self.may_borrow(room_bytes).await
+        {
+            return Ok(Repaired::Waits("old shards must be deleted first".to_owned()));
         }
         let plaintext = self.plaintext().await?;
         let began = self.shared.horizons.start_stamp(self.header.datasource);
@@ -305,12 +364,11 @@ impl<'a> ChunkRepair<'a> {
         self.replace_by(owner, new).await
     }
 
-    /// Returns true if a device has used four fifths of its space. Re-encoding with a smaller k
-    /// takes more space, and some must stay free for client writes.
-    fn is_short_of_space(&self, devices: &[DeviceId]) -> bool {
-        let usage = self.shared.health.usage();
-        let mut known = devices.iter().filter_map(|device| usage.get(device));
-        known.any(|usage| usage.free_bytes < usage.live_bytes / 4)
+    /// Returns true if a re-encoding may borrow from the last room that a device has for uploads.
+    /// Earlier ones can hold that for long, such as during a backup or while a voter is down.
+    async fn may_borrow(&self, room_bytes: u64) -> bool {
+        let totals = GroupCalls::new(&*self.shared.metadata, self.header.datasource).totals().await;
+        totals.is_ok_and(|totals| totals.delete_list_stored_bytes <= room_bytes / 2)
     }
 
     /// Switches the record from the instance that was read to `new`, whose shards must all be
@@ -373,10 +431,24 @@ impl<'a> ChunkRepair<'a> {
 
     async fn put(&self, device: DeviceId, record: ShardRecord) -> Result<(), RepairError> {
         fail::fail_point!("repair-before-write");
-        self.shared.transport.put(device, record).await.map_err(|error| {
-            self.shared.health.note(device, &error);
-            error.into()
-        })
+        let ChunkIoContext { transport, health, .. } = &**self.shared;
+        let code = record.header.code;
+        let limit = self.room.as_ref().map_or(FillLimit::Full, |room| room.limit(device, code));
+        let Err(error) = transport.put_within(device, record, limit).await else { return Ok(()) };
+        let may_be_limit = limit != FillLimit::Full && error == TransportError::Full(device);
+        if !may_be_limit || self.reports_fault(device).await {
+            health.note(device, &error);
+        }
+        Err(error.into())
+    }
+
+    /// Asks a device for a new report, and returns true if that names a fault, such as a quota.
+    /// Uploads must not skip a device that has only reached the limit of a repair.
+    async fn reports_fault(&self, device: DeviceId) -> bool {
+        let ChunkIoContext { transport, health, .. } = &**self.shared;
+        let Some(found) = self.map.view.device(device) else { return true };
+        health.ping(found.node, &self.map, &**transport).await;
+        health.usage().get(&device).is_none_or(|usage| !usage.reason.is_empty())
     }
 
     async fn propose(

@@ -60,7 +60,7 @@ impl Chunks {
             Ok(None) => return true,
             Err(_unavailable) => return false,
         };
-        let _memory = self.shared.repairs.acquire_many(current.length.div_ceil(1 << 20)).await;
+        let _memory = self.shared.repairs.acquire(current.length).await;
         let turns = DeviceTurns::new();
         let found = self.scrub(datasource, chunk, &current, &turns).await.unwrap_or_default();
         let (intact, code) = (found.intact.count_ones(), current.code.unwrap_or_default());

@@ -254,15 +254,29 @@ impl ShardTransport for ShardClient {
         device: DeviceId,
         record: ShardRecord,
     ) -> BoxFuture<'_, Result<(), TransportError>> {
+        self.put_within(device, record, wire::FillLimit::Full)
+    }
+
+    fn put_within(
+        &self,
+        device: DeviceId,
+        record: ShardRecord,
+        limit: wire::FillLimit,
+    ) -> BoxFuture<'_, Result<(), TransportError>> {
         Box::pin(async move {
             if let Some(store) = self.local.get(device) {
                 return store
-                    .put(record)
+                    .put_within(record, limit)
                     .await
                     .map_err(|error| local_failure(device, self.local.node(), &error.into()));
             }
             let shard = Some(header_to_wire(&record.header));
-            let put = wire::PutShard { device: device.0, shard, checksums: record.checksums };
+            let put = wire::PutShard {
+                device: device.0,
+                shard,
+                checksums: record.checksums,
+                limit: limit.into(),
+            };
             self.ask(device, What::Put(put), record.payload).await.map(|_done| ())
         })
     }

@@ -169,9 +169,10 @@ impl LocalDevices {
     ) -> Result<(Reply, Bytes), Reply> {
         match request.what.ok_or(Malformed("it has no operation"))? {
             What::Put(put) => {
+                let limit = put.limit();
                 let header = header_from_wire(put.shard)?;
                 self.device(put.device)?
-                    .put(ShardRecord { header, checksums: put.checksums, payload })
+                    .put_within(ShardRecord { header, checksums: put.checksums, payload }, limit)
                     .await?;
                 Ok(done(Reply::default()))
             }
@@ -264,6 +265,7 @@ pub fn usage(id: DeviceId, store: &DeviceStore) -> DeviceUsage {
             return failed_usage(id, format!("its free space cannot be read: {error}"));
         }
     };
+    let spare_reserve_bytes = store.spare_reserve_bytes(&usage);
     let (condition, reason) = match usage.state {
         DeviceStoreState::Running | DeviceStoreState::Full if store.is_hung() => {
             let reason = "writes to its disk hang; it is used again as soon as they complete";
@@ -283,6 +285,7 @@ pub fn usage(id: DeviceId, store: &DeviceStore) -> DeviceUsage {
         total_bytes: usage.total_bytes,
         free_bytes: usage.free_bytes,
         room_bytes: (condition != DeviceCondition::Failed).then_some(usage.room_bytes),
+        spare_reserve_bytes,
         live_bytes: usage.live_bytes,
         allocated_bytes: usage.allocated_bytes,
         reclaimable_bytes: usage.reclaimable_bytes,

@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use skep_frames::wire::FillLimit;
 use skep_placement::ids::{InstanceId, PgId, Revision};
 use tokio::sync::oneshot;
 
@@ -17,6 +18,7 @@ pub(super) type ReplySender<T> = oneshot::Sender<T>;
 pub(super) enum WriterRequest {
     Put {
         record: ShardRecord,
+        limit: FillLimit,
         answer: ReplySender<Result<(), PutError>>,
     },
     Delete {

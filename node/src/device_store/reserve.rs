@@ -27,6 +27,12 @@ impl Reserve {
         space.free_bytes >= bytes + bytes.min(self.size(space) / 2)
     }
 
+    /// Returns the free part of the reserve that re-encodings may use. They leave half of it,
+    /// because they free the old shards only when every voter has their command.
+    pub(super) fn spare(self, space: Space) -> u64 {
+        space.free_bytes.min(self.size(space)).saturating_sub(self.size(space) / 2)
+    }
+
     fn size(self, space: Space) -> u64 {
         self.bytes.min(space.total_bytes / 1000 * self.thousandths)
     }

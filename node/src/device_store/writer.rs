@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
+use skep_frames::wire::FillLimit;
 use skep_placement::checksum::verify_blocks;
 use skep_placement::ids::Revision;
 use tokio::sync::mpsc;
@@ -19,6 +20,8 @@ use super::appender::{AppendError, Appender};
 use super::batch::{PendingReply, WriterBatch};
 use super::cipher::RecordCipher;
 use super::errors::{ChangeError, PutError};
+use super::files::Space;
+use super::fullness::Fullness;
 use super::index::{IndexChange, IndexEntry, IndexedPosition};
 use super::limits::{BATCH_BYTES_MAX, BATCH_REQUESTS_MAX};
 use super::metrics;
@@ -75,8 +78,10 @@ pub(super) struct DeviceWriter {
     unflushed_bytes: u64,
     /// A request that conflicted with the previous batch and starts the next one.
     carried: Option<WriterRequest>,
-    /// Bytes that the batch may still write.
-    available: u64,
+    /// The space of the file system at the start of the batch.
+    space: Space,
+    /// The payload bytes that the batch has written since.
+    staged_bytes: u64,
 }
 
 impl DeviceWriter {
@@ -91,7 +96,8 @@ impl DeviceWriter {
             index_flush_bytes: options.index_flush_bytes,
             unflushed_bytes: 0,
             carried: None,
-            available: 0,
+            space: Space { total_bytes: 0, free_bytes: 0 },
+            staged_bytes: 0,
         }
     }
 
@@ -176,28 +182,30 @@ impl DeviceWriter {
         Ok(())
     }
 
-    /// Updates the number of bytes that can be written without using the reserve.
+    /// Measures the free space for a new batch.
     fn measure_space(&mut self) -> Result<(), Fatal> {
         if self.shared.failure().is_some() {
             return Ok(());
         }
         let space = self.shared.files.space(&self.shared.folder);
-        let space = space
+        self.space = space
             .map_err(|error| Fatal::Device(format!("its free space can't be read: {error}")))?;
-        self.available = self.shared.reserve.available(space);
+        self.staged_bytes = 0;
         Ok(())
     }
 
     fn stage(&mut self, request: WriterRequest, batch: &mut WriterBatch) -> Result<(), Fatal> {
         match request {
-            WriterRequest::Put { record, answer } => match self.stage_put(&record, batch) {
-                Ok(()) => batch.waiting.push(PendingReply::Put(answer)),
-                Err(StagePutError::Refused(error)) => drop(answer.send(Err(error))),
-                Err(StagePutError::Fatal(fatal)) => {
-                    batch.waiting.push(PendingReply::Put(answer));
-                    return Err(fatal);
+            WriterRequest::Put { record, limit, answer } => {
+                match self.stage_put(&record, limit, batch) {
+                    Ok(()) => batch.waiting.push(PendingReply::Put(answer)),
+                    Err(StagePutError::Refused(error)) => drop(answer.send(Err(error))),
+                    Err(StagePutError::Fatal(fatal)) => {
+                        batch.waiting.push(PendingReply::Put(answer));
+                        return Err(fatal);
+                    }
                 }
-            },
+            }
             WriterRequest::Delete { key, up_to, answer } => {
                 match self.stage_delete(key, up_to, batch) {
                     Ok(was_there) => batch.waiting.push(PendingReply::Delete(answer, was_there)),
@@ -227,6 +235,7 @@ impl DeviceWriter {
     fn stage_put(
         &mut self,
         record: &ShardRecord,
+        limit: FillLimit,
         batch: &mut WriterBatch,
     ) -> Result<(), StagePutError> {
         check(record).map_err(StagePutError::Refused)?;
@@ -246,14 +255,19 @@ impl DeviceWriter {
             }
         }
         let length = record.payload.len() as u64;
-        if self.available < length {
+        let room = match limit {
+            // An upload should not wait for the locks behind the other figures.
+            FillLimit::Full => self.shared.reserve.available(self.space),
+            _ => Fullness::measured(&self.shared, self.space).room(limit),
+        };
+        if room < self.staged_bytes + length {
             return Err(StagePutError::Refused(PutError::Full));
         }
         let appended = self.appender.append_shard(record);
         let was_refused = matches!(appended, Err(AppendError::Full));
         self.shared.was_refused.store(was_refused, Ordering::Relaxed);
         let entry = appended?;
-        self.available -= length;
+        self.staged_bytes += length;
         if is_intact {
             // The old copy is intact, so sync the new copy before writing the old one's tombstone.
             // Otherwise a power cut could keep the tombstone and lose the new copy.

@@ -31,7 +31,7 @@ impl<'a> GroupCalls<'a> {
         Self { groups, group: group.into() }
     }
 
-    pub(super) async fn totals(self) -> Result<meta::GroupTotals, GroupCallError> {
+    pub(crate) async fn totals(self) -> Result<meta::GroupTotals, GroupCallError> {
         match self.ask(meta::query::What::Totals(meta::TotalsQuery {})).await? {
             meta::answer::What::Totals(totals) => Ok(totals),
             _other => Err(GroupCallError::Answer),

@@ -6,6 +6,7 @@
 //! Invariant: the queue is replicated and the worker has no essential state, so any other node can
 //! take over.
 
+use std::collections::BTreeMap;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,22 +15,26 @@ use futures_util::{StreamExt, stream};
 use skep_metadata::keys::DamagedKey;
 use skep_metadata::wire::meta::v1 as meta;
 use skep_metadata::wire::meta::v1::query::What;
-use skep_placement::ids::{ChunkId, DatasourceId};
+use skep_placement::ids::{ChunkId, DatasourceId, DeviceId};
 use skep_placement::repair_plan::{RepairPlan, WaitReason};
 use skep_raft::handle::Metadata;
 use skep_raft::workers::{Transfers, WorkerHandle, WorkerName};
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 
 use super::backlog::Backlog;
 use super::calls::{GroupCallError, GroupCalls, end_of};
-use crate::chunk_io::{Chunks, RepairError, Repaired};
+use crate::chunk_io::{Chunks, LACKS_ROOM, RepairError, Repaired};
 use crate::chunk_rpc::client::ShardClient;
 
 /// The number of chunks requested per query.
-const PAGE: u32 = 500;
-/// The number of chunks that one worker has in flight, on all nodes together.
-const CONCURRENCY: usize = 32;
+const PAGE: u32 = 1_000;
+/// The number of chunks that one worker has in flight for each device of the cluster.
+const IN_FLIGHT_PER_DEVICE: usize = 4;
+/// The most chunks that one worker has in flight. Each takes a connection.
+const IN_FLIGHT_MAX: usize = 256;
+/// The most of them that go to one device. More would time out in the queue of a single new disk.
+const IN_FLIGHT_PER_RECEIVER_MAX: usize = 32;
 /// How long repairs continue before the worker looks for more urgent chunks.
 const REORDER_AFTER: Duration = Duration::from_secs(30);
 /// The longest pause after a pass in which every chunk had to wait.
@@ -96,8 +101,8 @@ impl RepairWorker {
             let begun = Instant::now();
             let QueuePass { first_done_at, waiting, error } = self.pass(&led).await;
             // Report why chunks are waiting only if the pass finished no chunk at all, and only if
-            // the reason has changed.
-            let waiting = waiting.filter(|_| first_done_at.is_none());
+            // the reason has changed, or an error has taken its place in the report.
+            let waiting = waiting.filter(|_| first_done_at.is_none() && error.is_none());
             let is_new = waiting != waited_for;
             waited_for.clone_from(&waiting);
             if let Some(reason) = error.or_else(|| waiting.filter(|_| is_new)) {
@@ -139,13 +144,21 @@ impl RepairWorker {
             };
             let page = GroupCalls::new(&self.metadata, datasource).chunks(query).await?;
             after = end_of(&page);
-            let repairs = stream::iter(page.chunks).map(|placed| self.repair(datasource, placed));
-            let mut results = pin!(repairs.buffer_unordered(CONCURRENCY));
+            let devices = self.chunks.answering_devices().into_iter();
+            let turns: BTreeMap<_, _> =
+                devices.map(|id| (id, Semaphore::new(IN_FLIGHT_PER_RECEIVER_MAX))).collect();
+            let in_flight = (turns.len() * IN_FLIGHT_PER_DEVICE)
+                .clamp(IN_FLIGHT_PER_RECEIVER_MAX, IN_FLIGHT_MAX);
+            let repairs =
+                stream::iter(page.chunks).map(|placed| self.repair(datasource, placed, &turns));
+            let mut results = pin!(repairs.buffer_unordered(in_flight));
             while let Some(result) = results.next().await {
                 match result {
                     Ok(Some(Repaired::Done)) => {
                         pass.first_done_at.get_or_insert_with(Instant::now);
                     }
+                    // A lack of room needs the operator, so no other reason may hide it.
+                    Ok(Some(_)) if pass.waiting.as_deref() == Some(LACKS_ROOM) => {}
                     Ok(Some(Repaired::Waits(reason))) => pass.waiting = Some(reason),
                     Err(error) if !error.is_overtaken() => pass.error = Some(error.to_string()),
                     Ok(None) | Err(_) => {}
@@ -163,6 +176,7 @@ impl RepairWorker {
         &self,
         datasource: DatasourceId,
         placed: meta::PlacedChunk,
+        turns: &BTreeMap<DeviceId, Semaphore>,
     ) -> Result<Option<Repaired>, RepairError> {
         let chunk = ChunkId(placed.chunk.unwrap_or_default().into());
         let record = placed.record.ok_or(RepairError::Record(chunk))?;
@@ -170,12 +184,18 @@ impl RepairWorker {
         if (self.lane == Lane::Move && record.missing != 0) || !leads().await {
             return Ok(None);
         }
-        let plan = self.chunks.plan_repair(datasource, chunk, &record)?;
+        let Some(plan) = self.chunks.plan_within_room(datasource, chunk, &record)? else {
+            return Ok(Some(Repaired::Waits(LACKS_ROOM.to_owned())));
+        };
         let receiver = match &plan {
             RepairPlan::Fill(shards) => shards.first().map(|(_, device)| *device),
             RepairPlan::ReEncode { devices, .. } => devices.first().copied(),
             RepairPlan::Nothing | RepairPlan::Wait(WaitReason::TooFewShards { .. }) => None,
             RepairPlan::Wait(reason) => return Ok(Some(Repaired::Waits(reason.to_string()))),
+        };
+        let _turn = match receiver.and_then(|device| turns.get(&device)) {
+            Some(turns) => turns.acquire().await.ok(),
+            None => None,
         };
         let bytes = receiver.map_or(0, |_| record.repair_bytes());
         self.worker.admit(bytes).await;

@@ -200,6 +200,24 @@ async fn full_device_rejects_writes_but_serves_reads() {
 }
 
 #[tokio::test]
+async fn each_write_keeps_to_its_own_limit() {
+    let bench = TestDevice::new();
+    let reserve = DeviceOptions { reserve_bytes: 1_000_000, ..bench.options() };
+    let store = bench.open_with(reserve).expect("opens");
+    let limits = [
+        (FillLimit::HalfReserve, 599_000, 600_000),
+        (FillLimit::Full, 1_099_000, 1_100_000),
+        (FillLimit::NearlyFull, 5_300_000, 5_400_000),
+    ];
+    for (number, (limit, too_little, enough)) in (1..).zip(limits) {
+        bench.files.plan().free_bytes = Some(too_little);
+        assert_eq!(store.put_within(shard(number, 100_000), limit).await, Err(PutError::Full));
+        bench.files.plan().free_bytes = Some(enough);
+        assert_eq!(store.put_within(shard(number, 100_000), limit).await, Ok(()));
+    }
+}
+
+#[tokio::test]
 async fn state_follows_the_free_space_without_a_write() {
     let bench = TestDevice::new();
     let store = bench.open();
