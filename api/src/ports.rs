@@ -47,7 +47,7 @@ use crate::ports::peer_requests::{LiveNodes, PeerRequest};
 use crate::ports::protocols::ProtocolMeters;
 use crate::request::read_ids::CommandInFlight;
 pub use backup::{BackupScheduleStatus, BackupStatus, RunningBackupStatus};
-pub use cluster::{ActionMode, ClusterAction, NewDatasource, PreparedAction};
+pub use cluster::{ActionMode, ClusterAction, NewDatasource, NodeReplacement, PreparedAction};
 pub use node_details::{NodeSetup, ProtocolStatus, TransferStatus};
 pub use proposal::Proposal;
 pub use scrub::ScrubStatus;
@@ -356,6 +356,19 @@ pub trait NodePort: Send + Sync {
         action: ClusterAction,
         mode: ActionMode,
     ) -> BoxFuture<'a, Result<PreparedAction, Failure>>;
+
+    /// Checks the replacement of a node, and returns the command that begins it.
+    ///
+    /// # Errors
+    /// As [`Self::prepare`]. It also fails if the node still answers.
+    fn prepare_replacement<'a>(
+        &'a self,
+        _view: &'a SystemView,
+        _replacement: NodeReplacement,
+        _mode: ActionMode,
+    ) -> BoxFuture<'a, Result<PreparedAction, Failure>> {
+        Box::pin(async { Err(Failure::new(ErrorCode::Conflict, "this node cannot replace nodes")) })
+    }
 }
 
 /// A cryptographically secure random source.

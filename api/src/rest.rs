@@ -98,6 +98,7 @@ pub(crate) fn routes() -> RouteTable {
         .route("/skep/cluster/placement/{pool}", get(placement::placement))
         .route("/skep/cluster/placement/{pool}/{group}", get(placement::placement_contents))
         .route("/skep/cluster/actions", post(cluster::act))
+        .route("/skep/cluster/replace-node", post(cluster::replace_node))
         .route("/skep/purge", post(purge::purge))
         .merge(page::routes())
         .merge(security::routes())

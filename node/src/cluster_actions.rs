@@ -6,6 +6,7 @@
 
 mod data_checks;
 mod devices;
+mod forecast;
 mod groups;
 mod nodes;
 mod room;
@@ -19,7 +20,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use skep_api::auth::secret::Secret;
 use skep_api::error_code::{ErrorCode, Failure};
-use skep_api::ports::{ActionMode, ClusterAction, NewDatasource, PreparedAction};
+use skep_api::ports::{ActionMode, ClusterAction, NewDatasource, NodeReplacement, PreparedAction};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{self as meta, cluster_command::What};
 use skep_placement::ids::{ClusterId, GroupId, NodeId};
@@ -94,7 +95,7 @@ impl ClusterActions {
                 let message = format!("datasource {} is created", new.name);
                 Ok(prepared(self.create_datasource(new)?, message))
             }
-            Action::DrainNode { node } => request.drain_node(&node).await,
+            Action::DrainNode { node } => request.drain_node(&node),
             Action::UndrainNode { node } => request.undrain_node(&node),
             Action::RemoveNode { node, .. } => request.remove_node(&node).await,
             Action::DeclareNodeLost { node, .. } => request.declare_node_lost(&node).await,
@@ -103,7 +104,7 @@ impl ClusterActions {
             Action::AddDevice { node, path, weight } => {
                 request.add_device(node, path, weight).await
             }
-            Action::DrainDevice { device } => request.drain_device(device).await,
+            Action::DrainDevice { device } => request.drain_device(device),
             Action::UndrainDevice { device } => request.undrain_device(device),
             Action::RemoveDevice { device, .. } => request.remove_device(device).await,
             Action::DeclareDeviceLost { device, .. } => request.declare_device_lost(device).await,
@@ -133,7 +134,19 @@ impl ClusterActions {
         if mode == ActionMode::DryRun {
             request.check_command(action.command.clone())?;
         }
-        Ok(action)
+        request.check_room(action).await
+    }
+
+    /// Checks the replacement of a dead node and returns its command.
+    pub(crate) async fn prepare_replacement(
+        &self,
+        view: &SystemView,
+        replacement: NodeReplacement,
+        mode: ActionMode,
+    ) -> Result<PreparedAction, Failure> {
+        let request = ActionRequest { actions: self, view, mode, force: replacement.force };
+        let action = request.replace_node(&replacement.node).await?;
+        request.check_room(action).await
     }
 
     /// Proposes a command on behalf of the cluster itself, not of a user.

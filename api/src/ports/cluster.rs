@@ -178,6 +178,18 @@ impl ClusterAction {
     }
 }
 
+/// The removal of a dead node that keeps the profiles until a successor has joined.
+#[derive(Clone, Debug, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct NodeReplacement {
+    /// The node's id or name.
+    pub node: String,
+    /// If true, accepts a loss of files.
+    #[serde(default)]
+    pub force: bool,
+}
+
 /// The choice between carrying an action out and only checking it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ActionMode {

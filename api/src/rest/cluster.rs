@@ -12,7 +12,8 @@ use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{Context, RestRequest, RestResult, answer, seconds};
 use crate::ports::drain_estimate::DrainEstimate;
 use crate::ports::tolerance::Tolerance;
-use crate::ports::{ActionMode, ClusterAction, ClusterStatus, Readiness};
+use crate::ports::{ActionMode, ClusterAction, ClusterStatus, NodeReplacement, Readiness};
+use crate::service::cluster;
 
 /// The state of the cluster and of the responding node.
 #[derive(Debug, Serialize, ToSchema)]
@@ -81,16 +82,7 @@ pub(crate) async fn act(uri: Uri, request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let proof = caller.administer()?;
     let action: ClusterAction = request.json()?;
-    // Reject any other query string. If a misspelt dry-run parameter were ignored, the action would
-    // really be carried out.
-    let mode = match uri.query().unwrap_or_default() {
-        "" | "dry_run=false" => ActionMode::Apply,
-        "dry_run=true" => ActionMode::DryRun,
-        _ => {
-            let why = "the only parameter is dry_run, which is true or false";
-            return Err(Failure::new(ErrorCode::BadRequest, why).into());
-        }
-    };
+    let mode = mode_of(&uri)?;
     let (view, context) = (caller.view(), caller.context());
     let done = caller.service().change_cluster(proof, view, action, mode, context).await?;
     let join_token = done.join_token.map(|token| token.expose().to_owned());
@@ -100,4 +92,40 @@ pub(crate) async fn act(uri: Uri, request: RestRequest) -> RestResult {
         None
     };
     Ok(answer(ClusterActionResult { message: done.message, join_token, estimate }))
+}
+
+/// Removes a dead node, and keeps the profiles until a successor has joined. For administrators
+/// only.
+#[utoipa::path(
+    post, path = "/a/skep/cluster/replace-node", tag = "cluster", request_body = NodeReplacement,
+    params(("dry_run" = Option<bool>, Query, description = "only check and describe the action")),
+    responses(
+        (status = 200, body = ClusterActionResult),
+        (status = 403, body = RestError),
+        (status = 409, body = RestError, description = "refused, with the reason and advice")
+    )
+)]
+pub(crate) async fn replace_node(uri: Uri, request: RestRequest) -> RestResult {
+    let caller = request.caller().await?;
+    let proof = caller.administer()?;
+    let wanted: NodeReplacement = request.json()?;
+    let mode = mode_of(&uri)?;
+    let service = caller.service();
+    let message =
+        cluster::replace_node(service, proof, caller.view(), wanted, mode, caller.context())
+            .await?;
+    Ok(answer(ClusterActionResult { message, join_token: None, estimate: None }))
+}
+
+/// Reads `dry_run`, and rejects any other query. If a misspelt parameter were ignored, the action
+/// would really be carried out.
+fn mode_of(uri: &Uri) -> Result<ActionMode, Failure> {
+    match uri.query().unwrap_or_default() {
+        "" | "dry_run=false" => Ok(ActionMode::Apply),
+        "dry_run=true" => Ok(ActionMode::DryRun),
+        _ => {
+            let why = "the only parameter is dry_run, which is true or false";
+            Err(Failure::new(ErrorCode::BadRequest, why))
+        }
+    }
 }

@@ -143,6 +143,7 @@ mod examples;
         rest::page::uploads::abort,
         rest::cluster::overview,
         rest::cluster::act,
+        rest::cluster::replace_node,
         rest::purge::purge,
         rest::placement::placement,
         rest::placement::placement_contents,

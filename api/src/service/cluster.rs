@@ -7,7 +7,7 @@ use skep_placement::ids::DatasourceId;
 use super::Service;
 use crate::auth::rights::{Administer, Authorized, Cluster};
 use crate::error_code::Failure;
-use crate::ports::{ActionMode, ClusterAction, PreparedAction};
+use crate::ports::{ActionMode, ClusterAction, NodeReplacement, PreparedAction};
 use crate::request::context::RequestContext;
 
 pub mod datasources;
@@ -55,4 +55,21 @@ impl Service {
         }
         Ok(prepared)
     }
+}
+
+/// Checks the replacement of a dead node, and begins it unless this is a dry run.
+pub(crate) async fn replace_node(
+    service: &Service,
+    proof: Authorized<Administer, Cluster>,
+    view: &SystemView,
+    replacement: NodeReplacement,
+    mode: ActionMode,
+    context: &RequestContext,
+) -> Result<String, Failure> {
+    let prepared = service.node().prepare_replacement(view, replacement, mode).await?;
+    if mode == ActionMode::Apply {
+        // Probing the node may have used up the deadline.
+        service.propose_cluster(&proof, prepared.command, &context.continued()).await?;
+    }
+    Ok(prepared.message)
 }

@@ -5,6 +5,7 @@ mod copies;
 mod disks;
 mod file_systems;
 mod queues;
+mod replacement;
 
 use std::time::Duration;
 

@@ -4,7 +4,7 @@ use std::io::IsTerminal;
 use std::time::Duration;
 
 use clap::Args;
-use serde_json::Value;
+use serde_json::{Value, json};
 use skep_api::ports::{ActionMode, ClusterAction};
 
 use super::client::{Admin, TargetNode};
@@ -33,6 +33,9 @@ pub(super) struct MovingArguments {
     /// Only checks the change and describes it.
     #[arg(long, conflicts_with = "yes")]
     dry_run: bool,
+    /// Prints JSON, in the form of the REST API.
+    #[arg(long, conflicts_with = "wait")]
+    json: bool,
 }
 
 /// The arguments of every command that retires a node or device.
@@ -53,16 +56,27 @@ pub(super) fn apply(target: &TargetNode, action: &ClusterAction) -> Result<(), C
 impl MovingArguments {
     /// Carries out an action that can be undone.
     pub(super) fn run(&self, action: &ClusterAction) -> Result<(), CliError> {
+        let mode = if self.dry_run { ActionMode::DryRun } else { ActionMode::Apply };
+        self.call(&ActionCall::of(action), mode)
+    }
+
+    fn call(&self, call: &ActionCall, mode: ActionMode) -> Result<(), CliError> {
         self.target.with_admin(async |admin| {
-            if self.dry_run {
-                return send(&admin, action, ActionMode::DryRun).await;
+            let answer = call.send(&admin, mode).await?;
+            if self.json {
+                output::line(answer.to_string());
+                return Ok(());
             }
-            send(&admin, action, ActionMode::Apply).await?;
-            if self.wait || (!self.no_wait && std::io::stdout().is_terminal()) {
+            describe(&answer, mode);
+            if mode == ActionMode::DryRun {
+                return Ok(());
+            }
+            let is_watched = !self.no_wait && std::io::stdout().is_terminal();
+            if self.wait || (is_watched && call.next_step.is_none()) {
                 output::note("the work continues in the background if you press Ctrl-C");
                 return progress::follow(&admin).await;
             }
-            output::note("`skep progress` follows the work");
+            output::note(call.next_step.unwrap_or("`skep progress` follows the work"));
             Ok(())
         })
     }
@@ -71,11 +85,23 @@ impl MovingArguments {
 impl RemovalArguments {
     /// Carries out an action if it is confirmed, and otherwise only describes it.
     pub(super) fn run(&self, action: &ClusterAction) -> Result<(), CliError> {
+        self.call(&ActionCall::of(action))
+    }
+
+    /// Does the same for the replacement of a node.
+    pub(super) fn replace_node(&self, node: &str) -> Result<(), CliError> {
+        self.call(&ActionCall {
+            route: "replace-node",
+            body: json!({"node": node, "force": self.force}),
+            next_step: Some("now let the successor join; `skep join-token` prints its token"),
+        })
+    }
+
+    fn call(&self, call: &ActionCall) -> Result<(), CliError> {
         if self.moving.yes {
-            return self.moving.run(action);
+            return self.moving.call(call, ActionMode::Apply);
         }
-        let target = &self.moving.target;
-        target.with_admin(async |admin| send(&admin, action, ActionMode::DryRun).await)?;
+        self.moving.call(call, ActionMode::DryRun)?;
         output::note("nothing was changed; this cannot be undone, so confirm it with --yes");
         Ok(())
     }
@@ -87,26 +113,52 @@ pub(super) async fn send(
     action: &ClusterAction,
     mode: ActionMode,
 ) -> Result<(), CliError> {
-    let is_dry_run = mode == ActionMode::DryRun;
-    let request = CallRestRequest {
-        method: "POST".to_owned(),
-        path: format!("/a/skep/cluster/actions?dry_run={is_dry_run}"),
-        body: serde_json::to_vec(action).expect("an action is plain data").into(),
-        login: String::new(),
-    };
-    let reply = admin
-        .call_with_timeout(ACTION_TIMEOUT, async |calls| calls.call_rest(request).await)
-        .await?;
-    let answer: Value = serde_json::from_slice(&reply.body).unwrap_or_default();
-    let text = |field: &str| answer[field].as_str().map(|text| text.replace(char::is_control, "?"));
-    let Some(message) = text("message").filter(|_| reply.status == 200) else {
+    describe(&ActionCall::of(action).send(admin, mode).await?, mode);
+    Ok(())
+}
+
+/// A request to a route below `/a/skep/cluster`.
+struct ActionCall {
+    route: &'static str,
+    body: Value,
+    /// The operator's next step, if the work cannot finish without it.
+    next_step: Option<&'static str>,
+}
+
+impl ActionCall {
+    fn of(action: &ClusterAction) -> Self {
+        let body = serde_json::to_value(action).expect("an action is plain data");
+        Self { route: "actions", body, next_step: None }
+    }
+
+    async fn send(&self, admin: &Admin, mode: ActionMode) -> Result<Value, CliError> {
+        let request = CallRestRequest {
+            method: "POST".to_owned(),
+            path: format!("/a/skep/cluster/{}?dry_run={}", self.route, mode == ActionMode::DryRun),
+            body: self.body.to_string().into_bytes().into(),
+            login: String::new(),
+        };
+        let reply = admin
+            .call_with_timeout(ACTION_TIMEOUT, async |calls| calls.call_rest(request).await)
+            .await?;
+        let answer: Value = serde_json::from_slice(&reply.body).unwrap_or_default();
+        if reply.status == 200 && answer["message"].is_string() {
+            return Ok(answer);
+        }
         let unexplained = || format!("the node answered with the status {}", reply.status);
-        return Err(CliError::failed(text("Detail").unwrap_or_else(unexplained)));
-    };
-    output::line(if is_dry_run { format!("dry run: {message}") } else { message });
+        Err(CliError::failed(printable(&answer["Detail"]).unwrap_or_else(unexplained)))
+    }
+}
+
+fn describe(answer: &Value, mode: ActionMode) {
+    let message = printable(&answer["message"]).unwrap_or_default();
+    output::line(if mode == ActionMode::DryRun { format!("dry run: {message}") } else { message });
     if let Some(seconds) = answer["estimate"]["seconds"].as_u64() {
         let time = indicatif::HumanDuration(Duration::from_secs(seconds));
         output::line(format!("at the speed limit of the worker move, this takes about {time}"));
     }
-    Ok(())
+}
+
+fn printable(text: &Value) -> Option<String> {
+    text.as_str().map(|text| text.replace(char::is_control, "?"))
 }

@@ -19,6 +19,15 @@ Examples:
   skep node remove n4 --config /etc/skep/skep.toml
   skep node remove n4 --yes --config /etc/skep/skep.toml";
 
+const REPLACE_AFTER_HELP: &str = "\
+The next new node that brings a device is the successor. It may take the old name, and gets a new
+id. Until then, the other nodes restore as much redundancy as they have room for. If no successor
+will come, run `skep node forget`. The command shows the progress only with --wait.
+
+Examples:
+  skep node replace n3 --config /etc/skep/skep.toml
+  skep node replace n3 --yes --config /etc/skep/skep.toml";
+
 #[derive(Debug, Subcommand)]
 pub(super) enum NodeCommand {
     OkToStop(OkToStopArguments),
@@ -31,7 +40,10 @@ pub(super) enum NodeCommand {
     Remove(ChosenNode<RemovalArguments>),
     /// Removes a dead node like `remove`, but fails if it still responds.
     Lost(ChosenNode<RemovalArguments>),
-    /// Takes a removed node off the list in the status. It still cannot return.
+    /// Removes a dead node, frees its name, and keeps the profiles until a successor has joined.
+    #[command(after_help = REPLACE_AFTER_HELP)]
+    Replace(ChosenNode<RemovalArguments>),
+    /// Takes a removed node off the list in the status, and stops waiting for its successor.
     Forget(ChosenNode<TargetNode>),
     /// Assigns a node to another zone. The zone in its configuration counts only when it joins.
     SetZone {
@@ -65,6 +77,7 @@ pub(super) fn run(command: &NodeCommand) -> Result<(), CliError> {
         NodeCommand::Lost(ChosenNode { node, how }) => {
             how.run(&ClusterAction::DeclareNodeLost { node: node.clone(), force: how.force })
         }
+        NodeCommand::Replace(ChosenNode { node, how }) => how.replace_node(node),
         NodeCommand::Forget(ChosenNode { node, how }) => {
             action::apply(how, &ClusterAction::ForgetNode { node: node.clone() })
         }

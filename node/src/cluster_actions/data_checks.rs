@@ -10,7 +10,7 @@ use skep_placement::cluster_view::{ClusterView, DeviceState};
 use skep_placement::ids::{DatasourceId, DeviceId, GroupId};
 use tokio::time::{Instant, timeout_at};
 
-use super::{ActionRequest, ClusterActions, DEADLINE, conflict, size};
+use super::{ActionRequest, ClusterActions, DEADLINE, conflict};
 use crate::cluster_map::ClusterMap;
 use crate::workers::loss::is_unchecked;
 
@@ -101,36 +101,13 @@ impl ActionRequest<'_> {
         Ok(())
     }
 
-    /// Checks that the data on the `leaving` devices and on all draining devices fits on the
-    /// others. Returns the bytes stored on the `leaving` devices.
-    pub(super) async fn check_room_without(&self, leaving: &[DeviceId]) -> Result<u64, Failure> {
-        let (map, usage) = (self.map()?, self.actions.health.usage());
-        let stored = |id: &DeviceId| usage.get(id).map_or(0, |usage| usage.live_bytes);
-        let emptied = map
-            .view
-            .devices()
-            .filter(|device| device.state == DeviceState::Draining || leaving.contains(&device.id));
-        self.check_room(emptied.map(|device| stored(&device.id)).sum(), leaving)?;
-        self.check_domains_without(&map, leaving).await?;
-        Ok(leaving.iter().map(stored).sum())
+    /// Returns the bytes that are stored on these devices.
+    pub(super) fn stored_on(&self, devices: &[DeviceId]) -> u64 {
+        let usage = self.actions.health.usage();
+        devices.iter().filter_map(|id| usage.get(id)).map(|usage| usage.live_bytes).sum()
     }
 
-    /// Checks that the devices in service, except for `leaving`, have this much space together.
-    pub(super) fn check_room(&self, bytes: u64, leaving: &[DeviceId]) -> Result<(), Failure> {
-        let (map, mut usage) = (self.map()?, self.actions.health.usage());
-        usage.retain(|id, _| map.view.state(*id).keeps_places() && !leaving.contains(id));
-        let free = usage.values().map(|usage| usage.free_bytes).sum();
-        if bytes <= free {
-            return Ok(());
-        }
-        let (bytes, free) = (size(bytes), size(free));
-        Err(conflict(format!(
-            "this needs {bytes}, but the devices that stay in service have only {free} free; \
-             first add a device or delete files"
-        )))
-    }
-
-    fn map(&self) -> Result<ClusterMap, Failure> {
+    pub(super) fn map(&self) -> Result<ClusterMap, Failure> {
         let map = ClusterMap::build(self.view);
         map.map_err(|error| Failure::new(ErrorCode::Internal, error.to_string()))
     }

@@ -34,11 +34,11 @@ impl ActionRequest<'_> {
         Ok(prepared(self.with_folder(node.id, request, command).await?, message))
     }
 
-    pub(super) async fn drain_device(&self, device: u64) -> Result<PreparedAction, Failure> {
+    pub(super) fn drain_device(&self, device: u64) -> Result<PreparedAction, Failure> {
         self.current_device(device)?;
         let set = meta::SetDeviceState { device, state: DeviceState::Draining.into() };
         self.check_command(SetDeviceState(set))?;
-        let drained_bytes = self.check_room_without(&[DeviceId(device)]).await?;
+        let drained_bytes = self.stored_on(&[DeviceId(device)]);
         let bytes = size(drained_bytes);
         let message = format!("device {device} is draining: {bytes} will move away");
         Ok(PreparedAction { drained_bytes, ..prepared(SetDeviceState(set), message) })
@@ -67,7 +67,7 @@ impl ActionRequest<'_> {
         }
         let removal = self.begin_removal(id);
         self.check_command(What::RemoveDevice(removal).into())?;
-        let drained_bytes = self.check_room_without(&[DeviceId(id)]).await?;
+        let drained_bytes = self.stored_on(&[DeviceId(id)]);
         let bytes = size(drained_bytes);
         let message = format!(
             "device {id} is leaving: {bytes} will move away; keep it mounted until the cluster has \

@@ -2,6 +2,7 @@
 
 use skep_api::error_code::{ErrorCode, Failure};
 use skep_api::ports::PreparedAction;
+use skep_metadata::level::Level;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{self as meta, NodeState, operator_command::What};
 use skep_placement::ids::{DeviceId, NodeId};
@@ -12,10 +13,10 @@ use super::{ActionRequest, conflict, prepared, size};
 const QUORUM_MAX: usize = 3;
 
 impl ActionRequest<'_> {
-    pub(super) async fn drain_node(&self, name: &str) -> Result<PreparedAction, Failure> {
+    pub(super) fn drain_node(&self, name: &str) -> Result<PreparedAction, Failure> {
         let node = find(self.view, name)?;
         let set = meta::SetNodeState { node: node.id, state: NodeState::Draining.into() };
-        let bytes = self.check_departure(&node, What::SetNodeState(set)).await?;
+        let bytes = self.check_departure(&node, What::SetNodeState(set))?;
         let message = format!("{} is draining: {} will move away", title(&node), size(bytes));
         Ok(PreparedAction { drained_bytes: bytes, ..prepared(What::SetNodeState(set), message) })
     }
@@ -38,7 +39,7 @@ impl ActionRequest<'_> {
             return self.abandon_node(&node).await;
         }
         let what = What::RemoveNode(self.begin_removal(node.id));
-        let drained_bytes = self.check_departure(&node, what.clone()).await?;
+        let drained_bytes = self.check_departure(&node, what.clone())?;
         let (node, bytes) = (title(&node), size(drained_bytes));
         let message = format!(
             "{node} is leaving: {bytes} will move away; keep it running until the cluster has \
@@ -58,6 +59,34 @@ impl ActionRequest<'_> {
         self.abandon_node(&node).await
     }
 
+    pub(super) async fn replace_node(&self, name: &str) -> Result<PreparedAction, Failure> {
+        let node = find(self.view, name)?;
+        if self.view.level()? < Level::FOUR {
+            return Err(conflict(format!(
+                "a node can be replaced only when the upgrade is finished; until then, let its \
+                 successor join under another name, or run `skep node remove {name}`"
+            )));
+        }
+        if node.state() == NodeState::Removed && !node.awaits_successor() {
+            return self.abandon_node(&node).await;
+        }
+        if self.node_responds(&node).await {
+            return Err(conflict(format!(
+                "{} still answers; let its successor join under another name, and then empty it \
+                 with `skep node remove {name}`",
+                title(&node)
+            )));
+        }
+        let removal = self.abandon(node.id, &self.devices_on(&node)?).await?;
+        let removal = meta::Removal { awaits_successor: true, ..removal };
+        let message = format!(
+            "{} is declared lost, and its name is free; the profiles are kept until a new node has \
+             joined",
+            title(&node)
+        );
+        Ok(prepared(What::RemoveNode(removal), message))
+    }
+
     pub(super) fn forget_node(&self, name: &str) -> Result<PreparedAction, Failure> {
         // A current node may have been given the same name since, so look among the removed nodes
         // first.
@@ -66,7 +95,10 @@ impl ActionRequest<'_> {
             is_named && node.state() == NodeState::Removed && !node.forgotten
         });
         let node = listed.map_or_else(|| find(self.view, name), Ok)?;
-        let message = format!("{} is no longer listed, and still cannot return", title(&node));
+        let mut message = format!("{} is no longer listed, and still cannot return", title(&node));
+        if node.awaits_successor() {
+            message += "; the profiles are no longer kept for its successor";
+        }
         Ok(prepared(What::ForgetNode(meta::ForgetNode { node: node.id }), message))
     }
 
@@ -84,9 +116,8 @@ impl ActionRequest<'_> {
             && self.actions.devices_of(NodeId(node.id)).await.is_some()
     }
 
-    /// Checks that the other nodes can take over a node's votes and data. Returns the size of that
-    /// data in bytes.
-    async fn check_departure(&self, node: &meta::NodeRecord, what: What) -> Result<u64, Failure> {
+    /// Checks that the other nodes can take over a node's votes. Returns the bytes of its data.
+    fn check_departure(&self, node: &meta::NodeRecord, what: What) -> Result<u64, Failure> {
         self.check_command(what.into())?;
         let alive = self.actions.health.alive();
         let is_silent = |node: &meta::NodeRecord| alive.get(&NodeId(node.id)) == Some(&false);
@@ -103,7 +134,7 @@ impl ActionRequest<'_> {
                 title(node)
             )));
         }
-        self.check_room_without(&self.devices_on(node)?).await
+        Ok(self.stored_on(&self.devices_on(node)?))
     }
 
     fn devices_on(&self, node: &meta::NodeRecord) -> Result<Vec<DeviceId>, Failure> {

@@ -18,16 +18,11 @@ impl ActionRequest<'_> {
         let profile = self.actions.parse_profile(text)?;
         let set = meta::SetProfile { datasource: datasource.id, profile: Some(profile) };
         self.check_command(What::SetProfile(set).into())?;
-        let mut totals = meta::GroupTotals::default();
+        let mut chunk_bytes = 0;
         for part in self.view.parts_of(datasource.whole())? {
-            let of_part = self.actions.totals(DatasourceId(part.id)).await?;
-            totals.chunk_bytes += of_part.chunk_bytes;
-            totals.stored_bytes += of_part.stored_bytes;
+            chunk_bytes += self.actions.totals(DatasourceId(part.id)).await?.chunk_bytes;
         }
-        let meta::Code { data, parity } = profile.code.unwrap_or_default();
-        let needed = (totals.chunk_bytes / u64::from(data)).saturating_mul((data + parity).into());
-        self.check_room(needed.saturating_sub(totals.stored_bytes), &[])?;
-        let bytes = size(totals.chunk_bytes);
+        let bytes = size(chunk_bytes);
         let message =
             format!("datasource {name} has the profile {text}; up to {bytes} will be re-encoded");
         Ok(prepared(What::SetProfile(set), message))

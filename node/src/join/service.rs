@@ -335,7 +335,8 @@ fn refuse_known_name(view: &SystemView, name: &str) -> Result<(), Status> {
     let nodes = view.nodes().map_err(from_state)?;
     match nodes.iter().find(|node| node.name == name && node.state() != meta::NodeState::Removed) {
         Some(node) => Err(Status::already_exists(format!(
-            "node {} is already named {name}: choose a different node.name",
+            "node {} is already named {name}: choose a different node.name, or run \
+             `skep node replace {name}` if that node is dead",
             node.id
         ))),
         None => Ok(()),

@@ -11,7 +11,7 @@ use skep_api::error_code::Failure;
 use skep_api::peer_requests::{LiveNodes, PeerRequest};
 use skep_api::ports::outside::OutsideOutages;
 use skep_api::ports::{
-    ActionMode, ByteStream, ClusterAction, ClusterStatus, NodePort, PreparedAction,
+    ActionMode, ByteStream, ClusterAction, ClusterStatus, NodePort, NodeReplacement, PreparedAction,
 };
 use skep_api::protocols::ProtocolMeters;
 use skep_metadata::system_view::SystemView;
@@ -263,6 +263,15 @@ impl NodePort for Port {
         mode: ActionMode,
     ) -> BoxFuture<'a, Result<PreparedAction, Failure>> {
         Box::pin(self.actions.prepare(view, action, mode))
+    }
+
+    fn prepare_replacement<'a>(
+        &'a self,
+        view: &'a SystemView,
+        replacement: NodeReplacement,
+        mode: ActionMode,
+    ) -> BoxFuture<'a, Result<PreparedAction, Failure>> {
+        Box::pin(self.actions.prepare_replacement(view, replacement, mode))
     }
 }
 

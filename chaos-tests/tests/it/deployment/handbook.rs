@@ -58,8 +58,8 @@ async fn every_command_of_the_handbook_works() {
     }
     let text = fs::read_to_string(deploy_folder().join("HANDBOOK.md")).unwrap();
     let mut book = Handbook(text.split("\n## ").skip(1).map(str::to_owned).collect());
-    let mut cluster = ManualCluster::new(4).await;
-    for _machine in 0..4 {
+    let mut cluster = ManualCluster::new(5).await;
+    for _machine in 0..5 {
         cluster.configure(false);
     }
     book.follow("The first cluster", &mut cluster).await;
@@ -82,6 +82,9 @@ async fn every_command_of_the_handbook_works() {
 
     cluster.kill(3);
     book.follow("A dead node", &mut cluster).await;
+    settled(&cluster, 3, |status| status["full_redundancy"] == true).await;
+    book.follow("Shrinking", &mut cluster).await;
+    cluster.kill(4);
     settled(&cluster, 3, |status| status["full_redundancy"] == true).await;
     large.check(&cluster.client(1)).await;
     book.follow("A backup", &mut cluster).await;
