@@ -7,6 +7,7 @@
 pub mod delay_proxy;
 mod faults;
 pub mod history;
+mod lived_in;
 mod liveness;
 mod name_servers;
 mod network;
@@ -43,6 +44,9 @@ pub async fn run(options: ChaosOptions, sandbox: &Sandbox) -> Result<bool, Strin
 /// # Errors
 /// Fails if no fault is possible on this machine, or if the results cannot be written.
 pub async fn run_with(mut options: RunnerOptions, sandbox: &Sandbox) -> Result<bool, String> {
+    if options.lived_in && !(sandbox.has_disks && sandbox.slow_sync_library.is_some()) {
+        return Err("--lived-in needs root, loop devices, ext4, python3 and `cc`".to_owned());
+    }
     let mut faults = options.wanted_faults();
     faults.retain(|fault| {
         let obstacle = sandbox.obstacle(*fault).or_else(|| options.obstacle(*fault));

@@ -5,6 +5,7 @@
 
 mod bit_flips;
 mod gray;
+mod lived_in;
 mod lost_writes;
 
 use std::fs;
@@ -21,6 +22,7 @@ use super::testbed::{DATASOURCE, Host, Testbed, device_of, named, rows};
 use super::workload::{WITNESS, Workload};
 use super::{eventually, require, text};
 use crate::power::Disk;
+pub(super) use bit_flips::files_below;
 
 /// A pause has taken effect once the paused node has kept a client waiting for this long.
 const PAUSE_NOTICED: Duration = Duration::from_millis(500);
@@ -55,6 +57,7 @@ impl InjectedFault {
         kind: Fault,
         victim: usize,
         testbed: &mut Testbed,
+        workload: &Workload,
         before: &Value,
         random: &mut StdRng,
     ) -> Result<Self, String> {
@@ -73,6 +76,7 @@ impl InjectedFault {
         match kind {
             Fault::Basic(kind) => fault.inject(kind, testbed, random).await?,
             Fault::Gray(kind) => gray::begin(kind, victim, testbed, random).await?,
+            Fault::LivedIn(kind) => lived_in::begin(kind, victim, testbed, workload).await?,
         }
         Ok(fault)
     }
@@ -136,6 +140,8 @@ impl InjectedFault {
     /// Returns true if the victim certainly cannot vote, or not in time.
     pub(super) fn prevents_voting(&self, testbed: &mut Testbed) -> bool {
         match self.kind {
+            // A replaced node is no member any more, and the others may vote at any moment.
+            Fault::LivedIn(_) => false,
             _ if !testbed.hosts[self.victim].is_running() => true,
             Fault::Basic(FaultKind::OneWayPartition) => self.blocks_incoming,
             Fault::Basic(kind) => matches!(kind, FaultKind::Pause | FaultKind::Partition),
@@ -177,6 +183,7 @@ impl InjectedFault {
         let kind = match self.kind {
             Fault::Basic(kind) => kind,
             Fault::Gray(kind) => return gray::has_bitten(kind, host).await,
+            Fault::LivedIn(kind) => return lived_in::has_bitten(kind, self.victim, testbed).await,
         };
         let has_logged = |words: &[&str]| {
             let log = host.log();
@@ -237,6 +244,7 @@ impl InjectedFault {
         let kind = match self.kind {
             Fault::Basic(kind) => kind,
             Fault::Gray(kind) => return gray::end(kind, host),
+            Fault::LivedIn(kind) => return lived_in::end(kind, self.victim, testbed).await,
         };
         match kind {
             FaultKind::Kill

@@ -3,6 +3,7 @@
 //! Ending a fault also ends whatever outage it has caused, so the checks after a run cannot see
 //! one. Here the fault stays until the rules of [`probes`] and [`status`] have been checked.
 
+mod lived_in;
 mod probes;
 mod status;
 
@@ -15,14 +16,14 @@ use rand::seq::IndexedRandom;
 use serde_json::Value;
 
 use super::faults::InjectedFault;
-use super::plan::{Fault, GrayFault};
+use super::plan::{Fault, GrayFault, LivedInFault};
 use super::results::Outages;
 use super::results::RunVerdict::{self, Failed, Invalid};
 use super::testbed::{DATASOURCE, Host, Testbed, rows};
 use super::workload::Workload;
 use super::{eventually, require};
 use crate::wait::{INTERVAL, try_wait_for};
-use probes::Probes;
+pub(super) use probes::Probes;
 
 /// The time from a fault's first effect until the status must show it.
 const STATUS_LIMIT: Duration = Duration::from_secs(20);
@@ -46,7 +47,19 @@ pub(super) struct LivenessRun<'a> {
 /// Waits until a node writes and reads a file.
 pub(super) async fn wait_until_serving(host: &Host) -> Result<(), String> {
     let what = format!("{} to serve", host.name);
-    eventually(&what, async || probes::write_and_read(&host.client, &host.name).await).await
+    eventually(&what, async || {
+        probes::write_and_read(&host.client, &host.name, probes::FILE_BYTES).await
+    })
+    .await
+}
+
+/// Checks that a node sees no replica that is far behind.
+async fn check_caught_up(observer: &Host) -> Result<(), String> {
+    let seen = observer.status().await?;
+    rows(&seen, "groups").iter().try_for_each(|group| {
+        let is_close = group["lag"].as_u64().is_some_and(|lag| lag <= CAUGHT_UP_LAG);
+        require(is_close && !group["leader"].is_null(), group)
+    })
 }
 
 impl LivenessRun<'_> {
@@ -56,7 +69,8 @@ impl LivenessRun<'_> {
         kind: Fault,
         before: &Value,
     ) -> Result<InjectedFault, RunVerdict> {
-        let probes = Probes::start(self.testbed, &[self.victim]);
+        let faulty = (kind != Fault::LivedIn(LivedInFault::PolicyChange)).then_some(self.victim);
+        let probes = Probes::start(self.testbed, faulty.as_slice());
         let fault = match self.begin(kind, before).await {
             Ok(fault) => fault,
             Err(why) => {
@@ -66,7 +80,7 @@ impl LivenessRun<'_> {
             }
         };
         let judged = self.check_rules(&fault, probes).await;
-        let probes = Probes::start(self.testbed, &[self.victim]);
+        let probes = Probes::start(self.testbed, faulty.as_slice());
         let judged = match judged {
             Ok(()) => self.wait_for_return_despite(kind).await,
             broken => broken,
@@ -74,7 +88,10 @@ impl LivenessRun<'_> {
         // End the fault in any case, or the victim's clients would hang.
         let ended = fault.end(self.testbed).await;
         let name = &self.testbed.hosts[self.victim].name;
-        judged.map_err(|why| Failed(format!("while {name} was faulty, {why}")))?;
+        judged.map_err(|why| match faulty {
+            Some(_) => Failed(format!("while {name} was faulty, {why}")),
+            None => Failed(why),
+        })?;
         ended.map_err(Invalid)?;
         self.testbed.wait_until_ready().await.map_err(Failed)?;
         probes.finish(&mut self.outages.alone_ms).await.map_err(Failed)?;
@@ -82,8 +99,15 @@ impl LivenessRun<'_> {
     }
 
     async fn begin(&mut self, kind: Fault, before: &Value) -> Result<InjectedFault, String> {
-        let fault =
-            InjectedFault::begin(kind, self.victim, self.testbed, before, self.random).await?;
+        let fault = InjectedFault::begin(
+            kind,
+            self.victim,
+            self.testbed,
+            self.workload,
+            before,
+            self.random,
+        )
+        .await?;
         if !fault.bites_late() {
             fault.wait_for_bite(self.testbed, self.workload).await?;
         }
@@ -92,12 +116,19 @@ impl LivenessRun<'_> {
 
     async fn check_rules(&mut self, fault: &InjectedFault, probes: Probes) -> Result<(), String> {
         let began = Instant::now();
+        let coped = match fault.kind {
+            Fault::LivedIn(kind) => {
+                lived_in::check(kind, self.victim, self.testbed, self.workload).await
+            }
+            Fault::Basic(_) | Fault::Gray(_) => Ok(()),
+        };
         self.hold(fault, began + STATUS_LIMIT - STATUS_WINDOW).await?;
         let admitted =
             if fault.prevents_voting(self.testbed) { self.check_statuses().await } else { Ok(()) };
         self.hold(fault, began + STATUS_LIMIT).await?;
         let served = probes.finish(&mut self.outages.alone_ms).await;
-        let broken: Vec<String> = [served, admitted].into_iter().filter_map(Result::err).collect();
+        let broken: Vec<String> =
+            [served, admitted, coped].into_iter().filter_map(Result::err).collect();
         require(broken.is_empty(), broken.join("; and "))?;
         if self.random.random_bool(FURTHER_KILL_PROBABILITY) {
             self.kill_if_one_can_fail(fault).await?;
@@ -158,14 +189,8 @@ impl LivenessRun<'_> {
         if !matches!(kind, Fault::Gray(GrayFault::SilentNameServer | GrayFault::SlowSnapshot)) {
             return Ok(());
         }
-        eventually("it to catch up", async || {
-            let seen = self.testbed.neighbour(self.victim).status().await?;
-            rows(&seen, "groups").iter().try_for_each(|group| {
-                let is_close = group["lag"].as_u64().is_some_and(|lag| lag <= CAUGHT_UP_LAG);
-                require(is_close && !group["leader"].is_null(), group)
-            })
-        })
-        .await?;
+        let observer = self.testbed.neighbour(self.victim);
+        eventually("it to catch up", async || check_caught_up(observer).await).await?;
         let host = &mut self.testbed.hosts[self.victim];
         host.wait_until_ready().await?;
         wait_until_serving(host).await

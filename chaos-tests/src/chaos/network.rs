@@ -107,6 +107,20 @@ impl NodeNetwork {
         self.run("tc qdisc delete dev eth0 root").map(drop)
     }
 
+    /// Limits the rate at which the node receives, with only a short queue.
+    pub(super) fn throttle_incoming(&self, kilobits_per_second: u32) -> Result<(), String> {
+        let bucket = format!("tbf rate {kilobits_per_second}kbit burst 128kb latency 50ms");
+        tc(&format!("qdisc add dev {} root {bucket}", self.link)).map(drop)
+    }
+
+    pub(super) fn throttled_incoming_bytes(&self) -> Result<u64, String> {
+        Ok(sum_after("Sent ", &tc(&format!("-s qdisc show dev {}", self.link))?))
+    }
+
+    pub(super) fn remove_incoming_throttle(&self) -> Result<(), String> {
+        tc(&format!("qdisc delete dev {} root", self.link)).map(drop)
+    }
+
     fn run(&self, line: &str) -> Result<String, String> {
         run_tool(self.enter().args(line.split(' ')))
     }
@@ -137,6 +151,10 @@ fn ip(line: &str) -> Command {
     let mut command = Command::new("ip");
     command.args(line.split(' '));
     command
+}
+
+fn tc(line: &str) -> Result<String, String> {
+    run_tool(Command::new("tc").args(line.split(' ')))
 }
 
 /// Adds up the numbers that follow a label in a tool's output.

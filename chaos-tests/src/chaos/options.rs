@@ -6,13 +6,16 @@ use std::time::{Duration, Instant};
 
 use clap::{Arg, CommandFactory, FromArgMatches, Parser, ValueEnum};
 
-use super::plan::Fault::{self, Basic};
-use super::plan::{FaultKind, FaultLayer, LivenessRuns};
+use super::lived_in;
+use super::plan::Fault::{self, Basic, Gray, LivedIn};
+use super::plan::{FaultKind, FaultLayer, GrayFault, LivenessRuns};
 use super::results::RunReport;
 use super::testbed::{GROWTH, NODES, NODES_MAX};
 
 /// The number of runs on one cluster, unless the options name another. Every fault gets a turn.
 const SERIES_RUNS: u64 = 30;
+/// The default of `--operations` on a lived-in cluster, whose clients are paced.
+const LIVED_IN_OPERATIONS: &str = "300";
 const CAMPAIGN_POWER_CUTS: u64 = 100;
 const CAMPAIGN_BIT_FLIPS: u64 = 1_000;
 
@@ -67,6 +70,7 @@ pub struct RunnerOptions {
     pub(super) faults: Vec<Fault>,
     pub(super) liveness: LivenessRuns,
     pub(super) encrypt: bool,
+    pub(super) lived_in: bool,
     /// The round-trip time that is added between nodes.
     pub(super) delay: Option<Duration>,
 }
@@ -98,7 +102,14 @@ impl ChaosOptions {
 impl From<ChaosOptions> for RunnerOptions {
     fn from(mut basic: ChaosOptions) -> Self {
         let faults = basic.fault.drain(..).map(Basic).collect();
-        Self { basic, faults, encrypt: false, liveness: LivenessRuns::Some, delay: None }
+        Self {
+            basic,
+            faults,
+            encrypt: false,
+            lived_in: false,
+            liveness: LivenessRuns::Some,
+            delay: None,
+        }
     }
 }
 
@@ -117,8 +128,17 @@ impl RunnerOptions {
             .value_parser(clap::value_parser!(u64).range(1..=200))
             .help("Add this round-trip time between nodes, in milliseconds");
         let encrypt = Arg::new("encrypt").long("encrypt").action(clap::ArgAction::SetTrue);
+        let lived_in = Arg::new("lived-in")
+            .long("lived-in")
+            .action(clap::ArgAction::SetTrue)
+            .conflicts_with_all(["grow", "campaign"])
+            .help("Begin with well-filled, slow disks and a large state, by default on 3 nodes");
         let mut matches = ChaosOptions::command()
             .mut_arg("fault", |fault| fault.value_parser(clap::value_parser!(Fault)))
+            .mut_arg("operations", |operations| {
+                operations.default_value_if("lived-in", "true", LIVED_IN_OPERATIONS)
+            })
+            .arg(lived_in)
             .arg(liveness)
             .arg(encrypt.help("Encrypt the clusters at rest"))
             .arg(delay)
@@ -127,7 +147,8 @@ impl RunnerOptions {
         let liveness = matches.remove_one("liveness").expect("it has a default");
         let delay = matches.remove_one("delay").map(Duration::from_millis);
         let basic = ChaosOptions::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
-        Self { basic, encrypt: matches.get_flag("encrypt"), faults, liveness, delay }
+        let lived_in = matches.get_flag("lived-in");
+        Self { basic, encrypt: matches.get_flag("encrypt"), lived_in, faults, liveness, delay }
     }
 
     pub(super) fn wanted_faults(&self) -> Vec<Fault> {
@@ -152,14 +173,29 @@ impl RunnerOptions {
         if self.basic.grow {
             return *GROWTH.start();
         }
-        let default =
-            if self.faults.contains(&Basic(FaultKind::KillTwo)) { NODES_MAX } else { NODES };
+        let default = if self.faults.contains(&Basic(FaultKind::KillTwo)) {
+            NODES_MAX
+        } else if self.lived_in {
+            lived_in::NODES
+        } else {
+            NODES
+        };
         self.basic.nodes.map_or(default, usize::from)
     }
 
     /// Returns what a fault needs and these options do not give it.
     pub(super) fn obstacle(&self, fault: Fault) -> Option<&'static str> {
         match (fault, self.node_count() == NODES_MAX) {
+            (LivedIn(_), _) if !self.lived_in => Some("--lived-in"),
+            (LivedIn(_), _) if self.liveness == LivenessRuns::None => {
+                Some("a series without --liveness none")
+            }
+            // No node could catch up if even the smallest snapshot outlasted the log.
+            (Gray(GrayFault::SlowSnapshot), _) if self.lived_in => Some("a larger log"),
+            // These would not fit on the disks, or would leave them emptier.
+            _ if self.lived_in && fault.layer() == FaultLayer::Topology => {
+                Some("a series without --lived-in")
+            }
             _ if self.basic.grow && fault.layer() == FaultLayer::Topology => {
                 Some("a series without --grow")
             }
@@ -211,6 +247,9 @@ impl RunnerOptions {
             "cargo xtask chaos --seed {seed} --runs {runs} --series {runs} --operations {}",
             self.basic.operations
         );
+        if self.lived_in {
+            command += " --lived-in";
+        }
         if self.encrypt {
             command += " --encrypt";
         }

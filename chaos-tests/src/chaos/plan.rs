@@ -19,6 +19,7 @@ use serde::{Deserialize, Serialize};
 pub(super) enum Fault {
     Basic(FaultKind),
     Gray(GrayFault),
+    LivedIn(LivedInFault),
 }
 
 /// A gray failure: the node is running, but only half works.
@@ -39,6 +40,20 @@ pub(super) enum GrayFault {
     WrongMtu,
     /// Every write to the disk of a node's device hangs
     HungDevice,
+}
+
+/// An event that is harmless unless the cluster is large or full.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum LivedInFault {
+    /// A node dies for good, and an empty one takes its name
+    ReplaceNode,
+    /// A node restarts without its device's index, which takes minutes to rebuild
+    LostIndex,
+    /// The datasource gets another versioning policy during a surge of writes
+    PolicyChange,
+    /// A node misses more than the log holds, and returns over a slow link
+    LongAbsence,
 }
 
 /// The runs that are judged while their fault lasts.
@@ -152,9 +167,11 @@ pub(super) fn schedule(
     let mut random = StdRng::seed_from_u64(seed);
     let mut leading = faults.clone();
     leading.shuffle(&mut random);
+    // Even a short series on a lived-in cluster meets the faults that it is made for.
+    leading.sort_by_key(|fault| !matches!(fault, Fault::LivedIn(_)));
     leading.into_iter().cycle().map(move |first| {
         let mut chosen = vec![first];
-        if liveness == LivenessRuns::All || matches!(first, Fault::Gray(_)) {
+        if liveness == LivenessRuns::All || first.basic().is_none() {
             let judges_liveness = liveness != LivenessRuns::None;
             return ScheduledRun { faults: chosen, seed: random.random(), judges_liveness };
         }
@@ -182,7 +199,7 @@ impl Fault {
     pub(super) fn basic(self) -> Option<FaultKind> {
         match self {
             Self::Basic(kind) => Some(kind),
-            Self::Gray(_) => None,
+            Self::Gray(_) | Self::LivedIn(_) => None,
         }
     }
 
@@ -197,11 +214,12 @@ impl Fault {
                 | GrayFault::HungDevice
                 | GrayFault::SlowSync
                 | GrayFault::SlowSnapshot,
-            ) => FaultLayer::Machine,
+            )
+            | Self::LivedIn(_) => FaultLayer::Machine,
         }
     }
 
-    /// Returns true if this makes exactly one node faulty.
+    /// Returns true if this makes at most one node faulty.
     pub(super) fn hits_one_node(self) -> bool {
         use FaultKind::{KillTwo, PartialPartition, PowerCutAll};
         self.layer() != FaultLayer::Topology
@@ -209,10 +227,15 @@ impl Fault {
     }
 
     /// Returns true if this may overlap a run's main fault. Joins must be rare, because each
-    /// enlarges the cluster permanently. The other two take effect only if the other nodes work.
+    /// enlarges the cluster permanently. The others take effect only if the other nodes work.
     fn can_be_extra(self) -> bool {
         use GrayFault::{SilentNameServer, SlowSnapshot};
-        !matches!(self, Self::Basic(FaultKind::Join) | Self::Gray(SilentNameServer | SlowSnapshot))
+        !matches!(
+            self,
+            Self::Basic(FaultKind::Join)
+                | Self::Gray(SilentNameServer | SlowSnapshot)
+                | Self::LivedIn(_)
+        )
     }
 }
 
@@ -220,7 +243,9 @@ impl ValueEnum for Fault {
     fn value_variants<'a>() -> &'a [Self] {
         static ALL: LazyLock<Vec<Fault>> = LazyLock::new(|| {
             let basic = FaultKind::value_variants().iter().copied().map(Fault::Basic);
-            basic.chain(GrayFault::value_variants().iter().copied().map(Fault::Gray)).collect()
+            let gray = GrayFault::value_variants().iter().copied().map(Fault::Gray);
+            let lived_in = LivedInFault::value_variants().iter().copied().map(Fault::LivedIn);
+            basic.chain(gray).chain(lived_in).collect()
         });
         &ALL
     }
@@ -229,6 +254,7 @@ impl ValueEnum for Fault {
         match self {
             Self::Basic(kind) => kind.to_possible_value(),
             Self::Gray(kind) => kind.to_possible_value(),
+            Self::LivedIn(kind) => kind.to_possible_value(),
         }
     }
 }

@@ -2,6 +2,7 @@
 //!
 //! Nothing is ever removed, so failed runs stay visible with their commit.
 
+pub(super) mod lived_in;
 mod released;
 
 use std::collections::BTreeMap;
@@ -12,6 +13,7 @@ use std::{fmt, fs};
 use serde::{Deserialize, Serialize};
 
 use super::plan::{Fault, FaultKind};
+use lived_in::LivedInFigures;
 pub use released::{RunRecord, SeriesRecord, add};
 
 /// The heading of the last section, which `cargo xtask mutants` writes.
@@ -33,6 +35,9 @@ pub(super) struct SeriesReport {
     pub(super) command: String,
     /// The runs in order. The last one carries the verdict of the checks that end a series.
     pub(super) runs: Vec<RunReport>,
+    /// The number of nodes, if the cluster was lived-in.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) lived_in_nodes: Option<usize>,
 }
 
 /// The figures of one run.
@@ -51,6 +56,8 @@ pub(super) struct RunReport {
     /// The outages, if this is a liveness run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) outages: Option<Outages>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) lived_in: Option<LivedInFigures>,
 }
 
 /// The longest times that a healthy node took to write and read a file.
@@ -94,14 +101,17 @@ fn render(all: &[SeriesReport]) -> String {
     let mut problems = String::new();
     for series in all {
         for run in &series.runs {
-            run.faults.iter().for_each(|fault| by_fault.entry(*fault).or_default().push(run));
+            if series.lived_in_nodes.is_none() {
+                run.faults.iter().for_each(|fault| by_fault.entry(*fault).or_default().push(run));
+            }
             by_commit.entry(&series.commit).or_default().push(run);
             if run.verdict != RunVerdict::Passed {
                 problems += &format!("\n```\n{}: {run}\n{}\n```\n", series.commit, series.command);
             }
         }
     }
-    let passed = all.iter().filter(|series| series.has_passed()).map(|series| &series.runs);
+    let fresh = all.iter().filter(|series| series.lived_in_nodes.is_none());
+    let passed = fresh.clone().filter(|series| series.has_passed()).map(|series| &series.runs);
     let bit_flips: u64 = passed.clone().flatten().map(|run| run.bit_flips).sum();
     let streaks = passed.flat_map(|runs| {
         runs.split(|run| !run.faults.contains(&Fault::Basic(FaultKind::PowerCutAll)))
@@ -110,11 +120,12 @@ fn render(all: &[SeriesReport]) -> String {
         "{INTRODUCTION}\n## Faults\n\n{}{}\n\
          - Power cuts of one whole cluster in a row, without a loss: **{}**\n\
          - Bits flipped without a wrong byte served: **{bit_flips}**\n\n\
-         ## Outages\n\n{}\n## Commits\n\n{}\n## Runs that did not pass\n{}",
+         ## Outages\n\n{}\n{}## Commits\n\n{}\n## Runs that did not pass\n{}",
         table("fault", &by_fault),
-        row("**all runs**", &all.iter().flat_map(|series| &series.runs).collect::<Vec<_>>()),
+        row("**all runs**", &fresh.flat_map(|series| &series.runs).collect::<Vec<_>>()),
         streaks.map(<[RunReport]>::len).max().unwrap_or(0),
         outage_table(&by_fault),
+        lived_in::section(all),
         table("commit", &by_commit),
         if problems.is_empty() { "\nNone.\n" } else { &problems },
     )
@@ -187,6 +198,7 @@ impl RunReport {
             bit_flips: 0,
             verdict,
             outages: None,
+            lived_in: None,
         }
     }
 }
@@ -206,6 +218,9 @@ impl fmt::Display for RunReport {
             if let Some(after_kill) = outages.after_kill_ms {
                 write!(f, ", {} after a further kill", seconds(after_kill))?;
             }
+        }
+        if let Some(figures) = self.lived_in {
+            write!(f, ", {figures}")?;
         }
         f.write_str(": ")?;
         match &self.verdict {

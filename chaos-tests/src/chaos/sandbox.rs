@@ -12,7 +12,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tokio::signal::unix::{SignalKind, signal};
 
-use super::plan::{Fault, FaultKind, FaultLayer, GrayFault};
+use super::options::RunnerOptions;
+use super::plan::{Fault, FaultKind, FaultLayer, GrayFault, LivedInFault};
 use super::{say, slow_syncs, text};
 use crate::power;
 use crate::processes::run_tool;
@@ -34,6 +35,9 @@ pub struct Sandbox {
     /// True if the nodes call each other by name.
     #[serde(default)]
     pub(super) has_names: bool,
+    /// True if the nodes get small logs, and small and slow disks.
+    #[serde(default)]
+    pub(super) is_lived_in: bool,
     has_namespaces: bool,
     has_filters: bool,
     has_throttles: bool,
@@ -95,14 +99,15 @@ impl Sandbox {
         Some(sandbox)
     }
 
-    /// Returns this sandbox without the libraries and names that none of these faults needs.
-    pub(super) fn for_faults(&self, faults: &[Fault]) -> Self {
+    /// Returns this sandbox without the libraries and names that these options do not need.
+    pub(super) fn for_series(&self, options: &RunnerOptions) -> Self {
+        let faults = &options.faults;
         let has = |kind| faults.contains(&Fault::Gray(kind));
-        let mut sandbox = self.clone();
+        let mut sandbox = Self { is_lived_in: options.lived_in, ..self.clone() };
         if !faults.contains(&Fault::Basic(FaultKind::ClockJump)) {
             sandbox.faketime_library = None;
         }
-        if !has(GrayFault::SlowSync) && !has(GrayFault::SlowSnapshot) {
+        if !options.lived_in && !has(GrayFault::SlowSync) && !has(GrayFault::SlowSnapshot) {
             sandbox.slow_sync_library = None;
         }
         sandbox.has_names &= has(GrayFault::SilentNameServer);
@@ -112,7 +117,7 @@ impl Sandbox {
     /// Names the tool or privilege that a fault needs and this machine lacks.
     pub(super) fn obstacle(&self, fault: Fault) -> Option<&'static str> {
         let (is_possible, means) = match fault {
-            Fault::Basic(FaultKind::SlowLink) => {
+            Fault::Basic(FaultKind::SlowLink) | Fault::LivedIn(LivedInFault::LongAbsence) => {
                 (self.has_throttles, "root, network namespaces and `tc`")
             }
             Fault::Basic(FaultKind::ClockJump) => (self.faketime_library.is_some(), "libfaketime"),
@@ -156,6 +161,7 @@ impl Sandbox {
             faketime_library: libraries.into_iter().find(|library| library.exists()),
             slow_sync_library: slow_syncs::compile(folder).ok(),
             has_names: has_network && works("test -f /etc/resolv.conf -a -f /etc/nsswitch.conf"),
+            is_lived_in: false,
             has_namespaces,
             has_filters: has_network && works(filter),
             has_throttles: has_network && works(throttle),

@@ -11,10 +11,11 @@ use rand::{Rng, SeedableRng};
 use serde_json::Value;
 
 use super::faults::{InjectedFault, LOG_REFUSED};
-use super::liveness::{LivenessRun, wait_until_serving};
+use super::lived_in::{self, stock::Stock};
+use super::liveness::{LivenessRun, Probes, wait_until_serving};
 use super::options::{Goal, RunnerOptions};
-use super::plan::Fault::{Basic, Gray};
-use super::plan::{self, FaultKind, GrayFault, ScheduledRun};
+use super::plan::Fault::{Basic, Gray, LivedIn};
+use super::plan::{self, FaultKind, GrayFault, LivedInFault, ScheduledRun};
 use super::results::RunVerdict::{self, Failed, Invalid, Passed};
 use super::results::{Outages, RunReport, SeriesReport};
 use super::sandbox::Sandbox;
@@ -42,7 +43,7 @@ pub(super) async fn run(
 ) -> SeriesReport {
     say(&format!("starting a cluster with seed {seed}"));
     let mut runs = Vec::new();
-    let result = match Testbed::new(sandbox.for_faults(&options.faults)) {
+    let result = match Testbed::new(sandbox.for_series(options)) {
         Err(why) => Err(Invalid(why)),
         Ok(testbed) => {
             let mut series = Series { options, testbed, owners: Vec::new(), workloads: Vec::new() };
@@ -63,7 +64,8 @@ pub(super) async fn run(
         runs.push(last);
     }
     let command = options.repeating_command(seed, runs.len());
-    SeriesReport { commit: options.basic.commit.clone(), command, runs }
+    let lived_in_nodes = options.lived_in.then(|| options.node_count());
+    SeriesReport { commit: options.basic.commit.clone(), command, runs, lived_in_nodes }
 }
 
 impl Series<'_> {
@@ -83,6 +85,11 @@ impl Series<'_> {
         if options.basic.grow {
             self.owners.extend(SiteOwner::with_homes(client).await.map_err(Invalid)?);
         }
+        let stock = if options.lived_in {
+            Some(Stock::store(&self.testbed).await.map_err(Invalid)?)
+        } else {
+            None
+        };
         let plans = plan::schedule(seed, options.faults.clone(), options.liveness);
         for (number, plan) in (1..=options.series_runs()).zip(plans) {
             let is_full = self.testbed.hosts.len() == NODES_MAX;
@@ -104,8 +111,12 @@ impl Series<'_> {
             result?;
         }
         let began = Instant::now();
-        for workload in &self.workloads {
-            verdict::clients_saw_one_order(workload, &self.testbed.clients()[..1]).await?;
+        if let Some(stock) = stock {
+            stock.check_and_delete(&self.testbed.hosts[0].client).await.map_err(Failed)?;
+        } else {
+            for workload in &self.workloads {
+                verdict::clients_saw_one_order(workload, &self.testbed.clients()[..1]).await?;
+            }
         }
         verdict::no_garbage_remains(&self.testbed, &self.owners).await.map_err(Failed)?;
         say(&format!("all files were intact, and left no garbage ({:.1?})", began.elapsed()));
@@ -117,13 +128,19 @@ impl Series<'_> {
         plan: &ScheduledRun,
         record: &mut RunReport,
     ) -> Result<(), RunVerdict> {
+        if self.options.lived_in {
+            if !self.workloads.is_empty() {
+                lived_in::clear_last_run(&self.testbed).await.map_err(Failed)?;
+            }
+            record.lived_in = Some(lived_in::measure(&self.testbed).map_err(Invalid)?);
+        }
         let mut random = StdRng::seed_from_u64(plan.seed);
         let clients = self.testbed.clients();
         let workload = Workload::prepare(&clients[0], &self.owners, self.workloads.len() + 1);
         let workload = Arc::new(workload.await.map_err(Failed)?);
         self.workloads.push(Arc::clone(&workload));
         let refused_logs = self.refused_logs();
-        let tasks = workload.start(&clients, &mut random);
+        let tasks = workload.start(&self.testbed, &mut random);
         let disturbed = self.disturb(plan, &workload, &mut random, record).await;
         workload.stop(tasks).await;
         (record.operations, record.unknown) = (workload.answered(), workload.unknown());
@@ -188,6 +205,7 @@ impl Series<'_> {
         if self.grows() {
             self.testbed.add_node().await.map_err(Failed)?;
         }
+        let began = Instant::now();
         let faults = if judges_liveness {
             let outages = record.outages.insert(Outages::default());
             let testbed = &mut self.testbed;
@@ -197,6 +215,7 @@ impl Series<'_> {
             self.overlap(plan, victims, workload, &before, random).await?
         };
         self.testbed.wait_until_ready().await.map_err(Failed)?;
+        self.judge_recovery(workload, began, record).await.map_err(Failed)?;
         if let Some(drain) = faults.iter().find(|fault| fault.kind == Basic(FaultKind::Drain)) {
             drain.wait_for_bite(&self.testbed, workload).await.map_err(Invalid)?;
             let line = format!("node undrain {}", self.testbed.hosts[drain.victim].name);
@@ -204,6 +223,26 @@ impl Series<'_> {
         }
         work(operations.max(workload.answered() + operations / 10)).await?;
         Ok(faults)
+    }
+
+    /// Checks that a lived-in cluster recovers from the faults that `began`, while clients work.
+    async fn judge_recovery(
+        &self,
+        workload: &Workload,
+        began: Instant,
+        record: &mut RunReport,
+    ) -> Result<(), String> {
+        let Some(figures) = &mut record.lived_in else { return Ok(()) };
+        let probes = record.outages.as_mut().map(|it| (Probes::start(&self.testbed, &[]), it));
+        lived_in::wait_for_redundancy(&self.testbed, workload).await?;
+        figures.recovery_ms = u32::try_from(began.elapsed().as_millis()).ok();
+        if let Some((probes, outages)) = probes {
+            probes.finish(&mut outages.alone_ms).await?;
+        }
+        if record.faults.contains(&Basic(FaultKind::FullDisk)) {
+            return Ok(());
+        }
+        lived_in::check_room(&self.testbed, workload)
     }
 
     /// Begins all faults of a run, holds them briefly, and ends them.
@@ -218,7 +257,8 @@ impl Series<'_> {
         let hold = Duration::from_millis(random.random_range(HOLD_MILLISECONDS));
         let mut faults = Vec::new();
         for (kind, victim) in plan.faults.iter().zip(victims) {
-            let fault = InjectedFault::begin(*kind, victim, &mut self.testbed, before, random);
+            let fault =
+                InjectedFault::begin(*kind, victim, &mut self.testbed, workload, before, random);
             let fault = fault.await.map_err(Invalid)?;
             if !fault.bites_late() {
                 fault.wait_for_bite(&self.testbed, workload).await.map_err(Invalid)?;
@@ -249,7 +289,9 @@ impl Series<'_> {
         victims.shuffle(random);
         let groups: &[Option<&str>] = match plan.faults[..] {
             // Only a member of the busy group falls far enough behind.
-            [Gray(GrayFault::SlowSnapshot)] => &[Some(DATASOURCE)],
+            [Gray(GrayFault::SlowSnapshot) | LivedIn(LivedInFault::LongAbsence)] => {
+                &[Some(DATASOURCE)]
+            }
             [Gray(GrayFault::ClosedPort)] => &[Some(DATASOURCE), Some("system")],
             _ => &[Some(DATASOURCE), Some("system"), None],
         };

@@ -85,21 +85,35 @@ impl Testbed {
             let spread = if self.is_spread { " --spread" } else { "" };
             host.skep(&format!("init --admin-password-file password{spread}{encrypt}")).await?;
         } else {
-            host.write("token", &self.operate("join-token").await?)?;
-            eventually("a join", async || host.skep("join --token-file token").await).await?;
+            self.join(&host).await?;
         }
         host.start()?;
         self.hosts.push(host);
         self.wait_until_ready().await
     }
 
+    /// Makes an empty host a member, without starting it.
+    pub(super) async fn join(&self, host: &Host) -> Result<(), String> {
+        host.write("token", &self.operate("join-token").await?)?;
+        eventually("a join", async || host.skep("join --token-file token").await).await.map(drop)
+    }
+
+    pub(super) fn is_lived_in(&self) -> bool {
+        self.sandbox.is_lived_in
+    }
+
+    /// Returns the host on which the operator works: the first that has not been killed.
+    fn console(&self) -> &Host {
+        self.hosts.iter().find(|host| host.process_id().is_some()).unwrap_or_else(|| &self.hosts[0])
+    }
+
     /// Repeats an operator's command until it succeeds.
     pub(super) async fn operate(&self, line: &str) -> Result<String, String> {
-        eventually("a command", async || self.hosts[0].skep(line).await).await
+        eventually("a command", async || self.console().skep(line).await).await
     }
 
     pub(super) async fn status(&self) -> Result<Value, String> {
-        eventually("the status", async || self.hosts[0].status().await).await
+        eventually("the status", async || self.console().status().await).await
     }
 
     /// Returns a host other than this one.
@@ -121,20 +135,20 @@ impl Testbed {
 
     /// Waits for full redundancy of data and metadata, with nothing left to move.
     pub(super) async fn wait_until_settled(&self) -> Result<(), String> {
-        eventually("full redundancy", async || {
-            let status = self.hosts[0].status().await?;
-            for group in rows(&status, "groups") {
-                let (voters, learners) =
-                    (rows(group, "voters").len(), rows(group, "learners").len());
-                let members = if group["name"] == "system" { self.hosts.len() } else { voters };
-                require(voters >= 3 && voters % 2 == 1 && voters + learners == members, group)?;
-            }
-            for device in rows(&status, "devices") {
-                require(device["state"] == "active", device)?;
-            }
-            require(status["settled"] == true, &status["warnings"])
-        })
-        .await
+        eventually("full redundancy", async || self.check_settled().await).await
+    }
+
+    pub(super) async fn check_settled(&self) -> Result<(), String> {
+        let status = self.hosts[0].status().await?;
+        for group in rows(&status, "groups") {
+            let (voters, learners) = (rows(group, "voters").len(), rows(group, "learners").len());
+            let members = if group["name"] == "system" { self.hosts.len() } else { voters };
+            require(voters >= 3 && voters % 2 == 1 && voters + learners == members, group)?;
+        }
+        for device in rows(&status, "devices") {
+            require(device["state"] == "active", device)?;
+        }
+        require(status["settled"] == true, &status["warnings"])
     }
 
     /// Returns the index of the host that leads a group.

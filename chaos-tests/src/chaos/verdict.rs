@@ -68,6 +68,16 @@ pub(super) async fn cluster_is_whole(testbed: &Testbed) -> Result<(), String> {
     Ok(())
 }
 
+pub(super) async fn delete_folder(client: &Client, folder: &str) -> Result<(), String> {
+    eventually("all files to be deleted", async || {
+        match client.delete(&format!("/{folder}")).await {
+            Outcome::Acknowledged | Outcome::Refused(reqwest::StatusCode::NOT_FOUND, _) => Ok(()),
+            other => Err(format!("{other:?}")),
+        }
+    })
+    .await
+}
+
 /// Deletes all files. Whatever chunk or shard then remains is garbage.
 pub(super) async fn no_garbage_remains(
     testbed: &Testbed,
@@ -75,15 +85,7 @@ pub(super) async fn no_garbage_remains(
 ) -> Result<(), String> {
     for owner in owners {
         let client = owner.at(&testbed.hosts[0].client);
-        eventually("all files to be deleted", async || {
-            match client.delete(&format!("/{}", owner.root)).await {
-                Outcome::Acknowledged | Outcome::Refused(reqwest::StatusCode::NOT_FOUND, _) => {
-                    Ok(())
-                }
-                other => Err(format!("{other:?}")),
-            }
-        })
-        .await?;
+        delete_folder(&client, owner.root).await?;
     }
     eventually("all garbage to be collected", async || {
         let status = testbed.status().await?;

@@ -3,6 +3,7 @@
 //! A client reads a key before it changes it, so that a new write does not hide a lost one.
 
 mod files;
+pub(super) mod import;
 mod list;
 mod s3;
 mod site;
@@ -11,7 +12,7 @@ mod visit;
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use futures_util::future::try_join_all;
 use rand::rngs::StdRng;
@@ -22,10 +23,12 @@ use serde_json::{Value, json};
 use tokio::task::JoinSet;
 
 use super::history::{KeyAction, KeyOperation};
+use super::testbed::Testbed;
 use super::{eventually, require, text};
 use crate::client::Client;
 use crate::content::random_bytes;
 use crate::wait::INTERVAL;
+use import::Import;
 use site::KeySite;
 pub(super) use site::SiteOwner;
 use visit::Visit;
@@ -37,6 +40,9 @@ pub(super) const WITNESS: &str = "common-files/chaos/witness";
 /// The file that a run's guest may read while the grant is in force.
 const GUARDED: &str = "guarded/secret";
 const CLIENTS_PER_NODE: usize = 4;
+/// The mean time between two visits of all clients of a lived-in cluster. Overwritten versions stay
+/// for the whole run, so clients without a pace would fill its small disks.
+const VISIT_INTERVAL: Duration = Duration::from_millis(100);
 /// The number of keys of each kind, and how often each of them is chosen.
 const KEYS: [(KeyKind, usize, u32); 5] = [
     (KeyKind::Register, 8, 36),
@@ -76,6 +82,8 @@ pub(super) struct WorkloadKey {
 pub(super) struct Workload {
     pub(super) keys: Vec<WorkloadKey>,
     pub(super) folder: String,
+    /// The import, which runs only on a lived-in cluster.
+    pub(super) import: Import,
     sites: Vec<KeySite>,
     guest: String,
     guest_token: String,
@@ -88,6 +96,7 @@ pub(super) struct Workload {
 #[derive(Debug, Default)]
 struct Observations {
     wrong_bytes: Option<String>,
+    has_lacked_room: bool,
     unreachable_nodes: BTreeSet<usize>,
     /// The sites and addresses of resumable uploads that may still be open.
     open_uploads: BTreeSet<(usize, String)>,
@@ -139,6 +148,7 @@ impl Workload {
         Ok(Self {
             keys,
             folder,
+            import: Import::default(),
             sites,
             guest_token: token_of(client, &guest).await?,
             guest,
@@ -150,11 +160,17 @@ impl Workload {
     }
 
     /// Starts the clients. Each stays with one node, so that a hung node does not stop them all.
-    pub(super) fn start(self: &Arc<Self>, clients: &[Client], random: &mut StdRng) -> JoinSet<()> {
+    pub(super) fn start(self: &Arc<Self>, testbed: &Testbed, random: &mut StdRng) -> JoinSet<()> {
+        let clients = testbed.clients();
+        let count = u32::try_from(clients.len() * CLIENTS_PER_NODE).expect("there are few nodes");
+        let pause = testbed.is_lived_in().then_some(VISIT_INTERVAL * count);
         let mut tasks = JoinSet::new();
+        if testbed.is_lived_in() {
+            tasks.spawn(import::run(Arc::clone(self), clients.clone()));
+        }
         for (node, client) in clients.iter().enumerate() {
             for _ in 0..CLIENTS_PER_NODE {
-                tasks.spawn(Arc::clone(self).work(node, client.clone(), random.random()));
+                tasks.spawn(Arc::clone(self).work(node, client.clone(), random.random(), pause));
             }
         }
         tasks
@@ -166,7 +182,13 @@ impl Workload {
         tasks.join_all().await;
     }
 
-    async fn work(self: Arc<Self>, node: usize, client: Client, seed: u64) {
+    async fn work(
+        self: Arc<Self>,
+        node: usize,
+        client: Client,
+        seed: u64,
+        pause: Option<Duration>,
+    ) {
         let mut random = StdRng::seed_from_u64(seed);
         while !self.is_ending.load(Ordering::Relaxed) {
             let key = self.keys.choose_weighted(&mut random, |key| key.weight);
@@ -174,6 +196,9 @@ impl Workload {
             let visit = Visit { workload: &self, key, node, client: &client };
             if visit.read_and_change(&mut random).await.is_err() {
                 tokio::time::sleep(INTERVAL).await;
+            }
+            if let Some(pause) = pause {
+                tokio::time::sleep(pause.mul_f64(random.random_range(0.5..1.5))).await;
             }
         }
     }
@@ -240,6 +265,11 @@ impl Workload {
         self.observed().unreachable_nodes.contains(&node)
     }
 
+    /// Returns true if a client has got 507.
+    pub(super) fn has_lacked_room(&self) -> bool {
+        self.observed().has_lacked_room
+    }
+
     fn observed(&self) -> MutexGuard<'_, Observations> {
         self.observed.lock().expect("no client panics")
     }
@@ -266,7 +296,12 @@ impl WorkloadKey {
 }
 
 /// Repeats a REST call until it succeeds.
-async fn call(client: &Client, method: Method, path: &str, body: &Value) -> Result<Value, String> {
+pub(super) async fn call(
+    client: &Client,
+    method: Method,
+    path: &str,
+    body: &Value,
+) -> Result<Value, String> {
     eventually(path, async || {
         let answer = client.request(method.clone(), path).json(body).send().await.map_err(text)?;
         let (status, answer) = (answer.status(), answer.json::<Value>().await.map_err(text)?);

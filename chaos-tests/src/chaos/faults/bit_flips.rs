@@ -65,7 +65,7 @@ fn flip(paths: &[PathBuf], count: usize, random: &mut StdRng) -> io::Result<u64>
 }
 
 /// Lists the files whose names contain one of the words, in a fixed order.
-pub(super) fn files_below(folder: &Path, words: &[&str]) -> Vec<PathBuf> {
+pub(crate) fn files_below(folder: &Path, words: &[&str]) -> Vec<PathBuf> {
     let mut files = Vec::new();
     for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
         if entry.path().is_dir() {

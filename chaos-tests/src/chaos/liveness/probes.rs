@@ -22,28 +22,35 @@ use crate::content::random_bytes;
 const OUTAGE_SECONDS_MAX: u64 = 15;
 const BETWEEN_ROUNDS: Duration = Duration::from_millis(250);
 /// A size at which a file is erasure-coded.
-const FILE_BYTES: usize = 300_000;
+pub(super) const FILE_BYTES: usize = 300_000;
+/// A size that still needs the devices, but whose versions do not fill a lived-in cluster.
+const LIVED_IN_FILE_BYTES: usize = 4_200;
 
 /// One running probe for each healthy node.
-pub(super) struct Probes {
+pub(crate) struct Probes {
     tasks: JoinSet<Result<Duration, String>>,
     is_ending: Arc<AtomicBool>,
 }
 
 impl Probes {
-    pub(super) fn start(testbed: &Testbed, faulty: &[usize]) -> Self {
+    pub(crate) fn start(testbed: &Testbed, faulty: &[usize]) -> Self {
         let is_ending = Arc::new(AtomicBool::new(false));
         let mut tasks = JoinSet::new();
         for (index, host) in testbed.hosts.iter().enumerate() {
             if !faulty.contains(&index) {
-                tasks.spawn(probe(host.client.clone(), host.name.clone(), Arc::clone(&is_ending)));
+                tasks.spawn(probe(
+                    host.client.clone(),
+                    host.name.clone(),
+                    file_bytes(testbed),
+                    Arc::clone(&is_ending),
+                ));
             }
         }
         Self { tasks, is_ending }
     }
 
     /// Lets each probe finish its round, and raises `longest_ms` to the longest of all rounds.
-    pub(super) async fn finish(self, longest_ms: &mut u32) -> Result<(), String> {
+    pub(crate) async fn finish(self, longest_ms: &mut u32) -> Result<(), String> {
         self.is_ending.store(true, Ordering::Relaxed);
         let results = self.tasks.join_all().await;
         for result in &results {
@@ -54,16 +61,21 @@ impl Probes {
     }
 }
 
+pub(super) fn file_bytes(testbed: &Testbed) -> usize {
+    if testbed.is_lived_in() { LIVED_IN_FILE_BYTES } else { FILE_BYTES }
+}
+
 /// Returns the length of the longest round.
 async fn probe(
     client: Client,
     node: String,
+    length: usize,
     is_ending: Arc<AtomicBool>,
 ) -> Result<Duration, String> {
     let mut longest = Duration::ZERO;
     loop {
         let began = Instant::now();
-        round(&client, &node).await?;
+        round(&client, &node, length).await?;
         longest = longest.max(began.elapsed());
         if is_ending.load(Ordering::Relaxed) {
             return Ok(longest);
@@ -72,12 +84,12 @@ async fn probe(
     }
 }
 
-async fn round(client: &Client, node: &str) -> Result<(), String> {
+pub(super) async fn round(client: &Client, node: &str, length: usize) -> Result<(), String> {
     let mut attempts = FuturesUnordered::new();
     for second in 0..OUTAGE_SECONDS_MAX {
         attempts.push(timeout(Duration::from_secs(OUTAGE_SECONDS_MAX), async move {
             sleep(Duration::from_secs(second)).await;
-            write_and_read(client, &format!("{node}-{second}")).await
+            write_and_read(client, &format!("{node}-{second}"), length).await
         }));
     }
     let mut last_error = "no answer".to_owned();
@@ -91,9 +103,13 @@ async fn round(client: &Client, node: &str) -> Result<(), String> {
     Err(format!("{node} did not write and read within {OUTAGE_SECONDS_MAX} s: {last_error}"))
 }
 
-pub(super) async fn write_and_read(client: &Client, name: &str) -> Result<(), String> {
+pub(super) async fn write_and_read(
+    client: &Client,
+    name: &str,
+    length: usize,
+) -> Result<(), String> {
     let path = format!("/{ROOT}/probe-{name}");
-    let content = random_bytes(rand::random(), FILE_BYTES);
+    let content = random_bytes(rand::random(), length);
     let outcome = client.put(&path, content.clone()).await;
     require(outcome == Outcome::Acknowledged, format!("{outcome:?}"))?;
     require(client.get(&path).await? == Some(content), "other bytes")

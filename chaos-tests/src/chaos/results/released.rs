@@ -41,7 +41,7 @@ pub struct RunRecord {
 pub fn add(folder: &Path, series: &SeriesRecord) -> io::Result<()> {
     let SeriesRecord { commit, command, runs } = series.clone();
     let runs = runs.iter().map(RunRecord::report).collect();
-    super::append(folder, &SeriesReport { commit, command, runs })
+    super::append(folder, &SeriesReport { commit, command, runs, lived_in_nodes: None })
 }
 
 impl RunRecord {
@@ -54,7 +54,7 @@ impl RunRecord {
     fn report(&self) -> RunReport {
         let Self { faults, operations, unknown, bit_flips, verdict } = self.clone();
         let faults = faults.into_iter().map(Fault::Basic).collect();
-        RunReport { faults, operations, unknown, bit_flips, verdict, outages: None }
+        RunReport { faults, operations, unknown, bit_flips, verdict, outages: None, lived_in: None }
     }
 }
 

@@ -15,22 +15,19 @@ use crate::chaos::name_servers::DOMAIN;
 use crate::chaos::network::{Bridge, NodeNetwork};
 use crate::chaos::sandbox::Sandbox;
 use crate::chaos::sandbox::freezer::FrozenDisk;
-use crate::chaos::{WAIT_LIMIT, eventually, require, text};
+use crate::chaos::{WAIT_LIMIT, eventually, lived_in, require, slow_syncs, text};
 use crate::client::Client;
 use crate::cluster::PASSWORD;
 use crate::power::Disk;
 use crate::processes::{free_ports, signal, skep_binary};
 
 const DISK_MIB: u64 = 2_048;
+const LOG_MIB: u64 = 16;
+const LOG_SEGMENT_MIB: u64 = 4;
 /// More entries than a log keeps: `snapshot_commands`, and half as many behind the snapshot.
 pub(crate) const LOG_ENTRIES_MAX: u64 = 1_700;
-/// Short times and small logs, so that snapshots and collection happen in every run.
+/// Short times, so that snapshots and collection happen in every run. The log's sizes follow.
 const SETTINGS: &str = "\
-[raft]
-prune_seconds = 1
-segment_mib = 4
-log_mib_max = 16
-snapshot_commands = 1000
 [collection]
 grace_seconds = 2
 orphan_seconds = 10
@@ -42,6 +39,9 @@ write_buffer_mib = 32
 level = 'info,skep_api::server=warn'
 [limits]
 device_reserve_mib = 512
+[raft]
+prune_seconds = 1
+snapshot_commands = 1000
 ";
 
 /// A node's machine. Dropping it kills the node.
@@ -59,6 +59,7 @@ pub(crate) struct Host {
     network: Option<NodeNetwork>,
     faketime_library: Option<PathBuf>,
     slow_sync_library: Option<PathBuf>,
+    is_lived_in: bool,
     process: Option<Child>,
 }
 
@@ -72,8 +73,13 @@ impl Host {
         let name = format!("n{number}");
         let folder = sandbox.folder.join(&name);
         fs::create_dir_all(&folder).map_err(text)?;
-        let disks = ["system", "storage"].into_iter().filter(|_name| sandbox.has_disks);
-        let disks = disks.map(|name| Disk::create(&folder, name, DISK_MIB));
+        let is_lived_in = sandbox.is_lived_in;
+        let device_mib = if is_lived_in { lived_in::DEVICE_MIB } else { DISK_MIB };
+        let log_mib = if is_lived_in { lived_in::LOG_MIB } else { LOG_MIB };
+        let segment_mib = if is_lived_in { lived_in::LOG_SEGMENT_MIB } else { LOG_SEGMENT_MIB };
+        let disks = [("system", DISK_MIB), ("storage", device_mib)];
+        let disks = disks.into_iter().filter(|_disk| sandbox.has_disks);
+        let disks = disks.map(|(name, size)| Disk::create(&folder, name, size));
         let disks = disks.collect::<Result<_, _>>()?;
         let network = bridge.map(|bridge| bridge.connect(&folder, number)).transpose()?;
         let (address, port) = match &network {
@@ -97,7 +103,8 @@ impl Host {
             "[node]\nname = \"{name}\"\ndata_dir = \"system/node\"\n\
              master_key_file = \"master.key\"\n[[device]]\npath = \"storage/device\"\n\
              [api]\nlisten = \"{address}:{port}\"\ninsecure_http = true\n\
-             [rpc]\nlisten = \"{address}:{listen_port}\"\nadvertise = \"{advertise}\"\n{SETTINGS}"
+             [rpc]\nlisten = \"{address}:{listen_port}\"\nadvertise = \"{advertise}\"\n\
+             {SETTINGS}segment_mib = {segment_mib}\nlog_mib_max = {log_mib}\n"
         );
         fs::write(folder.join("skep.toml"), config).map_err(text)?;
         let client = Client::new(&format!("http://{address}:{port}"), "admin", PASSWORD);
@@ -113,6 +120,7 @@ impl Host {
             network,
             faketime_library,
             slow_sync_library: sandbox.slow_sync_library.clone(),
+            is_lived_in,
             process: None,
         };
         host.set_clock_offset(0)?;
@@ -129,6 +137,9 @@ impl Host {
         let mut command = self.command(&format!("node --end-with {}", std::process::id()));
         let libraries = self.faketime_library.iter().chain(&self.slow_sync_library);
         command.env("LD_PRELOAD", std::env::join_paths(libraries).map_err(text)?);
+        if self.is_lived_in {
+            command.env(slow_syncs::EVERY_SYNC, lived_in::SYNC_MILLISECONDS.to_string());
+        }
         if self.faketime_library.is_some() {
             command.env("FAKETIME_TIMESTAMP_FILE", self.folder.join("clock"));
             command.env("FAKETIME_CACHE_DURATION", "1").env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
@@ -188,6 +199,13 @@ impl Host {
             disk.remount().await?;
         }
         self.start()
+    }
+
+    /// Turns the machine of a dead node into a new one with the same name and address.
+    pub(crate) fn erase(&self) -> Result<(), String> {
+        fs::remove_dir_all(self.folder.join("system/node")).map_err(text)?;
+        fs::remove_dir_all(self.device_folder()).map_err(text)?;
+        fs::remove_file(self.folder.join("master.key")).map_err(text)
     }
 
     pub(crate) fn set_clock_offset(&self, seconds: i64) -> Result<(), String> {

@@ -174,6 +174,9 @@ impl Visit<'_> {
 
     pub(super) async fn send(&self, request: RequestBuilder) -> reqwest::Result<Response> {
         let answer = request.timeout(REQUEST_LIMIT).send().await;
+        if answer.as_ref().is_ok_and(|it| it.status() == StatusCode::INSUFFICIENT_STORAGE) {
+            self.workload.observed().has_lacked_room = true;
+        }
         if answer.as_ref().is_err_and(reqwest::Error::is_connect) {
             self.workload.observed().unreachable_nodes.insert(self.node);
         }
