@@ -79,6 +79,16 @@ async fn a_spread_cluster_grows_from_three_nodes_to_seven_under_faults() {
 }
 
 #[tokio::test]
+async fn a_lived_in_cluster_recovers_while_the_writes_go_on() {
+    let name = "a_lived_in_cluster_recovers_while_the_writes_go_on";
+    if is_short_run(name) || is_skipped(name) {
+        return;
+    }
+    let (has_passed, report) = run_chaos("--lived-in --seed 1 --runs 4", &[]).await;
+    assert!(has_passed && report.matches(", recovery ").count() == 4, "{report}");
+}
+
+#[tokio::test]
 async fn a_run_fails_if_nodes_skip_their_syncs() {
     let name = "a_run_fails_if_nodes_skip_their_syncs";
     if is_short_run(name) || is_skipped(name) {
@@ -177,6 +187,41 @@ fn results_give_the_longest_outage_of_each_fault() {
     results::add(folder.path(), &series).unwrap();
     let page = std::fs::read_to_string(folder.path().join("RESULTS.md")).unwrap();
     assert!(page.contains("| hung-disk | 2 | 4.2 s | 1 | 2.5 s |"), "{page}");
+}
+
+#[test]
+fn the_printed_command_keeps_a_cluster_lived_in() {
+    let options = RunnerOptions::parse_from(["chaos", "--lived-in", "--fault", "lost-index,kill"]);
+    let command = options.repeating_command(7, 2);
+    assert!(command.ends_with("--operations 300 --lived-in --fault lost-index,kill"), "{command}");
+}
+
+#[test]
+fn results_show_lived_in_clusters_apart_and_by_size() {
+    let folder = tempfile::tempdir().unwrap();
+    let series = |nodes: usize, full_percent: u64, recovery_ms: u32| {
+        let run = json!({
+            "faults": ["lost-index"], "operations": 5, "unknown": 0, "bit_flips": 0,
+            "verdict": "passed", "outages": {"alone_ms": 900, "after_kill_ms": 2_500},
+            "lived_in": {"full_percent": full_percent, "state_mib": 30, "recovery_ms": recovery_ms},
+        });
+        let series =
+            json!({"commit": "aaa", "command": "again", "runs": [run], "lived_in_nodes": nodes});
+        format!("{series}\n")
+    };
+    let earlier = [series(3, 72, 41_000), series(3, 70, 30_000), series(6, 71, 25_000)];
+    std::fs::write(folder.path().join("runs.jsonl"), earlier.concat()).unwrap();
+    let series = SeriesRecord { commit: "bbb".into(), command: "again".into(), runs: Vec::new() };
+    results::add(folder.path(), &series).unwrap();
+    let page = std::fs::read_to_string(folder.path().join("RESULTS.md")).unwrap();
+    for part in [
+        "| 3 | lost-index | 2 | 10 | 0 | 2 | 0 | 0 | 70 % | 30 MiB | 2.5 s | 41.0 s |",
+        "| 6 | lost-index | 1 | 5 | 0 | 1 | 0 | 0 | 71 % | 30 MiB | 2.5 s | 25.0 s |",
+        "| **all runs** | 0 |",
+        "| aaa | 3 |",
+    ] {
+        assert!(page.contains(part), "{part} is not in {page}");
+    }
 }
 
 #[test]
