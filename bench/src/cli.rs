@@ -42,6 +42,18 @@ pub(crate) struct LaterOptions {
     /// Compare a much used cluster with a new one
     #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "before", "target"])]
     pub(crate) ageing: bool,
+    /// Compare clusters with ten times as many files or people, and keep them for the next run
+    #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "before", "target"])]
+    #[arg(conflicts_with_all = ["ageing", "sockets", "encryption", "versioning", "backup", "long"])]
+    pub(crate) large: bool,
+    /// With --large: the smaller number of files, rounded up to hundreds [default: 200000]
+    #[arg(long, value_name = "N", requires = "large")]
+    #[arg(value_parser = clap::value_parser!(u64).range(1..=9_000_000))]
+    pub(crate) files: Option<u64>,
+    /// With --large: the smaller number of people, rounded up to fives [default: 500]
+    #[arg(long, value_name = "N", requires = "large")]
+    #[arg(value_parser = clap::value_parser!(u64).range(1..=100_000))]
+    pub(crate) people: Option<u64>,
     /// Measure up to 10,000 event sockets on one node
     #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "before", "target"])]
     #[arg(conflicts_with = "ageing")]

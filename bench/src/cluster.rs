@@ -1,6 +1,7 @@
 //! A cluster started by `skep dev` and driven only through its public interfaces.
 
 mod growth;
+mod kept;
 mod loss;
 
 use std::collections::BTreeMap;
@@ -16,12 +17,13 @@ use http::header::CONTENT_TYPE;
 use http::{HeaderValue, Method, Request};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use tempfile::TempDir;
 
+use self::kept::BenchFolder;
 use crate::child;
 use crate::fault::Fault;
 use crate::http_client::{Address, BodyHandling, SendBody};
 use crate::preload::Preload;
+use crate::processes;
 use crate::protocol::{Protocol, ProtocolClient};
 use crate::side::Side;
 use crate::work_folder::cluster_folder;
@@ -29,7 +31,7 @@ use crate::work_folder::cluster_folder;
 /// How long a cluster may take to form.
 const START_MAX: Duration = Duration::from_secs(300);
 const PAUSE: Duration = Duration::from_millis(50);
-/// The admin password. These clusters are short-lived and listen only on loopback.
+/// The admin password. These clusters listen only on loopback.
 pub(crate) const PASSWORD: &str = "only for the benchmark";
 
 #[derive(Clone, Debug, Deserialize)]
@@ -50,8 +52,9 @@ struct BenchNodeEntry {
 #[derive(Debug)]
 pub struct BenchCluster {
     binary: PathBuf,
-    folder: TempDir,
-    dev: Child,
+    folder: BenchFolder,
+    /// The process of `skep dev`, or `None` if the benchmark started all nodes itself.
+    dev: Option<Child>,
     file: BenchClusterFile,
     /// Nodes that the benchmark restarted itself.
     own: Vec<Child>,
@@ -118,7 +121,31 @@ impl BenchCluster {
         flags: &[&str],
         preload: Option<Arc<Preload>>,
     ) -> Result<Self, Fault> {
-        let folder = cluster_folder(below)?;
+        let folder = BenchFolder::Temporary(cluster_folder(below)?);
+        Self::form(binary, name, folder, nodes, flags, preload).await
+    }
+
+    fn without_nodes(binary: &Path, name: &str, folder: BenchFolder) -> Self {
+        let client = Arc::new(ProtocolClient::new(Protocol::Skep));
+        Self {
+            binary: binary.to_path_buf(),
+            folder,
+            dev: None,
+            file: BenchClusterFile { nodes: Vec::new() },
+            own: Vec::new(),
+            side: Side { name: name.to_owned(), client, addresses: Vec::new(), pids: Vec::new() },
+            preload: None,
+        }
+    }
+
+    async fn form(
+        binary: &Path,
+        name: &str,
+        folder: BenchFolder,
+        nodes: usize,
+        flags: &[&str],
+        preload: Option<Arc<Preload>>,
+    ) -> Result<Self, Fault> {
         // Each node's RPC port is its API port plus 100.
         let port = free_ports(112)?;
         if let Some(preload) = &preload {
@@ -139,18 +166,9 @@ impl BenchCluster {
         let words: Vec<String> = words.iter().chain(flags).map(|it| (*it).to_owned()).collect();
         let environment = preload.as_deref().map(Preload::environment).unwrap_or_default();
         let dev = child::start_with(binary, &words, &environment, &folder.path().join("dev.log"))?;
-        let client = Arc::new(ProtocolClient::new(Protocol::Skep));
-        let side = Side { name: name.to_owned(), client, addresses: Vec::new(), pids: Vec::new() };
-        let file = BenchClusterFile { nodes: Vec::new() };
-        let mut cluster = Self {
-            binary: binary.to_path_buf(),
-            folder,
-            dev,
-            file,
-            own: Vec::new(),
-            side,
-            preload,
-        };
+        let mut cluster = Self::without_nodes(binary, name, folder);
+        cluster.dev = Some(dev);
+        cluster.preload = preload;
         let begun = Instant::now();
         cluster.wait_ready(begun).await.map_err(|fault| cluster.with_log(fault))?;
         if cluster.preload.is_some() {
@@ -181,7 +199,7 @@ impl BenchCluster {
                 self.file = file;
                 break;
             }
-            if let Ok(Some(status)) = self.dev.try_wait() {
+            if let Some(Ok(Some(status))) = self.dev.as_mut().map(Child::try_wait) {
                 return Err(Fault::new(format!("skep dev exited with {status}")));
             }
             if begun.elapsed() > START_MAX {
@@ -297,10 +315,15 @@ impl BenchCluster {
                 status["groups"]
             ))
         })?;
+        Ok(self.kill(place))
+    }
+
+    /// Kills a node with SIGKILL, while all others run.
+    pub(crate) fn kill(&mut self, place: usize) -> KilledNode {
         let (pid, address) = (self.side.pids.remove(place), self.side.addresses.remove(place));
         child::kill(pid, &self.binary);
         child::wait_gone(pid, &self.binary);
-        Ok(KilledNode { place, address, config: self.file.nodes[place].config.clone() })
+        KilledNode { place, address, config: self.file.nodes[place].config.clone() }
     }
 
     /// Restarts a killed node and returns how long it took to become ready.
@@ -309,7 +332,17 @@ impl BenchCluster {
     /// If the node is not ready in time.
     pub async fn restart(&mut self, killed: KilledNode) -> Result<Duration, Fault> {
         let begun = Instant::now();
-        let words = ["node".to_owned(), "--config".to_owned(), killed.config.display().to_string()];
+        let place = killed.place;
+        self.launch(killed, &[])?;
+        self.wait_node_ready(place).await?;
+        Ok(begun.elapsed())
+    }
+
+    /// Starts a node with settings of the form `section.key=value`.
+    fn launch(&mut self, killed: KilledNode, settings: &[String]) -> Result<(), Fault> {
+        let mut words =
+            vec!["node".to_owned(), "--config".to_owned(), killed.config.display().to_string()];
+        words.extend(settings.iter().map(|setting| format!("--set={setting}")));
         let environment = self.preload.as_deref().map(Preload::environment).unwrap_or_default();
         let log = self.folder.path().join("again.log");
         let node = child::start_with(&self.binary, &words, &environment, &log)?;
@@ -317,13 +350,26 @@ impl BenchCluster {
         self.side.pids.insert(place, node.id());
         self.own.push(node);
         self.side.addresses.insert(place, killed.address);
+        Ok(())
+    }
+
+    async fn wait_node_ready(&self, place: usize) -> Result<(), Fault> {
+        let begun = Instant::now();
         while let Err(fault) = self.side.get(place, "/readyz").await {
+            if !processes::is_running(self.side.pids[place]) {
+                let log = std::fs::read_to_string(self.folder.path().join("again.log"));
+                let log = log.unwrap_or_default();
+                let why = log.lines().rfind(|line| line.starts_with("error")).unwrap_or_default();
+                return Err(
+                    Fault::new(format!("{:?} has exited", self.side.addresses[place])).advise(why)
+                );
+            }
             if begun.elapsed() > START_MAX {
                 return Err(fault.at(format!("the node is not ready after {START_MAX:?}")));
             }
             tokio::time::sleep(PAUSE).await;
         }
-        Ok(begun.elapsed())
+        Ok(())
     }
 }
 
@@ -372,11 +418,10 @@ impl Drop for BenchCluster {
         for pid in self.side.pids.iter().chain(self.file.nodes.iter().map(|node| &node.pid)) {
             child::kill(*pid, &self.binary);
         }
-        for node in &mut self.own {
-            let _status = node.wait();
+        for process in self.own.iter_mut().chain(&mut self.dev) {
+            let _already_dead = process.kill();
+            let _status = process.wait();
         }
-        let _already_dead = self.dev.kill();
-        let _status = self.dev.wait();
         for node in &self.file.nodes {
             child::wait_gone(node.pid, &self.binary);
         }

@@ -22,6 +22,7 @@ mod delay;
 mod encryption;
 pub mod fault;
 pub mod http_client;
+mod large;
 pub mod limit;
 pub mod machine;
 pub mod measure;

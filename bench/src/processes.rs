@@ -67,6 +67,11 @@ pub fn resident_bytes(pids: &[u32]) -> u64 {
     pids.iter().filter_map(|pid| status_bytes(*pid, "VmRSS:")).max().unwrap_or(0)
 }
 
+/// Like [`resident_bytes`], without the pages of mapped files, which belong to the page cache.
+pub(crate) fn anonymous_bytes(pids: &[u32]) -> u64 {
+    pids.iter().filter_map(|pid| status_bytes(*pid, "RssAnon:")).max().unwrap_or(0)
+}
+
 fn status_bytes(pid: u32, field: &str) -> Option<u64> {
     kibibytes(&fs::read_to_string(format!("/proc/{pid}/status")).ok()?, field)
 }

@@ -65,7 +65,7 @@ pub(crate) fn check_room_for(options: &RunOptions) -> Result<(), Fault> {
     }
 }
 
-fn check_free(folder: &Path, bytes: u64) -> Result<(), Fault> {
+pub(crate) fn check_free(folder: &Path, bytes: u64) -> Result<(), Fault> {
     let cannot = |error: &dyn std::fmt::Display| Fault::io("inspect", folder.display(), error);
     let stat = rustix::fs::statvfs(folder).map_err(|error| cannot(&error))?;
     let free = stat.f_bavail.saturating_mul(stat.f_frsize);

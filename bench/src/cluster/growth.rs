@@ -28,6 +28,12 @@ impl BenchCluster {
         child::output_of(&self.binary, &[words, &["--config", &config]].concat()).await
     }
 
+    /// Returns the status. It needs no session, which a long wait could outlast.
+    pub(crate) async fn status(&self) -> Result<Value, Fault> {
+        let text = self.command(&["status", "--json"]).await?;
+        serde_json::from_str(&text).map_err(|error| Fault::io("parse", "the status", error))
+    }
+
     /// Returns the folder of each node.
     pub(crate) fn node_folders(&self) -> Vec<PathBuf> {
         self.file.nodes.iter().map(|node| node.config.with_file_name("")).collect()
@@ -35,8 +41,11 @@ impl BenchCluster {
 
     /// Joins and starts a node that is configured like the first.
     pub(crate) async fn add_node(&mut self) -> Result<(), Fault> {
+        self.add_named_node(format!("n{}", self.file.nodes.len() + 1)).await
+    }
+
+    pub(super) async fn add_named_node(&mut self, name: String) -> Result<(), Fault> {
         let place = self.file.nodes.len();
-        let name = format!("n{}", place + 1);
         let folder = self.folder.path().join("c").join(&name);
         let cannot = |error| Fault::io("configure", &name, error);
         let (first_port, port) = (self.side.addresses[0].socket.port(), free_ports(2)?);
@@ -51,9 +60,12 @@ impl BenchCluster {
             .replace(&format!(":{}\"", first_port + 100), &format!(":{}\"", port + 1));
         let config = folder.join("skep.toml");
         fs::create_dir_all(folder.join("d1")).map_err(cannot)?;
-        fs::write(&config, text).map_err(cannot)?;
+        // Only a node that has joined has a `skep.toml`, which a kept cluster relies on.
+        let joining = folder.join("joining.toml");
+        fs::write(&joining, text).map_err(cannot)?;
         let token = self.command(&["join-token"]).await?;
-        self.command_of(&config, &["join", "--token", token.trim()]).await?;
+        self.command_of(&joining, &["join", "--token", token.trim()]).await?;
+        fs::rename(&joining, &config).map_err(cannot)?;
         let address = Address::on_loopback(&name, port)?;
         let api = format!("http://{}", address.socket);
         self.restart(KilledNode { place, address, config: config.clone() }).await?;
@@ -67,9 +79,7 @@ impl BenchCluster {
         let begun = Instant::now();
         let (mut layout, mut since) = (Vec::new(), begun);
         loop {
-            let text = self.command(&["status", "--json"]).await?;
-            let status: Value = serde_json::from_str(&text)
-                .map_err(|error| Fault::io("parse", "the status", error))?;
+            let status = self.status().await?;
             let list = |name: &str| status[name].as_array().into_iter().flatten();
             let minds_leaders = begun.elapsed() < LEADERS_WAIT_MAX;
             let leaders = list("groups").filter(|_| minds_leaders).map(|group| &group["leader"]);

@@ -199,7 +199,7 @@ pub(crate) fn rest_path(name: &str) -> String {
 }
 
 /// Returns the WebDAV method with the given name.
-pub(super) fn method(name: &str) -> Method {
+pub(crate) fn method(name: &str) -> Method {
     Method::from_bytes(name.as_bytes()).expect("letters only")
 }
 

@@ -7,7 +7,7 @@ use super::{list, supervised};
 use crate::cli::{LaterOptions, RunOptions};
 use crate::fault::Fault;
 use crate::study::Study;
-use crate::{ageing, backup, counts, delay, encryption, rivals, scale, sockets, versioning};
+use crate::{ageing, backup, counts, delay, encryption, large, rivals, scale, sockets, versioning};
 
 /// Runs the study that the options ask for, or else the usual rows.
 pub(crate) fn run(options: &RunOptions, later: &LaterOptions) -> Result<ExitCode, Fault> {
@@ -39,6 +39,12 @@ pub(crate) fn run(options: &RunOptions, later: &LaterOptions) -> Result<ExitCode
         let options = &with_few_rows(options, &ageing::row_names());
         return conduct(options, ageing::row_names(), async |rows| {
             ageing::study(options, rows).await
+        });
+    }
+    if later.large {
+        let options = &with_few_rows(options, &large::row_names());
+        return conduct(options, large::row_names(), async |rows| {
+            large::study(options, later, rows).await
         });
     }
     if later.sockets {
