@@ -146,6 +146,7 @@ pub(crate) fn described(root: &Path) -> Result<String, Fault> {
             ":!bench/RESULTS.json",
             ":!bench/RIVALS.md",
             ":!bench/SCALING.md",
+            ":!bench/SIZE.md",
             ":!bench/SOCKETS.md",
             ":!bench/VERSIONING.md",
             ":!bench/results",

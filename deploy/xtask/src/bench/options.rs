@@ -32,6 +32,19 @@ pub(crate) struct BenchOptions {
     /// Compare a much used cluster with a new one instead; writes bench/AGEING.md
     #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "compare", "target"])]
     pub(crate) ageing: bool,
+    /// Compare clusters with ten times as many files or people instead, and keep them for the
+    /// next run; writes bench/SIZE.md
+    #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "compare", "target"])]
+    #[arg(conflicts_with_all = ["ageing", "sockets", "encryption", "versioning", "backup", "long"])]
+    pub(crate) large: bool,
+    /// With --large: the smaller number of files, rounded up to hundreds [default: 200000]
+    #[arg(long, value_name = "N", requires = "large")]
+    #[arg(value_parser = clap::value_parser!(u64).range(1..=9_000_000))]
+    pub(crate) files: Option<u64>,
+    /// With --large: the smaller number of people, rounded up to fives [default: 500]
+    #[arg(long, value_name = "N", requires = "large")]
+    #[arg(value_parser = clap::value_parser!(u64).range(1..=100_000))]
+    pub(crate) people: Option<u64>,
     /// Measure up to 10,000 event sockets on one node instead; writes bench/SOCKETS.md
     #[arg(long, conflicts_with_all = ["scale", "rivals", "counts", "delay", "compare", "target"])]
     #[arg(conflicts_with = "ageing")]
@@ -122,6 +135,8 @@ impl BenchOptions {
             ("--seconds", Some(self.seconds.to_string())),
             ("--rounds", Some(self.rounds.to_string())),
             ("--delay", self.delay.map(|millis| millis.to_string())),
+            ("--files", self.files.map(|files| files.to_string())),
+            ("--people", self.people.map(|people| people.to_string())),
             ("--target", peer.target.clone()),
             ("--target-kind", peer.target_kind.clone()),
             ("--target-login", peer.target_login.clone()),
@@ -142,6 +157,7 @@ impl BenchOptions {
             ("--json", self.json),
             ("--scale", self.scale),
             ("--ageing", self.ageing),
+            ("--large", self.large),
             ("--sockets", self.sockets),
             ("--counts", self.counts),
             ("--encryption", self.encryption),
@@ -189,6 +205,13 @@ mod tests {
             "--rows 3n/put --seconds 1.5 --rounds 3 --target http://127.0.0.1:1/dav --long"
         );
         assert!(!parsed.is_full_run());
+    }
+
+    #[test]
+    fn sizes_are_forwarded_with_large_only() {
+        let words = options(&["--large", "--files", "300", "--people", "5"]).forwarded_arguments();
+        assert!(words.join(" ").ends_with("--files 300 --people 5 --large"), "{words:?}");
+        assert!(XtaskCli::try_parse_from(["xtask", "bench", "--files", "300"]).is_err());
     }
 
     #[test]
