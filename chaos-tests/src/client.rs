@@ -73,6 +73,16 @@ impl Client {
         outcome(self.request(Method::PUT, &format!("/dav{path}")).body(bytes).send().await).await
     }
 
+    /// Adds 200 KB to the log of the common files with one request.
+    pub async fn pad_log(&self) -> Outcome {
+        let put = |file| {
+            let path = format!("common-files/padding-{file}");
+            serde_json::json!({"Type": "PUT_FILE", "Path": path, "Contents": "x".repeat(4_000)})
+        };
+        let batch = serde_json::json!({"Operations": (0..50).map(put).collect::<Vec<_>>()});
+        outcome(self.request(Method::POST, "/a/tree/batch").json(&batch).send().await).await
+    }
+
     /// Creates a folder.
     pub async fn make_folder(&self, path: &str) -> Outcome {
         let method = Method::from_bytes(b"MKCOL").expect("a method");

@@ -186,15 +186,23 @@ async fn reach(cluster: &mut Cluster, oracle: &mut Oracle, name: &str, limit: Du
     true
 }
 
-/// Adds 200 KB to the log with one request, which is much faster than with many.
+/// Adds 200 KB to the log, unless the cluster is unavailable.
 pub(crate) async fn pad_log(client: &Client) {
-    let put = |file| {
-        let path = format!("common-files/padding-{file}");
-        serde_json::json!({"Type": "PUT_FILE", "Path": path, "Contents": "x".repeat(4_000)})
-    };
-    let batch = serde_json::json!({"Operations": (0..50).map(put).collect::<Vec<_>>()});
-    let answer = client.request(Method::POST, "/a/tree/batch").json(&batch).send().await;
-    assert!(!answer.as_ref().is_ok_and(|answer| answer.status().is_client_error()), "{answer:?}");
+    let outcome = client.pad_log().await;
+    assert!(
+        !matches!(outcome, Outcome::Refused(status, _) if status.is_client_error()),
+        "{outcome:?}"
+    );
+}
+
+/// The settings of a log that [`outgrow_short_log`] outgrows.
+pub(crate) const SHORT_LOG: &str = "segment_mib = 1\nlog_mib_max = 6\n";
+
+/// Writes more than half of such a log, so that a node that is down will need a snapshot.
+pub(crate) async fn outgrow_short_log(client: &Client) {
+    for _ in 0..FALL_BEHIND {
+        assert_eq!(client.pad_log().await, Outcome::Acknowledged, "the log takes padding");
+    }
 }
 
 async fn put_small(oracle: &mut Oracle, client: &Client) {

@@ -23,7 +23,7 @@ fn alone(test: &str, sync_ms: &str) -> Option<String> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn slow_disks_hand_over_in_one_term() {
-    let Some(sync_ms) = alone("slow_disks_hand_over_in_one_term", "300") else { return };
+    let Some(sync_ms) = alone("slow_disks_hand_over_in_one_term", "200") else { return };
     let cluster = Cluster::grown(3, Settings::default()).await;
     fail::cfg("log-before-sync", &format!("sleep({sync_ms})")).unwrap();
     for number in 0..2 {

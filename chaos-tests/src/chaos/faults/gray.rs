@@ -12,7 +12,10 @@ use crate::chaos::plan::GrayFault;
 use crate::chaos::sandbox::freezer::FrozenDisk;
 use crate::chaos::testbed::{DATASOURCE, Host, LOG_ENTRIES_MAX, Testbed, named};
 use crate::chaos::{eventually, require, slow_syncs, text};
+use crate::client::Outcome;
 
+/// The paddings that fill more than the half of a log that is kept for an absent node.
+const PADDINGS: u32 = 48;
 /// The delays of a slow sync. A vote must be synced within 666 ms.
 const SYNC_MILLISECONDS: Range<u32> = 800..1_500;
 /// Longer than the status may take to name the receiver, and shorter than the sender waits.
@@ -98,6 +101,13 @@ async fn wait_for_purge(observer: &Host) -> Result<(), String> {
     };
     let first = committed_after(0).await?;
     for step in 1..=4 {
+        for _ in 0..PADDINGS / 4 {
+            eventually("padding", async || match observer.client.pad_log().await {
+                Outcome::Acknowledged => Ok(()),
+                other => Err(format!("{other:?}")),
+            })
+            .await?;
+        }
         committed_after(first + LOG_ENTRIES_MAX * step / 4).await?;
     }
     Ok(())

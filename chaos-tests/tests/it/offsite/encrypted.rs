@@ -9,6 +9,7 @@ use skep_chaos_tests::wait::wait_for;
 
 use super::markers::{self, FoundMarkers};
 use super::{BackupSite, LIMIT, files_below};
+use crate::failpoints::{SHORT_LOG, outgrow_short_log};
 
 const SNAPSHOT_COMMANDS: usize = 100;
 
@@ -24,7 +25,7 @@ async fn start(flags: &str) -> BackupSite {
 
 fn snapshot_often(site: &BackupSite, node: usize) {
     let config = site.cluster.folder(node).join("skep.toml");
-    let often = format!("[raft]\nsnapshot_commands = {SNAPSHOT_COMMANDS}\n");
+    let often = format!("[raft]\nsnapshot_commands = {SNAPSHOT_COMMANDS}\n{SHORT_LOG}");
     fs::write(&config, fs::read_to_string(&config).unwrap().replace("[raft]\n", &often)).unwrap();
 }
 
@@ -104,6 +105,7 @@ async fn live_through_faults(flags: &str) -> BackupSite {
     site.await_status("three voters", |status| status["settled"] == true).await;
     site.cluster.stop(2);
     markers::write_all(&site).await;
+    outgrow_short_log(&site.cluster.client(0)).await;
     for length in 0..3 * SNAPSHOT_COMMANDS {
         site.put("/common-files/busy", length).await;
     }

@@ -19,6 +19,7 @@ use tokio::task::JoinHandle;
 use super::release::{Release, format_at, newest_level};
 use super::{LIMIT, assert_intact, command, edit, json, output, refused, skep, succeeds};
 use crate::backup::settled;
+use crate::failpoints::{SHORT_LOG, outgrow_short_log};
 use crate::programs::{has, program, run};
 
 /// The number of commands after which a group takes a snapshot and shortens its log.
@@ -136,7 +137,7 @@ async fn sync(cluster: &ManualCluster, folder: &Path, stage: usize) {
 async fn form(cluster: &mut ManualCluster, binary: &Path, nodes: usize) {
     for index in 0..nodes {
         cluster.configure(false);
-        let raft = format!("[raft]\nsnapshot_commands = {SNAPSHOT_COMMANDS}\n");
+        let raft = format!("[raft]\nsnapshot_commands = {SNAPSHOT_COMMANDS}\n{SHORT_LOG}");
         edit(&cluster.folder(index).join("skep.toml"), |text| text + &raft);
         let mut line = "init --admin-password-file password";
         if index > 0 {
@@ -161,6 +162,9 @@ async fn replace(
     skep(cluster, index, "node ok-to-stop --wait 180").unwrap();
     load.state.lock().await.nodes.retain(|node| node.base() != cluster.base(index));
     cluster.stop(index);
+    if missed > SNAPSHOT_COMMANDS {
+        outgrow_short_log(&cluster.client((index + 1) % 3)).await;
+    }
     load.wait_for_files(missed + 5).await;
     cluster.spawn(index, command(binary, cluster, index, "node"));
     cluster.wait_ready(index).await;

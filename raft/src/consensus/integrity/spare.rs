@@ -113,5 +113,6 @@ pub(super) fn check_room(device: &Path, bytes: u64) -> io::Result<()> {
     Ok(())
 }
 
-#[cfg(all(test, feature = "rocksdb"))]
+#[cfg(test)]
+#[cfg(feature = "rocksdb")]
 mod tests;

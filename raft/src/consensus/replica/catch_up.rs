@@ -97,7 +97,8 @@ impl CatchUps {
 
     /// Waits until [`Self::is_withdrawn`].
     pub(crate) async fn withdrawn(&self, index: u64) {
-        let _never_closed = self.sent_from.subscribe().wait_for(|from| index < *from).await;
+        let mut sent_from = self.sent_from.subscribe();
+        let _never_closed = sent_from.wait_for(|from| index < *from).await;
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<u64, CatchUp>> {

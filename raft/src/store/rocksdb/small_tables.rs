@@ -1,7 +1,7 @@
 //! Merges runs of small tables of inline contents, with their blob files.
 //!
 //! Their keys ascend, so RocksDB moves each flushed table down as it is. Every checkpoint of a
-//! quiet store would leave two tiny files for ever.
+//! quiet store would leave two tiny files behind.
 
 use rocksdb::{BottommostLevelCompaction, CompactOptions, LiveFile};
 use skep_metadata::store::{Family, StateError};
