@@ -33,6 +33,7 @@ mod s3;
 mod saves;
 mod searching;
 mod shared_pages;
+mod strangers;
 mod through_shares;
 mod undeleting;
 mod uploads;

@@ -320,7 +320,7 @@ pub(crate) struct Node {
     pub(crate) disk: Arc<crate::full_disk::FakeDisk>,
     pub(crate) stores: crate::stalling_stores::StallingStores,
     router: Router,
-    _folder: TempDir,
+    pub(crate) folder: TempDir,
 }
 
 /// A response with its complete body.
@@ -394,7 +394,7 @@ impl Node {
             clock,
             disk,
             stores,
-            _folder: folder,
+            folder,
         };
         node.wait_for_groups().await;
         node

@@ -17,6 +17,7 @@ mod cells_clients;
 mod changes;
 mod chat;
 mod cluster;
+mod counted_rows;
 mod dav;
 mod everyday_requests;
 mod fair_shares;

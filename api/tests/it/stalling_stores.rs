@@ -1,6 +1,7 @@
 //! Replica stores whose writes a test can stall. Readers of the group then have to wait.
 
 use std::path::{Path, PathBuf};
+use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, Mutex, mpsc};
 
 use skep_metadata::store::{Changes, ReadState, StateError};
@@ -11,6 +12,7 @@ use skep_raft::store::{ReplicaStore, StoreFactory};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout_at};
 
+use crate::counted_rows::CountedRows;
 use crate::harness::Node;
 
 struct Stall {
@@ -21,14 +23,18 @@ struct Stall {
 }
 
 #[derive(Clone, Default)]
-pub(crate) struct StallingStores(Arc<Mutex<Option<Stall>>>);
+pub(crate) struct StallingStores {
+    stall: Arc<Mutex<Option<Stall>>>,
+    /// The count of [`CountedRows`].
+    pub(crate) rows_read: Arc<AtomicUsize>,
+}
 
 impl Node {
     /// Keeps a group from applying a committed entry, until the result is dropped.
     pub(crate) async fn stall(&self, group: GroupId) -> mpsc::Sender<()> {
         let ((began, has_begun), (guard, end)) = (oneshot::channel(), mpsc::channel());
         let stall = Stall { prefix: format!("{group}-"), began, end };
-        *self.stores.0.lock().expect("no store panicked") = Some(stall);
+        *self.stores.stall.lock().expect("no store panicked") = Some(stall);
         let (metadata, deadline) =
             (self.metadata.clone(), Instant::now() + skep_api::limits::TRANSFER_METADATA_WAIT);
         tokio::spawn(async move { metadata.propose(group, Command::default(), deadline).await });
@@ -56,14 +62,17 @@ struct StallingStore {
 
 impl ReplicaStore for StallingStore {
     fn snapshot(&self) -> Box<dyn ReadState> {
-        self.store.snapshot()
+        Box::new(CountedRows {
+            state: self.store.snapshot(),
+            count: Arc::clone(&self.stalls.rows_read),
+        })
     }
 
     fn commit(&self, changes: Changes) -> Result<(), StateError> {
         let is_for_this = |stall: &mut Stall| {
             self.folder.to_string_lossy().contains(&format!("/groups/{}", stall.prefix))
         };
-        let stall = self.stalls.0.lock().expect("no store panicked").take_if(is_for_this);
+        let stall = self.stalls.stall.lock().expect("no store panicked").take_if(is_for_this);
         if let Some(stall) = stall {
             let _unwatched = stall.began.send(());
             let _dropped = stall.end.recv();
