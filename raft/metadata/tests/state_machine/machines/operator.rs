@@ -2,6 +2,7 @@
 //! combination.
 
 use skep_metadata::command::dry_run;
+use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::operator_command::What;
 use skep_metadata::wire::meta::v1::{
     self as meta, DeviceState, DomainKind, Done, NodeState, Rejection, RejectionCode, Removal,
@@ -10,7 +11,7 @@ use skep_metadata::wire::meta::v1::{
 use skep_placement::ids::{DatasourceId, DeviceId, NodeId};
 
 use super::group::{Group, code};
-use super::system::{add_device, add_node, cluster, made};
+use super::system::{add_device, add_node, cluster, init, made};
 
 /// Returns a cluster in which node 1 has the devices 1 and 2, and node n the device n + 1.
 fn with_nodes(count: u8) -> Group {
@@ -122,6 +123,52 @@ fn a_cancelled_removal_is_not_finished() {
     run(&mut group, finish(second)).unwrap();
     assert_eq!(node(&group, 3).state(), NodeState::Removed);
     assert_eq!(code(run(&mut group, state(3, NodeState::Active))), RejectionCode::Forbidden);
+}
+
+/// Adds a node that supports level 4, without a device.
+fn join_named(group: &mut Group, name: &str, token: u8) -> u64 {
+    let put = meta::PutJoinToken { hash: vec![token; 32].into(), lifetime_seconds: 60 };
+    let join_token_hash = put.hash.clone();
+    cluster(group, cluster_command::What::PutJoinToken(put)).unwrap();
+    let node = Some(meta::NodeRecord { name: name.to_owned(), ..node(group, 1) });
+    let add = cluster_command::What::AddNode(meta::AddNode { node, join_token_hash });
+    cluster(group, add).unwrap().number
+}
+
+#[test]
+fn a_replaced_node_counts_until_its_successor_has_a_device_or_it_is_forgotten() {
+    let mut group = Group::system();
+    let mut first = init();
+    first.node.as_mut().unwrap().version = Level::FOUR.announce("test");
+    cluster(&mut group, cluster_command::What::Init(first)).unwrap();
+    for number in 2..=6 {
+        let node = join_named(&mut group, &format!("n{number}"), number);
+        add_device(&mut group, node, 10 + number).unwrap();
+    }
+    run(&mut group, profile(4, 2, DomainKind::Node)).unwrap();
+    let auto = |group: &Group| group.view().cluster_view().unwrap().auto_profile().to_string();
+    let replace = |id, lost_devices_was| {
+        let removal = Removal { lost_devices_was, ..removal(id, RemovalStep::Abandon) };
+        What::RemoveNode(Removal { awaits_successor: true, ..removal })
+    };
+    run(&mut group, replace(5, 0)).expect("a fixed profile is no obstacle");
+    assert_eq!(run(&mut group, replace(6, 0)).unwrap_err().code(), RejectionCode::Stale);
+    run(&mut group, replace(6, 1)).unwrap();
+    add_device(&mut group, 2, 20).unwrap();
+    let successor = join_named(&mut group, "n6", 7);
+    assert_eq!(auto(&group), "4+2/node");
+    assert_eq!(run(&mut group, replace(successor, 2)).unwrap_err().code(), RejectionCode::Unsafe);
+
+    for nonce in [21, 22] {
+        add_device(&mut group, successor, nonce).unwrap();
+        assert_eq!([5, 6].map(|id| node(&group, id).successor), [0, successor]);
+        assert_eq!(auto(&group), "4+2/node");
+    }
+    let topology = |group: &Group| group.view().cluster().unwrap().unwrap().topology;
+    let before = topology(&group);
+    run(&mut group, What::ForgetNode(meta::ForgetNode { node: 5 })).unwrap();
+    assert_eq!(auto(&group), "2+1/node");
+    assert!(topology(&group) > before, "the pools follow");
 }
 
 #[test]
