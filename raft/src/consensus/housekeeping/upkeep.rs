@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use skep_metadata::ceilings::audit_lines_max;
 use skep_metadata::state::GroupKind;
 use skep_metadata::wire::meta::v1::{
     CloseSessions, ContentCommand, ExpireUploads, PruneMeta, command, content_command,
@@ -11,7 +12,7 @@ use tokio::time::Instant;
 
 use super::expiring::Expiring;
 use super::sweep_step::{propose, turns};
-use super::{collecting, due_rows, pruning};
+use super::{ceilings, collecting, due_rows, pruning};
 use crate::consensus::context::Context;
 use crate::consensus::integrity::damage::Severity;
 use crate::consensus::limits;
@@ -65,8 +66,8 @@ fn free_unused(replica: &Replica, is_idle: bool) {
     }
 }
 
-/// Drops old audit lines and the saved results of old requests.
-async fn prune_meta(context: &Arc<Context>, replica: &Replica) {
+/// Drops old audit lines and the saved results of old requests. Returns true if more are due.
+async fn prune_meta(context: &Arc<Context>, replica: &Replica) -> bool {
     // A stale view could have a shorter retention period than the one in force. If no fresh view is
     // available, no line is dropped for its age.
     let view = context.system(Instant::now() + limits::DEFAULT_DEADLINE).await;
@@ -78,19 +79,22 @@ async fn prune_meta(context: &Arc<Context>, replica: &Replica) {
         limit: limits::PRUNED_ROWS_MAX,
         audit_days: settings.map_or(u32::MAX, |settings| settings.days),
         audit_kept_from: archive.flatten().map(|archive| archive.until),
+        audit_lines_max: audit_lines_max(ceilings::least_room_bytes(context, replica)),
         ..PruneMeta::default()
     };
     for () in turns(limits::META_PRUNE_STEPS_MAX) {
         let done = propose(context, replica, command::What::PruneMeta(prune)).await;
         if done.is_none_or(|done| done.count < u64::from(prune.limit) && done.cursor.is_empty()) {
-            break;
+            return false;
         }
     }
+    true
 }
 
 /// The time at which each sweep is next due.
 struct Sweeps {
     sessions: Instant,
+    ceilings: Instant,
     uploads: Instant,
     pruning: Instant,
     collecting: Instant,
@@ -109,6 +113,7 @@ impl Sweeps {
         let now = Instant::now() + offset;
         Self {
             sessions: now + context.options.session_sweep_interval,
+            ceilings: now + context.options.prune_sweep_interval,
             uploads: now + context.options.upload_sweep_interval,
             pruning: now + context.options.prune_sweep_interval,
             cursors: pruning::WalkCursors::default(),
@@ -126,7 +131,14 @@ impl Sweeps {
             self.sessions = now + context.options.session_sweep_interval;
             let close = CloseSessions { unused_seconds: limits::SESSION_UNUSED_SECONDS };
             propose(context, replica, command::What::CloseSessions(close)).await;
-            prune_meta(context, replica).await;
+            if prune_meta(context, replica).await {
+                // One turn in each interval would drop fewer lines than a busy group writes.
+                self.sessions = self.sessions.min(now + context.options.prune_sweep_interval);
+            }
+        }
+        if now >= self.ceilings {
+            self.ceilings = now + ceilings::INTERVAL;
+            ceilings::check(context, replica).await;
         }
         if now >= self.uploads && matches!(replica.kind, GroupKind::Datasource(_)) {
             self.uploads = now + context.options.upload_sweep_interval;
