@@ -190,8 +190,10 @@ impl Context {
         let little = is_cheap_query(&query);
         let state: Arc<dyn ReadState> = match query.what {
             _ if little => replica.state.shared(),
-            // Workers page through all chunks with this query.
-            Some(What::Placed(_)) => Arc::from(replica.state.store().snapshot_for_walk()),
+            // Workers page through all chunks with these queries.
+            Some(What::Placed(_) | What::OnDevices(_)) => {
+                Arc::from(replica.state.store().snapshot_for_walk())
+            }
             _ => Arc::from(replica.state.snapshot()),
         };
         let kind = replica.kind;
