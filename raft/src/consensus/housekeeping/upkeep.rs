@@ -80,7 +80,6 @@ async fn prune_meta(context: &Arc<Context>, replica: &Replica) -> bool {
         audit_days: settings.map_or(u32::MAX, |settings| settings.days),
         audit_kept_from: archive.flatten().map(|archive| archive.until),
         audit_lines_max: audit_lines_max(ceilings::least_room_bytes(context, replica)),
-        ..PruneMeta::default()
     };
     for () in turns(limits::META_PRUNE_STEPS_MAX) {
         let done = propose(context, replica, command::What::PruneMeta(prune)).await;
