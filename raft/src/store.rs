@@ -64,14 +64,6 @@ pub trait ReplicaStore: Send + Sync {
         Ok(false)
     }
 
-    /// Lets the store keep about this number of files open, if that exceeds its own minimum.
-    ///
-    /// # Errors
-    /// The old number may still apply.
-    fn allow_open_files(&self, _count: u64) -> Result<(), StateError> {
-        Ok(())
-    }
-
     /// Estimates the bytes that a copy of the state takes on disk.
     fn size_bytes(&self) -> u64 {
         0

@@ -358,14 +358,11 @@ pub const SPACE_INTERVAL: Duration = Duration::from_secs(1);
 /// The interval at which a replica checks its snapshots and removes replaced states.
 pub const UPKEEP_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The pause between the rounds that merge small files of states and divide the open files.
+/// The pause between the rounds that merge small files of states.
 pub(crate) const STORE_FILES_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The maximum number of merges in one such round, per state.
 pub(crate) const STORE_MERGES_MAX: usize = 8;
-
-/// The divisor of the process's limit on open files that the states share.
-pub(crate) const STORE_FILES_DIVISOR: u64 = 8;
 
 /// The minimum interval between reloads of the cluster map.
 pub const DIRECTORY_INTERVAL: Duration = Duration::from_millis(20);

@@ -18,7 +18,6 @@ use std::borrow::Cow;
 use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
 
 use bytes::Bytes;
 use rocksdb::checkpoint::Checkpoint;
@@ -27,6 +26,7 @@ use rocksdb::{
     DBCompressionType, Env, ErrorKind, FlushOptions, Options, SliceTransform, WriteBatch,
     WriteBufferManager, WriteOptions, properties,
 };
+use rustix::process::{Resource, getrlimit};
 use skep_cipher::DiskKey;
 use skep_metadata::store::{Changes, Family, ReadState, StateError, StateStore};
 
@@ -66,6 +66,9 @@ const TOMBSTONE_RUN: usize = 1 << 16;
 const BASE_LEVEL_BYTES: u64 = 32 << 20;
 /// The number of files that every store may keep open.
 const OPEN_FILES_MIN: u16 = 512;
+/// The divisor of the process's limit on open files that a live store may use. A node leaves a
+/// quarter of that limit to its databases, and only very large ones have so many files.
+const OPEN_FILES_DIVISOR: u64 = 64;
 /// The oldest part of the blob files, whose contents a compaction moves into new ones.
 const BLOB_AGE_CUTOFF: f64 = 0.25;
 /// The size of the caches that each opened checkpoint has to itself.
@@ -205,7 +208,6 @@ impl RocksShared {
 #[derive(Clone)]
 pub struct RocksStore {
     db: Arc<DB>,
-    open_files_max: Arc<AtomicU64>,
 }
 
 impl fmt::Debug for RocksStore {
@@ -221,9 +223,12 @@ impl RocksStore {
     /// [`StateError::Storage`]: the folder is used by another process, is damaged, or cannot be
     /// written.
     pub fn open(dir: &Path, shared: &RocksShared) -> Result<Self, StateError> {
-        let db = DB::open_cf_descriptors(&shared.database_options()?, dir, shared.descriptors()?)
-            .map_err(failed)?;
-        Ok(Self::of(db))
+        let limit = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
+        let share = u16::try_from(limit / OPEN_FILES_DIVISOR).unwrap_or(u16::MAX);
+        let mut options = shared.database_options()?;
+        options.set_max_open_files(share.max(OPEN_FILES_MIN).into());
+        let db = DB::open_cf_descriptors(&options, dir, shared.descriptors()?).map_err(failed)?;
+        Ok(Self { db: Arc::new(db) })
     }
 
     /// Opens a checkpoint read-only.
@@ -242,11 +247,7 @@ impl RocksStore {
             false,
         )
         .map_err(failed)?;
-        Ok(Self::of(db))
-    }
-
-    fn of(db: DB) -> Self {
-        Self { db: Arc::new(db), open_files_max: Arc::new(AtomicU64::new(OPEN_FILES_MIN.into())) }
+        Ok(Self { db: Arc::new(db) })
     }
 
     /// Returns a snapshot whose scans add nothing to the caches.

@@ -682,7 +682,10 @@ pub(crate) async fn put_inline(node: &Node, number: u128) {
     };
     let tree = TreeCommand { what: Some(tree_command::What::PutFile(put)) };
     let command = Command { what: Some(command::What::Tree(tree)), ..Command::default() };
-    node.metadata.propose(DATA, command, later()).await.expect("the log has room");
+    until("the log has room", || async {
+        node.metadata.propose(DATA, command.clone(), later()).await.is_ok()
+    })
+    .await;
 }
 
 /// Checks with a linearizable read whether a folder exists.

@@ -21,7 +21,6 @@ fn write_and_flush(store: &dyn ReplicaStore, family: Family, number: u8) {
 fn tiny_tables_and_their_blobs_do_not_pile_up() {
     let folder = tempfile::tempdir().unwrap();
     let store = stores().open(folder.path()).unwrap();
-    store.allow_open_files(5_000).unwrap();
     for number in 0..48 {
         write_and_flush(store.as_ref(), Family::Inline, number);
         store.merge_small_files().unwrap();
@@ -34,7 +33,6 @@ fn tiny_tables_and_their_blobs_do_not_pile_up() {
     let counts = [".sst", ".blob"].map(|kind| files(kind).count());
     assert!(counts.iter().all(|count| *count <= 16), "{counts:?}");
     let options = fs::read_to_string(folder.path().join(files("OPTIONS").max().unwrap())).unwrap();
-    assert!(options.contains("max_open_files=4096"));
     assert!(!options.contains("disable_auto_compactions=true") && !options.contains("cutoff=1"));
     let state = stores().peek(folder.path()).unwrap();
     for number in 0..48 {

@@ -111,7 +111,7 @@ fn limit_for_others(replica: &Replica, kept_entries: u64) -> Option<u64> {
     // A follower does not know what an absent member has, but may lead when that member returns.
     let needs = members.filter_map(|(member, node)| match matched(*member) {
         Some(reached) => (reached >= purged).then_some(reached),
-        None => fitness.is_absent(node.node()).then_some(purged),
+        None => (metrics.replication.is_some() || fitness.is_absent(node.node())).then_some(purged),
     });
     let goal = index(metrics.last_applied).saturating_sub(kept_entries);
     needs.chain(replica.catch_ups.purge_limit(matched, goal, Instant::now())).min()

@@ -1,8 +1,7 @@
-//! Keeps the files of a node's stores few, and divides the open ones among the stores by size.
+//! Merges the small files of a node's stores, one store at a time.
 
 use std::sync::Arc;
 
-use rustix::process::{Resource, getrlimit};
 use skep_placement::ids::GroupId;
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
@@ -24,21 +23,18 @@ pub(crate) async fn run(context: Arc<Context>) {
 
 /// Looks after each store. It holds only one replica at a time, so that others can stop. Blocks.
 fn round(context: &Context) {
-    let sizes: Vec<(GroupId, u64)> =
-        context.replicas().iter().map(|it| (it.group, it.state.store().size_bytes())).collect();
-    let total_bytes: u64 = sizes.iter().map(|(_, bytes)| bytes).sum();
-    let limit = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
-    let bytes_per_file = total_bytes.div_ceil(limit.div_ceil(limits::STORE_FILES_DIVISOR)).max(1);
-    for (group, bytes) in sizes {
+    let groups: Vec<GroupId> = context.replicas().iter().map(|replica| replica.group).collect();
+    for group in groups {
         for _ in 0..limits::STORE_MERGES_MAX {
             let Some(replica) = context.replica(group) else { break };
             if context.is_stopping() || context.space.is_low() || replica.alarm.damage().is_some() {
                 break;
             }
-            let store = replica.state.store();
             // A follower that catches up would have to receive the merged tables again.
-            let merge = |()| Ok(replica.catch_ups.is_empty() && store.merge_small_files()?);
-            match store.allow_open_files(bytes / bytes_per_file).and_then(merge) {
+            if !replica.catch_ups.is_empty() {
+                break;
+            }
+            match replica.state.store().merge_small_files() {
                 Ok(true) => {}
                 Ok(false) => break,
                 Err(error) => {

@@ -82,10 +82,6 @@ impl ReplicaStore for RocksReplica {
         self.0.merge_small_tables()
     }
 
-    fn allow_open_files(&self, count: u64) -> Result<(), StateError> {
-        self.0.allow_open_files(count)
-    }
-
     fn size_bytes(&self) -> u64 {
         self.0.size_bytes()
     }

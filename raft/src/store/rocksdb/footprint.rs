@@ -1,19 +1,15 @@
-//! The memory, the open files and the disk space that one store takes.
+//! The memory and the disk space that one store takes.
 //!
 //! When a node's write buffers are full, RocksDB flushes only the store that is being written to.
 //! If idle stores kept their buffers, a busy one would write a tiny table after every entry.
 
-use std::sync::atomic::Ordering;
-
 use rocksdb::FlushOptions;
 use skep_metadata::store::{Family, StateError};
 
-use super::{OPEN_FILES_MIN, RocksShared, RocksStore, failed, handle};
+use super::{RocksShared, RocksStore, failed, handle};
 
 /// The size of a store's write buffers below which a flush frees too little.
 const RELEASED_BYTES_MIN: u64 = 384 << 10;
-/// The most files that a store keeps open. Each takes memory outside the caches.
-const OPEN_FILES_MAX: u64 = 1 << 16;
 const BUFFERED: &str = "rocksdb.cur-size-active-mem-table";
 
 impl RocksStore {
@@ -30,16 +26,6 @@ impl RocksStore {
         let mut options = FlushOptions::default();
         options.set_wait(false);
         self.db.flush_cfs_opt(&families, &options).map_err(failed)
-    }
-
-    /// Sets the number of open files. Each change writes a file, so it takes only powers of two.
-    pub(crate) fn allow_open_files(&self, count: u64) -> Result<(), StateError> {
-        let count = 1_u64 << count.clamp(OPEN_FILES_MIN.into(), OPEN_FILES_MAX).ilog2();
-        if self.open_files_max.load(Ordering::Relaxed) != count {
-            self.db.set_options(&[("max_open_files", &count.to_string())]).map_err(failed)?;
-            self.open_files_max.store(count, Ordering::Relaxed);
-        }
-        Ok(())
     }
 
     /// Returns the bytes in tables, blob files and write buffers.

@@ -58,6 +58,8 @@ fn check_renewals(disk_key: Option<DiskKey>) {
     let reader = RowReader::offline(&options);
     let key = GroupKey { group: GroupId(1), raft: RaftId(1) };
     let device = folder.path().join("device");
+    // A reader keeps RocksDB from rewriting the tables.
+    let _reader = state.snapshot();
     let first = Spare::write(key, &checkpoint(&state, 1, 2_000), &device, None, &reader).unwrap();
     let next = checkpoint(&state, 2, 800);
     let renew = || Spare::write(key, &next, &device, Some(&first), &reader);
