@@ -8,7 +8,7 @@ use std::{env, fs, thread};
 use crate::machine;
 
 /// Cargo's variable for the number of jobs. The user's value always wins.
-const VARIABLE: &str = "CARGO_BUILD_JOBS";
+pub(crate) const VARIABLE: &str = "CARGO_BUILD_JOBS";
 const MIB: u64 = 1 << 20;
 
 /// The peak memory of the compilers of one kind of build.

@@ -5,7 +5,7 @@
 
 use crate::fault::Fault;
 use crate::profile::Profile;
-use crate::{output, rocksdb};
+use crate::{jobs, output, rocksdb};
 use std::env;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
@@ -66,7 +66,8 @@ pub(crate) fn cargo_for(profile: Profile) -> Result<Command, Fault> {
 /// Runs `cargo xtask env`.
 pub(crate) fn print_variables() -> Result<ExitCode, Fault> {
     rocksdb::ensure(Profile::Dev)?;
-    for (name, value) in cargo()?.get_envs() {
+    // A number of jobs would later pass for the user's choice, also in larger builds.
+    for (name, value) in cargo()?.get_envs().filter(|(name, _)| *name != jobs::VARIABLE) {
         if let Some(value) = value {
             let value = value.to_string_lossy().replace('\'', r"'\''");
             output::line(&format!("export {}='{value}'", name.display()));

@@ -38,7 +38,7 @@ const STATE_MACHINE: [&str; 4] = [
     "raft/metadata/src/apply",
     "raft/metadata/src/command",
     "raft/metadata/src/query",
-    "raft/metadata/src/state/reach",
+    "raft/metadata/src/state/access/reach",
 ];
 
 /// Checks one file.
@@ -94,6 +94,13 @@ fn is_crate(code: &str, byte: usize, length: usize) -> bool {
 mod tests {
     use super::super::file;
     use super::*;
+
+    #[test]
+    fn the_folders_of_the_state_machine_exist() {
+        for folder in STATE_MACHINE {
+            assert!(crate::target::workspace_root().join(folder).is_dir(), "{folder} has moved");
+        }
+    }
 
     #[test]
     fn planted_names_are_found() {
