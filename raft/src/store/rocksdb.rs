@@ -67,7 +67,7 @@ const BASE_LEVEL_BYTES: u64 = 32 << 20;
 /// The number of files that every store may keep open.
 const OPEN_FILES_MIN: u16 = 512;
 /// The divisor of the process's limit on open files that a live store may use. A node leaves a
-/// quarter of that limit to its databases, and only very large ones have so many files.
+/// quarter of that limit to its databases, and only very large ones use their share.
 const OPEN_FILES_DIVISOR: u64 = 64;
 /// The oldest part of the blob files, whose contents a compaction moves into new ones.
 const BLOB_AGE_CUTOFF: f64 = 0.25;
