@@ -82,7 +82,8 @@ async fn a_hung_follower_does_not_fill_the_log() {
     let hung = &cluster.world.transfers.hung_node;
     hung.store(3, Ordering::Relaxed);
     futures_util::future::join_all((0..40).map(|number| put_inline(cluster.node(1), number))).await;
-    outgrow_log(cluster.node(1), 40).await;
+    let next = outgrow_log(cluster.node(1), 40).await;
+    outgrow_log(cluster.node(1), next).await;
     hung.store(0, Ordering::Relaxed);
     wait_for_third(&cluster).await;
     assert!(has_folder(cluster.node(3), "f0", later()).await.unwrap());
