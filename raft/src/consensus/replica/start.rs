@@ -1,5 +1,6 @@
 //! Opens a replica and spawns its tasks.
 
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -46,10 +47,7 @@ pub(crate) async fn start_replica(
         problem,
     };
     let label: Arc<str> = group.to_string().into();
-    let (path, stores) = (folder.clone(), Arc::clone(&context.options.stores));
-    let opened = tokio::task::spawn_blocking(move || ReplicaState::open(path, stores)).await;
-    let opened = opened.map_err(|panicked| wrong(panicked.to_string()))?;
-    let state = Arc::new(opened.map_err(|error| wrong(error.to_string()))?);
+    let state = open_state(context, folder.clone()).await.map_err(wrong)?;
     let (latest, log) = (Arc::new(LatestSnapshot::default()), context.log.group(group, id)?);
     let applied = state.applied_position().last_log_id.map(Into::into);
     log_alignment::align(&log, applied).map_err(|error| wrong(error.to_string()))?;
@@ -108,6 +106,13 @@ pub(crate) async fn start_replica(
     replica.elect_alone().await;
     tracing::info!(%group, %id, "started a replica");
     Ok(replica)
+}
+
+async fn open_state(context: &Context, folder: PathBuf) -> Result<Arc<ReplicaState>, String> {
+    let stores = Arc::clone(&context.options.stores);
+    let opened = tokio::task::spawn_blocking(move || ReplicaState::open(folder, stores)).await;
+    let opened = opened.map_err(|panicked| panicked.to_string())?;
+    opened.map(Arc::new).map_err(|error| error.to_string())
 }
 
 fn spawn_tasks(
