@@ -85,7 +85,7 @@ async fn while_busy<T>(mut send: impl AsyncFnMut() -> Result<T, Fault>) -> Resul
     loop {
         match send().await {
             Err(fault) if fault.is_busy && begun.elapsed() < BUSY_MAX => {
-                tokio::time::sleep(BUSY_PAUSE).await
+                tokio::time::sleep(BUSY_PAUSE).await;
             }
             outcome => return outcome,
         }
