@@ -231,7 +231,7 @@ pub const WORKSPACE_ATTRIBUTES: usize = 64;
 pub const WORKSPACE_ATTRIBUTE_BYTES: usize = 4_096;
 /// The maximum number of steps in a batch.
 pub const BATCH_STEPS: usize = 10_000;
-/// The maximum number of batches in which a job restores a folder.
+/// The maximum number of a restore's batches that leave no fewer differences than before.
 pub(crate) const RESTORE_STEPS: usize = 1_000;
 /// The maximum size of a note's value.
 pub const NOTE_BYTES: usize = 64 * 1024;

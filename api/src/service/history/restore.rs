@@ -11,6 +11,7 @@
 
 mod consent;
 pub(in crate::service) mod former_home;
+pub(in crate::service) mod headway;
 mod leavers_locks;
 mod level1;
 pub mod operator;
@@ -153,11 +154,12 @@ impl Service {
         if plan.is_elsewhere || (plan.total == 0 && plan.etag.is_empty()) {
             return Ok(None);
         }
-        for _ in 0..limits::RESTORE_STEPS {
+        let mut headway = headway::RestoreHeadway::default();
+        while !headway.is_stuck() {
             let confirm = |_planned, _began_at| std::future::ready(Ok(()));
             match self.restore_step(to, &mut settings, &context.continued(), confirm).await {
                 Ok(done) if done.left == 0 => return Ok(Some(done)),
-                Ok(_step) => {}
+                Ok(step) => headway.record(step.left),
                 Err(large)
                     if large.code == ErrorCode::TooLarge
                         && settings.in_steps

@@ -22,6 +22,7 @@ use crate::auth::rights::{Authorized, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::service::history::restore::former_home::{HomeFinder, PreparedRestore};
+use crate::service::history::restore::headway::RestoreHeadway;
 use crate::service::history::restore::{
     RestorePoint, RestoreSettings, Restored, unknown_outcome, unrestored,
 };
@@ -54,7 +55,8 @@ pub(super) async fn run(running: &ClaimedJob) -> Result<(), Failure> {
     let (mut all, mut is_begun) = (Restored::default(), running.position().stepwise);
     let mut rewritten = 0;
     running.show(100, "comparing".to_owned());
-    for _ in 0..limits::RESTORE_STEPS {
+    let mut headway = RestoreHeadway::default();
+    while !headway.is_stuck() {
         let done = step(running, &mut proof, &mut settings).await;
         let done = done.map_err(|it| if is_begun { partly(it) } else { unrestored(it) })?;
         all = Restored {
@@ -69,6 +71,7 @@ pub(super) async fn run(running: &ClaimedJob) -> Result<(), Failure> {
         if all.left == 0 {
             return Ok(());
         }
+        headway.record(all.left);
         is_begun = true;
     }
     Err(partly(Failure::new(ErrorCode::LimitReached, "the restore needs too many steps")))
