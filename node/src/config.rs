@@ -8,6 +8,7 @@
 
 mod example;
 mod keys;
+mod machine_memory;
 mod read;
 mod source;
 mod values;

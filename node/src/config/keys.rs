@@ -242,7 +242,9 @@ pub(super) const SECTIONS: &[Section] = &[
             optional(
                 "block_cache_mib",
                 "128",
-                "Cache for the metadata's blocks and rows, in MiB (8 to 1048576).",
+                "Cache for the metadata's blocks and rows, in MiB (8 to 1048576).\n\
+                 If unset, it grows in proportion beyond 4 GiB of memory in the machine or \
+                 container.",
             ),
             optional(
                 "write_buffer_mib",
@@ -253,7 +255,9 @@ pub(super) const SECTIONS: &[Section] = &[
             optional(
                 "index_cache_mib",
                 "64",
-                "Cache that the indexes of the node's devices share, in MiB (8 to 1048576).",
+                "Cache that the indexes of the node's devices share, in MiB (8 to 1048576).\n\
+                 If unset, it grows in proportion beyond 4 GiB of memory in the machine or \
+                 container.",
             ),
         ],
     },

@@ -10,7 +10,7 @@ use super::source::{Fault, Faults, Overrides, Source};
 use super::values::{host_port, name, network, node_name, socket, web_origin, web_url};
 use super::{
     ApiConfig, ApiTls, CollectionConfig, Config, DeviceConfig, LaterConfig, LimitsConfig,
-    MemoryConfig, NodeConfig, RaftConfig, RpcConfig, is_loopback, keys,
+    MemoryConfig, NodeConfig, RaftConfig, RpcConfig, is_loopback, keys, machine_memory,
 };
 use crate::telemetry::{LogFormat, LoggingOptions, check_filter};
 
@@ -224,9 +224,15 @@ fn raft(source: &mut Source) -> RaftConfig {
 fn memory(source: &mut Source) -> MemoryConfig {
     MemoryConfig {
         budget_bytes: MIB * source.number("memory.budget_mib", 32..=65_536, 192),
-        block_cache_bytes: MIB * source.number("memory.block_cache_mib", 8..=1_048_576, 128),
+        block_cache_bytes: cache_bytes(source, "memory.block_cache_mib", 128),
         write_buffer_bytes: MIB * source.number("memory.write_buffer_mib", 8..=65_536, 64),
     }
+}
+
+/// Reads the size of a cache. If it is unset, it is `step_mib` for each 4 GiB of usable memory.
+fn cache_bytes(source: &mut Source, key: &str, step_mib: u64) -> u64 {
+    let usable_mib = machine_memory::usable_bytes(Path::new("/")).unwrap_or(0) / MIB;
+    MIB * source.number(key, 8..=1_048_576, step_mib.max(step_mib * usable_mib / 4096))
 }
 
 fn collection(source: &mut Source) -> CollectionConfig {
@@ -262,7 +268,7 @@ fn log(source: &mut Source) -> LoggingOptions {
 
 fn later(source: &mut Source) -> LaterConfig {
     let feeds = source.number("limits.feeds_max", 16..=1_000_000, 1024);
-    let index_cache = MIB * source.number("memory.index_cache_mib", 8..=1_048_576, 64);
+    let index_cache = cache_bytes(source, "memory.index_cache_mib", 64);
     LaterConfig {
         feeds_max: usize::try_from(feeds).expect("a million fits"),
         index_cache_bytes: usize::try_from(index_cache).unwrap_or(usize::MAX),
@@ -369,7 +375,9 @@ mod tests {
                 _ => format!("{line}\n"),
             })
             .collect();
-        let all = load_text(&uncommented, &Overrides::default()).unwrap();
+        let mut all = load_text(&uncommented, &Overrides::default()).unwrap();
+        let share = machine_memory::usable_bytes(Path::new("/")).unwrap() / 32 / MIB * MIB;
+        all.memory.block_cache_bytes = all.memory.block_cache_bytes.max(share);
         assert_eq!(
             Config { file: PathBuf::new(), ..given },
             Config { file: PathBuf::new(), ..all }
