@@ -4,6 +4,7 @@
 //! Invariant: a node or device that responds cannot be declared lost. Its shards would still be
 //! good, and a lost node can never return under the same id.
 
+mod chunk_search;
 mod data_checks;
 mod devices;
 mod forecast;
@@ -40,6 +41,7 @@ use crate::join::token::LIFETIME_SECONDS;
 use crate::peers::NodePeers;
 use crate::tls::authority::sha256;
 use crate::workers::placement::profile_record;
+pub(crate) use chunk_search::UNFINISHED;
 pub(crate) use data_checks::{ChunkScope, is_beyond_repair};
 pub(crate) use nodes::find as find_node;
 
@@ -66,6 +68,7 @@ pub struct ClusterActions {
     pub(crate) health: DeviceHealth,
     pub(crate) peers: NodePeers,
     pub(crate) disks: Arc<Disks>,
+    pub(crate) searches: Arc<chunk_search::PausedSearches>,
 }
 
 impl fmt::Debug for ClusterActions {

@@ -11,6 +11,7 @@ use super::client::{Admin, TargetNode};
 use super::errors::CliError;
 use super::{output, progress};
 use crate::admin_rpc::wire::CallRestRequest;
+use crate::cluster_actions::UNFINISHED;
 
 /// The time for an action, which may include probing a node and checking all chunks.
 const ACTION_TIMEOUT: Duration = Duration::from_secs(120);
@@ -138,15 +139,22 @@ impl ActionCall {
             body: self.body.to_string().into_bytes().into(),
             login: String::new(),
         };
-        let reply = admin
-            .call_with_timeout(ACTION_TIMEOUT, async |calls| calls.call_rest(request).await)
-            .await?;
-        let answer: Value = serde_json::from_slice(&reply.body).unwrap_or_default();
-        if reply.status == 200 && answer["message"].is_string() {
-            return Ok(answer);
+        loop {
+            let request = request.clone();
+            let reply = admin
+                .call_with_timeout(ACTION_TIMEOUT, async |calls| calls.call_rest(request).await)
+                .await?;
+            let answer: Value = serde_json::from_slice(&reply.body).unwrap_or_default();
+            if reply.status == 200 && answer["message"].is_string() {
+                return Ok(answer);
+            }
+            let unexplained = || format!("the node answered with the status {}", reply.status);
+            let detail = printable(&answer["Detail"]).unwrap_or_else(unexplained);
+            if !detail.starts_with(UNFINISHED) {
+                return Err(CliError::failed(detail));
+            }
+            output::note(&detail);
         }
-        let unexplained = || format!("the node answered with the status {}", reply.status);
-        Err(CliError::failed(printable(&answer["Detail"]).unwrap_or_else(unexplained)))
     }
 }
 

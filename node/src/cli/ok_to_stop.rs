@@ -10,6 +10,7 @@ use super::client::{Admin, TargetNode};
 use super::errors::CliError;
 use super::{output, status};
 use crate::admin_rpc::wire::CheckStopRequest;
+use crate::cluster_actions::UNFINISHED;
 use crate::upgrade::VOTER_LAG_MS_MAX;
 
 const AFTER_HELP: &str = "\
@@ -50,6 +51,12 @@ pub(super) fn run(arguments: &OkToStopArguments) -> Result<(), CliError> {
     let obstacles = arguments.target.with_admin(async |admin| {
         loop {
             let mut found = check(&admin, &node).await;
+            if let Ok([progress]) = found.as_deref()
+                && progress.starts_with(UNFINISHED)
+            {
+                output::note(progress);
+                continue;
+            }
             if let Ok(obstacles) = &mut found
                 && !obstacles.is_empty()
                 && is_too_small(&admin).await

@@ -2,29 +2,82 @@
 //! system group has neither, so it cannot make these checks itself.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use skep_api::error_code::{ErrorCode, Failure};
 use skep_metadata::wire::meta::v1::{self as meta, answer, query};
 use skep_placement::cluster_view::{ClusterView, DeviceState};
 use skep_placement::ids::{DatasourceId, DeviceId, GroupId};
-use tokio::time::{Instant, timeout_at};
+use tokio::time::Instant;
 
+use super::chunk_search::{ChunkSearch, SLICE, SearchOutcome, SearchPremises, UNFINISHED};
 use super::{ActionRequest, ClusterActions, DEADLINE, conflict};
 use crate::cluster_map::ClusterMap;
 use crate::workers::loss::is_unchecked;
 
 /// The number of chunk records per query.
 const PAGE: u32 = 1_000;
-/// The time in which the chunks of all datasources must be checked.
-const CHECK_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The chunks of a datasource that a search covers.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum ChunkScope {
     /// Only the chunks in the repair queue.
     Queued,
     All,
+}
+
+/// One request's search for chunks that cannot be read without some devices.
+pub(super) struct SurvivalCheck<'a> {
+    actions: &'a ClusterActions,
+    map: &'a ClusterMap,
+    leaving: &'a [DeviceId],
+    usable: BTreeSet<DeviceId>,
+    gone: BTreeSet<DeviceId>,
+    search: ChunkSearch,
+    until: Instant,
+}
+
+impl<'a> SurvivalCheck<'a> {
+    pub(super) async fn begin(
+        actions: &'a ClusterActions,
+        map: &'a ClusterMap,
+        leaving: &'a [DeviceId],
+    ) -> Self {
+        actions.health.ping_all(&actions.maps, &*actions.transport).await;
+        let known = map.view.devices().filter(|device| device.state != DeviceState::Lost);
+        let (usable, gone) = known
+            .map(|device| device.id)
+            .partition(|id| actions.health.answers(*id) && !leaving.contains(id));
+        let search = actions.searches.resume(leaving);
+        Self { actions, map, leaving, usable, gone, search, until: Instant::now() + SLICE }
+    }
+
+    pub(super) async fn search(&mut self, of: DatasourceId) -> Result<SearchOutcome, Failure> {
+        let Self { actions, map, leaving, until, .. } = *self;
+        let totals = actions.totals(of).await?;
+        let scope = endangered(map, of, &totals, &self.gone);
+        let usable = &self.usable;
+        let premises = SearchPremises {
+            datasource: of,
+            scope,
+            usable: usable.clone(),
+            topology: map.topology,
+            unreadable_chunks: totals.unreadable_chunks,
+        };
+        let read_page = |after| actions.chunk_page(of, scope, after);
+        let matches = |chunk: &meta::ChunkRecord| {
+            is_doomed(chunk, leaving, usable) && !is_beyond_repair(chunk, &map.view)
+        };
+        self.search.advance(premises, until, read_page, matches).await
+    }
+
+    /// Keeps the progress for the next request, and describes it.
+    pub(super) fn pause(self, datasource: &str, examined: u64) -> String {
+        self.actions.searches.pause(self.leaving, self.search);
+        format!(
+            "{UNFINISHED}: {examined} chunks of datasource {datasource} are safe so far; it \
+             continues if this node gets the same request within a minute"
+        )
+    }
 }
 
 impl ActionRequest<'_> {
@@ -56,13 +109,7 @@ impl ActionRequest<'_> {
         map: &ClusterMap,
         abandoned: &[DeviceId],
     ) -> Result<(), Failure> {
-        let ClusterActions { health, maps, transport, .. } = self.actions;
-        health.ping_all(maps, &**transport).await;
-        let known = map.view.devices().filter(|device| device.state != DeviceState::Lost);
-        let (usable, gone): (BTreeSet<_>, BTreeSet<_>) = known
-            .map(|device| device.id)
-            .partition(|id| health.answers(*id) && !abandoned.contains(id));
-        let deadline = Instant::now() + CHECK_TIMEOUT;
+        let mut check = SurvivalCheck::begin(self.actions, map, abandoned).await;
         let scrub = self.actions.metadata.scrub_record(GroupId::SYSTEM);
         let loss_at = scrub.unwrap_or_default().loss_at;
         for (id, datasource) in &map.datasources {
@@ -71,29 +118,19 @@ impl ActionRequest<'_> {
                            the scrub has finished, or use --force to accept the risk";
                 return Err(conflict(why.to_owned()));
             }
-            let search = async {
-                let scope = endangered(map, *id, &self.actions.totals(*id).await?, &gone);
-                let is_doomed = |chunk: &meta::ChunkRecord| {
-                    is_doomed(chunk, abandoned, &usable) && !is_beyond_repair(chunk, &map.view)
-                };
-                self.actions.has_chunk(*id, scope, is_doomed).await
-            };
-            let (name, found) = (&datasource.name, timeout_at(deadline, search).await);
-            let why = match found {
-                Ok(Ok(false)) => continue,
-                Ok(Ok(true)) => format!(
+            let name = &datasource.name;
+            let why = match check.search(*id).await {
+                Ok(SearchOutcome::NotFound) => continue,
+                Ok(SearchOutcome::Unfinished { examined }) => check.pause(name, examined),
+                Ok(SearchOutcome::Found) => format!(
                     "files of datasource {name} would be lost, because too few of their shards \
                      are on devices that answer; bring back a missing node or disk and wait for \
                      the repair, or use --force to accept the loss"
                 ),
-                Ok(Err(failure)) => format!(
+                Err(failure) => format!(
                     "the files of datasource {name} cannot be checked ({}); if it has lost its \
                      quorum for good, first run `skep recover --group {name}`",
                     failure.detail
-                ),
-                Err(_elapsed) => format!(
-                    "datasource {name} has too many endangered chunks to check; wait for the \
-                     repair, or use --force to skip the check"
                 ),
             };
             return Err(conflict(why));
@@ -144,14 +181,7 @@ impl ClusterActions {
     ) -> Result<bool, Failure> {
         let mut after = None;
         loop {
-            let what = match scope {
-                ChunkScope::Queued => query::What::Repair(meta::RepairQuery { after, limit: PAGE }),
-                ChunkScope::All => query::What::Placed(meta::PlacedQuery { after, limit: PAGE }),
-            };
-            let answer = self.ask(datasource, what).await?;
-            let Some(answer::What::Repair(page) | answer::What::Placed(page)) = answer else {
-                return Err(unexpected_answer());
-            };
+            let page = self.chunk_page(datasource, scope, after).await?;
             if page.chunks.iter().filter_map(|placed| placed.record.as_ref()).any(&matches) {
                 return Ok(true);
             }
@@ -159,6 +189,22 @@ impl ClusterActions {
             if !page.more || after.is_none() {
                 return Ok(false);
             }
+        }
+    }
+
+    async fn chunk_page(
+        &self,
+        datasource: DatasourceId,
+        scope: ChunkScope,
+        after: Option<meta::InstanceId>,
+    ) -> Result<meta::RepairPage, Failure> {
+        let what = match scope {
+            ChunkScope::Queued => query::What::Repair(meta::RepairQuery { after, limit: PAGE }),
+            ChunkScope::All => query::What::Placed(meta::PlacedQuery { after, limit: PAGE }),
+        };
+        match self.ask(datasource, what).await? {
+            Some(answer::What::Repair(page) | answer::What::Placed(page)) => Ok(page),
+            _ => Err(unexpected_answer()),
         }
     }
 
@@ -179,7 +225,7 @@ impl ClusterActions {
 /// survives the loss of m failure domains (m is the profile's number of parity shards). So if
 /// `gone` spans at most m domains, checking the queued chunks is enough. Otherwise all chunks must
 /// be checked.
-pub(super) fn endangered(
+fn endangered(
     map: &ClusterMap,
     datasource: DatasourceId,
     totals: &meta::GroupTotals,
@@ -194,7 +240,7 @@ pub(super) fn endangered(
 }
 
 /// Returns true if a chunk has a shard on an abandoned device and too few on usable ones.
-pub(super) fn is_doomed(
+fn is_doomed(
     chunk: &meta::ChunkRecord,
     abandoned: &[DeviceId],
     usable: &BTreeSet<DeviceId>,

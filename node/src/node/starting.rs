@@ -262,6 +262,7 @@ impl StartingNode {
             health: storage.health.clone(),
             peers: base.peers.clone(),
             disks,
+            searches: Arc::default(),
         };
         let watcher = DiskWatcher::new(actions.clone(), storage.local.clone(), openings);
         self.tasks.spawn("disks", watcher.run(self.tasks.stopping()));
