@@ -7,6 +7,8 @@
 //! - A run only adds objects, and writes its manifest after all its packs are durable. So a failed
 //!   run harms no earlier one, and the next run reuses its packs.
 //! - Only `prune` deletes data, and never during a run ([`lock`]).
+//! - No deletion and no success rests on a single answer of the target. Absence, damage and
+//!   listings are asked for twice, and a read confirms each new or deleted pack and manifest.
 //! - The target and the master key are enough to read everything.
 
 mod bounded_http;
@@ -29,6 +31,7 @@ pub(crate) mod prune;
 pub(crate) mod retention;
 mod retrying_http;
 pub(crate) mod run;
+mod s3_answer;
 pub(crate) mod scheduler;
 pub(crate) mod scratch;
 pub(crate) mod status;

@@ -9,6 +9,8 @@ use tokio::sync::watch;
 use super::BackupSite;
 
 const TARGET: &str = "s3://backups --credentials keys";
+const EMPTY: &str = "<ListBucketResult><KeyCount>0</KeyCount></ListBucketResult>";
+const NONSENSE: &str = "<ListBucketResult><Contents>nonsense</Contents></ListBucketResult>";
 const CIRCLE: &str = "<ListBucketResult><Contents><Key>backups/a</Key><Size>1</Size>\
     <LastModified>2020-01-01T00:00:00Z</LastModified></Contents><IsTruncated>true</IsTruncated>\
     <NextContinuationToken>again</NextContinuationToken></ListBucketResult>";
@@ -21,7 +23,7 @@ async fn answer(socket: TcpStream, listing: String) -> std::io::Result<()> {
     let (status, rest) = if head.contains("list-type") {
         ("200 OK", listing.as_str())
     } else if head.starts_with("GET") {
-        ("404 Not Found", "\r\n")
+        ("404 Not Found", "\r\n<Error><Code>NoSuchKey</Code></Error>")
     } else {
         ("200 OK", "etag: \"1\"\r\n\r\n")
     };
@@ -40,7 +42,7 @@ async fn a_faulty_bucket_fails_only_the_backup() {
          AWS_SECRET_ACCESS_KEY=b"
     );
     fs::write(site.path("keys"), keys).unwrap();
-    let (listing, current) = watch::channel("\r\n<ListBucketResult/>".to_owned());
+    let (listing, current) = watch::channel(format!("\r\n{EMPTY}"));
     tokio::spawn(async move {
         while let Ok((socket, _)) = server.accept().await {
             tokio::spawn(answer(socket, current.borrow().clone()));
@@ -48,7 +50,7 @@ async fn a_faulty_bucket_fails_only_the_backup() {
     });
     site.run(&format!("backup schedule {TARGET} --every 1s"));
     for (rest, why) in [
-        ("\r\nnonsense".to_owned(), "cannot list"),
+        (format!("\r\n{NONSENSE}"), "cannot list"),
         ("content-length: 1000000000000\r\n\r\n".to_owned(), "too large"),
         (format!("\r\n{CIRCLE}"), "does not end"),
         (format!("\r\n{}", " ".repeat(9 << 20)), "too large"),

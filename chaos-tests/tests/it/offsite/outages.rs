@@ -72,8 +72,8 @@ async fn downloads_and_backups_wait_for_a_fill_that_reads_by_the_pack() {
     assert_eq!(site.json("backup fill --accept-loss")["missing_chunks"], 30);
     assert!(!site.run("status --json").contains("the restore is unfinished"));
     assert_eq!(site.json(&format!("backup fill {TARGET}"))["restored_chunks"], 30);
-    // The label, two listings, two indexes, and the pack.
-    assert_eq!(bucket.lock().unwrap().requests, 6);
+    // The label, three listings, two indexes, and the pack.
+    assert_eq!(bucket.lock().unwrap().requests, 7);
     for (number, path) in paths.iter().enumerate() {
         assert!(client.get(path).await.unwrap().unwrap() == contents(length(number)), "{path}");
     }

@@ -83,7 +83,9 @@ impl StandInBucket {
     }
 
     fn get(&self, name: &str, range: Option<&str>) -> Vec<u8> {
-        let Some(object) = self.objects.get(name) else { return response(404, "", b"") };
+        let Some(object) = self.objects.get(name) else {
+            return response(404, "", b"<Error><Code>NoSuchKey</Code></Error>");
+        };
         let Some(range) = range else { return response(200, "", object) };
         let ends: Vec<usize> = range.split('-').map(|end| end.parse().unwrap()).collect();
         let header = format!("content-range: bytes {range}/{}\r\n", object.len());

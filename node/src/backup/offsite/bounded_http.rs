@@ -13,11 +13,12 @@ use tokio::time::error::Elapsed;
 use tokio::time::timeout;
 
 use super::limits::{ANSWER_DEADLINE, OBJECT_BYTES_MAX, REPLY_BYTES_MAX, TRANSFER_DEADLINE};
+use super::s3_answer::ExpectedAnswer;
 
 /// The size up to which the time for sending a request is negligible.
 const SMALL_REQUEST_BYTES: usize = 64 << 10;
 
-/// Sends a request once, and reads the whole answer.
+/// Sends a request once, and reads the whole answer. One that is not from S3 is an error.
 pub(super) async fn exchange(
     client: &HttpClient,
     request: HttpRequest,
@@ -29,6 +30,7 @@ pub(super) async fn exchange(
     } else {
         REPLY_BYTES_MAX
     };
+    let kind = ExpectedAnswer::of(&request);
     let is_small = request.body().content_length() <= SMALL_REQUEST_BYTES;
     let wait = if is_small { ANSWER_DEADLINE } else { TRANSFER_DEADLINE };
     let (head, body) = timeout(wait, client.execute(request)).await.map_err(silent)??.into_parts();
@@ -46,7 +48,9 @@ pub(super) async fn exchange(
         }
         bytes.extend_from_slice(&piece);
     }
-    Ok(Response::from_parts(head, bytes.into()))
+    let response = Response::from_parts(head, Bytes::from(bytes));
+    kind.check(&response).map_err(|foreign| HttpError::new(HttpErrorKind::Decode, foreign))?;
+    Ok(response)
 }
 
 fn range_length(request: &HttpRequest) -> Option<usize> {

@@ -44,6 +44,8 @@ pub(super) enum BlobMark {
     Written = 2,
     /// The blob is a page, and the target has all its chunks.
     Complete = 3,
+    /// `prune` has chosen among the blob's copies. The row names the pack, unless none was intact.
+    Survivor = 4,
 }
 
 /// The contents of a target.
@@ -52,6 +54,7 @@ pub(crate) struct Catalog {
     /// The packs in which `verify` has found damage. No new backup relies on them.
     pub(super) damaged: BTreeSet<String>,
     pub(super) stored_bytes: u64,
+    pack_count: u64,
     cache: Option<IndexCache>,
     // The database must close before its folder is removed.
     rows: RocksStore,
@@ -77,7 +80,8 @@ impl Catalog {
         let cache = IndexCache::open(target, scratch);
         let mut catalog = Self::load_with(target, scratch, meter, cache.as_ref()).await?;
         let Some(mut cache) = cache else { return Ok(catalog) };
-        if cache.is_doubted() {
+        // For a pack whose index was kept, the listing is so far the only sign that it exists.
+        if cache.is_doubted() || !catalog.is_listed_again().await? {
             drop((cache, catalog));
             return Self::load(target, scratch, meter).await;
         }
@@ -105,6 +109,7 @@ impl Catalog {
         meter.begin("listing the target", 0);
         let scratch = ScratchFolder::create(scratch)?;
         let (rows, mut stored_bytes) = (scratch.database("catalog")?, 0);
+        let mut pack_count = 0;
         visit_packs(target, cache, |pack| {
             let mut changes = Changes::new();
             for blob in &pack.blobs {
@@ -113,13 +118,42 @@ impl Catalog {
             }
             changes.put(BY_PACK, pack.name.clone().into(), pack.encode_to_vec().into());
             rows.commit(changes)?;
+            pack_count += 1;
             stored_bytes += pack.size_bytes;
             meter.advance(pack.size_bytes);
             Ok(())
         })
         .await?;
         let damaged = target.names(DAMAGED).await?.into_iter().collect();
-        Ok(Self { target: target.clone(), damaged, stored_bytes, cache: None, rows, scratch })
+        Ok(Self {
+            target: target.clone(),
+            damaged,
+            stored_bytes,
+            pack_count,
+            cache: None,
+            rows,
+            scratch,
+        })
+    }
+
+    /// Returns true if another listing shows all packs of the catalog, with the same sizes.
+    pub(super) async fn is_listed_again(&self) -> Result<bool, OffsiteError> {
+        let mut listing = self.target.list(PACKS);
+        let mut strays = StrayObjects::default();
+        let mut confirmed = 0;
+        while confirmed < self.pack_count {
+            let Some(object) = listing.try_next().await? else { return Ok(false) };
+            let name = object.location.filename().unwrap_or_default();
+            let row = self.rows.snapshot().get(BY_PACK, name.as_bytes())?;
+            let known = row.map(decode::<Pack>).transpose()?;
+            if known.is_some_and(|pack| pack.size_bytes == object.size) {
+                confirmed += 1;
+                strays = StrayObjects::default();
+            } else if !strays.admit(Instant::now()) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     /// Returns the pack that follows `name`, and advances `name` to it.
@@ -155,12 +189,31 @@ impl Catalog {
     /// Returns the first intact copy of a blob, with the name of its pack.
     pub(super) async fn read(&self, blob: &[u8]) -> Result<Option<(String, Bytes)>, OffsiteError> {
         for (pack, place) in self.places(blob)? {
-            let sealed = self.target.get_range(&pack::object_name(&pack), place.range()).await?;
-            if let Some(plain) = sealed.and_then(|sealed| self.target.key.open(blob, sealed)) {
+            let name = pack::object_name(&pack);
+            let open = |sealed| self.target.key.open(blob, sealed);
+            if let Some(plain) = self.target.read(&name, Some(place.range()), open).await? {
                 return Ok(Some((pack, plain)));
             }
         }
         Ok(None)
+    }
+
+    /// Reads one of a blob's several copies, and records it as the one that stays. The choice is
+    /// final, or else each of two packs could be deleted in favour of the other.
+    pub(super) async fn choose_survivor(&self, blob: &[u8]) -> Result<(), OffsiteError> {
+        if self.places(blob)?.len() == 1 || self.is_marked(BlobMark::Survivor, blob)? {
+            return Ok(());
+        }
+        let holder = self.read(blob).await?.map(|(pack, _)| pack).unwrap_or_default();
+        let mut changes = Changes::new();
+        changes.put(BY_BLOB, mark_key(BlobMark::Survivor, blob).into(), holder.into());
+        Ok(self.rows.commit(changes)?)
+    }
+
+    /// Returns true if the recorded survivor of a blob is in another pack.
+    pub(super) fn survives_outside(&self, blob: &[u8], pack: &str) -> Result<bool, StateError> {
+        let holder = self.rows.snapshot().get(BY_BLOB, &mark_key(BlobMark::Survivor, blob))?;
+        Ok(holder.is_some_and(|holder| !holder.is_empty() && holder != pack.as_bytes()))
     }
 
     /// Returns the verified bytes of a chunk, or `None` if the target has no intact copy.

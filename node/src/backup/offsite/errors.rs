@@ -28,6 +28,11 @@ pub(crate) enum OffsiteError {
     Exchange(#[from] ExchangeFault),
     #[error("the listing of {0} does not end")]
     EndlessListing(String),
+    #[error(
+        "the target's answers about {0} contradict each other; check its server and any proxy, and \
+         repeat the command"
+    )]
+    Contradiction(String),
     #[error("{0} does not answer")]
     Silent(String),
     #[error("{0} is not a backup target; is its name right, and its disk mounted?")]

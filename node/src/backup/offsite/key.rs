@@ -14,7 +14,7 @@ use crate::clock::System;
 use crate::master_key::MasterKey;
 use crate::tls::authority::hex;
 
-const SALT_BYTES: usize = 16;
+pub(super) const SALT_BYTES: usize = 16;
 
 /// The keys of one cluster's backups.
 pub(crate) struct BackupKey {

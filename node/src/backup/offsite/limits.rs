@@ -20,6 +20,8 @@ pub(super) const PAGE_BYTES_MAX: usize = 1 << 20;
 pub(super) const BATCH_BYTES: u64 = 8 << 20;
 /// The number of small requests that are in flight at once.
 pub(super) const REQUESTS_MAX: usize = 32;
+/// The number of times that a target is asked for what no seal can prove, such as an absence.
+pub(super) const ANSWERS_NEEDED: usize = 2;
 /// The number of kept indexes that each run reads from the target again.
 pub(super) const INDEXES_READ_AGAIN: usize = 8;
 /// The time without a run after which the kept indexes of a target are removed.

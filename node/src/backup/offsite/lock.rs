@@ -12,7 +12,7 @@ use object_store::{ObjectMeta, PutPayload};
 use tokio::time::{sleep, timeout};
 
 use super::errors::OffsiteError;
-use super::limits::{ANSWER_DEADLINE, LOCK_LEASE, LOCK_RENEWAL};
+use super::limits::{ANSWER_DEADLINE, ANSWERS_NEEDED, LOCK_LEASE, LOCK_RENEWAL};
 use super::target::{BackupTarget, LOCKS};
 use crate::clock::System;
 use crate::tls::authority::hex;
@@ -70,8 +70,11 @@ impl<'a> TargetLock<'a> {
 
     /// Fails unless the lock still holds. Call it before each step that relies on the lock.
     pub(super) async fn confirm(&self) -> Result<(), OffsiteError> {
-        let is_there = self.target.get(&self.name).await?.is_some();
-        if is_there && self.is_fresh() { Ok(()) } else { Err(OffsiteError::LockLost) }
+        // A lock has no seal, so any answer with the status 200 looks like it.
+        for _reading in 0..ANSWERS_NEEDED {
+            self.target.read(&self.name, None, Some).await?.ok_or(OffsiteError::LockLost)?;
+        }
+        if self.is_fresh() { Ok(()) } else { Err(OffsiteError::LockLost) }
     }
 
     fn is_fresh(&self) -> bool {
@@ -79,6 +82,13 @@ impl<'a> TargetLock<'a> {
     }
 
     async fn check_others(&self) -> Result<(), OffsiteError> {
+        for _listing in 0..ANSWERS_NEEDED {
+            self.check_listed().await?;
+        }
+        Ok(())
+    }
+
+    async fn check_listed(&self) -> Result<(), OffsiteError> {
         let mut locks: Vec<ObjectMeta> = self.target.list(LOCKS).try_collect().await?;
         let own = locks.iter().position(|lock| lock.location.to_string() == self.name);
         let now = locks.swap_remove(own.ok_or(OffsiteError::LockLost)?).last_modified;

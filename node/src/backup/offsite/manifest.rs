@@ -134,12 +134,13 @@ impl BackupManifest {
             None => ids(target).await?.pop().ok_or(OffsiteError::NoBackup)?,
         };
         let name = object_name(&id);
-        let Some(sealed) = target.get(&name).await? else {
-            return Err(OffsiteError::UnknownBackup(id));
+        let open = |sealed| Self::decode(target.key.open(name.as_bytes(), sealed)?).ok();
+        let Some(manifest) = target.read(&name, None, open).await? else {
+            return Err(match target.get(&name).await? {
+                Some(_) => OffsiteError::DamagedManifest(id),
+                None => OffsiteError::UnknownBackup(id),
+            });
         };
-        let plain = target.key.open(name.as_bytes(), sealed);
-        let manifest = plain.and_then(|plain| Self::decode(plain).ok());
-        let manifest = manifest.ok_or(OffsiteError::DamagedManifest(id))?;
         if manifest.level > Level::NEWEST.0 {
             return Err(OffsiteError::Format(manifest.level));
         }
@@ -165,7 +166,9 @@ impl BackupManifest {
 
     pub(super) async fn write(&self, target: &BackupTarget) -> Result<(), OffsiteError> {
         let name = object_name(&self.summary.id);
-        target.put(&name, target.key.seal(name.as_bytes(), &self.encode_to_vec()).into()).await
+        let sealed = target.key.seal(name.as_bytes(), &self.encode_to_vec());
+        target.put(&name, sealed.clone().into()).await?;
+        target.confirm(&name, None, sealed).await
     }
 }
 
@@ -174,7 +177,7 @@ pub(super) fn object_name(id: &str) -> String {
 }
 
 /// Returns the ids, oldest first, without the stray files that other programs leave in folders.
-async fn ids(target: &BackupTarget) -> Result<Vec<String>, OffsiteError> {
+pub(super) async fn ids(target: &BackupTarget) -> Result<Vec<String>, OffsiteError> {
     let mut names = target.names(BACKUPS).await?;
     names.retain(|name| name.chars().all(|it| it.is_ascii_digit() || it == '-'));
     // The sort is stable, and the names are in the order of their times.

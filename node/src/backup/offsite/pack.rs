@@ -11,6 +11,7 @@ use tokio::task::JoinSet;
 
 use super::errors::OffsiteError;
 use super::index_cache::IndexCache;
+use super::key::SALT_BYTES;
 use super::limits::PACK_BYTES;
 use super::target::{BackupTarget, PACKS};
 use crate::clock::System;
@@ -78,11 +79,12 @@ impl Pack {
         let open = |sealed| PackIndex::decode(target.key.open(id.as_bytes(), sealed)?).ok();
         let mut index = cache.and_then(|cache| cache.get(name, &object)).and_then(open);
         if index.is_none() && (1..=most).contains(&u64::from(index_bytes)) {
-            let sealed = target.get_range(&path, 0..u64::from(index_bytes)).await?;
-            index = sealed.clone().and_then(open);
+            let with_seal = |sealed: Bytes| open(sealed.clone()).map(|opened| (opened, sealed));
+            let found = target.read(&path, Some(0..u64::from(index_bytes)), with_seal).await?;
             if let Some(cache) = cache {
-                cache.record(name, &object, sealed.as_deref().filter(|_| index.is_some()));
+                cache.record(name, &object, found.as_ref().map(|(_, sealed)| &sealed[..]));
             }
+            index = found.map(|(opened, _)| opened);
         }
         let mut blobs = index.unwrap_or_default().blobs;
         for blob in &mut blobs {
@@ -158,11 +160,19 @@ impl PackWriter {
         let (id, index) = (hex(&random), std::mem::take(&mut self.index).encode_to_vec());
         let index = self.target.key.seal(id.as_bytes(), &index);
         let name = object_name(&format!("{id}-{}", index.len()));
+        let last = self.blobs.last().expect("an empty pack is never sent");
+        let salt = Bytes::copy_from_slice(&last[last.len() - SALT_BYTES..]);
         let payload: PutPayload = std::iter::once(index).chain(self.blobs.drain(..)).collect();
-        self.written_bytes += payload.content_length() as u64;
+        let size = payload.content_length() as u64;
+        self.written_bytes += size;
         self.filled_bytes = 0;
         let target = self.target.clone();
-        self.uploads.spawn(async move { target.put(&name, payload).await });
+        self.uploads.spawn(async move {
+            target.put(&name, payload).await?;
+            // Only a target that has the pack up to its end knows these random bytes.
+            let end = size - SALT_BYTES as u64..size;
+            target.confirm(&name, Some(end), salt).await
+        });
         Ok(())
     }
 

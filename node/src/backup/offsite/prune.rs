@@ -6,6 +6,7 @@
 use std::fs;
 use std::path::Path;
 
+use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use serde::Serialize;
 
@@ -80,10 +81,18 @@ impl PrunePlan {
         meter: &WorkMeter,
     ) -> Result<(), OffsiteError> {
         meter.begin("freeing space", self.freed_bytes + self.rewritten_bytes);
+        // A wrong size would have hidden blobs of a pack.
+        if !catalog.is_listed_again().await? {
+            return Err(catalog.target.contradiction(PACKS));
+        }
         lock.confirm().await?;
         for id in &self.removed {
             assert!(!self.kept.contains(id), "backup {id} is to be kept");
-            catalog.target.delete(&manifest::object_name(id)).await?;
+            catalog.target.delete_and_confirm(&manifest::object_name(id)).await?;
+        }
+        // Any backup that the plan has not traced would lose its packs.
+        if manifest::ids(&catalog.target).await? != self.kept {
+            return Err(catalog.target.contradiction(BACKUPS));
         }
         if let TargetLocation::Folder(folder) = &catalog.target.location {
             let backups = folder.join(BACKUPS);
@@ -112,12 +121,11 @@ async fn fate(catalog: &Catalog, pack: &Pack) -> Result<PackFate, OffsiteError> 
     tokio::task::yield_now().await;
     let mut used = Vec::new();
     for blob in &pack.blobs {
-        // One of several copies is given up only after another has been read.
-        if catalog.is_marked(BlobMark::Needed, &blob.id)?
-            && !catalog.is_marked(BlobMark::Written, &blob.id)?
-            && (catalog.places(&blob.id)?.len() == 1
-                || catalog.read(&blob.id).await?.is_none_or(|(holder, _)| holder == pack.name))
-        {
+        if !needs_old_copy(catalog, blob)? {
+            continue;
+        }
+        catalog.choose_survivor(&blob.id).await?;
+        if !catalog.survives_outside(&blob.id, &pack.name)? {
             used.push(blob.clone());
         }
     }
@@ -131,10 +139,16 @@ async fn fate(catalog: &Catalog, pack: &Pack) -> Result<PackFate, OffsiteError> 
     })
 }
 
-/// Returns true if a kept backup needs a blob that no other pack of the catalog has.
+/// Returns true if a kept backup needs a blob that has not moved to a new pack.
+fn needs_old_copy(catalog: &Catalog, blob: &PackedBlob) -> Result<bool, OffsiteError> {
+    Ok(catalog.is_marked(BlobMark::Needed, &blob.id)?
+        && !catalog.is_marked(BlobMark::Written, &blob.id)?)
+}
+
+/// Returns true if a kept backup needs a blob that is not recorded to survive in another pack.
 fn has_last_copy(catalog: &Catalog, pack: &Pack) -> Result<bool, OffsiteError> {
     for blob in &pack.blobs {
-        if catalog.is_marked(BlobMark::Needed, &blob.id)? && catalog.places(&blob.id)?.len() == 1 {
+        if needs_old_copy(catalog, blob)? && !catalog.survives_outside(&blob.id, &pack.name)? {
             return Ok(true);
         }
     }
@@ -150,10 +164,11 @@ async fn rewrite(
     let (mut writer, mut emptied) = (PackWriter::new(target), Vec::new());
     while let Some(pack) = catalog.next_pack(&mut cursor)? {
         let PackFate::Rewrite(blobs) = fate(catalog, &pack).await? else { continue };
-        let bytes = target.get(&pack::object_name(&pack.name)).await?.unwrap_or_default();
+        let open = |bytes: Bytes| -> Option<Vec<Bytes>> {
+            blobs.iter().map(|blob| blob.open(target, &bytes)).collect()
+        };
+        let opened = target.read(&pack::object_name(&pack.name), None, open).await?;
         // A pack with a damaged blob that is in use stays, for `verify` to report.
-        let opened: Option<Vec<_>> = blobs.iter().map(|blob| blob.open(target, &bytes)).collect();
-        drop(bytes);
         let Some(opened) = opened else { continue };
         let written_before = writer.written_bytes;
         for (blob, plain) in blobs.into_iter().zip(opened) {
@@ -161,6 +176,7 @@ async fn rewrite(
             writer.add(blob.id, &plain).await?;
         }
         meter.advance(pack.size_bytes);
+        assert!(!has_last_copy(catalog, &pack)?, "a kept backup needs {}", pack.name);
         emptied.push(pack.name);
         if writer.written_bytes > written_before {
             writer.flush().await?;
@@ -180,7 +196,7 @@ async fn delete(
 ) -> Result<(), OffsiteError> {
     let deletions = stream::iter(packs).map(|name| async move {
         lock.confirm().await?;
-        catalog.target.delete(&pack::object_name(&name)).await?;
+        catalog.target.delete_and_confirm(&pack::object_name(&name)).await?;
         if catalog.damaged.contains(&name) {
             catalog.target.delete(&format!("{DAMAGED}/{name}")).await?;
         }

@@ -28,6 +28,8 @@ impl TargetStore {
 
     pub(super) fn in_bucket(builder: AmazonS3Builder, prefix: &Path) -> Result<Self, Error> {
         let builder = builder
+            // Some servers lack `DeleteObjects`.
+            .with_disable_bulk_delete(true)
             .with_http_connector(RetryingConnector::default())
             .with_retry(RetryConfig { max_retries: 0, ..RetryConfig::default() });
         let build = |builder: AmazonS3Builder| -> Result<Box<dyn ObjectStore>, Error> {

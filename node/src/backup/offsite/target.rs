@@ -1,5 +1,6 @@
 //! An open target: its objects, and the key that has been checked against its label.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -16,7 +17,8 @@ use super::credentials::BucketCredentials;
 use super::errors::OffsiteError;
 use super::key::BackupKey;
 use super::limits::{
-    ANSWER_DEADLINE, LISTING_BYTES_MAX, OPERATION_DEADLINE, SIGNATURE_AGE_MAX, STALL_DEADLINE,
+    ANSWER_DEADLINE, ANSWERS_NEEDED, LISTING_BYTES_MAX, OPERATION_DEADLINE, SIGNATURE_AGE_MAX,
+    STALL_DEADLINE,
 };
 use super::location::TargetLocation;
 use super::manifest::BackupManifest;
@@ -86,7 +88,9 @@ impl BackupTarget {
     async fn check_label(&self, master: &MasterKey, if_new: IfNew) -> Result<(), OffsiteError> {
         let (cluster, key) = (master.cluster().to_string(), self.key.fingerprint());
         let own = TargetLabel { format: FORMAT, cluster, key };
-        let Some(text) = self.get(LABEL).await? else { return self.adopt(&own, if_new).await };
+        let Some(text) = self.read(LABEL, None, Some).await? else {
+            return self.adopt(&own, if_new).await;
+        };
         let found = serde_json::from_slice::<TargetLabel>(&text).ok();
         match found {
             Some(found) if found == own => Ok(()),
@@ -139,6 +143,42 @@ impl BackupTarget {
         stored.map_err(|error| self.location.failure("write", name, error))
     }
 
+    /// Reads and opens an object, or a range of it. Returns `None` only if it is repeatedly
+    /// missing, or refused by `open`.
+    pub(super) async fn read<T>(
+        &self,
+        name: &str,
+        range: Option<Range<u64>>,
+        open: impl Fn(Bytes) -> Option<T>,
+    ) -> Result<Option<T>, OffsiteError> {
+        for _reading in 0..ANSWERS_NEEDED {
+            let bytes = match range.clone() {
+                Some(range) => Box::pin(self.get_range(name, range)).await?,
+                None => Box::pin(self.get(name)).await?,
+            };
+            if let Some(opened) = bytes.and_then(&open) {
+                return Ok(Some(opened));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Fails unless an object that was just written, or a range of it, has these bytes.
+    pub(super) async fn confirm(
+        &self,
+        name: &str,
+        range: Option<Range<u64>>,
+        written: Bytes,
+    ) -> Result<(), OffsiteError> {
+        let found = self.read(name, range, move |bytes| (bytes == written).then_some(())).await?;
+        found.ok_or_else(|| self.contradiction(name))
+    }
+
+    pub(super) fn contradiction(&self, name: &str) -> OffsiteError {
+        OffsiteError::Contradiction(format!("{}/{name}", self.location))
+    }
+
+    /// Returns a single answer. Use [`Self::read`] to establish absence or damage.
     pub(super) async fn get(&self, name: &str) -> Result<Option<Bytes>, OffsiteError> {
         let path = Path::from(name);
         let read = || async { self.store.objects.get(&path).await?.bytes().await };
@@ -162,6 +202,13 @@ impl BackupTarget {
         self.if_present("delete", name, deleted).map(drop)
     }
 
+    /// Deletes an object, and fails unless it is gone.
+    pub(super) async fn delete_and_confirm(&self, name: &str) -> Result<(), OffsiteError> {
+        self.delete(name).await?;
+        let is_left = self.get(name).await?.is_some();
+        if is_left { Err(self.contradiction(name)) } else { Ok(()) }
+    }
+
     /// Lists the objects in and below a folder, in any order.
     pub(super) fn list(
         &self,
@@ -178,12 +225,15 @@ impl BackupTarget {
         try_unfold(listing, TargetListing::advance).boxed()
     }
 
-    /// Returns the sorted names in a small folder.
+    /// Returns the sorted names that any of several listings of a small folder shows.
     pub(super) async fn names(&self, folder: &'static str) -> Result<Vec<String>, OffsiteError> {
         let name = |it: ObjectMeta| it.location.filename().unwrap_or_default().to_owned();
-        let mut names: Vec<String> = self.list(folder).map_ok(name).try_collect().await?;
-        names.sort();
-        Ok(names)
+        let mut names = BTreeSet::new();
+        for _listing in 0..ANSWERS_NEEDED {
+            let listed: Vec<String> = self.list(folder).map_ok(name).try_collect().await?;
+            names.extend(listed);
+        }
+        Ok(names.into_iter().collect())
     }
 
     fn if_present<T>(

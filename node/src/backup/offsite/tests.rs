@@ -1,7 +1,9 @@
 //! Tests the formats, the parsers and the retention rules. Real clusters are in `chaos-tests`.
 
+mod bucket;
 mod runs;
 mod stuck_runs;
+mod wrong_answers;
 
 use proptest::prelude::{ProptestConfig, any, prop_assert, prop_assert_eq, proptest};
 use proptest::test_runner::RngSeed;

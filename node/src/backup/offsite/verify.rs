@@ -2,6 +2,7 @@
 
 use std::iter;
 
+use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use object_store::PutPayload;
 use serde::Serialize;
@@ -149,8 +150,11 @@ async fn need(catalog: &Catalog, blob: &[u8]) -> Result<bool, OffsiteError> {
 }
 
 async fn is_intact(catalog: &Catalog, pack: &Pack) -> Result<bool, OffsiteError> {
-    let bytes = catalog.target.get(&pack::object_name(&pack.name)).await?.unwrap_or_default();
-    Ok(pack.blobs.iter().all(|blob| blob.open(&catalog.target, &bytes).is_some()))
+    let target = &catalog.target;
+    let check = |bytes: Bytes| {
+        pack.blobs.iter().all(|blob| blob.open(target, &bytes).is_some()).then_some(())
+    };
+    Ok(target.read(&pack::object_name(&pack.name), None, check).await?.is_some())
 }
 
 fn is_drawn(percent: u8) -> bool {

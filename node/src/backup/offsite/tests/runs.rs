@@ -33,11 +33,11 @@ use crate::backup::offsite::work_meter::WorkMeter;
 use crate::master_key::MasterKey;
 
 const DAY_MICROS: u64 = 86_400_000_000;
-const GROUP: GroupId = GroupId(1);
+pub(super) const GROUP: GroupId = GroupId(1);
 /// A chunk whose read fails, as if the node had stopped.
 const FAILING: &str = "failing";
 
-struct Chunks<'a>(&'a [&'static str]);
+pub(super) struct Chunks<'a>(pub(super) &'a [&'static str]);
 
 impl ChunkSupply for Chunks<'_> {
     type Error = OffsiteError;
@@ -63,38 +63,47 @@ impl Chunks<'_> {
     }
 }
 
-fn record(text: &str) -> ChunkRecord {
+pub(super) fn record(text: &str) -> ChunkRecord {
     let blake3 = ChunkChecksum::of(text.as_bytes()).to_bytes().into();
     ChunkRecord { length: text.len().try_into().unwrap(), blake3, ..ChunkRecord::default() }
 }
 
-struct Site {
-    target: BackupTarget,
-    meter: WorkMeter,
-    folder: TempDir,
+pub(super) struct Site {
+    pub(super) target: BackupTarget,
+    pub(super) meter: WorkMeter,
+    pub(super) folder: TempDir,
 }
 
 impl Site {
     async fn new() -> Self {
-        let folder = TempDir::new().unwrap();
-        let location = TargetLocation::Folder(folder.path().join("target"));
-        let master = MasterKey::from_bytes(ClusterId([1; 16]), &[1; 32]).unwrap();
         let credentials = BucketCredentials::default();
-        let target = BackupTarget::open(&location, &credentials, &master, IfNew::Create).await;
-        Self { target: target.unwrap(), meter: WorkMeter::default(), folder }
+        Self::open(|folder| TargetLocation::Folder(folder.join("target")), &credentials)
+            .await
+            .unwrap()
     }
 
-    async fn catalog(&self) -> Catalog {
+    pub(super) async fn open(
+        locate: fn(&Path) -> TargetLocation,
+        credentials: &BucketCredentials,
+    ) -> Result<Self, OffsiteError> {
+        let folder = TempDir::new().unwrap();
+        let location = locate(folder.path());
+        let master = MasterKey::from_bytes(ClusterId([1; 16]), &[1; 32]).unwrap();
+        let target = BackupTarget::open(&location, credentials, &master, IfNew::Create).await?;
+        Ok(Self { target, meter: WorkMeter::default(), folder })
+    }
+
+    pub(super) async fn catalog(&self) -> Catalog {
         Catalog::load(&self.target, self.folder.path(), &self.meter).await.unwrap()
     }
 
     /// Makes the next backup with the clock at `day`, and returns its id.
-    async fn back_up(&self, day: u64, chunks: &[&'static str]) -> String {
+    pub(super) async fn back_up(&self, day: u64, chunks: &[&'static str]) -> String {
         let number = BackupNumber::highest(&self.target).await.unwrap().next_at(Level::NEWEST);
         self.run(number, day, Chunks(chunks)).await.unwrap()
     }
 
-    async fn run(
+    pub(super) async fn run(
         &self,
         number: BackupNumber,
         day: u64,
@@ -117,12 +126,16 @@ impl Site {
     }
 
     async fn keep_last(&self, count: usize) {
+        self.prune(count).await.unwrap();
+    }
+
+    pub(super) async fn prune(&self, count: usize) -> Result<(), OffsiteError> {
         let retention = BackupRetention { keep_last: Some(count), ..BackupRetention::default() };
-        let backups = BackupManifest::list(&self.target).await.unwrap();
-        let catalog = self.catalog().await;
-        let plan = PrunePlan::make(&catalog, backups, &retention).await.unwrap();
+        let backups = BackupManifest::list(&self.target).await?;
+        let catalog = Catalog::load(&self.target, self.folder.path(), &self.meter).await?;
+        let plan = PrunePlan::make(&catalog, backups, &retention).await?;
         let lock = TargetLock::new(&self.target, LockHolder::Prune);
-        lock.hold(plan.apply(&catalog, &lock, &self.meter)).await.unwrap();
+        lock.hold(plan.apply(&catalog, &lock, &self.meter)).await
     }
 
     async fn ids(&self) -> Vec<String> {
@@ -134,7 +147,7 @@ impl Site {
         Ok(BackupManifest::read(&self.target, None).await?.summary.id)
     }
 
-    async fn has(&self, chunk: &str) -> bool {
+    pub(super) async fn has(&self, chunk: &str) -> bool {
         self.catalog().await.chunk(&record(chunk)).await.unwrap().is_some()
     }
 }
