@@ -54,6 +54,8 @@ volumes:
   # key: { size: 1Gi, class: "" }
 # The number of `disk` volumes of each pod. Each is one device.
 disksPerNode: 1
+# For off-site backups: an existing ReadWriteMany claim, which all pods mount at /var/backups/skep.
+backupClaim: ""
 
 # Only the nodes reach each other's RPC port. The lists take NetworkPolicy peers, such as
 # { namespaceSelector: … }. An empty list admits everybody, whatever your other policies say.

@@ -32,6 +32,9 @@ envFrom: [{ secretRef: { name: {{ quote . }} } }]
 {{- define "skep.mounts" -}}
 - { name: tmp, mountPath: /tmp }
 - { name: join, mountPath: /run/secrets/join, readOnly: true }
+{{- if .Values.backupClaim }}
+- { name: off-site, mountPath: /var/backups/skep }
+{{- end }}
 {{- if (include "skep.restore" . | fromYaml).claim }}
 - { name: backup, mountPath: /mnt/backup, readOnly: true }
 {{- end }}

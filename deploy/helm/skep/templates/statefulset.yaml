@@ -103,6 +103,10 @@ spec:
         - name: join
           secret:
             secretName: {{ .Values.joinSecret | default (printf "%s-join" $name) | quote }}
+        {{- with .Values.backupClaim }}
+        - name: off-site
+          persistentVolumeClaim: { claimName: {{ quote . }} }
+        {{- end }}
         {{- with $restore.claim }}
         - name: backup
           persistentVolumeClaim: { claimName: {{ quote . }}, readOnly: true }
