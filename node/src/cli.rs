@@ -163,7 +163,10 @@ pub fn run() -> ExitCode {
         command => dispatch(command).map(|()| ExitCode::SUCCESS),
     };
     match result {
-        Ok(code) => code,
+        Ok(code) => {
+            crate::telemetry::log_queue::flush();
+            code
+        }
         Err(error) => {
             output::error(&error.to_string());
             ExitCode::from(error.exit_code())

@@ -328,6 +328,7 @@ impl Node {
                 _signal = interrupt.recv() => {}
             }
             tracing::warn!("received a second signal: exiting immediately");
+            telemetry::log_queue::flush();
             std::process::exit(1);
         });
         self.stop().await;

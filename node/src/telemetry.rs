@@ -9,7 +9,7 @@ use std::io::IsTerminal;
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use metrics::{Unit, describe_gauge, gauge};
+use metrics::{Unit, counter, describe_counter, describe_gauge, gauge};
 use metrics_exporter_prometheus::{Matcher, PrometheusBuilder, PrometheusHandle};
 use skep_placement::ids::BootNumber;
 use tracing::level_filters::LevelFilter;
@@ -19,6 +19,7 @@ use tracing_subscriber::util::SubscriberInitExt;
 
 mod in_request;
 mod log_lines;
+pub(crate) mod log_queue;
 
 use in_request::InRequest;
 use log_lines::LogLines;
@@ -35,6 +36,8 @@ pub const RESIDENT_BYTES: &str = "skep_process_resident_bytes";
 pub const OPEN_FILES: &str = "skep_process_open_files";
 /// Seconds until the node's certificate expires.
 pub const CERTIFICATE_SECONDS: &str = "skep_node_certificate_remaining_seconds";
+/// Log lines that did not fit into the queue.
+const DROPPED_LOG_LINES: &str = "skep_process_dropped_log_lines_total";
 
 /// Upper bounds of the buckets of every histogram whose name ends in `_seconds`.
 const SECONDS_BUCKETS: [f64; 14] =
@@ -201,6 +204,10 @@ fn describe() {
     );
     describe_gauge!(UPTIME_SECONDS, Unit::Seconds, "Seconds since the process started.");
     describe_gauge!(RESIDENT_BYTES, Unit::Bytes, "Resident memory of the process in bytes.");
+    describe_counter!(
+        DROPPED_LOG_LINES,
+        "Log lines dropped because standard error was read too slowly."
+    );
     describe_gauge!(OPEN_FILES, Unit::Count, "Open file descriptors of the process.");
     describe_gauge!(
         CERTIFICATE_SECONDS,
@@ -225,10 +232,11 @@ pub fn record_start(boot: BootNumber) {
     gauge!(BOOT).set(number(boot.0));
 }
 
-/// Updates the gauges for uptime, certificate expiry, memory and open files.
+/// Updates the metrics for uptime, certificate expiry, dropped lines, memory and open files.
 pub fn record_process(uptime: Duration, certificate_left: time::Duration) {
     gauge!(UPTIME_SECONDS).set(uptime.as_secs_f64());
     gauge!(CERTIFICATE_SECONDS).set(certificate_left.as_seconds_f64());
+    counter!(DROPPED_LOG_LINES).absolute(log_queue::dropped_lines());
     if let Some(bytes) = resident_bytes() {
         gauge!(RESIDENT_BYTES).set(number(bytes));
     }
@@ -293,7 +301,7 @@ mod tests {
             let name = format!("skep_{name}");
             // Only metrics that were used are rendered. The help text belongs to the name, whatever
             // the metric's type.
-            metrics::counter!(name.clone()).absolute(0);
+            counter!(name.clone()).absolute(0);
             metrics::gauge!(name.clone()).set(0.0);
             metrics::histogram!(name.clone()).record(0.0);
             assert!(

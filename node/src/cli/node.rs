@@ -82,6 +82,8 @@ fn run_node(arguments: &RunArguments) -> Result<(), CliError> {
         source.set.extend(value.iter().map(|value| (key.to_owned(), value.clone())));
     }
     let (config, later) = Config::load_whole(&source.config, &Overrides::from_process(source.set))?;
+    crate::telemetry::log_queue::start()
+        .map_err(|error| CliError::failed(format!("cannot start the log's thread: {error}")))?;
     crate::telemetry::init_logging(&config.log)
         .map_err(|error| CliError::usage(error.to_string()))?;
     let runtime = tokio::runtime::Builder::new_multi_thread()

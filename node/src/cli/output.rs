@@ -7,6 +7,8 @@ use comfy_table::{Cell, ContentArrangement, Table};
 use indicatif::{ProgressBar, ProgressStyle};
 use owo_colors::OwoColorize;
 
+use crate::telemetry::log_queue;
+
 /// Prints a line to standard output.
 pub(super) fn line(text: impl AsRef<str>) {
     // Ignore the error if the reader has closed the pipe.
@@ -68,7 +70,7 @@ pub(super) fn error(text: &str) {
     } else {
         "error:".to_owned()
     };
-    let _closed = writeln!(std::io::stderr().lock(), "{mark} {text}");
+    log_queue::flush_around(|| log_queue::write(format!("{mark} {text}\n").as_bytes()));
 }
 
 /// Prints the help, the version or a usage error.

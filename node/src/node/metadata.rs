@@ -12,6 +12,7 @@ use super::NodeStartError;
 use crate::clock::System;
 use crate::config::Config;
 use crate::identity::StoredIdentity;
+use crate::telemetry::log_queue;
 
 /// The subfolder of the data folder that holds the log and the groups' states.
 pub const METADATA_FOLDER: &str = "metadata";
@@ -90,6 +91,6 @@ pub(crate) fn options_with_key(
 
 /// Aborts the process before anything else can be acknowledged. No destructor runs.
 fn end_process(message: &str) {
-    tracing::error!("the node cannot continue: {message}");
+    log_queue::flush_around(|| tracing::error!("the node cannot continue: {message}"));
     std::process::abort();
 }

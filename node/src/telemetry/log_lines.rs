@@ -9,6 +9,8 @@ use std::io::{self, Write};
 
 use tracing_subscriber::fmt::MakeWriter;
 
+use super::log_queue;
+
 /// The length at which a text line is truncated.
 const LINE_BYTES_MAX: usize = 16 << 10;
 
@@ -38,12 +40,12 @@ impl Write for LogLines {
             Self::Json => Cow::Borrowed(event),
             Self::Coloured | Self::Plain => one_line(event, matches!(self, Self::Coloured)),
         };
-        io::stderr().lock().write_all(&line)?;
+        log_queue::write(&line);
         Ok(event.len())
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        io::stderr().lock().flush()
+        Ok(())
     }
 }
 
