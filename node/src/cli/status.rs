@@ -1,5 +1,7 @@
 //! `skep status`: prints the state of the cluster as tables or as JSON.
 
+mod brief;
+mod causes;
 mod check;
 
 use std::process::ExitCode;
@@ -31,6 +33,7 @@ Exit codes with --check: 0 healthy; 1 warning; 2 critical; 3 the status could no
 
 Examples:
   skep status --config /etc/skep/skep.toml
+  skep status --config /etc/skep/skep.toml --brief
   skep status --config /etc/skep/skep.toml --check
   skep status --config /etc/skep/skep.toml --watch
   skep status --config /etc/skep/skep.toml --json | jq .full_redundancy";
@@ -50,6 +53,9 @@ pub(super) struct StatusArguments {
     /// Prints only the faults, and reports the worst in the exit code.
     #[arg(long, conflicts_with = "watch")]
     pub(super) check: bool,
+    /// Prints one screen: the verdict, each cause once, room, redundancy and the backup's age.
+    #[arg(long, conflicts_with_all = ["json", "check"])]
+    brief: bool,
 }
 
 /// Runs the command with `--check`.
@@ -75,6 +81,9 @@ pub(super) fn run(arguments: &StatusArguments) -> Result<(), CliError> {
             }
             if arguments.json {
                 output::line(&json);
+            } else if arguments.brief {
+                let now_seconds = crate::clock::System.now_micros() / 1_000_000;
+                output::line(brief::lines(&parse(&json)?, now_seconds).join("\n"));
             } else {
                 show(&parse(&json)?);
             }

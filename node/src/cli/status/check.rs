@@ -50,7 +50,12 @@ impl StatusVerdict {
         Self { critical: critical_faults(status, now_seconds), warnings }
     }
 
-    fn state(&self) -> (&'static str, u8) {
+    /// Returns all faults, worst first.
+    pub(super) fn faults(&self) -> Vec<&str> {
+        self.critical.iter().chain(&self.warnings).map(String::as_str).collect()
+    }
+
+    pub(super) fn state(&self) -> (&'static str, u8) {
         match (self.critical.len(), self.warnings.len()) {
             (0, 0) => ("ok", 0),
             (0, _) => ("warning", 1),
@@ -118,7 +123,7 @@ fn is_nearly_full(device: &Value) -> bool {
     device["state"] == "full" || free < total / 100 * DEVICE_FREE_PERCENT_MIN
 }
 
-fn rows<'a>(status: &'a Value, name: &str) -> &'a [Value] {
+pub(super) fn rows<'a>(status: &'a Value, name: &str) -> &'a [Value] {
     status[name].as_array().map(Vec::as_slice).unwrap_or_default()
 }
 

@@ -1,0 +1,130 @@
+//! `skep status --brief`: the verdict, its causes, room, redundancy and the backup on one screen.
+
+use std::time::Duration;
+
+use indicatif::HumanDuration;
+use serde_json::Value;
+
+use super::check::{StatusVerdict, rows};
+use super::{StatusRow, can_fail, causes, data_folder_exception};
+use crate::cli::output;
+
+const SCREEN_COLUMNS: usize = 80;
+/// The rows that the other lines and a prompt leave of a screen of 24.
+const CAUSE_ROWS_MAX: usize = 14;
+
+/// Returns the lines to print.
+pub(super) fn lines(status: &Value, now_seconds: u64) -> Vec<String> {
+    let verdict = StatusVerdict::of(status, now_seconds);
+    let nodes = rows(status, "nodes");
+    let up = nodes.iter().filter(|node| node["alive"] == true).count();
+    let state = verdict.state().0.to_uppercase();
+    let mut lines = vec![format!("{state}: {up} of {} nodes up", nodes.len())];
+    lines.extend(cause_lines(&verdict.faults()));
+    lines.extend([
+        String::new(),
+        room(status),
+        redundancy(&StatusRow(status)),
+        can_fail(&StatusRow(&status["can_fail"])) + data_folder_exception(status),
+        backup(&status["backup"], now_seconds),
+    ]);
+    lines
+}
+
+/// Lists the first cause, and as many others as fit.
+fn cause_lines(faults: &[&str]) -> Vec<String> {
+    let all = causes::of(faults);
+    let mut lines = Vec::new();
+    let mut height = 0;
+    for (shown, cause) in all.iter().enumerate() {
+        let mut own = vec![format!("- {}", cause.text())];
+        own.extend(cause.next_step.map(|step| format!("  next: {step}")));
+        height += screen_rows(&own);
+        if height > CAUSE_ROWS_MAX && shown > 0 {
+            lines
+                .push(format!("- and {} more; `skep status --check` lists all", all.len() - shown));
+            break;
+        }
+        lines.extend(own);
+    }
+    lines
+}
+
+fn screen_rows(lines: &[String]) -> usize {
+    lines.iter().map(|line| line.chars().count().div_ceil(SCREEN_COLUMNS).max(1)).sum()
+}
+
+fn room(status: &Value) -> String {
+    let sum = |field: &str| {
+        let devices = rows(status, "devices").iter();
+        let serving = devices.filter(|row| row["state"] == "active" || row["state"] == "full");
+        output::bytes(serving.map(|row| StatusRow(row).number(field)).fold(0, u64::saturating_add))
+    };
+    let free = sum("free_bytes");
+    format!("room: {free} of {} free on working devices, before parity", sum("total_bytes"))
+}
+
+fn redundancy(whole: &StatusRow<'_>) -> String {
+    let state = if whole.flag("full_redundancy") { "full" } else { "reduced" };
+    match whole.number("repair_queue") {
+        0 => format!("redundancy: {state}"),
+        chunks => format!("redundancy: {state}; chunks to repair or move: {chunks}"),
+    }
+}
+
+fn backup(backups: &Value, now_seconds: u64) -> String {
+    let age = match backups["last_success_at"].as_u64().map(|at| now_seconds.checked_sub(at)) {
+        Some(Some(seconds)) => format!("{} ago", HumanDuration(Duration::from_secs(seconds))),
+        Some(None) => "ahead of this machine's clock".to_owned(),
+        None => "none".to_owned(),
+    };
+    let plan = if backups["schedule"].is_null() { "; no schedule" } else { "" };
+    format!("last good off-site backup: {age}{plan}")
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn with_a_dead_node() -> Value {
+        let device = |state: &str| json!({"state": state, "free_bytes": 512, "total_bytes": 1024});
+        json!({
+            "nodes": [{"alive": true}, {"alive": true}, {"alive": false}],
+            "devices": [device("active"), device("active"), device("silent")],
+            "can_fail": {"domain": "node", "now": 0, "healthy": 1},
+            "full_redundancy": false,
+            "repair_queue": 7,
+            "backup": {"last_success_at": 100},
+            "warnings": ["node 3 (n3) does not answer", "7 chunks wait for repair or a move"],
+        })
+    }
+
+    #[test]
+    fn a_dead_node_is_one_cause_with_its_next_step() {
+        let expected = [
+            "WARNING: 2 of 3 nodes up",
+            "- node 3 (n3) does not answer",
+            "  next: start the node; if it is gone for good, run `skep node replace NAME`",
+            "",
+            "room: 1.0 KiB of 2.0 KiB free on working devices, before parity",
+            "redundancy: reduced; chunks to repair or move: 7",
+            "can fail without an outage: nothing (1 node once everything is back and repaired)",
+            "last good off-site backup: 5 hours ago; no schedule",
+        ];
+        assert_eq!(lines(&with_a_dead_node(), 100 + 5 * 3_600), expected);
+    }
+
+    #[test]
+    fn many_causes_fit_one_screen_with_the_worst_first() {
+        let warnings: Vec<String> = (100..200).map(|length| "x".repeat(length)).collect();
+        let mut status = with_a_dead_node();
+        status["warnings"] = json!(warnings);
+        status["unreadable_chunks"] = json!(1);
+        let shown = lines(&status, 0);
+        assert!(screen_rows(&shown) < 24, "{shown:?}");
+        assert!(shown[0].starts_with("CRITICAL") && shown[1].contains("unreadable"), "{shown:?}");
+        assert!(shown.concat().contains("- and 94 more;"), "{shown:?}");
+    }
+}

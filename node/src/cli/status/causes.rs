@@ -1,0 +1,144 @@
+//! Reduces the faults of a cluster to their causes, each with its next step.
+//!
+//! Nodes report faults as sentences, so they are recognised by their words. Invariant: a fault is
+//! left out only while one that explains it is listed. An unknown fault is a cause of its own.
+
+/// The number of similar faults that a cause spells out.
+const NAMED_MAX: usize = 3;
+/// The length beyond which a cause spells out no further fault.
+const NAMED_BYTES_MAX: usize = 120;
+
+const SILENT_NODE: &str = ") does not answer";
+const FAULTY_NODE: &str = "which is faulty";
+const FAILED_DEVICE: &str = " has failed: ";
+const REINDEXING: &str = "is rebuilding its index";
+const DAMAGED_REPLICA: &str = "is damaged, and is rebuilt";
+const NO_QUORUM: &str = "has no quorum now";
+const NO_LEADER: &str = "has no known leader";
+const NO_VOTER: &str = "lacks a working voter";
+const UNREADABLE: &str = "some files are unreadable";
+const NO_REDUNDANCY: &str = "redundancy is not full";
+
+/// The faults that are told together, and whose sentences do not say what to do.
+const NEXT_STEPS: &[(&str, &str)] = &[
+    (SILENT_NODE, "start the node; if it is gone for good, run `skep node replace NAME`"),
+    (FAILED_DEVICE, "mount the disk again, or run `skep device replace ID`"),
+    (" refuses writes: ", "check the disk and its file system"),
+    (NO_QUORUM, "start the nodes that are down; run `skep recover` only if they are gone"),
+    (NO_LEADER, "wait for the election; if this lasts, read the nodes' logs"),
+    (NO_VOTER, "stop no node until this has passed"),
+    ("than the cluster survives", "bring the failed nodes and disks back, and remove none"),
+    ("all devices are nearly full", "add a disk with `skep device add`"),
+    ("the data folder of node ", "enlarge that disk, or move other files off it"),
+    ("the last backup to ", "mend the cause, and try it with `skep backup run TARGET`"),
+    (NO_REDUNDANCY, "follow the repair with `skep progress`"),
+];
+
+/// The faults that follow from others or repeat them, each with those others.
+const CONSEQUENCES: &[(&str, &[&str])] = &[
+    (
+        NO_VOTER,
+        &[
+            SILENT_NODE,
+            DAMAGED_REPLICA,
+            ") is behind in ",
+            "cannot call",
+            "cannot be called",
+            "its log to sync",
+            "its log too slowly",
+        ],
+    ),
+    (NO_LEADER, &[SILENT_NODE, NO_QUORUM]),
+    ("is unavailable through node", &[NO_QUORUM, FAULTY_NODE]),
+    ("have shards on devices that do not answer", &[SILENT_NODE, FAILED_DEVICE, REINDEXING]),
+    ("unreadable chunks, ", &[UNREADABLE]),
+    ("needs a new HTTPS certificate", &["the HTTPS certificate of node "]),
+    (NO_REDUNDANCY, &[SILENT_NODE, FAILED_DEVICE, REINDEXING, NO_VOTER, NO_QUORUM, UNREADABLE]),
+];
+
+/// One or more faults of the same kind.
+pub(super) struct FaultCause<'a> {
+    /// The words that the faults have in common.
+    kind: String,
+    faults: Vec<&'a str>,
+    pub(super) next_step: Option<&'static str>,
+}
+
+impl FaultCause<'_> {
+    /// Names the first faults, and counts the others.
+    pub(super) fn text(&self) -> String {
+        let fits = |count: &usize| self.faults[..*count].concat().len() <= NAMED_BYTES_MAX;
+        let named = (1..=self.faults.len().min(NAMED_MAX)).rfind(fits).unwrap_or(1);
+        let text = self.faults[..named].join("; ").replace(char::is_control, "?");
+        match self.faults.len() - named {
+            0 => text,
+            more => format!("{text} (and {more} more like it)"),
+        }
+    }
+}
+
+/// Returns the causes in the order of their first faults.
+pub(super) fn of<'a>(faults: &[&'a str]) -> Vec<FaultCause<'a>> {
+    let is_present = |words: &&str| faults.iter().any(|fault| says(fault, words));
+    let explained: Vec<&str> = CONSEQUENCES
+        .iter()
+        .filter(|(_, causes)| causes.iter().any(is_present))
+        .map(|(words, _)| *words)
+        .collect();
+    let mut causes: Vec<FaultCause<'a>> = Vec::new();
+    for &fault in faults {
+        if explained.iter().any(|words| says(fault, words)) {
+            continue;
+        }
+        let (kind, next_step) = match NEXT_STEPS.iter().find(|(words, _)| says(fault, words)) {
+            Some(&(words, step)) => (words.to_owned(), Some(step)),
+            None if says(fault, FAULTY_NODE) => (FAULTY_NODE.to_owned(), None),
+            None => (fault.replace(char::is_numeric, ""), None),
+        };
+        match causes.iter().position(|cause| cause.kind == kind) {
+            Some(place) => causes[place].faults.push(fault),
+            None => causes.push(FaultCause { kind, faults: vec![fault], next_step }),
+        }
+    }
+    causes
+}
+
+/// Looks for `words` up to the first colon. The rest may quote a disk or an outside server.
+fn says(fault: &str, words: &str) -> bool {
+    fault.split_inclusive(": ").next().is_some_and(|start| start.contains(words))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn texts(faults: &[&str]) -> Vec<String> {
+        of(faults).iter().map(FaultCause::text).collect()
+    }
+
+    #[test]
+    fn a_consequence_is_listed_only_without_its_cause() {
+        let faults = [
+            "node 3 (n3) does not answer",
+            "group 0 (system) lacks a working voter, or its voters are changing",
+            "group 1 (pydiods1) lacks a working voter, or its voters are changing",
+            "redundancy is not full",
+        ];
+        assert_eq!(texts(&faults), [faults[0]]);
+        assert_eq!(texts(&faults[1..]), [format!("{} (and 1 more like it)", faults[1])]);
+        assert_eq!(texts(&faults[3..]), [faults[3]]);
+    }
+
+    #[test]
+    fn quoted_words_explain_nothing() {
+        let faults = ["node 1 reports: the relay (mail) does not answer", NO_REDUNDANCY];
+        assert_eq!(texts(&faults), faults);
+        assert_eq!(of(&faults)[0].next_step, None);
+    }
+
+    #[test]
+    fn unknown_faults_are_joined_if_only_their_numbers_differ() {
+        let faults = ["fan 1 stands", "a\nflood", "fan 12 stands"];
+        assert_eq!(texts(&faults), ["fan 1 stands; fan 12 stands", "a?flood"]);
+    }
+}
