@@ -137,13 +137,13 @@ mod tests {
         assert_eq!(slice(&paused, 1, Some(2)).await, Found);
     }
 
-    #[tokio::test(start_paused = true)]
+    #[tokio::test]
     async fn a_search_begins_again_after_a_change_or_a_long_pause() {
         let paused = PausedSearches::default();
         assert_eq!(slice(&paused, 1, None).await, Unfinished { examined: 1 });
         assert_eq!(slice(&paused, 2, Some(0)).await, Found);
         assert_eq!(slice(&paused, 1, None).await, Unfinished { examined: 1 });
-        tokio::time::advance(2 * PAUSE_MAX).await;
+        paused.0.lock().unwrap().values_mut().for_each(|(since, _)| *since -= 2 * PAUSE_MAX);
         assert_eq!(slice(&paused, 1, Some(0)).await, Found);
     }
 }
