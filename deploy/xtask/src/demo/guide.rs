@@ -98,7 +98,10 @@ fn suggestions(
                 second.api
             ),
         ),
-        ("show the cluster's status".to_owned(), format!("{binary} status --config {}", config(0))),
+        (
+            "show the cluster's status".to_owned(),
+            format!("{binary} status --brief --config {}", config(0)),
+        ),
     ];
     lines.extend([
         (
