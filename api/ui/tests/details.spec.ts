@@ -75,13 +75,18 @@ test('groups, protocols and settings show a node that is offline @long', async (
   await inspect(page, 'services');
 });
 
-test('a removed node is forgotten @long', async ({ page, admin, cluster }) => {
+test('a dead node is replaced, and then forgotten @long', async ({ page, admin, cluster }) => {
   await cluster.kill(3);
   // A removed node is never ready again, so the fixture must not start it.
   cluster.nodes.pop();
-  const removal = { action: 'declare_node_lost', node: 'n4' };
-  await expect(() => admin.call('POST', ACTIONS, removal)).toPass();
+  const trial = '/a/skep/cluster/replace-node?dry_run=true';
+  await expect(() => admin.call('POST', trial, { node: 'n4' })).toPass();
   await signIn(page, admin, '/admin/nodes');
+  await expect(page.locator('main')).toContainText('offline');
+  await chooseAction(page, 'node n4', 'Replace');
+  await expect(page.getByRole('dialog')).toContainText('its name is free');
+  await inspect(page, 'replace');
+  await submit(page, 'Replace', { 'Type n4 to confirm': 'n4' });
   await page.getByText('Removed nodes').click();
   await inspect(page, 'nodes');
   await chooseAction(page, 'removed node n4', 'Forget');

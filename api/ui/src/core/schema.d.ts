@@ -584,6 +584,10 @@ export interface components {
             profile: string;
             quota_bytes: number;
         };
+        NodeReplacement: {
+            force?: boolean;
+            node: string;
+        };
         NodeSetup: {
             api_listen: string;
             connections_max: number;

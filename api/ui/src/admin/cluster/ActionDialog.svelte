@@ -16,7 +16,7 @@
   import { send, skep } from '../calls';
   import ChangeDialog from '../ChangeDialog.svelte';
   import type { Action } from './actions';
-  import { ACTIONS_PATH, callOf } from './cluster';
+  import { callOf, pathOf } from './cluster';
 
   type Result = Schema<'ClusterActionResult'>;
 
@@ -30,7 +30,7 @@
   const isComplete = $derived(!field?.required || String(value ?? '') !== '');
   const calls = $derived([callOf(action)]);
   const trial = resource(async (signal) =>
-    isComplete ? debounced<Result>(`${ACTIONS_PATH}?dry_run=true`, action, signal) : undefined,
+    isComplete ? debounced<Result>(`${pathOf(action)}?dry_run=true`, action, signal) : undefined,
   );
 
   const textOf = ({ message }: Result) => messageOf(fromServer('cluster', message));

@@ -2,13 +2,13 @@
 
 import type { HTMLInputAttributes } from 'svelte/elements';
 import { openDialog, type MenuEntry } from '../../core/overlays.svelte';
-import type { Schema } from '../../core/schema';
 import { t } from '../../language/language';
 import ActionDialog from './ActionDialog.svelte';
 import {
   isLeaving,
   isUnreachable,
   nameOf,
+  type Change,
   type Device,
   type Node,
   type Status,
@@ -22,7 +22,7 @@ export interface Action {
   /** The one value that the action asks for. */
   field?: HTMLInputAttributes & { label: string; hint?: string; options?: Record<string, string> };
   confirmation?: string;
-  plan(value: string, force: boolean): [Schema<'ClusterAction'>, (string | number)[]];
+  plan(value: string, force: boolean): [Change, (string | number)[]];
 }
 
 const entry = (icon: string, action: Action): MenuEntry => ({
@@ -77,6 +77,14 @@ export function nodeMenu(subject: Node) {
             name,
             plan: () => [{ action: 'drain_node', node }, ['node', 'drain', node]],
           }),
+      !alive &&
+        entry('repair', {
+          label: t`Replace`,
+          name,
+          confirmation: node,
+          text: t`A new machine takes its place, and the files keep their profile until it has joined. This can’t be undone.`,
+          plan: (_, force) => [{ node, force }, ['node', 'replace', node, '--yes']],
+        }),
       alive
         ? entry('bin', {
             ...REMOVE,

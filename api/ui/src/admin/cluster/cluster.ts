@@ -13,8 +13,9 @@ export type Status = Overview['status'];
 export type Node = Status['nodes'][number];
 export type Device = Status['devices'][number];
 export type Worker = Status['workers'][number];
+export type Change = Schema<'ClusterAction'> | Schema<'NodeReplacement'>;
 
-export const ACTIONS_PATH = '/a/skep/cluster/actions';
+const ACTIONS_PATH = '/a/skep/cluster/actions';
 const REFRESH_MS = 1000;
 const [useCluster, shareCluster] = createContext<Resource<Overview>>();
 export { useCluster };
@@ -24,7 +25,9 @@ export const followCluster = () =>
     resource((signal) => get<Overview>('/a/skep/cluster', { signal }), { everyMs: REFRESH_MS }),
   );
 
-export const callOf = (action: Schema<'ClusterAction'>): Call => ['POST', ACTIONS_PATH, action];
+export const pathOf = (change: Change) =>
+  'action' in change ? ACTIONS_PATH : '/a/skep/cluster/replace-node';
+export const callOf = (change: Change): Call => ['POST', pathOf(change), change];
 
 export const isUnreachable = ({ state }: { state: string }) =>
   state === 'silent' || state === 'failed';
