@@ -42,10 +42,12 @@ enum SizePhase {
     Rebuild,
     Sweep,
     Memory,
+    Search,
 }
 
-/// The rows that restart their clusters with other settings come last.
-const ROWS: [(&str, Stock, SizePhase); 10] = [
+/// The rows that restart their clusters with other settings come late. The search is last, because
+/// its index takes longer to build than all other rows take together.
+const ROWS: [(&str, Stock, SizePhase); 11] = [
     ("files/import", Stock::Files, SizePhase::Import),
     ("files/requests", Stock::Files, SizePhase::Requests),
     ("files/backup", Stock::Files, SizePhase::Backup),
@@ -54,6 +56,7 @@ const ROWS: [(&str, Stock, SizePhase); 10] = [
     ("files/rebuild", Stock::Files, SizePhase::Rebuild),
     ("files/sweep", Stock::Files, SizePhase::Sweep),
     ("files/memory", Stock::Files, SizePhase::Memory),
+    ("files/search", Stock::Files, SizePhase::Search),
     ("people/requests", Stock::People, SizePhase::Requests),
     ("people/memory", Stock::People, SizePhase::Memory),
 ];
@@ -123,6 +126,7 @@ async fn measure(phase: SizePhase, pair: &mut SitePair<'_>) -> Result<Vec<SizeCo
         SizePhase::Scrub => upkeep::scrub(pair).await?,
         SizePhase::Restart => upkeep::restart(pair).await?,
         SizePhase::Rebuild => upkeep::rebuild(pair).await?,
+        SizePhase::Search => requests::search_cost(pair).await?,
         SizePhase::Memory => requests::memory(pair).await?,
     };
     Ok(vec![cost])

@@ -41,9 +41,9 @@ enum UserRequest {
 impl UserRequest {
     /// Returns the requests to measure. The writes come last, because they leave work behind.
     fn all(stock: Stock) -> Vec<Self> {
-        let mut all = vec![Self::Stat, Self::List, Self::Search, Self::Poll];
+        let mut all = vec![Self::Stat, Self::List, Self::Poll];
         if stock == Stock::People {
-            all.extend([Self::Start, Self::Jobs]);
+            all.extend([Self::Search, Self::Start, Self::Jobs]);
         }
         all.extend([Self::Get, Self::Put]);
         all
@@ -60,6 +60,10 @@ impl UserRequest {
             Self::Jobs => "list of jobs",
             Self::Put => "PUT",
         }
+    }
+
+    async fn prepare(self, site: &KeptSite) -> Result<(), Fault> {
+        if matches!(self, Self::Search) { build_index(site).await } else { Ok(()) }
     }
 
     async fn send(self, caller: &mut PatientCaller, file: u64) -> Result<(), Fault> {
@@ -110,17 +114,9 @@ pub(super) async fn costs(pair: &mut SitePair<'_>) -> Result<Vec<SizeCost>, Faul
     let options = pair.options;
     let aim = if pair.stock == Stock::People { UNRELATED_USER_AIM } else { CONSTANT_AIM };
     pair.start(&[]).await?;
-    pair.alternate(1, async |site| build_index(site).await).await?;
     let mut costs = Vec::new();
     for request in UserRequest::all(pair.stock) {
-        let round = async |site: &mut KeptSite| {
-            let user = signed_in(&site.cluster, LOGIN).await?;
-            // This warms the caches, which the sign-in may also have emptied.
-            request.round(&user, site.files, options.seconds / 2.0).await?;
-            request.round(&user, site.files, options.seconds).await
-        };
-        let rounds = pair.alternate(options.rounds, round).await?;
-        costs.push(pair.cost(request.label(), CostUnit::CpuSeconds, aim, rounds));
+        costs.push(cost_of(request, pair, aim).await?);
     }
     if pair.stock == Stock::People {
         let rounds = pair.alternate(options.rounds, async |site| first_puts(site).await).await?;
@@ -130,20 +126,37 @@ pub(super) async fn costs(pair: &mut SitePair<'_>) -> Result<Vec<SizeCost>, Faul
     Ok(costs)
 }
 
+pub(super) async fn search_cost(pair: &mut SitePair<'_>) -> Result<SizeCost, Fault> {
+    pair.start(&[]).await?;
+    cost_of(UserRequest::Search, pair, CONSTANT_AIM).await
+}
+
+async fn cost_of(
+    request: UserRequest,
+    pair: &mut SitePair<'_>,
+    aim: f64,
+) -> Result<SizeCost, Fault> {
+    let options = pair.options;
+    pair.alternate(1, async |site| request.prepare(site).await).await?;
+    let round = async |site: &mut KeptSite| {
+        let user = signed_in(&site.cluster, LOGIN).await?;
+        // This warms the caches, which the sign-in may also have emptied.
+        request.round(&user, site.files, options.seconds / 2.0).await?;
+        request.round(&user, site.files, options.seconds).await
+    };
+    let rounds = pair.alternate(options.rounds, round).await?;
+    Ok(pair.cost(request.label(), CostUnit::CpuSeconds, aim, rounds))
+}
+
 pub(super) async fn memory(pair: &mut SitePair<'_>) -> Result<SizeCost, Fault> {
     let seconds = pair.options.seconds * f64::from(pair.options.rounds);
     let requests = UserRequest::all(pair.stock);
-    // Building the index is not part of the figure, so it comes before the restart.
-    if pair.sites().is_empty() {
-        pair.start(&[]).await?;
-    }
-    pair.alternate(1, async |site| build_index(site).await).await?;
     pair.start(&SMALLEST_CACHES.map(str::to_owned)).await?;
     let round = async |site: &mut KeptSite| {
-        build_index(site).await?;
         let user = signed_in(&site.cluster, LOGIN).await?;
         let mut most = 0;
         for request in &requests {
+            request.prepare(site).await?;
             request.round(&user, site.files, seconds).await?;
             most = most.max(processes::anonymous_bytes(&user.pids));
         }
