@@ -38,6 +38,7 @@ pub(super) async fn fetch_texts(
     files: Vec<SearchHit>,
 ) -> (Vec<FetchedText>, Duration) {
     let (started, mut texts) = (Instant::now(), Vec::new());
+    let mut bytes = 0;
     for SearchHit { key, .. } in files {
         let tree = TreeReader { service: service.clone(), datasource: key.datasource };
         let current = tree.current(key.entry).await.ok().flatten();
@@ -49,8 +50,9 @@ pub(super) async fn fetch_texts(
                 Err(error) => tracing::info!(entry = %key.entry, %error, "a text was not indexed"),
             }
         }
+        bytes += text.as_ref().map_or(0, String::len);
         texts.push(FetchedText { key, source, text });
-        if started.elapsed() > limits::TEXT_BATCH_TIME {
+        if started.elapsed() > limits::TEXT_BATCH_TIME || bytes >= limits::PENDING_BYTES_MAX {
             break;
         }
     }
