@@ -17,7 +17,7 @@ mod rows;
 mod scrub;
 mod stop_check;
 pub(crate) mod voters;
-mod waiting;
+pub(crate) mod waiting;
 pub(crate) mod workers;
 pub(crate) mod working_voters;
 

@@ -57,8 +57,18 @@ pub(super) fn apply(target: &TargetNode, action: &ClusterAction) -> Result<(), C
 impl MovingArguments {
     /// Carries out an action that can be undone.
     pub(super) fn run(&self, action: &ClusterAction) -> Result<(), CliError> {
-        let mode = if self.dry_run { ActionMode::DryRun } else { ActionMode::Apply };
-        self.call(&ActionCall::of(action), mode)
+        self.call(&ActionCall::of(action), self.mode())
+    }
+
+    /// Forgets a removed node, which moves data only if a successor was awaited.
+    pub(super) fn forget_node(&self, node: &str) -> Result<(), CliError> {
+        let call = ActionCall::of(&ClusterAction::ForgetNode { node: node.to_owned() });
+        let next_step = Some("`skep progress` shows whether data has to move");
+        self.call(&ActionCall { next_step, ..call }, self.mode())
+    }
+
+    fn mode(&self) -> ActionMode {
+        if self.dry_run { ActionMode::DryRun } else { ActionMode::Apply }
     }
 
     fn call(&self, call: &ActionCall, mode: ActionMode) -> Result<(), CliError> {
@@ -94,7 +104,7 @@ impl RemovalArguments {
         self.call(&ActionCall {
             route: "replace-node",
             body: json!({"node": node, "force": self.force}),
-            next_step: Some("now let the successor join; `skep join-token` prints its token"),
+            next_step: Some("if the successor has yet to join, `skep join-token` prints its token"),
         })
     }
 
@@ -122,7 +132,7 @@ pub(super) async fn send(
 struct ActionCall {
     route: &'static str,
     body: Value,
-    /// The operator's next step, if the work cannot finish without it.
+    /// The operator's next step, if the command should not wait for the work by default.
     next_step: Option<&'static str>,
 }
 

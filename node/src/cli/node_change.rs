@@ -3,8 +3,7 @@
 use clap::{Args, Subcommand};
 use skep_api::ports::ClusterAction;
 
-use super::action::{self, MovingArguments, RemovalArguments};
-use super::client::TargetNode;
+use super::action::{MovingArguments, RemovalArguments};
 use super::errors::CliError;
 use super::ok_to_stop::{self, OkToStopArguments};
 
@@ -22,7 +21,7 @@ Examples:
 const REPLACE_AFTER_HELP: &str = "\
 The next new node that brings a device is the successor. It may take the old name, and gets a new
 id. Until then, the other nodes restore as much redundancy as they have room for. If no successor
-will come, run `skep node forget`. The command shows the progress only with --wait.
+will come, run `skep node forget`, first with --dry-run. Both show the progress only with --wait.
 
 Examples:
   skep node replace n3 --config /etc/skep/skep.toml
@@ -44,7 +43,7 @@ pub(super) enum NodeCommand {
     #[command(after_help = REPLACE_AFTER_HELP)]
     Replace(ChosenNode<RemovalArguments>),
     /// Takes a removed node off the list in the status, and stops waiting for its successor.
-    Forget(ChosenNode<TargetNode>),
+    Forget(ChosenNode<MovingArguments>),
     /// Assigns a node to another zone. The zone in its configuration counts only when it joins.
     SetZone {
         #[command(flatten)]
@@ -78,9 +77,7 @@ pub(super) fn run(command: &NodeCommand) -> Result<(), CliError> {
             how.run(&ClusterAction::DeclareNodeLost { node: node.clone(), force: how.force })
         }
         NodeCommand::Replace(ChosenNode { node, how }) => how.replace_node(node),
-        NodeCommand::Forget(ChosenNode { node, how }) => {
-            action::apply(how, &ClusterAction::ForgetNode { node: node.clone() })
-        }
+        NodeCommand::Forget(ChosenNode { node, how }) => how.forget_node(node),
         NodeCommand::SetZone { chosen: ChosenNode { node, how }, zone } => {
             how.run(&ClusterAction::SetZone { node: node.clone(), zone: zone.clone() })
         }

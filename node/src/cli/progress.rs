@@ -12,6 +12,7 @@ use super::client::{Admin, TargetNode};
 use super::errors::CliError;
 use super::output;
 use crate::admin_rpc::wire::StatusRequest;
+use crate::status::waiting::WAITS_FOR_ROOM;
 
 const INTERVAL: Duration = Duration::from_millis(500);
 /// The interval between progress lines if the output cannot show a progress bar.
@@ -56,6 +57,9 @@ impl BackgroundWork {
         match (self.progress, self.full_redundancy) {
             _ if self.settled => {
                 "all data is in its place, with the full redundancy of its profile".to_owned()
+            }
+            (Some(progress), _) if self.warnings.iter().any(|it| it == WAITS_FOR_ROOM) => {
+                format!("{}; {WAITS_FOR_ROOM}", describe(progress))
             }
             (Some(progress), true) => format!("{}; redundancy is full", describe(progress)),
             (Some(progress), false) if self.unreadable_chunks > 0 => {

@@ -142,6 +142,14 @@ impl ProfileChange {
     }
 }
 
+/// Describes the data under its whole profiles, once one more node has joined.
+pub(super) fn successor_share(after: &ClusterView, changes: &[ProfileChange]) -> String {
+    let nodes: BTreeSet<_> = serving(after).map(|device| device.node).collect();
+    let total: u64 = changes.iter().map(|change| change.stored_bytes(change.new.code)).sum();
+    let share = size(total / (nodes.len() as u64 + 1));
+    format!("; with the successor, the data needs {}, or {share} for each node", size(total))
+}
+
 fn demands(
     view: &ClusterView,
     changes: &[ProfileChange],

@@ -1,7 +1,7 @@
 //! Drains and removes nodes.
 
 use skep_api::error_code::{ErrorCode, Failure};
-use skep_api::ports::PreparedAction;
+use skep_api::ports::{ActionMode, PreparedAction};
 use skep_metadata::level::Level;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{self as meta, NodeState, operator_command::What};
@@ -68,7 +68,9 @@ impl ActionRequest<'_> {
             )));
         }
         if node.state() == NodeState::Removed && !node.awaits_successor() {
-            return self.abandon_node(&node).await;
+            let mut repeated = self.abandon_node(&node).await?;
+            repeated.message += ", and no profile is kept for it";
+            return Ok(repeated);
         }
         if self.node_responds(&node).await {
             return Err(conflict(format!(
@@ -108,7 +110,22 @@ impl ActionRequest<'_> {
             NodeState::Removed => "has been removed already",
             _ => "does not answer and is declared lost; its data is rebuilt on the other nodes",
         };
-        Ok(prepared(What::RemoveNode(removal), format!("{} {outcome}", title(node))))
+        let mut message = format!("{} {outcome}", title(node));
+        let replacement = What::RemoveNode(meta::Removal { awaits_successor: true, ..removal });
+        if node.state() != NodeState::Removed
+            && self.view.level()? >= Level::FOUR
+            && self.check_command(replacement.into()).is_ok()
+        {
+            let hint = "; if a new node will take its place, use `skep node replace` instead";
+            if let Err(mut refusal) = self.check_command(What::RemoveNode(removal).into()) {
+                refusal.detail += hint;
+                return Err(refusal);
+            }
+            if self.mode == ActionMode::DryRun {
+                message += hint;
+            }
+        }
+        Ok(prepared(What::RemoveNode(removal), message))
     }
 
     async fn node_responds(&self, node: &meta::NodeRecord) -> bool {

@@ -13,7 +13,7 @@ use skep_metadata::wire::meta::v1::{self as meta, cluster_command, operator_comm
 use skep_placement::cluster_view::ClusterView;
 use skep_placement::ids::DatasourceId;
 
-use super::forecast::{Forecast, ProfileChange};
+use super::forecast::{Forecast, ProfileChange, successor_share};
 use super::{ActionRequest, conflict};
 use crate::cluster_map::{ClusterMap, profile};
 use crate::device_store::Fullness;
@@ -53,6 +53,11 @@ impl ActionRequest<'_> {
         }
         if is_dry_run || forecast.has_warning() {
             action.message = format!("{}; {}", action.message, forecast.description());
+            if let Some(What::RemoveNode(removal)) = operation(&action.command)
+                && removal.awaits_successor
+            {
+                action.message += &successor_share(&after, &changes);
+            }
         }
         Ok(action)
     }

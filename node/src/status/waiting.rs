@@ -7,6 +7,10 @@ use skep_raft::workers::WorkerState;
 use crate::chunk_io::LACKS_ROOM;
 use crate::cluster_map::ClusterMap;
 
+/// The warning that data cannot move until the operator makes room.
+pub(crate) const WAITS_FOR_ROOM: &str = "repairs or moves have stopped to leave room for uploads: \
+    add a node or a disk, or delete files permanently and run `skep purge`";
+
 pub(super) fn add_to(status: &mut ClusterStatus, map: &ClusterMap) {
     for NodeRecord { id, name, .. } in map.nodes.values().filter(|node| node.awaits_successor()) {
         status.warnings.push(format!(
@@ -21,8 +25,6 @@ pub(super) fn add_to(status: &mut ClusterStatus, map: &ClusterMap) {
             && worker.last_error.as_deref() == Some(LACKS_ROOM)
     };
     if status.workers.iter().any(lacks_room) {
-        let warning = "repairs or moves have stopped to leave room for uploads: add a node or a \
-                       disk, or delete files permanently and run `skep purge`";
-        status.warnings.push(warning.to_owned());
+        status.warnings.push(WAITS_FOR_ROOM.to_owned());
     }
 }

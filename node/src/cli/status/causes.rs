@@ -17,6 +17,8 @@ const NO_QUORUM: &str = "has no quorum now";
 const NO_LEADER: &str = "has no known leader";
 const NO_VOTER: &str = "lacks a working voter";
 const UNREADABLE: &str = "some files are unreadable";
+const NO_ROOM: &str = "to leave room for uploads";
+const NEARLY_FULL: &str = "nearly full";
 const NO_REDUNDANCY: &str = "redundancy is not full";
 
 /// The faults that are told together, and whose sentences do not say what to do.
@@ -53,7 +55,10 @@ const CONSEQUENCES: &[(&str, &[&str])] = &[
     ("have shards on devices that do not answer", &[SILENT_NODE, FAILED_DEVICE, REINDEXING]),
     ("unreadable chunks, ", &[UNREADABLE]),
     ("needs a new HTTPS certificate", &["the HTTPS certificate of node "]),
-    (NO_REDUNDANCY, &[SILENT_NODE, FAILED_DEVICE, REINDEXING, NO_VOTER, NO_QUORUM, UNREADABLE]),
+    (
+        NO_REDUNDANCY,
+        &[SILENT_NODE, FAILED_DEVICE, REINDEXING, NO_VOTER, NO_QUORUM, UNREADABLE, NO_ROOM],
+    ),
 ];
 
 /// One or more faults of the same kind.
@@ -77,7 +82,7 @@ impl FaultCause<'_> {
     }
 }
 
-/// Returns the causes in the order of their first faults.
+/// Returns the causes in the order of their first faults, but a shortage of room last.
 pub(super) fn of<'a>(faults: &[&'a str]) -> Vec<FaultCause<'a>> {
     let is_present = |words: &&str| faults.iter().any(|fault| says(fault, words));
     let explained: Vec<&str> = CONSEQUENCES
@@ -91,6 +96,8 @@ pub(super) fn of<'a>(faults: &[&'a str]) -> Vec<FaultCause<'a>> {
             continue;
         }
         let (kind, next_step) = match NEXT_STEPS.iter().find(|(words, _)| says(fault, words)) {
+            // No node can be replaced without a quorum, which has its own advice.
+            Some(&(SILENT_NODE, _)) if is_present(&NO_QUORUM) => (SILENT_NODE.to_owned(), None),
             Some(&(words, step)) => (words.to_owned(), Some(step)),
             None if says(fault, FAULTY_NODE) => (FAULTY_NODE.to_owned(), None),
             None => (fault.replace(char::is_numeric, ""), None),
@@ -100,6 +107,7 @@ pub(super) fn of<'a>(faults: &[&'a str]) -> Vec<FaultCause<'a>> {
             None => causes.push(FaultCause { kind, faults: vec![fault], next_step }),
         }
     }
+    causes.sort_by_key(|cause| cause.kind.contains(NEARLY_FULL));
     causes
 }
 
@@ -127,6 +135,17 @@ mod tests {
         assert_eq!(texts(&faults), [faults[0]]);
         assert_eq!(texts(&faults[1..]), [format!("{} (and 1 more like it)", faults[1])]);
         assert_eq!(texts(&faults[3..]), [faults[3]]);
+    }
+
+    #[test]
+    fn a_lost_quorum_comes_before_room_and_rules_out_a_replacement() {
+        let faults = [
+            "all devices are nearly full",
+            "node 3 (n3) does not answer",
+            "datasource files has no quorum now",
+        ];
+        assert_eq!(texts(&faults), [faults[1], faults[2], faults[0]]);
+        assert_eq!(of(&faults)[0].next_step, None);
     }
 
     #[test]
