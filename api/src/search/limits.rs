@@ -107,6 +107,9 @@ pub(super) const TAGS_BYTES_MAX: usize = 1 << 10;
 /// The maximum size of an office or PDF document whose text is indexed.
 pub(super) const DOCUMENT_BYTES_MAX: u64 = 64 << 20;
 
+/// The number of a segment's candidates up to which each is looked up in the lists of subtrees.
+pub(super) const FEW_CANDIDATES_MAX: u32 = 256;
+
 /// The maximum number of documents whose texts are added to the index together. Each batch costs
 /// a commit and a walk over all unread documents, so its time or size should end it first.
 pub(super) const TEXTS_PER_BATCH: usize = 1_024;

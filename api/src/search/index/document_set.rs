@@ -16,6 +16,10 @@ impl DocumentSet {
         self.0.iter().all(|bits| *bits == 0)
     }
 
+    pub(super) fn count(&self) -> u32 {
+        self.0.iter().map(|bits| bits.count_ones()).sum()
+    }
+
     pub(super) fn insert(&mut self, document: DocId) {
         self.0[(document / u32::BITS) as usize] |= 1 << (document % u32::BITS);
     }

@@ -61,6 +61,15 @@ impl PatternMatches {
         Ok(Self { patterns, openings, segment_documents: search.segment.max_doc() })
     }
 
+    /// Returns the candidates of one pattern in ascending order, if any pattern has only a few.
+    pub(super) fn few_candidates(&self) -> Option<Vec<DocId>> {
+        self.patterns.iter().find_map(|alternatives| {
+            let mut any = DocumentSet::empty(self.segment_documents);
+            alternatives.iter().for_each(|(_, set)| any.unite(&set.documents));
+            (any.count() <= limits::FEW_CANDIDATES_MAX).then(|| any.ascending())
+        })
+    }
+
     /// Makes [`PatternMatches::by_class`] exact for these documents.
     pub(super) fn confirm(&mut self, ascending: &[DocId]) -> Result<()> {
         self.patterns.iter_mut().flatten().try_for_each(|(_, set)| set.confirm(ascending))

@@ -2,7 +2,8 @@
 //!
 //! Every word and every subtree becomes a set of bits. Combining these costs little even if all
 //! documents match, which is common for the first letter that somebody types. Reading positions
-//! costs more, so phrases and long parts of names are checked only for the best candidates.
+//! costs more, so phrases and long parts of names are checked only for the best candidates. If the
+//! words are rare, the sets of subtrees and marks are filled in only for their few candidates.
 
 use std::cmp::Reverse;
 
@@ -10,7 +11,7 @@ use skep_metadata::wire::meta::v1::EntryKind;
 use skep_placement::ids::EntryId;
 use tantivy::schema::Field;
 use tantivy::schema::IndexRecordOption::Basic;
-use tantivy::{DocAddress, Result, SegmentReader, Term};
+use tantivy::{DocAddress, DocId, DocSet, Result, SegmentReader, Term};
 
 use super::document_set::DocumentSet;
 use super::matching::PatternMatches;
@@ -33,12 +34,17 @@ impl SegmentSearch<'_> {
         scopes: &[SearchScope],
         best: &mut BestMatches,
     ) -> Result<()> {
-        let mut found = self.in_scopes(scopes)?;
+        if !self.has_scope(scopes)? {
+            return Ok(());
+        }
+        let mut matches = PatternMatches::find(self, terms)?;
+        let few = matches.few_candidates();
+        let filter = SegmentFilter { search: self, among: few.as_deref() };
+        let mut found = filter.in_scopes(scopes)?;
         if found.is_empty() {
             return Ok(());
         }
-        self.keep_required(terms, &mut found)?;
-        let mut matches = PatternMatches::find(self, terms)?;
+        filter.keep_required(terms, &mut found)?;
         // A check can only lower a rank. So the search ends once the results are better than the
         // best unchecked candidate could be.
         for size in [2 * best.count, limits::ROUND_GROWTH * best.count] {
@@ -95,7 +101,8 @@ impl SegmentSearch<'_> {
         let accounts = self.segment.fast_fields().u64(ACCOUNT)?.first_or_default_col(0);
         let sizes = self.segment.fast_fields().u64(SIZE)?.first_or_default_col(0);
         let due = self.segment.fast_fields().u64(TEXT_DUE)?.first_or_default_col(0);
-        self.with_word(self.fields.marks, UNREAD)?.for_each(|document| {
+        let filter = SegmentFilter { search: self, among: None };
+        filter.with_word(self.fields.marks, UNREAD)?.for_each(|document| {
             let due = due.get_val(document);
             if due <= now_micros && !self.segment.is_deleted(document) {
                 // Files that have failed before come last.
@@ -107,25 +114,48 @@ impl SegmentSearch<'_> {
         Ok(())
     }
 
+    fn has_scope(&self, scopes: &[SearchScope]) -> Result<bool> {
+        let index = self.segment.inverted_index(self.fields.within)?;
+        for scope in scopes {
+            if index.doc_freq(&term_of(self.fields.within, scope.top))? > 0 {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+}
+
+/// Finds the documents of a segment that lie in a subtree or have a mark.
+struct SegmentFilter<'a> {
+    search: &'a SegmentSearch<'a>,
+    /// The only documents to look at, in ascending order, or `None` for all.
+    among: Option<&'a [DocId]>,
+}
+
+impl SegmentFilter<'_> {
     /// Applies the conditions that do not affect the order of the results.
     fn keep_required(&self, terms: &SearchTerms, found: &mut DocumentSet) -> Result<()> {
         if let Some(kind) = terms.kind.and_then(|kind| EntryKind::try_from(kind).ok()) {
-            found.intersect(&self.with_word(self.fields.marks, kind.as_str_name())?);
+            found.intersect(&self.with_word(self.search.fields.marks, kind.as_str_name())?);
         }
         if let Some(author) = terms.author {
-            found.intersect(&self.with_any([Term::from_field_bytes(self.fields.author, &author)])?);
+            found.intersect(
+                &self.with_any([Term::from_field_bytes(self.search.fields.author, &author)])?,
+            );
         }
         if !terms.extensions.is_empty() {
-            let term = |extension: &String| Term::from_field_text(self.fields.extension, extension);
+            let term =
+                |extension: &String| Term::from_field_text(self.search.fields.extension, extension);
             found.intersect(&self.with_any(terms.extensions.iter().map(term))?);
         }
         Ok(())
     }
 
     fn in_scopes(&self, scopes: &[SearchScope]) -> Result<DocumentSet> {
-        let mut all = DocumentSet::empty(self.segment.max_doc());
+        let mut all = DocumentSet::empty(self.search.segment.max_doc());
         for SearchScope { top, left_out } in scopes {
-            let term = |&entry: &EntryId| term_of(self.fields.within, SubtreeKey { entry, ..*top });
+            let term =
+                |&entry: &EntryId| term_of(self.search.fields.within, SubtreeKey { entry, ..*top });
             let mut inside = self.with_any([term(&top.entry)])?;
             if inside.is_empty() {
                 continue;
@@ -145,11 +175,20 @@ impl SegmentSearch<'_> {
     }
 
     fn with_any(&self, terms: impl IntoIterator<Item = Term>) -> Result<DocumentSet> {
-        let mut found = DocumentSet::empty(self.segment.max_doc());
+        let mut found = DocumentSet::empty(self.search.segment.max_doc());
         for term in terms {
-            let index = self.segment.inverted_index(term.field())?;
-            if let Some(postings) = index.read_block_postings(&term, Basic)? {
-                found.insert_all(postings);
+            let index = self.search.segment.inverted_index(term.field())?;
+            let Some(among) = self.among else {
+                if let Some(postings) = index.read_block_postings(&term, Basic)? {
+                    found.insert_all(postings);
+                }
+                continue;
+            };
+            let Some(mut postings) = index.read_postings(&term, Basic)? else { continue };
+            for &document in among {
+                if postings.doc() <= document && postings.seek(document) == document {
+                    found.insert(document);
+                }
             }
         }
         Ok(found)
