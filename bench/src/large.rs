@@ -46,7 +46,7 @@ enum SizePhase {
 }
 
 /// The rows that restart their clusters with other settings come late. The search is last, because
-/// its index takes longer to build than all other rows take together.
+/// its index takes longer to build than the import.
 const ROWS: [(&str, Stock, SizePhase); 11] = [
     ("files/import", Stock::Files, SizePhase::Import),
     ("files/requests", Stock::Files, SizePhase::Requests),
