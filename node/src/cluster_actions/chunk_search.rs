@@ -21,7 +21,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(60);
 /// The words with which the refusal of an unfinished search begins.
 pub(crate) const UNFINISHED: &str = "the check needs more time";
 
-/// What the verdict on an examined chunk depends on.
+/// The facts on which the verdict on an examined chunk depends.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct SearchPremises {
     pub(super) datasource: DatasourceId,
