@@ -1,4 +1,4 @@
-//! Encodes a payload into k data and m parity shards, and decodes it. This is the only file that
+//! Encodes a payload into k data and m parity shards, and decodes it. This is the only module that
 //! uses the Reed–Solomon crate directly.
 //!
 //! For a payload of n bytes, every shard has ⌈n/k⌉ bytes. Data shard i is the unmodified payload
@@ -9,15 +9,22 @@
 //!
 //! Invariant: the encoding never changes, because it is stored on disk.
 
+#[cfg(target_arch = "x86_64")]
+mod vector_field;
+
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::{Arc, PoisonError, RwLock};
 
+#[cfg(not(target_arch = "x86_64"))]
 use reed_solomon_erasure::galois_8::ReedSolomon;
 
 use crate::limits::{CHECKSUM_BLOCK_LENGTH_BYTES, PAYLOAD_LENGTH_BYTES_MAX};
 use crate::profile::Code;
+
+#[cfg(target_arch = "x86_64")]
+type ReedSolomon = reed_solomon_erasure::ReedSolomon<vector_field::VectorField>;
 
 /// Length of each shard of a payload, in bytes.
 pub fn shard_length(code: Code, payload_length: usize) -> usize {

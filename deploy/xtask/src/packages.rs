@@ -50,7 +50,7 @@ pub(crate) const TO_TEST: [DebianPackage; 12] = [
     DebianPackage::client("unzip", || on_path("unzip").is_some()),
     DebianPackage {
         name: "qemu-user",
-        why: "emulates a processor without AVX2",
+        why: "emulates older processors",
         present: || on_path("qemu-x86_64").is_some(),
     },
     DebianPackage {

@@ -34,8 +34,7 @@ const FLAGS: &[&str] = &[
     "-fPIC",
     "-m64",
     "-w",
-    "-march=haswell",
-    "-mpclmul",
+    "-march=x86-64-v2",
     "-std=c++20",
     "-include",
     "cstdint",
@@ -316,6 +315,6 @@ mod tests {
     fn the_instruction_set_is_the_one_of_cargo() {
         let config = fs::read_to_string(target::workspace_root().join(".cargo/config.toml"))
             .expect("the workspace has it");
-        assert!(config.contains("target-cpu=haswell") && FLAGS.contains(&"-march=haswell"));
+        assert!(config.contains("target-cpu=x86-64-v2") && FLAGS.contains(&"-march=x86-64-v2"));
     }
 }

@@ -39,14 +39,13 @@ fn an_old_processor_is_named_as_the_cause() {
         let arguments = ["-cpu", processor, env!("CARGO_BIN_EXE_skep"), "--version"];
         Command::new("qemu-x86_64").args(arguments).output()
     };
-    let Ok(oldest_supported) = run_on("Haswell") else {
+    let Ok(oldest_supported) = run_on("Nehalem") else {
         return eprintln!("SKIPPED: old processors: qemu-user is not installed");
     };
     assert!(said(&oldest_supported.stdout).starts_with("skep "), "{oldest_supported:?}");
-    for processor in ["qemu64", "IvyBridge", "Haswell,-avx2", "Haswell,-pclmulqdq", "Haswell,-abm"]
-    {
+    for processor in ["qemu64", "Penryn", "Nehalem,-popcnt", "Nehalem,-cx16"] {
         let output = run_on(processor).unwrap();
         assert_eq!(output.status.code(), Some(1), "{processor}: {output:?}");
-        assert!(said(&output.stderr).contains("lacks AVX2"), "{processor}: {output:?}");
+        assert!(said(&output.stderr).contains("lacks SSE4.2"), "{processor}: {output:?}");
     }
 }

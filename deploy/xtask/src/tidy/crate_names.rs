@@ -18,7 +18,13 @@ const PLACES: [CrateScope; 5] = [
     CrateScope { crate_name: "axum", allowed: &["api/"] },
     CrateScope {
         crate_name: "reed_solomon_erasure",
-        allowed: &["placement/src/erasure.rs", "chaos-tests/", "bench/", "deploy/xtask/"],
+        allowed: &[
+            "placement/src/erasure.rs",
+            "placement/src/erasure/",
+            "chaos-tests/",
+            "bench/",
+            "deploy/xtask/",
+        ],
     },
     CrateScope {
         crate_name: "blake3",

@@ -1,0 +1,158 @@
+//! The codec's field on x86-64, which multiplies slices with the widest vectors that the processor
+//! has. The crate's own vector code is fixed when it is compiled.
+//!
+//! A product is the sum of the products of a byte's two halves, and a shuffle looks up sixteen of
+//! those at once.
+
+#![expect(unsafe_code, reason = "vector instructions are chosen at run time")]
+
+use std::arch::x86_64 as x86;
+
+use reed_solomon_erasure::{Field, galois_8};
+
+/// GF(2⁸), with the same results as [`galois_8::Field`].
+#[derive(Debug)]
+pub(super) struct VectorField;
+
+impl Field for VectorField {
+    const ORDER: usize = galois_8::Field::ORDER;
+    type Elem = u8;
+
+    fn add(left: u8, right: u8) -> u8 {
+        galois_8::add(left, right)
+    }
+
+    fn mul(left: u8, right: u8) -> u8 {
+        galois_8::mul(left, right)
+    }
+
+    fn div(dividend: u8, divisor: u8) -> u8 {
+        galois_8::div(dividend, divisor)
+    }
+
+    fn exp(base: u8, exponent: usize) -> u8 {
+        galois_8::exp(base, exponent)
+    }
+
+    fn zero() -> u8 {
+        0
+    }
+
+    fn one() -> u8 {
+        1
+    }
+
+    fn nth_internal(index: usize) -> u8 {
+        galois_8::Field::nth_internal(index)
+    }
+
+    fn mul_slice(factor: u8, input: &[u8], output: &mut [u8]) {
+        multiply::<false>(factor, input, output);
+    }
+
+    fn mul_slice_add(factor: u8, input: &[u8], output: &mut [u8]) {
+        multiply::<true>(factor, input, output);
+    }
+}
+
+/// Writes the products into `output`, or adds them to it. Each width takes what the wider one left.
+fn multiply<const ADD: bool>(factor: u8, input: &[u8], output: &mut [u8]) {
+    assert_eq!(input.len(), output.len(), "shards have equal lengths");
+    let mut rest = Operands { input, output };
+    if is_x86_feature_detected!("avx2") {
+        // SAFETY: The processor has AVX2.
+        rest = unsafe { multiply_avx2::<ADD>(factor, rest) };
+    }
+    if is_x86_feature_detected!("ssse3") {
+        // SAFETY: The processor has SSSE3.
+        rest = unsafe { multiply_ssse3::<ADD>(factor, rest) };
+    }
+    for (byte, sum) in rest.input.iter().zip(rest.output) {
+        *sum = galois_8::mul(factor, *byte) ^ if ADD { *sum } else { 0 };
+    }
+}
+
+struct Operands<'a> {
+    input: &'a [u8],
+    output: &'a mut [u8],
+}
+
+/// Returns the products of all half bytes that are shifted by `shift`, once for each lane.
+fn table<const WIDTH: usize>(factor: u8, shift: u32) -> [u8; WIDTH] {
+    let mut products = [0; WIDTH];
+    for (product, half) in products.iter_mut().zip((0..16_u8).cycle()) {
+        *product = galois_8::mul(factor, half << shift);
+    }
+    products
+}
+
+/// Defines a function that multiplies all whole vectors, and returns the rest.
+macro_rules! kernel {
+    ($name:ident, $feature:literal, $vector:ident, $and:ident, $xor:ident, $shift:ident, $shuffle:ident) => {
+        #[target_feature(enable = $feature)]
+        fn $name<const ADD: bool>(factor: u8, operands: Operands<'_>) -> Operands<'_> {
+            const WIDTH: usize = size_of::<x86::$vector>();
+            // SAFETY: Both types have the same size, and every bit pattern is valid in both.
+            let load = |bytes| unsafe { std::mem::transmute::<[u8; WIDTH], x86::$vector>(bytes) };
+            // SAFETY: As above.
+            let store = |sum| unsafe { std::mem::transmute::<x86::$vector, [u8; WIDTH]>(sum) };
+            let low_table = load(table(factor, 0));
+            let high_table = load(table(factor, 4));
+            let mask = load([0x0f; WIDTH]);
+            let (vectors, input) = operands.input.as_chunks::<WIDTH>();
+            let (sums, output) = operands.output.as_chunks_mut::<WIDTH>();
+            for (bytes, sum) in vectors.iter().zip(sums) {
+                let vector = load(*bytes);
+                let low = x86::$shuffle(low_table, x86::$and(vector, mask));
+                let high = x86::$shuffle(high_table, x86::$and(x86::$shift::<4>(vector), mask));
+                let product = x86::$xor(low, high);
+                *sum = store(if ADD { x86::$xor(product, load(*sum)) } else { product });
+            }
+            Operands { input, output }
+        }
+    };
+}
+
+kernel!(
+    multiply_avx2,
+    "avx2",
+    __m256i,
+    _mm256_and_si256,
+    _mm256_xor_si256,
+    _mm256_srli_epi64,
+    _mm256_shuffle_epi8
+);
+kernel!(
+    multiply_ssse3,
+    "ssse3",
+    __m128i,
+    _mm_and_si128,
+    _mm_xor_si128,
+    _mm_srli_epi64,
+    _mm_shuffle_epi8
+);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The lengths reach each width alone and all of them together.
+    #[test]
+    fn every_product_equals_that_of_the_plain_field() {
+        let bytes: Vec<u8> = (0..=255).chain(0..=255).collect();
+        for factor in 0..=255 {
+            for length in [1, 15, 16, 32, 49, 255] {
+                for input in bytes.windows(length).step_by(15) {
+                    let mut found = vec![0xa5; length];
+                    let mut expected = found.clone();
+                    VectorField::mul_slice_add(factor, input, &mut found);
+                    galois_8::mul_slice_xor(factor, input, &mut expected);
+                    assert_eq!(found, expected);
+                    VectorField::mul_slice(factor, input, &mut found);
+                    galois_8::mul_slice(factor, input, &mut expected);
+                    assert_eq!(found, expected);
+                }
+            }
+        }
+    }
+}
