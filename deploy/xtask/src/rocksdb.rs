@@ -95,12 +95,13 @@ fn is_provided() -> bool {
 }
 
 fn flags(profile: Profile) -> Vec<&'static str> {
-    let optimisation = match profile {
-        Profile::Release | Profile::Tune => "-O3",
-        // This compiles faster than `-O0`, which emits far more code.
-        Profile::Dev => "-Og",
+    let optimisation: &[&str] = match profile {
+        Profile::Release | Profile::Tune => &["-O3"],
+        // This compiles faster than `-O0`, which emits far more code. At this level, GCC cannot
+        // inline what xxHash demands.
+        Profile::Dev => &["-Og", "-DXXH_NO_INLINE_HINTS=1"],
     };
-    [&[optimisation], FLAGS].concat()
+    [optimisation, FLAGS].concat()
 }
 
 /// Returns the library's folder. It is named after the crate's version and the flags, so that a

@@ -88,7 +88,10 @@ fn table<const WIDTH: usize>(factor: u8, shift: u32) -> [u8; WIDTH] {
 
 /// Defines a function that multiplies all whole vectors, and returns the rest.
 macro_rules! kernel {
-    ($name:ident, $feature:literal, $vector:ident, $and:ident, $xor:ident, $shift:ident, $shuffle:ident) => {
+    (
+        $name:ident, $feature:literal, $vector:ident,
+        $and:ident, $xor:ident, $shift:ident, $shuffle:ident
+    ) => {
         #[target_feature(enable = $feature)]
         fn $name<const ADD: bool>(factor: u8, operands: Operands<'_>) -> Operands<'_> {
             const WIDTH: usize = size_of::<x86::$vector>();
