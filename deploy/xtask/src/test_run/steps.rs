@@ -173,6 +173,9 @@ pub(crate) fn count_tests(
     command.env("SKEP_BIN", target::target_dir()?.join("debug/skep"));
     if options.long {
         command.env("SKEP_LONG", "1");
+    } else if std::env::var_os("PROPTEST_RNG_SEED").is_none() {
+        // The quick run judges a commit, so it must be repeatable. The long one finds new cases.
+        command.env("PROPTEST_RNG_SEED", "1");
     }
     let mut child = command
         .stdin(Stdio::null())
