@@ -22,6 +22,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "proto/skep/meta/v1/scrub.proto",
         "proto/skep/meta/v1/operator.proto",
         "proto/skep/meta/v1/restore.proto",
+        "proto/skep/meta/v1/undo.proto",
         "proto/skep/meta/v1/moves.proto",
         "proto/skep/meta/v1/multipart.proto",
         "proto/skep/meta/v1/transfer.proto",
@@ -35,11 +36,13 @@ fn main() -> Result<(), Box<dyn Error>> {
     prost_build::Config::new()
         .bytes(["."])
         .btree_map(["."])
+        .message_attribute(".skep.meta.v1.Credential", "#[derive(PartialOrd, Ord)]")
         .boxed(".skep.meta.v1.ClusterRecord.backup")
         .boxed(".skep.meta.v1.Entry.expiry")
         .boxed(".skep.meta.v1.Precondition.parents_pin")
         .boxed(".skep.meta.v1.Precondition.path_pin")
         .boxed(".skep.meta.v1.PutFile.carried")
+        .boxed(".skep.meta.v1.UndoPage.readers")
         .boxed(".skep.meta.v1.UserRecord.connected")
         .boxed(".skep.meta.v1.VersionProperties.hold")
         .boxed(".skep.meta.v1.WorkspaceRecord.public_reading")

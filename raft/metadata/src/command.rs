@@ -142,6 +142,7 @@ fn tree(transaction: &mut Transaction<'_>, command: &TreeCommand) -> Result<Done
         What::FlagBins(command) => flag_bins::step(transaction, command),
         What::IndexNotes(command) => note_index::step(transaction, command),
         What::AdoptAttachments(command) => adopt::apply(transaction, command),
+        What::RenewLineage(command) => files::new_id::renew_lineage(transaction, command),
         What::ReleaseRoot(command) => root::release(transaction, command),
         What::SetDatasourceQuota(command) => datasource::set_limits(transaction, command),
         What::SetAllowance(command) => allowance::set(transaction, command),

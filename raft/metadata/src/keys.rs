@@ -23,6 +23,7 @@ mod job;
 mod machines;
 mod part;
 mod past;
+pub(crate) mod scope;
 mod session;
 mod singleton;
 #[cfg(test)]
@@ -271,6 +272,7 @@ pub(crate) enum LaterKind {
     JobByUser = 165,
     HolderByName = 166,
     WorkspacesRevision = 167,
+    TokenByScope = 174,
     DesktopWorkspaces = 220,
     Hidden = 225,
     HiddenExpiry = 226,

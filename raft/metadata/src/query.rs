@@ -18,6 +18,7 @@ mod list_keys;
 mod list_versions;
 mod locate;
 mod locks;
+mod losses;
 mod meta;
 mod multipart;
 mod object;
@@ -118,6 +119,7 @@ fn find(sight: &Sight<'_>, query: &Query) -> Result<Found, StateError> {
         Some(What::Locate(query)) => locate::one(sight, query),
         Some(What::LocateMany(query)) => locate::many(sight, query),
         Some(What::LocateByPrefix(prefix)) => locate::by_prefix(sight, prefix),
+        Some(What::Namesake(entry)) => locate::namesake(sight, entry),
         Some(What::Walk(query)) => walk::walk(sight, query),
         Some(What::RootRules(root)) => object::rules(state, root),
         Some(What::Object(query)) => object::version(sight, query).map(Found::Object),
@@ -138,6 +140,7 @@ fn find(sight: &Sight<'_>, query: &Query) -> Result<Found, StateError> {
         Some(What::Diff(query)) => diff::diff(sight, query),
         Some(What::Deleted(query)) => deleted::page(state, query).map(Found::Deleted),
         Some(What::Restore(query)) => restore::plan(sight, query),
+        Some(What::Undo(query)) => restore::by_author::page(state, query),
         Some(What::Prune(query)) => prune::preview(state, query),
         Some(What::Attachments(query)) => attachments::page(state, query).map(Found::Attachments),
         Some(What::Receipt(key)) => receipt(state, key),

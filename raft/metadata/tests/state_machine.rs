@@ -70,6 +70,8 @@ mod never_visible;
 mod object_keys;
 #[path = "state_machine/machines/operator.rs"]
 mod operator;
+#[path = "state_machine/past/origin_files.rs"]
+mod origin_files;
 #[path = "state_machine/past/origins.rs"]
 mod origins;
 #[path = "state_machine/pair.rs"]
@@ -146,6 +148,8 @@ mod system;
 mod system_script;
 #[path = "state_machine/files/tree_model.rs"]
 mod tree_model;
+#[path = "state_machine/past/undo_model.rs"]
+mod undo_model;
 #[path = "state_machine/past/upkeep.rs"]
 mod upkeep;
 #[path = "state_machine/buckets/versioning.rs"]

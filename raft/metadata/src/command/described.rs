@@ -164,6 +164,11 @@ fn tree(what: &tree_command::What) -> Option<AuditDescription<'_>> {
         What::SetMeta(command) => AuditDescription::noted(command),
         What::SetTimes(command) => AuditDescription::entry("set-times", command.path.as_ref()),
         What::Key(command) => key(command.what.as_ref()?)?,
+        What::RenewLineage(command) if command.successor.is_empty() => return None,
+        What::RenewLineage(command) => {
+            let subject = format!("{} as {}", hex(&command.entry), hex(&command.successor));
+            AuditDescription::other("open-alone", subject)
+        }
         What::OpenHidden(_) => AuditDescription::other("begin-copy", String::new()),
         What::Batch(command) => {
             AuditDescription::other("batch", format!("{} steps", command.steps.len()))

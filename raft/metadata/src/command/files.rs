@@ -12,6 +12,7 @@ pub(super) mod level1;
 pub(super) mod lock;
 pub(super) mod move_entry;
 pub(super) mod namespace;
+pub(super) mod new_id;
 pub(super) mod note;
 pub(super) mod note_index;
 pub(super) mod overwrite;

@@ -83,6 +83,7 @@ pub(super) fn create(transaction: &mut Transaction<'_>, command: &CreateJob) -> 
         scopes: given.scopes.clone(),
         facts: given.facts.clone(),
         token: given.token.clone(),
+        credential: given.credential,
         user_revision: given.user_revision,
         account: transaction.account_bytes(),
         repeats: given.repeats.clone(),

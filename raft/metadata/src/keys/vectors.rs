@@ -7,6 +7,7 @@ use skep_placement::ids::{
     PoolId, RecordId, Stamp, VersionId,
 };
 
+use super::scope::TokenByScopeKey;
 use super::*;
 
 fn hex<K: StateKey>(key: &K) -> String {
@@ -303,6 +304,12 @@ fn the_keys_of_moves_are_frozen() {
     let surplus = SurplusKey { instance: INSTANCE, shard: 2, device: DeviceId(7) };
     assert_eq!(hex(&surplus), format!("3f{drawn}000000020000000000000007"));
     assert_eq!(hex(&ClosedDevicesKey {}), "8c");
+}
+
+#[test]
+fn the_key_of_a_scope_is_frozen() {
+    let key = TokenByScopeKey { entry: EntryId([1; 16]), token: RECORD };
+    assert_eq!(hex(&key), format!("ae{}{}", "01".repeat(16), "cd".repeat(16)));
 }
 
 #[test]

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use skep_placement::ids::EntryId;
 
-use crate::keys::{ByIdKey, VersionKey};
+use crate::keys::{ByIdKey, Descending, KeptKey, StateKey, TerminatedName, VersionKey};
 use crate::state::files::tree;
 use crate::state::past::{deletion, hidden_version};
 use crate::state::{limits, read};
@@ -15,6 +15,9 @@ use crate::store::{Direction, ReadState, StateError};
 use crate::wire::meta::v1::{DeletedPage, DeletedQuery, EntryKind};
 
 pub(super) fn page(state: &dyn ReadState, query: &DeletedQuery) -> Result<DeletedPage, StateError> {
+    if query.kept {
+        return kept_page(state, query);
+    }
     let after = ByIdKey { entry: EntryId::try_from(query.after.as_ref()).unwrap_or(EntryId::ROOT) };
     let (mut page, mut deletions) = (DeletedPage::default(), BTreeMap::new());
     for (number, row) in (1..=limits::PAGE_MAX).zip(read::rows_after(state, &[], &after)) {
@@ -41,6 +44,25 @@ pub(super) fn page(state: &dyn ReadState, query: &DeletedQuery) -> Result<Delete
             page.expired_bytes += if record.reaped { bytes } else { 0 };
         } else if record.last_version > 1 {
             add_hidden(state, entry, query.deleted_until, &mut page)?;
+        }
+    }
+    Ok(page)
+}
+
+/// Sums up the versions that only a bucket keeps, which the group's totals do not count.
+fn kept_page(state: &dyn ReadState, query: &DeletedQuery) -> Result<DeletedPage, StateError> {
+    let first = KeptKey { root: EntryId::ROOT, key: TerminatedName::default(), id: Descending(0) };
+    let after = KeptKey::from_bytes(&query.after).unwrap_or(first);
+    let mut page = DeletedPage::default();
+    for (number, row) in (1..=limits::PAGE_MAX).zip(read::rows_after(state, &[], &after)) {
+        let (key, kept) = row?;
+        if number == limits::PAGE_MAX {
+            page.cursor = key.to_bytes();
+        }
+        let Some(version) = kept.file() else { continue };
+        let in_tree = VersionKey { entry: kept.entry(), number: Descending(version.number) };
+        if read::get(state, &in_tree)?.is_none() {
+            page.bytes = page.bytes.saturating_add(version.size);
         }
     }
     Ok(page)

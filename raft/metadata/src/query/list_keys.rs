@@ -19,7 +19,9 @@ use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::{CurrentRecord, EntryKind, KeyPage, KeysQuery, ListedKey};
 
 pub(super) fn list(sight: &Sight<'_>, query: &KeysQuery) -> Result<Found, StateError> {
-    let root = match look_up(sight, query.root.as_ref())? {
+    // The root is the first of the ways, if there are any.
+    let finder = Sight { reach: sight.reach.filter(|_| query.ways.is_empty()), ..*sight };
+    let root = match look_up(&finder, query.root.as_ref())? {
         Ok(root) => root,
         Err(absence) => match sight.look_up_way(query.root.as_ref())? {
             Some(way) => way,
@@ -35,6 +37,7 @@ pub(super) fn list(sight: &Sight<'_>, query: &KeysQuery) -> Result<Found, StateE
         open: Vec::new(),
         start: Some(root.clone()),
     };
+    walk.ways.extend(query.ways.iter().filter_map(|id| EntryId::try_from(id.as_ref()).ok()));
     let limit = usize::try_from(query.limit).unwrap_or(usize::MAX).min(limits::PAGE_MAX);
     let (mut page, mut bytes) = (KeyPage::default(), 0);
     while let Some(member) = walk.next()? {

@@ -6,12 +6,14 @@ use super::{Found, absent, look_up};
 use crate::keys::ByIdKey;
 use crate::state::access::reach::Sight;
 use crate::state::files::path::{self, Located};
-use crate::state::files::{entry, freed_name};
+use crate::state::files::{entry, freed_name, predecessor};
 use crate::state::past::bin_role;
 use crate::state::rights::bits;
 use crate::state::{limits, read};
 use crate::store::{Direction, StateError};
-use crate::wire::meta::v1::{LocateAnswer, LocateManyAnswer, LocateManyQuery, LocateQuery};
+use crate::wire::meta::v1::{
+    EntryPath, LocateAnswer, LocateManyAnswer, LocateManyQuery, LocateQuery,
+};
 
 /// The length of the prefix by which entries are found.
 const PREFIX_BYTES: usize = 6;
@@ -45,6 +47,9 @@ pub(super) fn many(sight: &Sight<'_>, query: &LocateManyQuery) -> Result<Found, 
         if query.with_predecessors && sight.reach.is_none() {
             one.predecessor = freed_name::predecessor(sight.state, path)?;
         }
+        if let Some(age) = query.request_micros.filter(|_| sight.reach.is_none()) {
+            predecessor::add_candidates(sight.state, path, age, &mut one)?;
+        }
         if query.without_names {
             (one.names, one.recycled_from) = Default::default();
         }
@@ -66,6 +71,29 @@ pub(super) fn by_prefix(sight: &Sight<'_>, prefix: &[u8]) -> Result<Found, State
     Ok(Found::LocateMany(LocateManyAnswer { found }))
 }
 
+/// Finds the entry at the last path that another had outside a recycle bin. For an entry that was
+/// not deleted, that is the entry itself.
+pub(super) fn namesake(sight: &Sight<'_>, entry: &[u8]) -> Result<Found, StateError> {
+    let mut next = EntryId::try_from(entry).ok().filter(|_| sight.reach.is_none());
+    let mut names = Vec::new();
+    while next != Some(EntryId::ROOT) {
+        let Some(entry) = next else { return Ok(absent(0)) };
+        let Some(record) = read::get(sight.state, &ByIdKey { entry })? else {
+            return Ok(absent(0));
+        };
+        if let Some(former) = record.recycled_as.strip_prefix('/') {
+            names.extend(former.rsplit('/').map(str::to_owned));
+            break;
+        }
+        next = EntryId::try_from(record.parent.as_ref()).ok();
+        names.push(record.name);
+    }
+    names.reverse();
+    let last_path = EntryPath { names, ..path::of_id(EntryId::ROOT) };
+    let shown = show(sight, look_up(sight, Some(&last_path))?.ok())?;
+    Ok(shown.map_or_else(|| absent(0), Found::Locate))
+}
+
 /// Describes an entry, unless it is outside the tree or hidden from the caller.
 fn show(sight: &Sight<'_>, located: Option<Located>) -> Result<Option<LocateAnswer>, StateError> {
     let Some(located) = located else { return Ok(None) };
@@ -85,6 +113,8 @@ fn show(sight: &Sight<'_>, located: Option<Located>) -> Result<Option<LocateAnsw
     Ok(Some(LocateAnswer {
         save_partner: bytes::Bytes::new(),
         predecessor: bytes::Bytes::new(),
+        path_predecessors: Vec::new(),
+        had_folder: false,
         shares_ended_at: record.shares_ended_at,
         has_only_bin_name: bin_role::has_bin_name(&names) && !is_in_bin && !record.is_bin(),
         recycled_at: record.recycled_at,

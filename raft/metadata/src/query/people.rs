@@ -28,6 +28,7 @@ pub(super) fn answer(
         None => {}
         Some(What::Messages(query)) => return messages(state, query),
         Some(What::Inbox(query)) => return inbox(state, query),
+        Some(What::LossesAfter(last)) => return super::losses::after(state, *last),
         Some(What::Recent(query)) => answer.notices = recent(state, query)?,
         Some(What::WatchesOf(user)) => {
             let user = optional_id(user).unwrap_or_default();

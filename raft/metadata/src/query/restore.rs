@@ -7,6 +7,7 @@
 //! Invariant: an entry that cannot return is *skipped*. It stays where it is, and so do the entry
 //! that has its name and the folders that hold it.
 
+pub(super) mod by_author;
 mod missing;
 mod readers;
 mod skipping;

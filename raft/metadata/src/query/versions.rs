@@ -32,12 +32,17 @@ pub(super) fn versions(sight: &Sight<'_>, query: &VersionsQuery) -> Result<Found
     });
     let rows = rows.filter(|row| !row.as_ref().is_ok_and(|version| sight.hides_draft(version)));
     let mut versions = Vec::new();
-    for version in rows.take(limit + 1) {
+    for version in rows {
         let version = version?;
         if !sight.shows_version(located.entry, &version)? {
             break;
         }
-        versions.push(version);
+        if !sight.hides_by_rule(&located, &version)? {
+            versions.push(version);
+        }
+        if versions.len() > limit {
+            break;
+        }
     }
     let more = versions.len() > limit;
     versions.truncate(limit);

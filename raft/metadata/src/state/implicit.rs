@@ -7,6 +7,7 @@
 use bytes::Bytes;
 use skep_placement::ids::{DatasourceId, EntryId, RecordId};
 
+use crate::keys::scope::TokenByScopeKey;
 use crate::keys::{CurrentKey, EntryMetaKey, LockKey, NoteUserKey, StateKey, SumsKey};
 use crate::state::access::root;
 use crate::state::files::path::{self, Located};
@@ -79,8 +80,8 @@ pub(crate) fn set(
     Ok(())
 }
 
-/// The folders of a workspace that a share, a grant or a policy names. They outlive their last key,
-/// because the next write would recreate them without those.
+/// The folders of a workspace that a share, a grant, a policy or a token's scope names. They
+/// outlive their last key, because the next write would recreate them without those.
 #[derive(Debug)]
 pub struct NamedFolders<'a> {
     view: &'a SystemView,
@@ -125,7 +126,9 @@ impl<'a> NamedFolders<'a> {
                 return Ok(true);
             }
         }
-        Ok(self.view.is_root(self.datasource, EntryId::try_from(folder).unwrap_or_default())?
+        let entry = EntryId::try_from(folder).unwrap_or_default();
+        Ok(self.view.is_root(self.datasource, entry)?
+            || has_rows::<TokenByScopeKey>(self.view.state(), entry)?
             || by_entry::is_restricted(self.view, folder)?)
     }
 }

@@ -19,6 +19,10 @@ pub(crate) const SAVE_VERSIONS_MAX: u64 = 8;
 pub(crate) const INHERITANCE_SECONDS: u64 = 3_600;
 /// The maximum number of versions of a file that gets a new id in order to inherit restrictions.
 pub(crate) const HEIR_VERSIONS_MAX: usize = 500;
+/// The maximum number of direct members of a folder that gets a new id.
+pub(crate) const HEIR_MEMBERS_MAX: usize = 5_000;
+/// The number of a path's last holders among which its predecessors are sought.
+pub(crate) const PATH_HOLDERS_MAX: usize = 32;
 /// The time within which an upload must begin to replace its author's empty placeholder.
 pub(crate) const PLACEHOLDER_SECONDS: u64 = 60;
 /// The maximum size of an editor's lock file, which skips the recycle bin.
@@ -80,6 +84,8 @@ pub(crate) const JUDGED_FOLDERS_MAX: usize = 2_048;
 pub(crate) const ORIGIN_FOLDERS_MAX: usize = 2 * FOLDER_DEPTH_MAX as usize;
 /// The maximum number of earlier stays under the same name in a bin that an entry can return to.
 pub(crate) const ORIGINS_MERGED_MAX: usize = 256;
+/// The maximum number of overwritten files whose paths a recycled file remembers.
+pub(crate) const ORIGIN_FILES_MAX: usize = 16;
 /// The maximum length of the path that a recycled entry remembers.
 pub(crate) const ORIGIN_PATH_BYTES_MAX: usize = 16 << 10;
 /// The number of bytes of a recycled entry's origin that count as one read when it is copied.
@@ -219,6 +225,14 @@ pub(crate) const AUDIT_LINES_MAX: u64 = 10_000_000;
 /// The maximum number of steps in a batch: two for each entry that a command may touch, plus one
 /// precondition.
 pub(crate) const BATCH_STEPS_MAX: usize = 20_001;
+/// The most changes of name that a restore's plan lists. A full list stands for any change.
+pub(crate) const RESTORED_NAMES_MAX: usize = 1_000;
+/// The number of rows after which a page of an undo ends, and of feed records that it keeps.
+pub(crate) const UNDO_ROWS: usize = 50_000;
+/// The number of changes of one entry, or of entries in a new folder, that an undo examines.
+pub(crate) const UNDO_WALK_MAX: usize = 50_000;
+/// The number of other returns, each needed by the one before, that an undo looks ahead.
+pub(crate) const UNDO_LOOK_AHEAD: usize = 16;
 /// The maximum number of denied requests that one command adds to the audit log.
 pub(crate) const REFUSALS_NOTED_MAX: usize = 256;
 /// The default retention period for history, which limits reads of the past.

@@ -15,6 +15,12 @@ pub fn to_version(id: u64) -> VersionId {
     VersionId((u128::from(PREFIX) << 64 | u128::from(id)).to_be_bytes())
 }
 
+/// Returns an id as S3 shows it.
+#[must_use]
+pub fn text(id: u64) -> String {
+    if id == NULL { "null".to_owned() } else { to_version(id).to_string() }
+}
+
 /// Unwraps the result of [`to_version`]. Returns `None` for any other version id.
 #[must_use]
 pub fn of_version(version: &[u8]) -> Option<u64> {

@@ -1,6 +1,7 @@
 //! The rules for the past: versions, history, recycle bins and the change feed.
 
 pub(crate) mod bin_role;
+mod credential;
 pub(crate) mod deletion;
 pub(crate) mod feed;
 pub(crate) mod hidden_version;

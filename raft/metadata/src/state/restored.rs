@@ -80,6 +80,10 @@ pub fn system(state: &dyn ReadState, restored: &RestoredCluster) -> Result<Chang
     for row in read::rows::<JoinTokenKey>(state, &[], Direction::Forward) {
         changes.delete(JoinTokenKey::FAMILY, row?.0.to_bytes());
     }
+    // The operator gave up other shards than those that this restore leaves without a datasource.
+    if let Some(record) = &mut cluster.backup {
+        record.unknown_freed_below = 0;
+    }
     for name in &restored.paused_workers {
         cluster.workers.entry(name.clone()).or_default().paused = true;
     }

@@ -11,6 +11,7 @@
 pub mod bits;
 pub(crate) mod by_entry;
 pub(crate) mod cache;
+pub(crate) mod dates;
 pub mod entry_rules;
 mod explain;
 mod files;
@@ -33,12 +34,15 @@ pub use by_entry::{
     grants_opening, has_restricted_entries, is_named, is_restricted, note_restrictions,
     restricted_relative,
 };
+pub use dates::{is_named_by_policy, restriction_dates};
 pub use explain::{Cause, Explanation, Finding, LayerKind, Question, explain};
 pub use files::{
-    Target, confidential_entries, granted_entries, has_rules_on_paths, is_denied, member_rights,
-    opens_any, restrictions, restricts_alike, restricts_any, rights_in, rights_on, workspaces_of,
+    Target, confidential_entries, escapes_by_name, granted_entries, has_rules_on_paths, is_denied,
+    member_rights, opens_any, restrictions, restricts_alike, restricts_any, rights_in, rights_on,
+    workspaces_of,
 };
 pub use heir::{Obstacle, Prospect, Succession, Surroundings, shares_that_keep_their_limits};
+pub use scopes::scoped_ids;
 pub use who_may::{Holder, HolderLine, Holders, who_may};
 
 pub use crate::state::access::reach::rights_at;

@@ -41,7 +41,7 @@ pub(crate) struct Model {
     pub(crate) versions: BTreeMap<u64, Vec<Version>>,
     /// The stamp at which each entry, or an ancestor, was permanently deleted.
     pub(crate) unlinked: BTreeMap<u64, u64>,
-    /// The stamp at which each recycled entry entered its bin.
+    /// The stamp at which each recycled entry entered its bin, or last changed there.
     pub(crate) recycled: BTreeMap<u64, u64>,
     /// The real entry ids. Those of copies are read from the group.
     pub(crate) entries: BTreeMap<u64, Bytes>,
@@ -178,6 +178,27 @@ impl Model {
     /// Applies a step, using ids from `first` onwards. Returns false if the step must be rejected,
     /// in which case the caller must discard the model's state.
     pub(crate) fn take(&mut self, step: &Step, first: u64) -> bool {
+        let is_taken = self.apply(step, first);
+        let changed = match step {
+            Step::MakeFolder { at, .. }
+            | Step::Put { at, .. }
+            | Step::Delete { at }
+            | Step::Recycle { at }
+            | Step::SetTimes { at, .. }
+            | Step::Copy { to: at, .. }
+            | Step::UseVersion { to: at, .. } => vec![at],
+            Step::Move { from, to, .. } if from != to => vec![from, to],
+            _ => Vec::new(),
+        };
+        for (at, node) in &self.nodes {
+            if changed.iter().any(|place| place.starts_with(at)) {
+                self.recycled.entry(node.token).and_modify(|since| *since = self.stamp);
+            }
+        }
+        is_taken
+    }
+
+    fn apply(&mut self, step: &Step, first: u64) -> bool {
         match step {
             Step::MakeFolder { at, recursive } => self.make_folders(at, *recursive, first),
             Step::Put { at, bytes } => {

@@ -18,7 +18,7 @@ use crate::wire::meta::v1::{
 pub(crate) fn apply(transaction: &mut Transaction<'_>, command: &FollowMove) -> Result<Done, Stop> {
     id::<EntryId>(&command.successor, "id of the successor")?;
     if command.entry == command.successor
-        || !lineage::are_related(&command.entry, &command.successor)
+        || !(command.leaves_lineage || lineage::are_related(&command.entry, &command.successor))
     {
         return Err(invalid("the entry has no such successor"));
     }

@@ -14,7 +14,7 @@ use crate::command::hex;
 use crate::keys::{DatasourceKey, GrantByWorkspaceKey, GrantKey};
 use crate::level::Level;
 use crate::state::rejection::{Stop, id, invalid, refuse};
-use crate::state::rights::{DENIALS, bits};
+use crate::state::rights::{DENIALS, bits, dates};
 use crate::state::transaction::Transaction;
 use crate::state::{limits, people, policy_groups, read};
 use crate::store::{Direction, StateError};
@@ -143,6 +143,7 @@ pub(crate) fn write(
         datasource: rule.datasource,
         entry: rule.entry.clone(),
         rights: rule.rights.unwrap_or(0),
+        restricts_since: 0,
     };
     let root_rows: Vec<_> = grant.root_rules.iter().map(as_row).collect();
     check_rows(transaction, &root_rows, limits::GRANT_ROWS_MAX)?;
@@ -213,8 +214,12 @@ fn store(transaction: &mut Transaction<'_>, grant: GrantRecord) -> Result<(), St
         granted_at: transaction.stamp(),
         ..grant
     };
-    let record = signed(grant);
-    if transaction.get(&key)?.map(signed).as_ref() != Some(&record) {
+    let mut record = signed(grant);
+    let was = transaction.get(&key)?;
+    if transaction.level() >= Level::FOUR {
+        dates::date_grant(&mut record, was.as_ref(), transaction.position().index);
+    }
+    if was.map(signed).as_ref() != Some(&record) {
         transaction.put(&key, &record);
         transaction.put(&GrantByWorkspaceKey { workspace, user }, &());
     }

@@ -10,6 +10,7 @@
 //!   datasource takes the count along.
 //! - A download is counted only while the count is below the limit.
 
+use bytes::Bytes;
 use skep_placement::ids::RecordId;
 
 use crate::keys::{DownloadCountKey, LinkByHashKey, TrailingName};
@@ -27,6 +28,7 @@ use crate::wire::meta::v1::{
 pub(crate) fn prepare(
     share: &mut WorkspaceRecord,
     was: Option<&WorkspaceRecord>,
+    resumed: &[Bytes],
 ) -> Result<(), Stop> {
     let Some(link) = &mut share.link else { return Ok(()) };
     check(link)?;
@@ -36,11 +38,15 @@ pub(crate) fn prepare(
     if root.is_file && link.rights & bits::ADD != 0 {
         return Err(invalid("visitors can upload only into a folder"));
     }
-    if was.is_some_and(|was| was.roots != share.roots) {
+    // The count of downloads is stored in the datasource.
+    let is_resumed = resumed.contains(&root.entry)
+        && was.is_some_and(|was| was.roots.iter().all(|old| old.datasource == root.datasource));
+    if !is_resumed && was.is_some_and(|was| was.roots != share.roots) {
         return Err(invalid("a link keeps its root"));
     }
     link.revision = was.and_then(|was| was.link.as_ref()).map_or(1, |was| {
-        let ends_sessions = was.hash != link.hash
+        let ends_sessions = is_resumed
+            || was.hash != link.hash
             || was.password_phc != link.password_phc
             || was.rights != link.rights
             || (link.only_recipients && !was.only_recipients)

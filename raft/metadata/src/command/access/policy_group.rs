@@ -10,7 +10,9 @@ use skep_placement::chunk::FileHasher;
 use super::rights_revision;
 use crate::command::compare_and_set;
 use crate::keys::{PolicyDigestKey, PolicyGroupKey, TrailingName};
+use crate::level::Level;
 use crate::state::rejection::{Stop, invalid, refuse, required};
+use crate::state::rights::dates;
 use crate::state::transaction::Transaction;
 use crate::state::{limits, policy_groups, read};
 use crate::wire::meta::v1::{
@@ -25,7 +27,8 @@ pub(crate) fn put(
     let group = required(command.group.as_ref(), "policy group")?;
     policy_groups::check_form(group).map_err(|fault| invalid(fault.to_string()))?;
     let key = PolicyGroupKey { uuid: TrailingName(group.uuid.clone()) };
-    let changed_at = transaction.get(&key)?.map(|stored| stored.changed_at);
+    let was = transaction.get(&key)?;
+    let changed_at = was.as_ref().map(|stored| stored.changed_at);
     compare_and_set::check("policy group", changed_at, command.changed_at_was)?;
     let created = changed_at.is_none() && !policy_groups::is_default(&group.uuid);
     let count_max = limits::POLICY_GROUPS_MAX;
@@ -33,7 +36,10 @@ pub(crate) fn put(
         let detail = format!("the cluster already has the maximum of {count_max} policy groups");
         return Err(refuse(RejectionCode::LimitReached, detail));
     }
-    let record = PolicyGroupRecord { changed_at: transaction.stamp(), ..group.clone() };
+    let mut record = PolicyGroupRecord { changed_at: transaction.stamp(), ..group.clone() };
+    if transaction.level() >= Level::FOUR {
+        dates::date_policy(&mut record, was.as_ref(), transaction.position().index);
+    }
     transaction.put(&key, &record);
     note_change(transaction, &record.encode_to_vec())?;
     Ok(Done { created, number: record.changed_at, ..Done::default() })

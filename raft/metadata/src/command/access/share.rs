@@ -2,7 +2,7 @@
 //!
 //! Invariants:
 //! - A share and its grants are written together, and its owner exists.
-//! - `shared_at` of a root is the time at which the root was added to the share, or at which its
+//! - `shared_at` of a root is the time at which the root was added or resumed, or at which its
 //!   ended cell was reopened. It is later than the stamps of all earlier changes in the datasource.
 //! - If a command that removes a user from a cell succeeds, the user has no access left, not even
 //!   through a user group, a role or a team. The user keeps an *exclusion*, which is a grant
@@ -63,7 +63,10 @@ pub(crate) fn put(transaction: &mut Transaction<'_>, command: &PutShare) -> Resu
         .as_ref()
         .filter(|was| was.link.is_some() || !(1..=transaction.stamp()).contains(&was.access_end));
     for root in &mut share.roots {
-        let mut known = running.iter().flat_map(|was| &was.roots);
+        let mut known = running
+            .iter()
+            .flat_map(|was| &was.roots)
+            .filter(|known| !command.resumed.contains(&known.entry));
         match known.find(|known| known.datasource == root.datasource && known.entry == root.entry) {
             Some(known) => root.shared_at = known.shared_at,
             None if root.shared_at == 0 => root.shared_at = transaction.stamp(),
@@ -72,7 +75,7 @@ pub(crate) fn put(transaction: &mut Transaction<'_>, command: &PutShare) -> Resu
             None => root.shared_at = root.shared_at.max(transaction.clock()),
         }
     }
-    link::prepare(&mut share, was.as_ref())?;
+    link::prepare(&mut share, was.as_ref(), &command.resumed)?;
     if was.as_ref().is_none_or(|was| was.encoded_len() < share.encoded_len()) {
         check_size(transaction, &share)?;
     }

@@ -37,6 +37,7 @@ pub(crate) fn put(transaction: &mut Transaction<'_>, command: &PutWorkspace) -> 
     }
     let has_new_roots = was.as_ref().is_none_or(|was| was.roots != given.roots);
     let mut record = given.clone();
+    record.is_versioned &= !has_new_roots;
     // A bucket's policy was written for one name and one folder.
     if has_new_roots || was.as_ref().is_some_and(|was| was.slug != given.slug) {
         record.public_reading = None;

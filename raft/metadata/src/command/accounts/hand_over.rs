@@ -42,10 +42,35 @@ pub(crate) fn step(transaction: &mut Transaction<'_>, command: &HandOver) -> Res
         let room = limit - shares.len();
         shares.len() + owned::hand_over(transaction, leaving.user, Some(heir.user), room)?
     };
+    let count = count + pass_policies(transaction, command, limit.saturating_sub(count))?;
     if count > 0 {
         rights_revision::raise(transaction);
     }
     Ok(Done { count: u64::try_from(count).unwrap_or(u64::MAX), ..Done::default() })
+}
+
+/// Gives up to `limit` bucket policies to the heir, or deletes them. Returns their number.
+fn pass_policies(
+    transaction: &mut Transaction<'_>,
+    command: &HandOver,
+    limit: usize,
+) -> Result<usize, Stop> {
+    let mut count = 0;
+    for bucket in &command.public_buckets {
+        if count == limit {
+            break;
+        }
+        let key = WorkspaceKey { workspace: id(bucket, "id of a bucket")? };
+        let Some(was) = read::get(transaction.state(), &key)? else { continue };
+        let own = was.public_reading.clone().filter(|policy| policy.author == command.user);
+        let Some(mut policy) = own else { continue };
+        policy.author.clone_from(&command.heir);
+        let passes = command.keeps_links && command.kept_shares.contains(bucket);
+        let record = WorkspaceRecord { public_reading: passes.then_some(policy), ..was.clone() };
+        workspace::write(transaction, record, Some(was))?;
+        count += 1;
+    }
+    Ok(count)
 }
 
 /// Rejects a step if the user may have been enabled, and have stored or shared new files, since the

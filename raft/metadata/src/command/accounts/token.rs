@@ -4,14 +4,16 @@
 //! written and deleted together. A user never has more tokens than one command can delete.
 
 use bytes::Bytes;
-use skep_placement::ids::{RecordId, Stamp};
+use skep_placement::ids::{EntryId, RecordId, Stamp};
 
 use super::user;
 use crate::command::access::rights_revision;
+use crate::keys::scope::TokenByScopeKey;
 use crate::keys::{FactorsKey, TokenByIdKey, TokenByUserKey, TokenExpiryKey, TokenKey};
+use crate::level::Level;
 use crate::state::rejection::{Stop, id, invalid, refuse, required, text};
 use crate::state::transaction::Transaction;
-use crate::state::{limits, read};
+use crate::state::{limits, read, rights};
 use crate::store::{Direction, StateError};
 use crate::wire::meta::v1::{
     DeleteToken, Done, ExpireTokens, ExtendToken, PutToken, RejectionCode, TokenKind, TokenRecord,
@@ -77,6 +79,9 @@ pub(crate) fn add(
     };
     let hash = Bytes::copy_from_slice(&key.hash);
     transaction.put(&TokenByIdKey { token }, &hash);
+    for entry in indexed_scopes(transaction.level(), &record) {
+        transaction.put(&TokenByScopeKey { entry, token }, &());
+    }
     transaction.put(&TokenByUserKey { user: user_key.user, token }, &hash);
     if record.expires_at != 0 {
         transaction
@@ -97,6 +102,11 @@ pub(crate) fn note_first_sign_in(
         transaction.put(&key, &UserRecord { first_sign_in: now, changed_at: now, ..user });
     }
     Ok(())
+}
+
+fn indexed_scopes(level: Level, token: &TokenRecord) -> Vec<EntryId> {
+    let is_indexed = level >= Level::FOUR && token.kind() == TokenKind::Personal;
+    if is_indexed { rights::scoped_ids(&token.scopes).collect() } else { Vec::new() }
 }
 
 fn check(given: &TokenRecord) -> Result<(), Stop> {
@@ -268,6 +278,9 @@ pub(crate) fn remove(
     let token = read::stored_id(&record.id, "a token id")?;
     transaction.delete(&TokenKey { hash });
     transaction.delete(&TokenByIdKey { token });
+    for entry in indexed_scopes(transaction.level(), record) {
+        transaction.delete(&TokenByScopeKey { entry, token });
+    }
     transaction
         .delete(&TokenByUserKey { user: read::stored_id(&record.user, "a user id")?, token });
     if record.expires_at != 0 {

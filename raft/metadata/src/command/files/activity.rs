@@ -16,6 +16,7 @@ use crate::keys::{
     ActivityPositionKey, Descending, InboxKey, MailDueKey, ParticipantKey, Room, RoomKey,
     SignalKey, WatchByUserKey, WatchKey,
 };
+use crate::level::Level;
 use crate::state::files::notice;
 use crate::state::files::path::{self, Located};
 use crate::state::rejection::{Stop, id, invalid, refuse, required};
@@ -148,13 +149,15 @@ pub(crate) fn put_reads(
     Ok(Done { count, ..Done::default() })
 }
 
-/// Notifies users about a share.
+/// Notifies users about a share or a mass change.
 pub(crate) fn put_notices(
     transaction: &mut Transaction<'_>,
     command: &PutNotices,
 ) -> Result<Done, Stop> {
     let given = required(command.notice.as_ref(), "notice")?;
-    id::<RecordId>(&given.workspace, "workspace id")?;
+    if given.kind() != NoticeKind::MassChange || transaction.level() < Level::FOUR {
+        id::<RecordId>(&given.workspace, "workspace id")?;
+    }
     id::<RecordId>(&given.actor, "user id")?;
     if command.users.len() > limits::USERS_NAMED_MAX || !given.entry.is_empty() {
         return Err(invalid("the notice names too many users, or an entry"));
@@ -215,13 +218,13 @@ pub(crate) fn forget(transaction: &mut Transaction<'_>, user: RecordId) -> Resul
 }
 
 /// Adds a notice to an inbox and drops the oldest if it is full. Users are not notified of their
-/// own actions.
+/// own actions, except of a mass change.
 pub(crate) fn deliver(
     transaction: &mut Transaction<'_>,
     user: RecordId,
     notice: &NoticeRecord,
 ) -> Result<(), StateError> {
-    if notice.actor.as_ref() == user.0 {
+    if notice.actor.as_ref() == user.0 && notice.kind() != NoticeKind::MassChange {
         return Ok(());
     }
     let mut counters = transaction.get(&ParticipantKey { user })?.unwrap_or_default();

@@ -58,7 +58,11 @@ pub(crate) fn places(
     Ok(())
 }
 
-fn adopt(transaction: &mut Transaction<'_>, entry: EntryId, row: &Attachment) -> Result<(), Stop> {
+pub(super) fn adopt(
+    transaction: &mut Transaction<'_>,
+    entry: EntryId,
+    row: &Attachment,
+) -> Result<(), Stop> {
     match required(row.what.as_ref(), "attachment")? {
         What::Comment(message) => comment(transaction, Room::Entry(entry), message),
         What::Version(label) => Ok(version(transaction, entry, label)?),

@@ -77,7 +77,7 @@ fn holds_still(transaction: &mut Transaction<'_>, command: &HoldsStill) -> Resul
         Some(located) if command.changeable => lock::check_change(transaction, located)?,
         None if !command.arriving.is_empty() => {
             let target = tree::target(transaction, command.path.as_ref(), Parents::MUST_EXIST)?;
-            super::save::check_arrival_by_job(transaction, &target, &command.arriving)?;
+            return super::save::check_arrival_by_job(transaction, &target, command);
         }
         None if command.changeable || command.removable => {
             let target = tree::target(transaction, command.path.as_ref(), Parents::MUST_EXIST)?;

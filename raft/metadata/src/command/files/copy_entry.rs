@@ -17,7 +17,7 @@ use crate::state::access::reach;
 use crate::state::contents::content;
 use crate::state::files::path::Located;
 use crate::state::files::tree::{self, Parents, Target};
-use crate::state::files::{entry, lock, precondition};
+use crate::state::files::{entry, lock, precondition, predecessor};
 use crate::state::past::bin_role;
 use crate::state::rejection::{Stop, invalid, refuse};
 use crate::state::rights::bits;
@@ -101,6 +101,7 @@ fn copy_top(
 ) -> Result<Located, Stop> {
     let entry = EntryId(derive(&command.seed, b"entry", source.entry));
     if source.is_folder() {
+        let entry = predecessor::folder_id(transaction, &target.folder, &target.name, entry)?;
         return copy_one(transaction, command, &source.current, target, entry);
     }
     save::create_copy(transaction, target, entry, |transaction, entry| {
@@ -118,6 +119,7 @@ fn copy_below(
     copy: Located,
 ) -> Result<u64, Stop> {
     let mut count = 0;
+    let may_inherit = save::members_may_inherit(transaction, &copy)?;
     let mut open = vec![(folder.entry, transaction.source_sight().trail(folder)?, Rc::new(copy))];
     while let Some((folder, trail, copy)) = open.pop() {
         let members = read::rows::<CurrentKey>(transaction.state(), &[&folder], Direction::Forward);
@@ -133,7 +135,13 @@ fn copy_below(
             let target = Target { folder: Rc::clone(&copy), name: key.name.0, existing: None };
             let member: EntryId = read::stored_id(&current.entry, "an entry id")?;
             let entry = EntryId(derive(&command.seed, b"entry", member));
-            let made = copy_one(transaction, command, &current, &target, entry)?;
+            let made = if may_inherit {
+                save::create_heir(transaction, &target, current.kind(), entry, |it, entry| {
+                    copy_one(it, command, &current, &target, entry)
+                })?
+            } else {
+                copy_one(transaction, command, &current, &target, entry)?
+            };
             transaction.check_size()?;
             count += 1;
             if made.is_folder() {

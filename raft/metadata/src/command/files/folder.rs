@@ -4,7 +4,7 @@ use skep_placement::ids::EntryId;
 
 use crate::state::access::{reach, root};
 use crate::state::files::tree::{self, Parents};
-use crate::state::files::{entry, lock, path};
+use crate::state::files::{entry, lock, path, predecessor};
 use crate::state::past::feed::{self, TreeChange};
 use crate::state::rejection::{Stop, id, refuse};
 use crate::state::rights::bits;
@@ -48,6 +48,8 @@ pub(crate) fn create(
         }
         None => {
             lock::check_new_member(transaction, &target.folder)?;
+            let entry_id =
+                predecessor::folder_id(transaction, &target.folder, &target.name, entry_id)?;
             (
                 tree::create_folder(
                     transaction,

@@ -12,6 +12,7 @@ use skep_placement::ids::EntryId;
 use super::put_file;
 use crate::keys::{Counter, LockByAccountKey, LockExpiryKey, LockKey};
 use crate::state::access::reach;
+use crate::state::buckets::versioned_guard;
 use crate::state::files::lock::{self, StoredLock, is_live, is_owner};
 use crate::state::files::path::{self, Located};
 use crate::state::files::tree::bytes_of;
@@ -50,6 +51,7 @@ pub(crate) fn set(transaction: &mut Transaction<'_>, command: &SetLock) -> Resul
     let key = LockKey { entry: located.entry, token };
     let here = live_on(transaction, &located)?;
     if let Some(same) = same_lock(transaction, &here, &key, command)? {
+        versioned_guard::check_lock(transaction, &located, &same.1)?;
         // Acquiring a lock again can extend it, but never shortens it.
         let later = transaction.stamp_in(command.lifetime_seconds) > same.1.expires_at;
         let lock =
@@ -83,6 +85,7 @@ pub(crate) fn set(transaction: &mut Transaction<'_>, command: &SetLock) -> Resul
         chain: located.chain.iter().map(|folder| bytes_of(*folder)).collect(),
         account: transaction.account_bytes(),
     };
+    versioned_guard::check_lock(transaction, &located, &lock)?;
     lock::put(transaction, &key, &lock)?;
     lock::record_change(transaction, &located, &lock);
     done(transaction, &located, lock, created)
@@ -256,6 +259,7 @@ pub(crate) fn refresh(
     if !is_owner(&held.1, transaction.actor()) {
         return Err(refuse(RejectionCode::LockLost, "only the holder of a lock can refresh it"));
     }
+    versioned_guard::check_lock(transaction, &located, &held.1)?;
     let lock = reset_expiry(transaction, held, command.lifetime_seconds);
     done(transaction, &located, lock, false)
 }

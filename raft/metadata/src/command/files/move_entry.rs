@@ -83,10 +83,12 @@ fn carry_out(
         {
             return save_into(transaction, command, &source, &target, existing);
         }
+        save::check_change_of_kind(transaction, &source, &target)?;
         final_path = replace(transaction, existing, bin_of(command), &command.recycle_note_json)?;
     } else {
         lock::check_new_member(transaction, &target.folder)?;
         if let Some(saved) = save::fill(transaction, &source, &target)? {
+            save::check_members(transaction, &saved)?;
             save::mark(transaction, saved.entry, freed)?;
             let shown = entry::show(transaction.state(), &saved, false)?;
             return Ok(Done { entry: Some(shown), created: true, ..Done::default() });
@@ -95,6 +97,7 @@ fn carry_out(
     let source = recycle::after_new_bin(transaction, source)?;
     let moved = relink(transaction, command, &source, &target)?;
     reach::check_arrival(transaction, &moved, Some(&source))?;
+    save::check_members(transaction, &moved)?;
     save::mark(transaction, moved.entry, freed.filter(|_| !origin::may_be_bin(&target.folder)))?;
     if command.restore || (!command.bound_for_bin && has_left_bin(transaction, &source, &target)?) {
         note::write(transaction, moved.entry, recycle::NOTE, None)?;

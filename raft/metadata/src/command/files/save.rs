@@ -12,13 +12,17 @@
 mod fresh;
 mod inheritance;
 mod leftovers;
+mod members;
 mod names;
 
 use skep_placement::ids::{ContentId, EntryId};
 
 pub(in crate::command) use fresh::{acts_as_upload, is_set_aside_or_back};
-pub(in crate::command) use inheritance::{check_arrival_by_job, leaving};
+pub(in crate::command) use inheritance::{
+    check_arrival_by_job, check_change_of_kind, create_heir, leaving,
+};
 pub(in crate::command) use leftovers::{is_lock_file, is_spent_folder, mark_placeholder};
+pub(in crate::command) use members::{check_members, members_may_inherit};
 
 use super::copy_entry::derive;
 use super::{note, overwrite, put_file};
@@ -37,7 +41,7 @@ use crate::state::rights::bits;
 use crate::state::transaction::Transaction;
 use crate::state::{limits, lineage, read};
 use crate::store::{Direction, StateError};
-use crate::wire::meta::v1::{ByIdRecord, Change, FreedBy, FreedName, VersionRecord};
+use crate::wire::meta::v1::{ByIdRecord, Change, EntryKind, FreedBy, FreedName, VersionRecord};
 
 /// Returns the mark for a file that is about to leave its name, if that may begin a save.
 pub(crate) fn freeing(
@@ -129,7 +133,7 @@ fn create_successor(
         }
         Some(_) | None => entry,
     };
-    let made = inheritance::create(transaction, target, entry, write)?;
+    let made = create_heir(transaction, target, EntryKind::File, entry, write)?;
     if let Some(saved) = saved {
         pair(transaction, saved, made.entry)?;
     }
@@ -143,7 +147,9 @@ pub(crate) fn fill(
     source: &Located,
     target: &Target,
 ) -> Result<Option<Located>, Stop> {
-    let (original, freed) = match original_of(transaction, target)? {
+    // The copy that a job has staged is no step of a save.
+    let is_staged = transaction.level() >= Level::FOUR && !source.is_within(EntryId::ROOT);
+    let (original, freed) = match original_of(transaction, target)?.filter(|_| !is_staged) {
         Some((original, freed)) if fresh::is_fresh(transaction, source, original, &freed)? => {
             (original, freed)
         }

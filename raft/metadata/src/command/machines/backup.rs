@@ -29,6 +29,12 @@ pub(crate) fn apply(
     record.running.retain(|_, run| run.held_until > now);
     match required(command.what.as_ref(), "operation")? {
         What::Schedule(set) => record.schedule = set.schedule.as_ref().map(checked).transpose()?,
+        What::Request(request) => {
+            let schedule =
+                record.schedule.as_mut().ok_or_else(|| invalid("there is no schedule"))?;
+            schedule.due_at = schedule.due_at.min(request.at);
+        }
+        What::FreeUnknown(_) => record.unknown_freed_below = cluster.next_datasource,
         What::Renew(command) => renew(&mut record, command, now)?,
         What::End(command) => end(&mut record, command, now)?,
         What::FinishRestore(_) if record.awaits_contents => {
@@ -51,6 +57,8 @@ pub(crate) fn about(command: &BackupCommand) -> Option<AuditDescription<'static>
         What::Schedule(set) => {
             ("schedule-backups", set.schedule.as_ref().map_or("off", |it| it.target.as_str()))
         }
+        What::Request(_) => ("request-backup", ""),
+        What::FreeUnknown(_) => ("purge-unknown-shards", ""),
         What::End(end) if end.made_at > 0 => ("back-up", end.target.as_str()),
         What::End(_) | What::Renew(_) | What::FinishRestore(_) => return None,
     };

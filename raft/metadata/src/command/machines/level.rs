@@ -2,7 +2,7 @@
 //!
 //! Invariant: every member announces at least the level of the cluster.
 
-use crate::keys::NodeKey;
+use crate::keys::{ClusterKey, NodeKey};
 use crate::level::Level;
 use crate::state::read;
 use crate::state::rejection::{Stop, refuse};
@@ -12,7 +12,7 @@ use crate::wire::meta::v1::{Done, NodeState, RaiseLevel, RejectionCode};
 
 /// Checks that the level may rise. [`crate::apply`] raises it once the command has succeeded.
 pub(crate) fn check_raise(
-    transaction: &Transaction<'_>,
+    transaction: &mut Transaction<'_>,
     command: &RaiseLevel,
 ) -> Result<Done, Stop> {
     let level = Level(command.level);
@@ -30,6 +30,13 @@ pub(crate) fn check_raise(
             );
             return Err(refuse(RejectionCode::Unsafe, detail));
         }
+    }
+    if transaction.level() < Level::FOUR
+        && level >= Level::FOUR
+        && let Some(mut cluster) = transaction.get(&ClusterKey {})?
+    {
+        cluster.level_four_at = transaction.stamp();
+        transaction.put(&ClusterKey {}, &cluster);
     }
     Ok(Done::default())
 }

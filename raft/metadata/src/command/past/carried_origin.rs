@@ -19,14 +19,28 @@ pub(crate) fn origin_of(
     state: &dyn ReadState,
     entry: EntryId,
 ) -> Result<Option<CarriedOrigin>, StateError> {
-    let ByIdRecord { recycled_from, recycled_as, deleted_at, deleted_by, recycled_at, .. } =
-        read::get(state, &ByIdKey { entry })?.unwrap_or_default();
+    let ByIdRecord {
+        recycled_from,
+        recycled_as,
+        saved_into,
+        deleted_at,
+        deleted_by,
+        recycled_at,
+        ..
+    } = read::get(state, &ByIdKey { entry })?.unwrap_or_default();
     if recycled_at == 0 && recycled_from.is_empty() {
         return Ok(None);
     }
     let key = EntryMetaKey { entry, namespace: TrailingName(recycle::NOTE.to_owned()) };
     let note_json = read::get(state, &key)?.unwrap_or_default().json;
-    Ok(Some(CarriedOrigin { recycled_from, recycled_as, deleted_at, deleted_by, note_json }))
+    Ok(Some(CarriedOrigin {
+        recycled_from,
+        recycled_as,
+        saved_into,
+        deleted_at,
+        deleted_by,
+        note_json,
+    }))
 }
 
 /// Stores the origin of an entry, unless it is in no bin or has one already.
@@ -45,12 +59,14 @@ pub(crate) fn adopt(
     if was.recycled_at == 0 {
         BinOrigin::default().store(transaction, &member)?;
     }
-    let CarriedOrigin { recycled_from, recycled_as, deleted_at, deleted_by, note_json } =
+    let CarriedOrigin { recycled_from, recycled_as, saved_into, deleted_at, deleted_by, .. } =
         carried.clone();
     let (_, queued) = tree::by_id(transaction, entry)?;
-    transaction
-        .put(&key, &ByIdRecord { recycled_from, recycled_as, deleted_at, deleted_by, ..queued });
+    let record =
+        ByIdRecord { recycled_from, recycled_as, saved_into, deleted_at, deleted_by, ..queued };
+    transaction.put(&key, &record);
     origin::mark(transaction, &member.chain)?;
-    note::write(transaction, entry, recycle::NOTE, Some(note_json).filter(|it| !it.is_empty()))?;
+    let note_json = Some(carried.note_json.clone()).filter(|it| !it.is_empty());
+    note::write(transaction, entry, recycle::NOTE, note_json)?;
     Ok(())
 }

@@ -8,6 +8,7 @@ use skep_placement::ids::{ContentId, EntryId, Stamp};
 
 use super::{prune, version};
 use crate::keys::{ByIdKey, ContentKey, CurrentKey, ReapKey, VersionKey};
+use crate::level::Level;
 use crate::state::contents::content;
 use crate::state::files::tree;
 use crate::state::past::{deletion, hidden_version};
@@ -116,7 +117,7 @@ fn drop_hidden_versions(
             return Ok(false);
         }
         version::drop_version(transaction, key, version)?;
-        done.number += end_grace(transaction, ContentId(version.content))?;
+        done.number += end_grace(transaction, version)?;
         done.count += 1;
     }
     Ok(versions.len() < limits::VERSIONS_PER_WINDOW_MAX)
@@ -213,12 +214,21 @@ fn drop_at_once(
         file.purged_size = Some(version.size);
         transaction.put(by_id, file);
     }
-    end_grace(transaction, ContentId(version.content))
+    end_grace(transaction, version)
 }
 
 /// Ends the grace period of a content if no version refers to it, and returns its size if so.
-fn end_grace(transaction: &mut Transaction<'_>, content: ContentId) -> Result<u64, StateError> {
-    let unused = transaction.get(&ContentKey { content })?.filter(|record| record.references == 0);
+fn end_grace(
+    transaction: &mut Transaction<'_>,
+    dropped: &VersionRecord,
+) -> Result<u64, StateError> {
+    let content = ContentId(dropped.content);
+    let found = transaction.get(&ContentKey { content })?;
+    if found.is_none() && transaction.level() >= Level::FOUR {
+        // An inline content has gone with its last reference.
+        return Ok(dropped.size);
+    }
+    let unused = found.filter(|record| record.references == 0);
     let Some(mut record) = unused else { return Ok(0) };
     content::dequeue_condemned(transaction, content, &record)?;
     content::condemn(transaction, content, &mut record, LONG_AGO)?;

@@ -7,7 +7,7 @@ use skep_placement::ids::{EntryId, Stamp};
 
 use super::{recycle, version};
 use crate::command::files::{move_entry, note};
-use crate::keys::{HistoryHorizonKey, LimitsKey, ReapKey};
+use crate::keys::{CurrentKey, HistoryHorizonKey, LimitsKey, ReapKey};
 use crate::level::Level;
 use crate::state::access::reach;
 use crate::state::access::reach::origin::{self, BinOrigin};
@@ -35,6 +35,9 @@ pub(crate) fn apply(
     let changed_at = last.located.current.changed_at.max(last.unlinked_at);
     if changed_at > command.planned_at && changed_at != transaction.stamp() {
         return Err(outdated());
+    }
+    if command.guards_places {
+        check_places(transaction, command, &last)?;
     }
     if command.stays_deleted {
         return leave_behind(transaction, &last);
@@ -75,6 +78,35 @@ pub(crate) fn apply(
         return note::set_times(transaction, &SetTimes { path, mtime });
     }
     Ok(Done { entry: Some(entry::show(transaction.state(), &located, false)?), ..Done::default() })
+}
+
+/// Rejects the step if another command has filled its target or moved a folder since the plan.
+fn check_places(
+    transaction: &mut Transaction<'_>,
+    command: &ReturnEntry,
+    last: &LastPlace,
+) -> Result<(), Stop> {
+    let mut above_target = Vec::new();
+    if let Some(to) = &command.to {
+        let target = tree::target(transaction, Some(to), Parents::MUST_EXIST)?;
+        if target.existing.as_ref().is_some_and(|it| it.current.changed_at > command.planned_at) {
+            return Err(outdated());
+        }
+        above_target = bin_role::records_upward(transaction.state(), target.folder.entry)?;
+    }
+    for folder in last.records.iter().skip(1).chain(&above_target) {
+        let Ok(parent) = EntryId::try_from(folder.parent.as_ref()) else { return Err(outdated()) };
+        let moved_at = match folder.unlinked_at {
+            0 => transaction
+                .get(&CurrentKey::new(parent, &folder.name))?
+                .map_or(0, |it| it.changed_at),
+            unlinked_at => unlinked_at,
+        };
+        if moved_at > command.planned_at && moved_at != transaction.stamp() {
+            return Err(outdated());
+        }
+    }
+    Ok(())
 }
 
 /// Takes a purged file out of its deleted folder, which must not return with it.

@@ -100,11 +100,10 @@ fn used(transaction: &Transaction<'_>, command: &UseVersion) -> Result<VersionRe
     } else {
         find_of(transaction, &located, &command.of_version)?
     };
-    // Rules can test the size and the time, so judge the file as it was with that version.
-    (located.current.size, located.current.mtime) = (version.size, version.mtime);
-    if !transaction.sight().shows(&located)? {
+    if !transaction.sight().shows_with(&located, &version)? {
         return Err(no_version(id(&version.version, "version id")?));
     }
+    (located.current.size, located.current.mtime) = (version.size, version.mtime);
     reach::check_new_time(transaction, &located, new_mtime(transaction, command, &version))?;
     Ok(version)
 }
@@ -259,7 +258,11 @@ fn find_of(
             "it was deleted, or pruned by the versioning policy",
         ));
     }
-    found
+    let (key, record) = found?;
+    if transaction.level() >= Level::FOUR && transaction.sight().hides_by_rule(located, &record)? {
+        return Err(no_version(id(version, "version id")?));
+    }
+    Ok((key, record))
 }
 
 /// Finds a version by id, even if its file has been deleted.

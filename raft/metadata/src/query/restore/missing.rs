@@ -91,6 +91,11 @@ impl RestorePlanner<'_> {
     }
 }
 
+/// Returns true if a file below a permanently deleted folder has lost its last version.
+pub(super) fn holds_purged(state: &dyn ReadState, folder: EntryId) -> Result<bool, StateError> {
+    Ok(!DeletedTree::read(state, folder)?.purged.is_empty())
+}
+
 /// The entries at and below a permanently deleted folder.
 #[derive(Default)]
 struct DeletedTree {

@@ -10,7 +10,7 @@ use crate::state::files::tree::bytes_of;
 use crate::state::past::last_place::LastPlace;
 use crate::state::{limits, lineage};
 use crate::store::StateError;
-use crate::wire::meta::v1::RestorePlan;
+use crate::wire::meta::v1::{RestorePlan, RestoredName};
 
 /// The fields of the same names in a [`RestorePlan`].
 #[derive(Default)]
@@ -19,6 +19,7 @@ pub(super) struct ReaderChanges {
     left: BTreeSet<EntryId>,
     entered: BTreeSet<EntryId>,
     changes_paths: bool,
+    renamed: Vec<RestoredName>,
 }
 
 impl ReaderChanges {
@@ -68,6 +69,14 @@ impl ReaderChanges {
         let has_name = last.records.first().is_some_and(|own| {
             own.name == past.name || own.recycled_as.rsplit('/').next() == Some(past.name)
         });
+        if !has_name
+            && self.renamed.len() < limits::RESTORED_NAMES_MAX
+            && let Some(own) = last.records.first()
+        {
+            let before_bin = own.recycled_as.rsplit('/').next().filter(|name| !name.is_empty());
+            let last = before_bin.unwrap_or(&own.name).to_owned();
+            self.renamed.push(RestoredName { last, restored: past.name.to_owned() });
+        }
         self.changes_paths |= !has_name || from != to.iter().copied().collect::<BTreeSet<_>>();
         Ok(())
     }
@@ -75,6 +84,13 @@ impl ReaderChanges {
     pub(super) fn put_into(self, plan: RestorePlan) -> RestorePlan {
         let [receivers, left, entered] = [self.receivers, self.left, self.entered]
             .map(|ids| ids.into_iter().map(bytes_of).collect::<Vec<_>>());
-        RestorePlan { receivers, left, entered, changes_paths: self.changes_paths, ..plan }
+        RestorePlan {
+            receivers,
+            left,
+            entered,
+            changes_paths: self.changes_paths,
+            renamed: self.renamed,
+            ..plan
+        }
     }
 }

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use skep_placement::ids::EntryId;
 
-use crate::keys::{ByIdKey, CurrentKey, GoneKey, HistoryKey, TerminatedName};
+use crate::keys::{ByIdKey, CurrentKey, GoneKey, HistoryHorizonKey, HistoryKey, TerminatedName};
 use crate::state::files::path;
 use crate::state::name::Spelling;
 use crate::state::rejection::{Stop, refuse};
@@ -43,6 +43,11 @@ pub(crate) fn check(state: &dyn ReadState, pin: &PathPin) -> Result<(), Stop> {
         let detail = "the path has changed too often during the upload; send the file again";
         return Err(refuse(RejectionCode::PreconditionFailed, detail));
     };
+    if pin.needs_history && has_pruned_past(state, pin)? {
+        let detail = "the upload took longer than the history is kept; send the file again, and \
+                      if that fails too, ask an administrator for a longer history";
+        return Err(refuse(RejectionCode::PreconditionFailed, detail));
+    }
     for change in changes {
         let is_lost_folder = pin.keeps_folders && change.is_folder && change.has_left;
         if is_lost_folder || pin.refused.contains(&change.entry) {
@@ -61,6 +66,25 @@ pub(crate) fn check(state: &dyn ReadState, pin: &PathPin) -> Result<(), Stop> {
         }
     }
     Ok(())
+}
+
+/// Returns true if an entry may have left the path since the pin, and the history has lost that.
+fn has_pruned_past(state: &dyn ReadState, pin: &PathPin) -> Result<bool, Stop> {
+    if read::get(state, &HistoryHorizonKey {})?.unwrap_or(0) <= pin.since {
+        return Ok(false);
+    }
+    let (base, names) = path::checked(pin.path.as_ref())?;
+    let mut folder = base.entry;
+    let mut is_unchanged = true;
+    for (at, name) in names.iter().enumerate() {
+        let Some((_, holder)) = name::member(state, folder, name, base.spelling(at))? else {
+            return Ok(true);
+        };
+        is_unchanged =
+            pin.known.contains(&holder.entry) || (is_unchanged && holder.changed_at <= pin.since);
+        folder = id_of(&holder)?;
+    }
+    Ok(!is_unchanged)
 }
 
 /// Returns the changes of a path since its pin, or `None` if it is malformed or they are too many.
@@ -131,8 +155,11 @@ impl PathWalk<'_> {
             if other.kind() == EntryKind::Folder {
                 self.former_folders.push(id_of(other)?);
             }
-            // A successor has the same restrictions.
-            if !holder.as_ref().is_some_and(|it| lineage::are_related(&it.entry, &other.entry)) {
+            // A successor has the same restrictions. But from level 4, where records have
+            // `created_at`, a folder's heir may stand beside the folder that the upload meant.
+            let successor =
+                holder.as_ref().filter(|it| it.kind() == EntryKind::File || it.created_at == 0);
+            if !successor.is_some_and(|it| lineage::are_related(&it.entry, &other.entry)) {
                 let departure = PathChange { has_left: true, ..self.arrival_of(other)? };
                 self.changes.push(departure);
             }

@@ -13,7 +13,7 @@ use crate::state::read;
 use crate::state::rejection::{Stop, refuse};
 use crate::state::transaction::Transaction;
 use crate::store::StateError;
-use crate::wire::meta::v1::{ByIdRecord, ChangeKind, ChangeRecord, RejectionCode};
+use crate::wire::meta::v1::{ByIdRecord, ChangeKind, ChangeRecord, LockRecord, RejectionCode};
 
 /// Rejects the command that has just run if it has changed a versioned bucket. Its rows of the feed
 /// follow the sequence number `after`.
@@ -38,6 +38,22 @@ pub(crate) fn check_entry(transaction: &Transaction<'_>, located: &Located) -> R
         return Err(refusal());
     }
     Ok(())
+}
+
+/// Rejects a lock in or around a versioned bucket. Its holder could not write, and would block S3.
+pub(crate) fn check_lock(
+    transaction: &Transaction<'_>,
+    located: &Located,
+    lock: &LockRecord,
+) -> Result<(), Stop> {
+    if transaction.level() < Level::FOUR {
+        return Ok(());
+    }
+    let sums = transaction.sums(located.entry)?.unwrap_or_default();
+    if sums.is_versioned || (lock.deep && sums.versioned_roots != 0) {
+        return Err(refusal());
+    }
+    check_entry(transaction, located)
 }
 
 fn applies(transaction: &Transaction<'_>) -> Result<bool, StateError> {

@@ -15,10 +15,10 @@ use crate::wire::meta::v1::{
 
 impl NoticeRecord {
     /// Returns true if the notice should be mailed when the user does not read it soon. A notice
-    /// about a new share is not, because a separate mail announces the share.
+    /// about a new share or a mass change is not, because a separate mail announces that.
     #[must_use]
     pub fn is_mailed(&self) -> bool {
-        self.kind() != NoticeKind::Shared
+        !matches!(self.kind(), NoticeKind::Shared | NoticeKind::MassChange)
     }
 }
 

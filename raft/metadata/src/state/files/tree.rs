@@ -297,12 +297,21 @@ pub(crate) fn save_history(
     // Store the entry's origin (where it was deleted from) in the history row. The by-id record
     // loses it when the entry leaves the bin, but reads of the bin's past still need it to check
     // rights.
-    let (_, ByIdRecord { recycled_from, recycled_as, deleted_at, .. }) =
+    let (_, ByIdRecord { recycled_from, recycled_as, deleted_at, unnoted, .. }) =
         by_id(transaction, read::stored_id(&was.entry, "an entry id")?)?;
     // Nothing would keep these copies up to date.
     let was = Some(CurrentRecord { created_at: 0, unnoted: false, ..was.clone() });
-    let why = why.into();
-    transaction.put(&key, &HistoryRecord { was, why, recycled_from, recycled_as, deleted_at });
+    let is_dated = transaction.level() >= Level::FOUR && why != Change::NewVersion;
+    let record = HistoryRecord {
+        was,
+        why: why.into(),
+        recycled_from,
+        recycled_as,
+        deleted_at,
+        rights_index: if is_dated { transaction.rights_index() } else { 0 },
+        was_unnoted: is_dated && unnoted,
+    };
+    transaction.put(&key, &record);
     Ok(true)
 }
 

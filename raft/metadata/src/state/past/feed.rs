@@ -92,6 +92,8 @@ fn write(transaction: &mut Transaction<'_>, change: TreeChange<'_>, namespace: &
         size: current.map_or(0, |current| current.size),
         mtime: current.map_or(0, |current| current.mtime),
         actor: Some(transaction.actor().clone()),
+        credential: transaction.credential(),
+        is_arrival: transaction.is_arrival(),
         request_id: transaction.request_id().to_owned(),
         namespace: namespace.to_owned(),
         superseded: change.superseded,

@@ -10,7 +10,8 @@ use crate::keys::{EntryMetaKey, TrailingName};
 use crate::state::{limits, name, read};
 use crate::store::{ReadState, StateError};
 use crate::wire::meta::v1::{
-    CurrentRecord, Entry, EntryKind, EntryMetaRecord, EntryProperty, EntryTest, Restrictions,
+    CurrentRecord, Entry, EntryKind, EntryMetaRecord, EntryProperty, EntryTest, RestoredName,
+    Restrictions,
 };
 
 /// The values that a condition on the entry's kind is matched against.
@@ -92,6 +93,22 @@ pub(crate) fn record_passes(
 /// Returns true if a file without any note passes a test on notes.
 pub(super) fn passes_without_note(test: &EntryTest) -> bool {
     TestedFile::default().passes(test)
+}
+
+/// Returns true if one of the entries may pass the tests by its last name, but not by its next.
+pub(super) fn may_escape(tests: &[EntryTest], names: &[RestoredName]) -> bool {
+    let on_names: Vec<EntryTest> = tests
+        .iter()
+        .filter(|test| matches!(test.property(), EntryProperty::Name | EntryProperty::Extension))
+        .map(|test| EntryTest { composes: true, ..test.clone() })
+        .collect();
+    let passes = |name: &str| {
+        let file = TestedFile { name, ..TestedFile::default() };
+        on_names.iter().all(|test| file.passes(test))
+    };
+    !on_names.is_empty()
+        && (names.len() >= limits::RESTORED_NAMES_MAX
+            || names.iter().any(|name| passes(&name.last) && !passes(&name.restored)))
 }
 
 /// Returns true if a note lifts one of the restrictions that apply to files without any note.

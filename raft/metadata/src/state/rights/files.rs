@@ -22,8 +22,8 @@ use crate::store::StateError;
 use crate::system_view::SystemView;
 use crate::system_view::memo::read_once;
 use crate::wire::meta::v1::{
-    Entry, EntryRights, Layer, LocateAnswer, Reach, ReadPurpose, Restrictions, UserRecord,
-    WorkspaceRecord, WorkspaceRoot, WorkspaceScope,
+    Entry, EntryRights, Layer, LocateAnswer, Reach, ReadPurpose, RestoredName, Restrictions,
+    UserRecord, WorkspaceRecord, WorkspaceRoot, WorkspaceScope,
 };
 
 /// An entry whose location has been looked up.
@@ -334,6 +334,14 @@ pub fn granted_entries(view: &SystemView, user: RecordId) -> Result<Vec<Bytes>, 
 /// [`StateError`] if the state cannot be read.
 pub fn has_rules_on_paths(view: &SystemView) -> Result<bool, StateError> {
     Ok(Rules::of(view)?.test_paths())
+}
+
+/// Returns true if one of these changes of name could end a security policy's ban on reading.
+///
+/// # Errors
+/// [`StateError`] if the state cannot be read.
+pub fn escapes_by_name(view: &SystemView, names: &[RestoredName]) -> Result<bool, StateError> {
+    Ok(Rules::of(view)?.lapse_with(names))
 }
 
 /// Returns the entries that a security policy names, or that someone may not read or download.

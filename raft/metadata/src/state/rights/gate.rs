@@ -25,6 +25,7 @@ pub use call::{is_open_to_strangers, is_sign_in_path};
 pub use files::{FileRule, GrantLimit};
 pub use json_conditions::JsonConditions;
 pub use person::Person;
+pub(super) use rule::folder_of;
 
 use super::Facts;
 use crate::keys::PolicyDigestKey;
@@ -154,6 +155,19 @@ impl Rules {
         let subject = format!("role:{role}");
         let rules = self.calls.iter().chain(&self.sign_ins).chain(&self.files);
         rules.filter(|it| it.allows).any(|it| it.names_exactly(&subject))
+    }
+
+    /// Returns true if a rule may forbid somebody to delete a key of a bucket through S3.
+    #[must_use]
+    pub fn protect_keys(&self, asking: &Asking<'_>, bucket: &str) -> bool {
+        let start = format!("s3:/{bucket}/");
+        self.calls.iter().any(|rule| {
+            !rule.allows
+                && rule.names(asking.person)
+                && rule.has_action("DELETE")
+                && rule.may_cover_below(&start)
+                && rule.holds(asking.facts)
+        })
     }
 
     /// Describes a user for [`Rules::admit`]. Roles are read only if a rule names one.

@@ -150,6 +150,10 @@ impl<'a> Succession<'a> {
 
     /// Returns the rights that a share gives to anybody, or that its editors could give themselves.
     fn rights_given(&self, share: &WorkspaceRecord) -> Result<u32, StateError> {
+        // The grants on a bucket do not depend on the author of its policy.
+        if share.public_reading.is_some() {
+            return Ok(bits::READING);
+        }
         if share.policies.iter().any(|row| row.allow && row.action != "READ") {
             return Ok(bits::ALL);
         }

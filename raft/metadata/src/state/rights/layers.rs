@@ -46,7 +46,12 @@ pub(super) struct Layers {
 
 impl Layers {
     pub(super) fn push(&mut self, draft: LayerDraft) {
-        let row = |(entry, rights)| EntryRights { datasource: 0, entry: bytes_of(entry), rights };
+        let row = |(entry, rights)| EntryRights {
+            datasource: 0,
+            entry: bytes_of(entry),
+            rights,
+            restricts_since: 0,
+        };
         let at = draft.rows.into_iter().map(row).collect();
         let is_limit = draft.kind == LayerKind::Limit;
         let (within, rights, inherits) = (draft.within, draft.rights, draft.inherits);

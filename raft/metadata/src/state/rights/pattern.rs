@@ -79,6 +79,19 @@ impl Pattern {
         }
     }
 
+    /// Returns false if a template matches no text that begins with `start`.
+    pub(super) fn may_match_below(&self, start: &str) -> bool {
+        let agree = |one: &str, other: &str| one.starts_with(other) || other.starts_with(one);
+        match self {
+            Self::Exact(exact) => exact.starts_with(start),
+            Self::Prefix { prefix, .. } => agree(prefix, start),
+            // The literal beginning stands between the anchoring group and the next one.
+            Self::Expression(expression) => {
+                agree(expression.as_str().split("(?:").nth(1).unwrap_or_default(), &escape(start))
+            }
+        }
+    }
+
     pub(super) fn matches(&self, text: &str) -> bool {
         match self {
             Self::Exact(exact) => exact == text,

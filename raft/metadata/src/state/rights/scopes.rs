@@ -54,6 +54,11 @@ pub(super) fn cover_object(
         && (action != Action::WriteNamespace || who.scopes.iter().any(writes)))
 }
 
+/// Returns the ids of the entries and workspaces that scopes name.
+pub fn scoped_ids(scopes: &[String]) -> impl Iterator<Item = EntryId> {
+    scopes.iter().filter_map(|scope| parse(scope)).map(|(place, _)| EntryId(place.0))
+}
+
 /// Parses a scope. The root of a tree cannot be named, because all datasources share its id.
 fn parse(scope: &str) -> Option<(RecordId, u32)> {
     let (place, rights) = match scope.strip_prefix("node:")?.split_once(':')? {

@@ -13,12 +13,14 @@ use crate::state::access::reach::{Reaches, Sight};
 use crate::state::limits;
 use crate::state::rejection::{Stop, refuse};
 use crate::store::StateError;
-use crate::wire::meta::v1::{Actor, Command, RejectionCode, Restrictions, Saver};
+use crate::wire::meta::v1::{Actor, Command, Credential, RejectionCode, Restrictions, Saver};
 
 /// The caller of the current command, and the context of its request.
 #[derive(Clone, Debug, Default)]
 pub(super) struct CommandContext {
     actor: Actor,
+    credential: Option<Credential>,
+    is_arrival: bool,
     account: Option<RecordId>,
     rights_index: u64,
     request_id: String,
@@ -55,6 +57,8 @@ impl Transaction<'_> {
         self.context = CommandContext {
             account: command.charged_account(),
             actor: command.actor.clone().unwrap_or_default(),
+            credential: command.credential,
+            is_arrival: command.is_arrival,
             rights_index: command.rights_index,
             request_id: command.request_id.clone(),
             from: command.from.clone(),
@@ -91,6 +95,15 @@ impl Transaction<'_> {
 
     pub(crate) fn actor(&self) -> &Actor {
         &self.context.actor
+    }
+
+    pub(crate) fn credential(&self) -> Option<Credential> {
+        self.context.credential
+    }
+
+    /// Returns true if the command belongs to a move between workspaces that works by copying.
+    pub(crate) fn is_arrival(&self) -> bool {
+        self.context.is_arrival
     }
 
     /// Returns the account that is charged, or `None` for the cluster's own commands.

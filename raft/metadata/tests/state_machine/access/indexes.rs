@@ -96,7 +96,12 @@ fn a_restriction_is_found_by_every_id_of_its_lineage() {
         world.system.rise_to(level);
         let mut grant = grant_of(BOB, OFFICE, None, &[]);
         for (lineage, rights) in [(2, 0), (3, bits::ALL), (4, bits::READ)] {
-            grant.at.push(EntryRights { datasource: 1, entry: relative(lineage, 7), rights });
+            grant.at.push(EntryRights {
+                datasource: 1,
+                entry: relative(lineage, 7),
+                rights,
+                restricts_since: 0,
+            });
         }
         world.put_grant(grant).unwrap();
         let asked = (1..=5).flat_map(|lineage| [0, 7, 255].map(|end| relative(lineage, end)));

@@ -46,7 +46,7 @@ fn put(group: &mut Group, share: WorkspaceRecord) -> Result<WorkspaceRecord, Rej
             workspace: Some(share),
             grants: Vec::new(),
             changed_at_was,
-            new_paths: Vec::new(),
+            ..Default::default()
         }),
     )?;
     Ok(group.view().workspace_by_slug(&slug).unwrap().unwrap())
@@ -84,7 +84,7 @@ fn a_share_with_a_bad_grant_does_not_exist_at_all() {
     let mut group = with_ana();
     let grants = vec![GrantRecord { user: id(999), rights: Some(1), ..GrantRecord::default() }];
     let share =
-        PutShare { workspace: Some(cell(1)), grants, changed_at_was: 0, new_paths: Vec::new() };
+        PutShare { workspace: Some(cell(1)), grants, changed_at_was: 0, ..Default::default() };
     assert_eq!(code(run(&mut group, What::PutShare(share))), RejectionCode::NotFound);
     assert_eq!(group.view().workspace_by_slug("share-1").unwrap(), None);
 }
@@ -127,6 +127,29 @@ fn a_link_keeps_its_root_and_never_allows_changing_or_removing() {
     let stored = put(&mut group, link(1, "twelve-letters", bits::READ)).unwrap();
     let moved = WorkspaceRecord { roots: vec![root(51)], ..stored };
     assert_eq!(code(put(&mut group, moved)), RejectionCode::Invalid);
+}
+
+#[test]
+fn a_resumed_link_begins_anew_in_its_datasource() {
+    let mut group = with_ana();
+    let mut was = put(&mut group, link(1, "twelve-letters", bits::READ)).unwrap();
+    let resume = |was: &WorkspaceRecord, new: WorkspaceRoot| {
+        What::PutShare(PutShare {
+            resumed: vec![new.entry.clone()],
+            workspace: Some(WorkspaceRecord { roots: vec![new], ..was.clone() }),
+            changed_at_was: was.changed_at,
+            ..PutShare::default()
+        })
+    };
+    for number in [50, 51] {
+        run(&mut group, resume(&was, root(number))).unwrap();
+        let is = group.view().workspace_by_slug("share-1").unwrap().unwrap();
+        assert_eq!(is.roots, [WorkspaceRoot { shared_at: is.changed_at, ..root(number) }]);
+        assert!(is.link.as_ref().unwrap().revision > was.link.as_ref().unwrap().revision);
+        was = is;
+    }
+    let elsewhere = resume(&was, WorkspaceRoot { datasource: 2, ..root(52) });
+    assert_eq!(code(run(&mut group, elsewhere)), RejectionCode::Invalid);
 }
 
 #[test]
@@ -202,7 +225,7 @@ fn former_members_are_excluded_but_do_not_fill_a_cell() {
     let (newcomer, mut changed_at_was) = (grants.split_off(1_000), 0);
     for grants in [grants, newcomer] {
         let share =
-            PutShare { workspace: Some(cell(1)), grants, changed_at_was, new_paths: Vec::new() };
+            PutShare { workspace: Some(cell(1)), grants, changed_at_was, ..Default::default() };
         run(&mut group, What::PutShare(share)).unwrap();
         changed_at_was = group.view().workspace_by_slug("share-1").unwrap().unwrap().changed_at;
     }

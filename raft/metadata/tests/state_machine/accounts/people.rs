@@ -95,7 +95,7 @@ fn a_role_or_group_that_denies_something_cannot_be_deleted() {
         (100, What::DeleteUserGroup(DeleteUserGroup { group: id(100) })),
         (300, What::DeleteRole(DeleteRole { role: id(300) })),
     ] {
-        let at = vec![EntryRights { datasource: 1, entry: id(9), rights: 0 }];
+        let at = vec![EntryRights { datasource: 1, entry: id(9), rights: 0, restricts_since: 0 }];
         let put = vec![GrantRecord { user: id(role), workspace: id(0), at, ..Default::default() }];
         run(group, What::PutGrants(PutGrants { put, ..PutGrants::default() })).unwrap();
         assert_eq!(code(run(group, delete)), RejectionCode::InUse);

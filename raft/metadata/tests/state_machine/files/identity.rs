@@ -9,8 +9,8 @@ use skep_metadata::wire::meta::v1::tree_command::What;
 use skep_metadata::wire::meta::v1::{
     BatchStep, Command, CopyEntry, CreateFolder, DeleteEntry, Done, EmptyBins, Entry, EntryPath,
     FlagBins, MoveEntry, Proposal, PruneHistory, PurgeDeleted, PurgeFiles, RejectionCode,
-    RestorePlan, RestoreQuery, Restrictions, ReturnEntry, Saver, TreeBatch, WalkQuery, answer,
-    batch_step, content_command, new_content, outcome, query,
+    RenewLineage, RestorePlan, RestoreQuery, Restrictions, ReturnEntry, Saver, TreeBatch,
+    WalkQuery, answer, batch_step, content_command, new_content, outcome, query,
 };
 
 use super::group::{Group, code, path, put_of, tree};
@@ -18,7 +18,7 @@ use super::group::{Group, code, path, put_of, tree};
 const SECOND: u64 = 1_000_000;
 
 /// Builds the command for a line such as `mv /a /b`.
-fn parse(group: &mut Group, line: &str) -> What {
+pub(super) fn parse(group: &mut Group, line: &str) -> What {
     let words: Vec<&str> = line.split(' ').collect();
     let (from, to, id, other) =
         (path(words[1]), path(words[words.len() - 1]), group.id(), group.id());
@@ -58,7 +58,7 @@ fn parse(group: &mut Group, line: &str) -> What {
 }
 
 /// Applies a command at level 2 or above, with the other fields of `base`.
-fn apply(group: &mut Group, what: What, base: Command) -> Option<Done> {
+pub(super) fn apply(group: &mut Group, what: What, base: Command) -> Option<Done> {
     let level = base.level.max(Level::TWO.to_wire());
     let command = Some(Command { what: Some(tree(what)), level, ..base });
     match group.batch(vec![Proposal { command, ..Proposal::default() }]).remove(0).what {
@@ -67,7 +67,7 @@ fn apply(group: &mut Group, what: What, base: Command) -> Option<Done> {
     }
 }
 
-fn play(group: &mut Group, script: &str, base: &Command) {
+pub(super) fn play(group: &mut Group, script: &str, base: &Command) {
     for line in script.split(", ") {
         let what = parse(group, line);
         assert!(apply(group, what, base.clone()).is_some(), "{line}");
@@ -81,7 +81,7 @@ fn saver(request_micros: u64) -> Command {
     }
 }
 
-fn entries(group: &Group) -> BTreeMap<String, Entry> {
+pub(super) fn entries(group: &Group) -> BTreeMap<String, Entry> {
     let walk = WalkQuery { path: path("/"), limit: 1_000, ..WalkQuery::default() };
     let answer::What::Walk(page) = group.query(query::What::Walk(walk)) else { panic!("no root") };
     page.entries.into_iter().map(|it| (it.names.join("/"), it.entry.unwrap())).collect()
@@ -173,6 +173,65 @@ fn a_name_passes_on_restrictions_for_an_hour_from_level_3() {
     }
 }
 
+/// Creates the folder `/w/a`, and returns a saver's command that names it as restricted.
+fn with_restricted_folder(group: &mut Group) -> Command {
+    play(group, "mkdir /w", &Command::default());
+    let entry = super::group::entry_id(1);
+    let create = CreateFolder { path: path("/w/a"), entry: entry.clone(), ..Default::default() };
+    group.tree(What::CreateFolder(create)).unwrap();
+    let restrictions = Some(Restrictions { entries: vec![entry], ..Restrictions::default() });
+    Command { restrictions, ..saver(0) }
+}
+
+fn is_heir(entry: &Entry) -> bool {
+    skep_metadata::state::lineage::are_related(&entry.entry, &super::group::entry_id(1))
+}
+
+#[test]
+fn a_missing_parent_inherits_for_an_hour_from_level_4() {
+    let cases = [(Level::THREE, 0, false), (Level::FOUR, 3_500, true), (Level::FOUR, 3_700, false)];
+    for (level, pause, inherits) in cases {
+        let mut group = Group::datasource_at(level);
+        let base = with_restricted_folder(&mut group);
+        play(&mut group, "destroy /w", &base);
+        group.clock += pause * SECOND;
+        let create = CreateFolder {
+            path: path("/w/a/b"),
+            entry: group.id(),
+            recursive: true,
+            parents: vec![group.id(), group.id()],
+            ..CreateFolder::default()
+        };
+        apply(&mut group, What::CreateFolder(create), base).unwrap();
+        assert_eq!(is_heir(&entries(&group)["w/a"]), inherits, "{pause} s");
+        group.check();
+    }
+}
+
+#[test]
+fn a_restore_undoes_the_new_ids_of_folders() {
+    let mut group = Group::datasource_at(Level::FOUR);
+    let base = with_restricted_folder(&mut group);
+    play(&mut group, "mkdir /w/b, put /w/b/f", &base);
+    let at = group.next_stamp() - 1;
+    let then = shape(&group);
+    play(&mut group, "rm /w/a, mv /w/b /w/a", &base);
+    let before = entries(&group);
+    assert!(is_heir(&before["w/a"]));
+    let mut renew = RenewLineage { entry: before["w/a"].entry.clone(), ..Default::default() };
+    for _plan_and_change in 0..2 {
+        assert_eq!(entries(&group), before);
+        renew.successor = group.tree(What::RenewLineage(renew.clone())).unwrap().chosen_entry;
+    }
+    let after = entries(&group);
+    assert!(after.keys().eq(before.keys()) && !is_heir(&after["w/a"]));
+    assert_eq!(after["w/a/f"].entry, before["w/a/f"].entry);
+    group.check();
+    assert_eq!(restore(&mut group, at, 1_000, 0), 0);
+    assert_eq!(shape(&group), then);
+    group.check();
+}
+
 #[test]
 fn a_restore_in_steps_keeps_what_changes_after_it_began() {
     let (mut group, plain) = (Group::datasource(), &Command::default());
@@ -255,6 +314,19 @@ fn try_all(group: &mut Group, lines: &[(String, u8)]) {
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
+
+    #[test]
+    fn every_folder_at_a_restricted_path_is_an_heir(steps in lines()) {
+        let mut group = Group::datasource_at(Level::FOUR);
+        let base = with_restricted_folder(&mut group);
+        for (line, _) in steps {
+            let what = parse(&mut group, &line);
+            apply(&mut group, what, base.clone());
+            let folder = entries(&group).remove("w/a").filter(|it| it.version.is_empty());
+            prop_assert!(folder.as_ref().is_none_or(is_heir), "{line}");
+        }
+        group.check();
+    }
 
     #[test]
     fn current_records_keep_true_copies_after_an_upgrade(before in lines(), after in lines()) {

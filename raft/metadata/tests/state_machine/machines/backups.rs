@@ -1,7 +1,8 @@
 //! The schedule of off-site backups.
 
+use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::backup_command::What;
-use skep_metadata::wire::meta::v1::{BackupSchedule, EndBackup, ScheduleBackups};
+use skep_metadata::wire::meta::v1::{BackupSchedule, EndBackup, RequestBackup, ScheduleBackups};
 
 use super::system::{cluster, made};
 
@@ -27,6 +28,32 @@ fn a_failed_run_is_retried_and_a_late_one_keeps_the_schedule() {
         let record = *group.view().cluster().unwrap().unwrap().backup.unwrap();
         assert_eq!(record.last_success_at, last_success_at);
         assert_eq!((record.schedule.unwrap().due_at - first_at) / MINUTE, due_minute);
+    }
+}
+
+#[test]
+fn a_requested_run_is_due_at_once_and_keeps_the_schedule() {
+    let mut group = made();
+    group.rise_to(Level::FOUR);
+    let at = group.clock;
+    let first_at = at + 30 * MINUTE;
+    cluster(&mut group, What::Request(RequestBackup { at }).into()).unwrap_err();
+    let hourly = BackupSchedule {
+        target: "/to".to_owned(),
+        first_at,
+        every_seconds: 3_600,
+        ..Default::default()
+    };
+    let end = EndBackup { target: "/to".to_owned(), made_at: at, ..Default::default() };
+    for (what, due_at) in [
+        (What::Schedule(ScheduleBackups { schedule: Some(hourly) }), first_at),
+        (What::Request(RequestBackup { at }), at),
+        (What::Request(RequestBackup { at: at + MINUTE }), at),
+        (What::End(end), first_at),
+    ] {
+        cluster(&mut group, what.into()).unwrap();
+        let record = *group.view().cluster().unwrap().unwrap().backup.unwrap();
+        assert_eq!(record.schedule.unwrap().due_at, due_at);
     }
 }
 

@@ -2,6 +2,7 @@
 
 use prost::Message;
 use skep_metadata::level::{EntryError, Level, decode_entry, encode_entry};
+use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::cluster_command::What;
 use skep_metadata::wire::meta::v1::{
     AddNode, Batch, Command, CreateDatasource, DeclareNodeLost, Done, Proposal, PutJoinToken,
@@ -72,6 +73,8 @@ fn the_newest_level_is_reached_from_every_earlier_one_in_one_step() {
         assert_eq!(level(&group), earlier);
         cluster(&mut group, raise.clone()).unwrap();
         assert_eq!(level(&group), Level::NEWEST);
+        let record = SystemView::new(group.store.snapshot()).cluster().unwrap().unwrap();
+        assert!(record.level_four_at > record.created_at, "the rise is dated");
         assert_eq!(code(boot(&mut group, 1, &old)), RejectionCode::Unsafe);
     }
 }

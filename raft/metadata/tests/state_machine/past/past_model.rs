@@ -271,6 +271,18 @@ fn event() -> impl Strategy<Value = Event> {
     ]
 }
 
+#[test]
+fn a_change_in_the_bin_delays_the_expiry() {
+    let place = |names: &[&str]| -> Place { names.iter().map(|name| (*name).to_owned()).collect() };
+    let mut pair = Pair::new();
+    pair.take(&Step::MakeFolder { at: place(&["a", "a"]), recursive: true }).unwrap();
+    pair.take(&Step::Recycle { at: place(&["a"]) }).unwrap();
+    pair.group.clock += 1_000_000;
+    pair.take(&Step::Delete { at: place(&[BIN, "a", "a"]) }).unwrap();
+    upkeep::empty_bins(&mut pair, 2, 0).unwrap();
+    assert!(pair.model.exists(&place(&[BIN, "a"])));
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 150, ..ProptestConfig::default() })]
 

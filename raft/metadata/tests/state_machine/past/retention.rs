@@ -66,7 +66,7 @@ fn recycle(group: &mut Group, at: &str) {
 }
 
 fn deleted(group: &Group, after: Bytes, deleted_until: u64) -> DeletedPage {
-    match group.query(query::What::Deleted(DeletedQuery { after, deleted_until })) {
+    match group.query(query::What::Deleted(DeletedQuery { after, deleted_until, kept: false })) {
         answer::What::Deleted(page) => page,
         other => panic!("{other:?}"),
     }

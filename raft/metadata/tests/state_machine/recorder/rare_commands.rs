@@ -128,6 +128,7 @@ fn settings_backups_and_jobs_are_changed() {
     for what in [
         cluster_command::What::PutOrganisation(organisation.clone()),
         backup_command::What::Renew(meta::RenewBackup { target: "/to".to_owned(), run }).into(),
+        backup_command::What::FreeUnknown(meta::FreeUnknownShards {}).into(),
         backup_command::What::FinishRestore(meta::FinishRestore {}).into(),
     ] {
         cluster(&mut group, what).unwrap();
@@ -188,7 +189,7 @@ fn a_share_follows_its_root_to_another_datasource() {
         successor: lineage::successor(&entry_id(50), [7; 16]).to_vec().into(),
         datasource: 2,
         shares: vec![meta::MovedRoot { share: id(60), owner: id(ANA), root: Some(root) }],
-        grants: Vec::new(),
+        ..Default::default()
     };
     workspace(&mut group, workspace_command::What::FollowMove(follow));
     assert_eq!(group.view().workspace_by_slug("cell").unwrap().unwrap().roots[0].datasource, 2);

@@ -1,85 +1,110 @@
-//! Passes the restrictions of a file, the *predecessor*, to the next file that has its name.
+//! Passes the restrictions of a file or folder, the *predecessor*, to the next one at its path, the
+//! *heir*. Below level 4, only files inherit, and only within one folder.
 //!
-//! Invariant: that file is restricted from the command in which it gets the name, or the command is
+//! Invariant: the heir is restricted from the command in which it gets the name, or the command is
 //! refused. This does not depend on the guess that the steps are a save.
 
-use skep_placement::ids::{ContentId, EntryId};
+use skep_placement::ids::EntryId;
 
-use super::{is_recent, is_restricted, names, successor_id};
+use super::{is_recent, is_restricted, names};
 use crate::command::access::replacement::{self, Replacement};
 use crate::command::files::copy_entry::derive;
-use crate::command::files::{note, put_file};
-use crate::keys::{GoneKey, Room, RoomKey, VersionByIdKey, VersionKey};
+use crate::command::files::{new_id, note};
+use crate::keys::{GoneKey, Room, RoomKey};
 use crate::level::Level;
-use crate::state::access::reach::{former_places, origin};
-use crate::state::contents::content;
 use crate::state::files::freed_name;
 use crate::state::files::path::Located;
+use crate::state::files::predecessor::{self, Predecessor};
 use crate::state::files::tree::{self, Target};
 use crate::state::past::bin_role;
 use crate::state::rejection::{Stop, refuse};
 use crate::state::rights::bits;
 use crate::state::transaction::Transaction;
 use crate::state::{limits, lineage, read};
-use crate::store::{Direction, StateError};
-use crate::wire::meta::v1::{ByIdRecord, Change, GoneRecord, RejectionCode, VersionRecord};
+use crate::store::StateError;
+use crate::wire::meta::v1::{Done, EntryKind, GoneRecord, HoldsStill, RejectionCode};
 
-/// Lets `write` create a file at a free name, under the id that it is given.
-pub(super) fn create(
+/// Lets `write` create an entry at a free name, under the id that it is given.
+pub(in crate::command) fn create_heir(
     transaction: &mut Transaction<'_>,
     target: &Target,
+    kind: EntryKind,
     drawn: EntryId,
     write: impl FnOnce(&mut Transaction<'_>, EntryId) -> Result<Located, Stop>,
 ) -> Result<Located, Stop> {
-    let Some(predecessor) = predecessor(transaction, target)? else {
+    let Some(predecessor) = predecessor_at(transaction, target, kind)? else {
         return write(transaction, drawn);
     };
-    let entry = successor_id(transaction, predecessor, drawn);
-    let made = write(transaction, entry)?;
+    let made = write(transaction, predecessor.heir_id(drawn))?;
     pass_notes(transaction, predecessor, made.entry)?;
     Ok(made)
 }
 
-/// Prepares the move of `source` to a free name. Returns the file that has the name if it needed a
+/// Prepares the move of `source` to a free name. Returns the entry that has the name if it needed a
 /// new id, which completes the move.
 pub(super) fn move_in(
     transaction: &mut Transaction<'_>,
     source: &Located,
     target: &Target,
 ) -> Result<Option<Located>, Stop> {
-    let predecessor = predecessor(transaction, target)?.filter(|_| !source.is_folder());
+    let predecessor = predecessor_at(transaction, target, source.kind)?;
     let Some(predecessor) = predecessor else { return Ok(None) };
     pass_notes(transaction, predecessor, source.entry)?;
-    if !is_restricted(transaction, predecessor)
-        || lineage::are_related(&predecessor.0, &source.entry.0)
-    {
+    if !predecessor.excludes(&source.entry.0) {
         return Ok(None);
+    }
+    // A job knows its copy by the id, which it chose before this predecessor had left.
+    if transaction.level() >= Level::FOUR && !source.is_within(EntryId::ROOT) {
+        return Err(refusal(source.kind, "was already on its way"));
     }
     // These name the source's id, and would not follow it to a new one.
     if is_restricted(transaction, source.entry)
         || replacement::is_shared(transaction, source)
         || transaction.get(&RoomKey { room: Room::Entry(source.entry) })?.is_some()
     {
-        return Err(refusal("has shares, comments or restrictions of its own"));
+        return Err(refusal(source.kind, "has shares, comments or restrictions of its own"));
     }
-    let drawn = derive(&transaction.stamp().to_be_bytes(), b"entry", source.entry);
-    let entry = EntryId(lineage::successor(&predecessor.0, drawn));
-    move_under_new_id(transaction, source, target, entry).map(Some)
+    let parts = new_id::parts_of(transaction, source, |cause| refusal(source.kind, cause))?;
+    let drawn = EntryId(derive(&transaction.stamp().to_be_bytes(), b"entry", source.entry));
+    new_id::move_as(transaction, source, parts, target, predecessor.heir_id(drawn)).map(Some)
 }
 
-/// Rejects a file that a job is about to bring to a free name, if it would lack restrictions.
+/// Rejects a move over an entry of the other kind, which has not inherited what `source` must.
+pub(in crate::command) fn check_change_of_kind(
+    transaction: &mut Transaction<'_>,
+    source: &Located,
+    target: &Target,
+) -> Result<(), Stop> {
+    if target.existing.as_ref().is_none_or(|it| it.kind == source.kind) {
+        return Ok(());
+    }
+    match predecessor::find(transaction, &target.folder, &target.name, source.kind)? {
+        Some(found) if found.excludes(&source.entry.0) => Err(replacement::refusal()),
+        Some(found) => pass_notes(transaction, found, source.entry),
+        None => Ok(()),
+    }
+}
+
+/// Names the lineage that a job must give to what it brings to a free name. A job that cannot give
+/// one sends no kind, and is rejected if its file would lack restrictions.
 pub(in crate::command) fn check_arrival_by_job(
     transaction: &Transaction<'_>,
     target: &Target,
-    arriving: &[u8],
-) -> Result<(), Stop> {
-    let Some(predecessor) = predecessor(transaction, target)? else { return Ok(()) };
-    if !lineage::are_related(&predecessor.0, arriving)
-        && has_restrictions(transaction, predecessor)?
-    {
-        return Err(refusal("comes from another datasource"));
+    command: &HoldsStill,
+) -> Result<Done, Stop> {
+    if command.arriving_kind() != EntryKind::Unspecified {
+        let found = predecessor_at(transaction, target, command.arriving_kind())?;
+        let needed = found.filter(|it| it.excludes(&command.arriving));
+        let chosen_entry = needed.map(|it| tree::bytes_of(it.entry)).unwrap_or_default();
+        return Ok(Done { chosen_entry, ..Done::default() });
     }
-    Ok(())
+    if let Some(predecessor) = predecessor_at(transaction, target, EntryKind::File)?
+        && !lineage::are_related(&predecessor.entry.0, &command.arriving)
+        && has_restrictions(transaction, predecessor.entry)?
+    {
+        return Err(refusal(EntryKind::File, "comes from another datasource"));
+    }
+    Ok(Done::default())
 }
 
 /// Lets `leave` take a file from its name. The name passes nothing on if a save only borrowed it,
@@ -110,11 +135,15 @@ pub(in crate::command) fn leaving<T>(
     Ok(left)
 }
 
-fn pass_notes(transaction: &mut Transaction<'_>, from: EntryId, to: EntryId) -> Result<(), Stop> {
-    if note::copy_tested(transaction, from, to)? {
+pub(super) fn pass_notes(
+    transaction: &mut Transaction<'_>,
+    from: Predecessor,
+    to: EntryId,
+) -> Result<(), Stop> {
+    if !from.passes_notes || note::copy_tested(transaction, from.entry, to)? {
         Ok(())
     } else {
-        Err(refusal("has another value in a tag that a security policy tests"))
+        Err(refusal(EntryKind::File, "has another value in a tag that a security policy tests"))
     }
 }
 
@@ -126,8 +155,24 @@ fn has_restrictions(transaction: &Transaction<'_>, file: EntryId) -> Result<bool
     Ok(is_restricted(transaction, file) || Replacement::Unrelated.lacks_note(transaction, file)?)
 }
 
+fn predecessor_at(
+    transaction: &Transaction<'_>,
+    target: &Target,
+    kind: EntryKind,
+) -> Result<Option<Predecessor>, Stop> {
+    if transaction.level() >= Level::FOUR {
+        return Ok(predecessor::find(transaction, &target.folder, &target.name, kind)?);
+    }
+    let file = last_file(transaction, target)?.filter(|_| kind == EntryKind::File);
+    Ok(file.map(|entry| Predecessor {
+        entry,
+        passes_lineage: is_restricted(transaction, entry),
+        passes_notes: true,
+    }))
+}
+
 /// Returns the file that has lately left the target's name, if the caller could have edited it.
-fn predecessor(transaction: &Transaction<'_>, target: &Target) -> Result<Option<EntryId>, Stop> {
+fn last_file(transaction: &Transaction<'_>, target: &Target) -> Result<Option<EntryId>, Stop> {
     let restrictions = transaction.restrictions();
     if !applies(transaction)
         || (restrictions.entries.is_empty() && restrictions.namespaces.is_empty())
@@ -147,46 +192,10 @@ fn predecessor(transaction: &Transaction<'_>, target: &Target) -> Result<Option<
     Ok(Some(read::stored_id(&last.was.entry, "an entry id")?))
 }
 
-/// Moves a file with its notes and versions. Those keep their numbers and dates, and the file its
-/// former places, so shares hide what they would hide after a plain move.
-fn move_under_new_id(
-    transaction: &mut Transaction<'_>,
-    source: &Located,
-    target: &Target,
-    entry: EntryId,
-) -> Result<Located, Stop> {
-    let rows = read::rows::<VersionKey>(transaction.state(), &[&source.entry], Direction::Forward);
-    let versions = rows.take(limits::HEIR_VERSIONS_MAX + 1).map(|row| row.map(|(_, it)| it));
-    let versions = versions.collect::<Result<Vec<VersionRecord>, StateError>>()?;
-    if versions.len() > limits::HEIR_VERSIONS_MAX {
-        return Err(refusal("has too many versions"));
-    }
-    let Some((current, older)) = versions.split_first() else {
-        return Err(StateError::corrupt(format!("file {} has no version", source.entry)).into());
-    };
-    for version in &versions {
-        content::share(transaction, ContentId(version.content))?;
-    }
-    let places = former_places::for_successor(transaction.state(), source, transaction.stamp())?;
-    tree::discard_duplicate(transaction, source, Change::Replaced)?;
-    let mut current = VersionRecord { mtime: source.current.mtime, ..current.clone() };
-    let before = current.number.saturating_sub(1);
-    let file = put_file::new_file_after(transaction, target, entry, before, &mut current)?;
-    for version in older {
-        let id = read::stored_id(&version.version, "a version id")?;
-        put_file::store_version(transaction, &VersionByIdKey { entry, version: id }, version)?;
-    }
-    let (key, record) = tree::by_id(transaction, entry)?;
-    transaction.put(&key, &ByIdRecord { earlier_places: former_places::bounded(places), ..record });
-    note::copy(transaction, source.entry, entry)?;
-    // The source stays in the history, where the same restrictions must protect its content.
-    origin::add(transaction, source, &file)?;
-    Ok(file)
-}
-
-fn refusal(cause: &str) -> Stop {
+fn refusal(kind: EntryKind, cause: &str) -> Stop {
+    let kind = if kind == EntryKind::Folder { "folder" } else { "file" };
     let detail = format!(
-        "a file with restricted access had this name within the last hour, and this one cannot \
+        "a {kind} with restricted access had this name within the last hour, and this one cannot \
          take on its restrictions because it {cause}; upload its contents, or use the web page"
     );
     refuse(RejectionCode::Forbidden, detail)

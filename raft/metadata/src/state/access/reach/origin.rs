@@ -26,7 +26,7 @@ use crate::state::rejection::{Stop, refuse};
 use crate::state::transaction::Transaction;
 use crate::state::{limits, lineage, read};
 use crate::store::{Direction, StateError};
-use crate::wire::meta::v1::{FolderSums, HistoryRecord, RejectionCode};
+use crate::wire::meta::v1::{ByIdRecord, FolderSums, HistoryRecord, RejectionCode};
 
 /// The place and time from which an entry came into a bin.
 #[derive(Default)]
@@ -203,8 +203,32 @@ pub(crate) fn add(
     let added = file.chain_with_self().into_iter().filter(|entry| !place.is_within(*entry));
     let added: Vec<Bytes> = added.map(tree::bytes_of).collect();
     record.recycled_from = joined([&added[..]], &record.recycled_from)?;
+    if in_bin.is_some() && transaction.level() >= Level::FOUR {
+        remember_path(transaction, &mut record, file.entry)?;
+    }
     transaction.put(&key, &record);
     Ok(in_bin.map_or(Ok(()), |in_bin| mark(transaction, &in_bin.chain))?)
+}
+
+/// Stores the path of a file in an origin, because its own record may be pruned first.
+fn remember_path(
+    transaction: &Transaction<'_>,
+    record: &mut ByIdRecord,
+    file: EntryId,
+) -> Result<(), Stop> {
+    let ByIdRecord { saved_into, recycled_from, .. } = record;
+    saved_into.retain(|saved| !saved.starts_with(&file.0));
+    // The files of earlier origins matter only to the bin's past, and stay while there is room.
+    if saved_into.len() >= limits::ORIGIN_FILES_MAX {
+        saved_into
+            .retain(|saved| recycled_from.iter().any(|id| !id.is_empty() && saved.starts_with(id)));
+    }
+    if saved_into.len() >= limits::ORIGIN_FILES_MAX {
+        return Err(too_many_bins());
+    }
+    let path = original_path(transaction, file)?;
+    saved_into.push([file.0.as_slice(), path.as_bytes()].concat().into());
+    Ok(())
 }
 
 /// Returns true if a folder is named like a recycle bin. A bin that was itself recycled may have a

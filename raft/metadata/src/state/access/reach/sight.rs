@@ -299,6 +299,7 @@ impl<'a> Sight<'a> {
                 trail.deleted_path = Some(record.recycled_as);
             }
             trail.add_origin(&record.recycled_from)?;
+            trail.saved_into = record.saved_into;
         }
         trail.chain.push(entry);
         if let Some(with_origin) = &mut trail.with_origin {

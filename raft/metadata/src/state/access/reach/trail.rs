@@ -19,6 +19,8 @@ pub(crate) struct Trail {
     pub(super) place_ends: Vec<PlaceEnd>,
     /// For a recycled entry, the path that it had when it was deleted.
     pub(super) deleted_path: Option<String>,
+    /// For a recycled file, the ids and paths of the files that received its content.
+    pub(super) saved_into: Vec<Bytes>,
     /// The instant at which the entry is viewed, or 0 for the present.
     pub(super) at: u64,
     pub(super) is_bin: bool,
@@ -44,6 +46,7 @@ impl Trail {
         with_origin: None,
         place_ends: Vec::new(),
         deleted_path: None,
+        saved_into: Vec::new(),
         at: 0,
         is_bin: false,
         is_too_old: false,

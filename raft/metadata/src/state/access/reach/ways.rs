@@ -2,7 +2,7 @@
 //!
 //! Invariant: such a folder reveals only its name and the child that leads to the entry. The caller
 //! gets no rights on it. Only the caller's own grants make folders visible like this, so a token
-//! never reveals the folders above its scope.
+//! never reveals the folders above its scope, except in the keys that S3 lists.
 
 use std::collections::BTreeSet;
 

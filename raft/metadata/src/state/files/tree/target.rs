@@ -8,8 +8,8 @@ use skep_placement::ids::EntryId;
 use super::create_folder;
 use crate::keys::CurrentKey;
 use crate::state::access::reach;
-use crate::state::files::lock;
 use crate::state::files::path::{self, Located, Lookup, PathStart};
+use crate::state::files::{lock, predecessor};
 use crate::state::name;
 use crate::state::rejection::{Stop, id, invalid, refuse, refuse_at};
 use crate::state::rights::bits;
@@ -126,7 +126,9 @@ fn folder_of_target(
                     invalid("more folders are missing than the command has ids for")
                 })?;
                 let name = name::for_write(transaction, &folder, missing, base.spelling(at))?;
-                folder = create_folder(transaction, &folder, &name, id(entry, "entry id")?, 0)?;
+                let drawn = id(entry, "entry id")?;
+                let entry = predecessor::folder_id(transaction, &folder, &name, drawn)?;
+                folder = create_folder(transaction, &folder, &name, entry, 0)?;
             }
             folder
         }

@@ -9,8 +9,8 @@ use skep_placement::ids::EntryId;
 use super::rule::Rule;
 use super::{Asking, Person, Rules};
 use crate::state::rights::bits::{ADD, CHANGE, DOWNLOAD, READ, REMOVE};
-use crate::state::rights::entry_rules::passes_without_note;
-use crate::wire::meta::v1::{EntryProperty, EntryRule, EntryTest};
+use crate::state::rights::entry_rules::{may_escape, passes_without_note};
+use crate::wire::meta::v1::{EntryProperty, EntryRule, EntryTest, RestoredName};
 
 /// The actions that rules can name, and the rights that they stand for.
 pub(super) const FILE_ACTIONS: [(&str, u32); 5] = [
@@ -115,6 +115,12 @@ impl Rules {
     pub(crate) fn test_paths(&self) -> bool {
         let mut tests = self.files.iter().flat_map(|rule| &rule.entry_tests);
         tests.any(|test| test.property() == EntryProperty::Path)
+    }
+
+    /// Returns true if a rule against reading covers an entry's last name, but not its next.
+    pub(crate) fn lapse_with(&self, names: &[RestoredName]) -> bool {
+        let mut bans = self.files.iter().filter(|it| !it.allows && bits_of(it) & DOWNLOAD != 0);
+        bans.any(|rule| may_escape(&rule.entry_tests, names))
     }
 
     /// Returns true if a rule on files has a condition on cookies.

@@ -102,6 +102,10 @@ impl Rule {
         any_matches(&self.resources, resource)
     }
 
+    pub(super) fn may_cover_below(&self, start: &str) -> bool {
+        self.resources.iter().any(|pattern| pattern.may_match_below(start))
+    }
+
     pub(super) fn has_action(&self, action: &str) -> bool {
         any_matches(&self.actions, action)
     }
@@ -137,7 +141,7 @@ fn names_grants(rule: &PolicyRule) -> bool {
 }
 
 /// Parses `acl:<uuid>`. The root of a tree cannot be named: it has one id in all datasources.
-fn folder_of(resource: &str) -> Option<EntryId> {
+pub(in crate::state::rights) fn folder_of(resource: &str) -> Option<EntryId> {
     let id: RecordId = resource.strip_prefix("acl:")?.parse().ok()?;
     Some(EntryId(id.0)).filter(|folder| *folder != EntryId::ROOT)
 }

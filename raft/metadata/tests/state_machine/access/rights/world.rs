@@ -45,6 +45,7 @@ pub(crate) fn grant_of(
         datasource: 1,
         entry: id(entry),
         rights,
+        restricts_since: 0,
     };
     let (user, workspace, at) = (id(role), id(workspace), rows.iter().map(row).collect());
     meta::GrantRecord { user, workspace, rights, at, ..Default::default() }
@@ -192,7 +193,7 @@ impl World {
             changed_at_was: record.changed_at,
             workspace: Some(record),
             grants,
-            new_paths: Vec::new(),
+            ..Default::default()
         };
         self.tick();
         self.sharing(workspace_command::What::PutShare(put));

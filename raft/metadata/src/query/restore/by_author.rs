@@ -1,0 +1,237 @@
+//! Plans one page of an undo. Each entry returns to its state before the author's last unbroken
+//! *run* of changes. It is planned when the feed shows the last change of that run, and from the
+//! present state alone. So an undo keeps only a cursor, and any page can be planned again.
+//!
+//! Invariants:
+//! - No step changes an entry whose latest change is somebody else's.
+//! - No step deletes permanently, or leaves the root of a workspace.
+//! - Only an unrestricted scope reports an entry that the caller may not read.
+
+mod authors;
+mod goals;
+mod obstacles;
+mod scopes;
+mod steps;
+mod timeline;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use skep_placement::ids::EntryId;
+
+use self::goals::{Goal, Holdings};
+use self::obstacles::Destination;
+use self::scopes::UndoScopes;
+use self::steps::PageFlow;
+use self::timeline::{ChangedBy, EntryChange, FeedPlace, Timeline};
+use super::readers::ReaderChanges;
+use crate::keys::ChangeKey;
+use crate::query::{Found, past};
+use crate::state::access::reach::Sight;
+use crate::state::past::last_place::LastPlace;
+use crate::state::{limits, read};
+use crate::store::{ReadState, StateError};
+use crate::wire::meta::v1::{
+    ChangeRecord, RestorePlan, UndoCursor, UndoObstacle, UndoPage, UndoPass, UndoQuery, UndoSkip,
+};
+
+type FeedRows<'a> = Box<dyn Iterator<Item = Result<(ChangeKey, ChangeRecord), StateError>> + 'a>;
+
+pub(in crate::query) fn page(
+    state: &dyn ReadState,
+    query: &UndoQuery,
+) -> Result<Found, StateError> {
+    if query.pass() != UndoPass::Authors
+        && let Some(absence) = past::reaches(&Sight::new(state, None), query.since)?
+    {
+        return Ok(Found::Absence(absence));
+    }
+    let mut planner = UndoPlanner {
+        state,
+        query,
+        scopes: UndoScopes::resolve(state, query)?,
+        timeline: Timeline::new(state, query),
+        position: UndoCursor::default(),
+        goals: BTreeMap::new(),
+        destinations: BTreeMap::new(),
+        moved: BTreeSet::new(),
+        taken: BTreeSet::new(),
+        path_bytes: 0,
+        readers: ReaderChanges::default(),
+        page: UndoPage::default(),
+    };
+    planner.read_feed()?;
+    let readers = Some(Box::new(planner.readers.put_into(RestorePlan::default())));
+    Ok(Found::Undo(UndoPage { readers, ..planner.page }))
+}
+
+struct UndoPlanner<'a> {
+    state: &'a dyn ReadState,
+    query: &'a UndoQuery,
+    scopes: UndoScopes<'a>,
+    timeline: Timeline<'a>,
+    /// The key of the feed record that is being visited.
+    position: UndoCursor,
+    /// The goals of the folders that were examined.
+    goals: BTreeMap<EntryId, Goal>,
+    /// The places that folders will have, or `None` for those that stay deleted.
+    destinations: BTreeMap<EntryId, Option<Destination>>,
+    /// The entries that the page's steps take from their places.
+    moved: BTreeSet<EntryId>,
+    /// The names that the page's steps fill.
+    taken: BTreeSet<(EntryId, String)>,
+    path_bytes: usize,
+    readers: ReaderChanges,
+    page: UndoPage,
+}
+
+impl UndoPlanner<'_> {
+    /// Visits the author's changes. Removals go forward, so that a new folder is recycled whole.
+    fn read_feed(&mut self) -> Result<(), StateError> {
+        let query = self.query;
+        let is_forward = query.pass() == UndoPass::Removals;
+        let mut cursor = match query.cursor {
+            Some(cursor) => cursor,
+            None if is_forward => {
+                UndoCursor { index: self.timeline.index_at(query.since)?, sub: 0 }
+            }
+            None => UndoCursor { index: self.timeline.index_at(query.until)? + 1, sub: 0 },
+        };
+        let start = ChangeKey { index: cursor.index, sub: cursor.sub };
+        let rows: FeedRows<'_> = if is_forward {
+            Box::new(read::rows_from(self.state, &[], &start))
+        } else {
+            Box::new(read::rows_before(self.state, &start))
+        };
+        let mut left = query.limit;
+        for row in rows {
+            let (key, record) = row?;
+            let is_over =
+                if is_forward { record.stamp > query.until } else { record.stamp < query.since };
+            if is_over {
+                break;
+            }
+            if left == 0
+                || self.timeline.rows > limits::UNDO_ROWS
+                || self.path_bytes > limits::PAGE_PATHS_BYTES
+            {
+                self.page.next = Some(cursor);
+                break;
+            }
+            self.timeline.rows += 1;
+            self.page.reached = record.stamp;
+            self.position = UndoCursor { index: key.index, sub: key.sub };
+            let passed = UndoCursor { index: key.index, sub: key.sub + u32::from(is_forward) };
+            if query.pass() == UndoPass::Authors {
+                left -= u32::from(self.count_author(record)?);
+            } else if timeline::is_of_tree(&record) && timeline::is_selected(query, &record) {
+                left -= 1;
+                self.page.past_steps = Some(passed);
+                if self.visit(&record)? == PageFlow::Revisit {
+                    self.page.next = Some(cursor);
+                    break;
+                }
+            }
+            cursor = passed;
+        }
+        Ok(())
+    }
+
+    fn visit(&mut self, record: &ChangeRecord) -> Result<PageFlow, StateError> {
+        let entry: EntryId = read::stored_id(&record.entry, "an entry id")?;
+        let change = self.timeline.in_index(self.position.index, entry, record.stamp)?;
+        let change = change.filter(|it| it.sub == self.position.sub);
+        let Some((change, last)) = change.zip(LastPlace::of(self.state, entry)?) else {
+            return Ok(PageFlow::GoOn);
+        };
+        let is_return = self.query.pass() == UndoPass::Returns;
+        if change.by != ChangedBy::Author {
+            let place = change.to.iter().chain(&change.from).find(|it| it.is_in_tree());
+            if change.by == ChangedBy::Transfer && is_return && !goals::is_bin(&last) {
+                self.skip(&last, place, UndoObstacle::MovedBetweenWorkspaces)?;
+            } else if change.by == ChangedBy::Editor
+                && is_return
+                && change.stamp == last.located.current.changed_at
+            {
+                self.skip(&last, place, UndoObstacle::HoldsOthersWork)?;
+            }
+            return Ok(PageFlow::GoOn);
+        }
+        match self.timeline.latest(&last)? {
+            Some(latest) if latest.stamp == change.stamp => return self.plan_entry(&last),
+            Some(latest) if latest.by == ChangedBy::Author => {}
+            Some(latest) if latest.by == ChangedBy::Undo && !is_return => {}
+            Some(_) | None => self.report_overtaken(&last, change)?,
+        }
+        Ok(PageFlow::GoOn)
+    }
+
+    /// Plans an entry whose latest change is the author's.
+    fn plan_entry(&mut self, last: &LastPlace) -> Result<PageFlow, StateError> {
+        let is_return = self.query.pass() == UndoPass::Returns;
+        match self.goal(last)? {
+            Goal::Return(former) if is_return => return self.plan_return(last, &former),
+            Goal::Unknown(obstacle) if is_return => self.skip(last, None, obstacle)?,
+            Goal::Absent { since, .. } if !last.is_deleted() => {
+                if let Some(root) = self.scopes.for_removal(last)? {
+                    if !is_return {
+                        return self.plan_removal(last, root, since);
+                    }
+                    self.page.created += 1;
+                }
+            }
+            // The author has deleted a new folder, perhaps with what others had put into it.
+            Goal::Absent { since, alive: Some(former) }
+                if is_return && goals::is_deleted_itself(last) =>
+            {
+                if matches!(self.holdings(last, since)?, Holdings::Foreign(_)) {
+                    return self.plan_return(last, &former);
+                }
+            }
+            Goal::Stay | Goal::Return(_) | Goal::Unknown(_) | Goal::Absent { .. } => {}
+        }
+        Ok(PageFlow::GoOn)
+    }
+
+    /// Reports an entry that somebody else has changed later, once, unless it is as it should be.
+    fn report_overtaken(
+        &mut self,
+        last: &LastPlace,
+        change: EntryChange,
+    ) -> Result<(), StateError> {
+        if self.timeline.has_later_run(last.located.entry, &change)? {
+            return Ok(());
+        }
+        let is_return = self.query.pass() == UndoPass::Returns;
+        let place = match self.goal_before(last, change)? {
+            Goal::Return(former) if is_return => Some(former.place),
+            Goal::Unknown(_) if is_return => None,
+            Goal::Absent { .. } if !is_return && !last.is_deleted() => None,
+            Goal::Stay | Goal::Return(_) | Goal::Unknown(_) | Goal::Absent { .. } => return Ok(()),
+        };
+        self.skip(last, place.as_ref(), UndoObstacle::ChangedLater)
+    }
+
+    /// Reports a conflict at the entry's former place, or else at its present one.
+    fn skip(
+        &mut self,
+        last: &LastPlace,
+        former: Option<&FeedPlace>,
+        obstacle: UndoObstacle,
+    ) -> Result<(), StateError> {
+        let present = FeedPlace::of_last(last);
+        let places: Vec<&FeedPlace> = former.into_iter().chain([&present]).collect();
+        if places.iter().any(|place| self.concerns(last.located.entry, &place.chain))
+            && let Some((root, place)) = self.scopes.for_report(last, &places, self.page.reached)?
+        {
+            let path = Some(self.path_of(root, place)?);
+            self.page.skips.push(UndoSkip { path, obstacle: obstacle.into() });
+        }
+        Ok(())
+    }
+
+    /// Returns false if the undo is limited to a folder that is not among these entries.
+    fn concerns(&self, entry: EntryId, above: &[EntryId]) -> bool {
+        let within = &self.query.within;
+        within.is_empty() || above.iter().chain([&entry]).any(|id| *within == id.0.as_slice())
+    }
+}
