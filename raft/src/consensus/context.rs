@@ -97,6 +97,8 @@ pub(crate) struct Context {
     /// a recovery elsewhere, removed nodes could otherwise form a quorum of their own. It is also
     /// set once the node has turned out to be an old copy.
     pub(crate) removal: std::sync::OnceLock<String>,
+    /// True while the node runs on without the files of its log.
+    pub(crate) is_log_gone: AtomicBool,
     /// Becomes true when the node shuts down.
     pub(crate) stop: watch::Sender<bool>,
     started_at: Instant,
@@ -161,6 +163,7 @@ impl Context {
             system_shared: Mutex::default(),
             system_last: Mutex::default(),
             removal: std::sync::OnceLock::new(),
+            is_log_gone: false.into(),
             stop: watch::Sender::new(false),
             started_at: Instant::now(),
             directory: RwLock::default(),

@@ -21,3 +21,4 @@ mod remote_query;
 pub(crate) mod remote_reads;
 pub(crate) mod sessions;
 pub(crate) mod standing;
+mod without_log;

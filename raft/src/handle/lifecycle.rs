@@ -110,6 +110,12 @@ impl Metadata {
         self.context.lines_end.send_replace(true);
     }
 
+    /// Records whether the files of the log have vanished. Meanwhile, the groups that this node
+    /// leads take only the commands that reading and a backup need.
+    pub fn set_log_gone(&self, is_gone: bool) {
+        self.context.is_log_gone.store(is_gone, Ordering::Relaxed);
+    }
+
     /// Stops all tasks, all replicas and the log, and waits for them.
     pub async fn close(&self) {
         self.context.stop.send_replace(true);

@@ -10,6 +10,7 @@ use tokio::sync::watch;
 
 use super::Metadata;
 use crate::consensus::Leadership;
+use crate::consensus::leadership::cluster_time;
 use crate::consensus::replica::{replicated, status};
 use crate::wire::raft::v1::{NodeFault, ReplicaStatus};
 
@@ -108,6 +109,23 @@ impl Metadata {
     #[must_use]
     pub fn cluster_time(&self) -> Option<u64> {
         self.context.clocks.now()
+    }
+
+    /// Returns the latest time that may be right while the clocks disagree after a start, and
+    /// otherwise `None`. It may be far ahead, so use it only to refuse, never to store or delete.
+    #[must_use]
+    pub fn doubtful_time_max(&self) -> Option<u64> {
+        self.context.clocks.doubtful_max()
+    }
+
+    /// Returns the least stamp that a command of the system group would get now, or 0 without a
+    /// replica. It advances without a write, even while stamps are ahead of the cluster time.
+    #[must_use]
+    pub fn next_system_stamp(&self) -> u64 {
+        self.context.replica(GroupId::SYSTEM).map_or(0, |replica| {
+            let (last, applied_at) = replica.state.last_stamp();
+            cluster_time::next_stamp(last, applied_at.elapsed(), true)
+        })
     }
 
     /// Returns how far this node's clock is ahead of its peers' median, in microseconds, or `None`

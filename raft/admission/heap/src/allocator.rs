@@ -14,6 +14,7 @@
 //! third of the CPU time of large transfers.
 
 use std::alloc::{GlobalAlloc, Layout, System};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::{ptr, thread};
 
 use mimalloc::MiMalloc;
@@ -23,6 +24,8 @@ use crate::tally::{Tag, charge, credit};
 
 /// The size of the largest block that mimalloc serves, with its tag.
 const SMALL_BYTES_MAX: usize = 1 << 10;
+
+static HAS_RUN_OUT: AtomicBool = AtomicBool::new(false);
 
 const ARENAS_PER_CORE: usize = 2;
 
@@ -147,7 +150,9 @@ unsafe fn free(block: *mut u8, whole: Layout) {
 /// The block is null, or has room for a tag after `size` bytes.
 #[expect(unsafe_code, reason = "the tag lies behind the bytes that the block's owner knows")]
 unsafe fn tag(block: *mut u8, size: usize) -> *mut u8 {
-    if !block.is_null() {
+    if block.is_null() {
+        HAS_RUN_OUT.store(true, Ordering::Relaxed);
+    } else {
         // SAFETY: The caller guarantees the room.
         unsafe { block.wrapping_add(size).cast::<Tag>().write_unaligned(charge(size)) };
     }
@@ -186,6 +191,27 @@ unsafe fn resize(block: *mut u8, old: Layout, new: Layout) -> *mut u8 {
         unsafe { free(block, old) };
     }
     moved
+}
+
+/// Returns true if an allocation has ever failed in this process.
+#[must_use]
+pub fn has_run_out() -> bool {
+    HAS_RUN_OUT.load(Ordering::Relaxed)
+}
+
+/// Gives up the reserve that [`tune`] asks of glibc, which counts against a limit on the heap. Must
+/// be called before any thread starts.
+pub fn keep_no_reserve() {
+    set_limits(1, 128 << 10);
+    #[cfg(all(target_os = "linux", target_env = "gnu"))]
+    trim();
+}
+
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+#[expect(unsafe_code, reason = "glibc's allocator can only be tuned through FFI")]
+fn trim() {
+    // SAFETY: The call takes a number, and releases only free memory.
+    unsafe { libc::malloc_trim(0) };
 }
 
 /// Tunes the allocators for Linux and glibc. Must be called before any thread starts.

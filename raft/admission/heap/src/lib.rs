@@ -7,6 +7,6 @@ mod in_place;
 mod large_blocks;
 mod tally;
 
-pub use allocator::{Allocator, tune};
+pub use allocator::{Allocator, has_run_out, keep_no_reserve, tune};
 pub use in_place::boxed;
 pub use tally::{Tally, ThreadGrowth, uncounted};

@@ -63,6 +63,11 @@ impl Clocks {
         self.time().at(self.monotonic())
     }
 
+    /// Returns the latest time that may be right, or `None` if the cluster time is not in doubt.
+    pub(crate) fn doubtful_max(&self) -> Option<u64> {
+        self.time().doubtful_max_at(self.monotonic())
+    }
+
     /// Returns the cluster time if a simulation vouches for it, and otherwise 0.
     pub(crate) fn simulated(&self) -> u64 {
         if self.own.skips_time() { self.now().unwrap_or(0) } else { 0 }

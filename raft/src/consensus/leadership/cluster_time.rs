@@ -26,6 +26,8 @@ use crate::consensus::limits;
 pub(crate) struct ClusterTime {
     /// The cluster time minus the monotonic clock, or `None` before the first comparison.
     ahead: Option<i64>,
+    /// The latest offset that may be right, from a start until most clocks confirm `ahead`.
+    ahead_max: Option<i64>,
     /// A pending step: the offset that the clocks agree on, and the monotonic time it was first
     /// seen.
     step: Option<(i64, u64)>,
@@ -48,7 +50,7 @@ pub(crate) struct ClockSample {
 
 impl ClusterTime {
     pub(crate) fn new(patience: Duration) -> Self {
-        Self { ahead: None, step: None, patience }
+        Self { ahead: None, ahead_max: None, step: None, patience }
     }
 
     /// Updates the estimate from a sample taken at the given monotonic time.
@@ -65,6 +67,11 @@ impl ClusterTime {
         };
         let present = self.ahead.or_else(|| middle(seen.times).map(|(earlier, _)| earlier));
         let agreed = present.map_or(earliest, |ahead| ahead.clamp(earliest, latest));
+        if self.ahead.is_none() || self.ahead_max.is_some() {
+            let is_confirmed =
+                is_near(earliest, latest) && is_near(self.ahead.unwrap_or(agreed), latest);
+            self.ahead_max = (!is_confirmed).then_some(latest);
+        }
         if self.ahead.is_none_or(|ahead| is_near(ahead, agreed)) {
             (self.ahead, self.step) = (Some(agreed), None);
             return;
@@ -78,6 +85,11 @@ impl ClusterTime {
             }
             Some(_) | None => self.step = Some((agreed, monotonic)),
         }
+    }
+
+    /// Returns the latest time that may be right, or `None` if the cluster time is not in doubt.
+    pub(crate) fn doubtful_max_at(&self, monotonic: u64) -> Option<u64> {
+        self.ahead_max.map(|ahead| monotonic.saturating_add_signed(ahead))
     }
 
     /// Returns the cluster time at a monotonic time, or `None` if it is not yet known.
@@ -198,6 +210,22 @@ mod tests {
             },
         );
         assert_eq!(node.error(), Some(0), "unless the other one has run for longer");
+    }
+
+    #[test]
+    fn a_start_keeps_the_later_clock_until_the_time_is_confirmed() {
+        let right = u64::try_from(RIGHT).ok();
+        let mut node = Node::started();
+        assert_eq!(node.reads(0, &[-DAY]), Some(-DAY));
+        assert_eq!(node.time.doubtful_max_at(0), right);
+        for _ in 0..15 {
+            assert_eq!(node.reads(0, &[-DAY, 0]), Some(-DAY));
+            assert_eq!(node.time.doubtful_max_at(0), right, "the step is pending");
+        }
+        for others in [&[-DAY, 0][..], &[-DAY, 0], &[DAY]] {
+            assert_eq!(node.reads(0, others), Some(0));
+        }
+        assert_eq!(node.time.doubtful_max_at(0), None, "a later wrong clock raises no doubt");
     }
 
     #[test]

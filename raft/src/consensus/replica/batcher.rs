@@ -44,6 +44,8 @@ pub(crate) enum NoOutcome {
     Busy,
     /// Not proposed: the disk is nearly full.
     NoSpace,
+    /// Not proposed: the files of the log have vanished.
+    LogGone,
     /// The command was proposed, but its result is unknown.
     Unknown(String),
 }

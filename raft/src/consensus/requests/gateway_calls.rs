@@ -103,6 +103,10 @@ async fn propose_one(
         Ok(Err(NoOutcome::NoReplica)) => status_reply(Status::NoReplica),
         Ok(Err(NoOutcome::Busy)) => status_reply(Status::TooBusy),
         Ok(Err(NoOutcome::NoSpace)) => status_reply(Status::NoSpace),
+        Ok(Err(NoOutcome::LogGone)) => ProposalReply {
+            detail: super::without_log::REFUSAL.to_owned(),
+            ..status_reply(Status::Unavailable)
+        },
         Ok(Err(NoOutcome::Unknown(detail))) => {
             ProposalReply { detail, ..status_reply(Status::Unknown) }
         }

@@ -15,6 +15,7 @@ use skep_placement::ids::{GroupId, NodeId};
 use tokio::time::Instant;
 
 use super::forward::{Destination, ForwardError};
+use super::without_log;
 use crate::consensus::context::Context;
 use crate::consensus::limits;
 use crate::consensus::placement::reconciler::status_of;
@@ -289,6 +290,9 @@ impl Context {
             ),
             Err(NoOutcome::Busy) => ProposalAttempt::Refused(ProposeError::TooBusy),
             Err(NoOutcome::NoSpace) => ProposalAttempt::Refused(ProposeError::NoSpace),
+            Err(NoOutcome::LogGone) => {
+                ProposalAttempt::Refused(ProposeError::unavailable(without_log::REFUSAL))
+            }
             Err(NoOutcome::Unknown(why)) => ProposalAttempt::MaybeProposed(why),
         }
     }
@@ -304,6 +308,10 @@ impl Context {
         match leader_of(&replica.raft) {
             Some((leader, _)) if leader == replica.id => {}
             other => return Err(NoOutcome::NotLeader(other.map(|(_, node)| node))),
+        }
+        let is_log_gone = self.is_log_gone.load(std::sync::atomic::Ordering::Relaxed);
+        if is_log_gone && !proposal.command.as_ref().is_some_and(without_log::admits) {
+            return Err(NoOutcome::LogGone);
         }
         if self.log.pressure().borrow().full {
             return Err(NoOutcome::Busy);
