@@ -1,6 +1,8 @@
 //! The work of the child process in which a node parses files.
 
 use std::io;
+use std::os::unix::process::ExitStatusExt;
+use std::process::ExitStatus;
 
 use serde::{Deserialize, Serialize};
 use skep_convert::Conversion;
@@ -31,7 +33,7 @@ impl ConverterTask {
     /// file has to be opened, and before this process parses anything.
     ///
     /// # Errors
-    /// Fails if a program cannot be started, or if `seal` fails.
+    /// Fails if a program cannot be started or is killed, or if `seal` fails.
     pub fn run(self, source: Vec<u8>, seal: fn() -> io::Result<()>) -> io::Result<Vec<u8>> {
         let source = match &self {
             Self::Render(rendering) => rendering.draw(source)?,
@@ -48,4 +50,12 @@ impl ConverterTask {
             Self::Convert(conversion) => conversion.run(source),
         })
     }
+}
+
+/// Returns true if a process was ended from outside, for example by a kernel that is short of
+/// memory. A crash and the limit on processor time send other signals.
+#[must_use]
+pub fn was_killed(status: ExitStatus) -> bool {
+    use libc::{SIGHUP, SIGINT, SIGKILL, SIGQUIT, SIGTERM};
+    matches!(status.signal(), Some(SIGKILL | SIGTERM | SIGINT | SIGQUIT | SIGHUP))
 }

@@ -39,7 +39,7 @@ impl Conversion {
             Self::OfficeText => office::text(&source),
             Self::PdfText => pdf::text(source),
             Self::Thumbnail(pixels) => {
-                return picture::scale(&source, pixels, None).unwrap_or_default();
+                return picture::scale(source.into(), pixels, None).unwrap_or_default();
             }
         };
         let mut text = text.unwrap_or_default();
@@ -52,5 +52,5 @@ impl Conversion {
 /// upright, but may still copy the original's orientation tag.
 #[must_use]
 pub fn thumbnail_of_upright(source: &[u8], pixels: u32) -> Vec<u8> {
-    picture::scale(source, pixels, Some(Orientation::NoTransforms)).unwrap_or_default()
+    picture::scale(source.into(), pixels, Some(Orientation::NoTransforms)).unwrap_or_default()
 }

@@ -19,5 +19,8 @@ pub(crate) const PDF_CONTENT_BYTES_MAX: usize = 32 << 20;
 /// The maximum nesting of the forms on a PDF page.
 pub(crate) const PDF_FORM_DEPTH_MAX: usize = 8;
 
+/// The size of the largest colour profile that a thumbnail keeps.
+pub(crate) const COLOUR_PROFILE_BYTES_MAX: usize = 64 << 10;
+
 /// The maximum size of an image's decoded pixels, which is enough for a photo of 64 megapixels.
 pub(crate) const THUMBNAIL_DECODED_BYTES: u64 = 192 << 20;

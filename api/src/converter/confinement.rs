@@ -1,12 +1,15 @@
 //! Confines a program that parses users' files.
 //!
 //! Invariant: beside its standard streams, the program can read only itself and the system's
-//! libraries and fonts. It can write no file and open no socket. If the kernel cannot enforce that,
-//! the program does not start.
+//! libraries and fonts. It can change no file, open no socket and reach no other process. If the
+//! kernel cannot enforce that, the program does not start.
 //!
 //! Sources: `linux/landlock.h`, `linux/seccomp.h` and `linux/audit.h`.
 
 #![expect(unsafe_code, reason = "rustix offers neither Landlock nor seccomp filters")]
+
+mod allowed_calls;
+mod call_filter;
 
 use std::fs::File;
 use std::io;
@@ -15,8 +18,11 @@ use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::Command;
 
-use libc::{c_long, c_ulong, sock_filter};
+use libc::{c_long, c_ulong};
 use rustix::process::{Signal, set_parent_process_death_signal};
+
+use self::allowed_calls::{COMPUTING, LOADING, OLDER_FORMS};
+use self::call_filter::{ARCHITECTURE, CallFilter};
 
 const READABLE: [&str; 13] = [
     "/lib",
@@ -33,24 +39,6 @@ const READABLE: [&str; 13] = [
     "/usr/local/share/fonts",
     "/var/cache/fontconfig",
 ];
-
-/// The calls that reach beyond the process, and that not every version of Landlock covers.
-const REFUSED_CALLS: [c_long; 5] = [
-    libc::SYS_socket,
-    libc::SYS_socketpair,
-    libc::SYS_io_uring_setup,
-    libc::SYS_truncate,
-    libc::SYS_kill,
-];
-
-/// The value of `AUDIT_ARCH_*` under which the calls have these numbers.
-const ARCHITECTURE: Option<u32> = if cfg!(target_arch = "x86_64") {
-    Some(0xc000_003e)
-} else if cfg!(target_arch = "aarch64") {
-    Some(0xc000_00b7)
-} else {
-    None
-};
 
 const EXECUTE: u64 = 1;
 const READ_FILE: u64 = 1 << 2;
@@ -77,12 +65,21 @@ pub fn is_available() -> bool {
 /// Fails if the kernel cannot confine programs.
 pub fn command(program: &Path) -> io::Result<Command> {
     let rules = file_rules(program)?;
-    let filter = call_filter()?;
+    let mut filter = CallFilter::allowing(&[COMPUTING, LOADING, OLDER_FORMS])?;
     let mut command = Command::new(program);
     command.env_clear().current_dir("/");
     // SAFETY: `enter` makes only system calls. It neither allocates nor takes a lock.
-    unsafe { command.pre_exec(move || enter(&rules, &filter)) };
+    unsafe { command.pre_exec(move || enter(&rules, &mut filter)) };
     Ok(command)
+}
+
+/// Leaves the calling thread only the calls with which it computes and uses its open files.
+///
+/// # Errors
+/// Fails if the kernel cannot filter calls.
+pub fn seal() -> io::Result<()> {
+    forbid_new_privileges()?;
+    install(&mut CallFilter::allowing(&[COMPUTING])?)
 }
 
 fn landlock_version() -> c_long {
@@ -118,41 +115,41 @@ fn file_rules(program: &Path) -> io::Result<OwnedFd> {
     Ok(rules)
 }
 
-/// Returns a BPF program that refuses [`REFUSED_CALLS`], and all calls of another architecture.
-fn call_filter() -> io::Result<Vec<sock_filter>> {
-    const LOAD: u16 = 0x20;
-    const IF_EQUAL: u16 = 0x15;
-    const IF_AT_LEAST: u16 = 0x35;
-    const RETURN: u16 = 0x06;
-    const OFFSET_OF_NUMBER: u32 = 0;
-    const OFFSET_OF_ARCHITECTURE: u32 = 4;
-    const FIRST_X32_CALL: u32 = 0x4000_0000;
-    let step = |code, k| sock_filter { code, k, jt: 0, jf: 0 };
-    let refuse = step(RETURN, libc::SECCOMP_RET_ERRNO | libc::EPERM.unsigned_abs());
-    let refuse_if = |test, value| [sock_filter { jf: 1, ..step(test, value) }, refuse];
-    let mut filter = vec![
-        step(LOAD, OFFSET_OF_ARCHITECTURE),
-        sock_filter { jt: 1, ..step(IF_EQUAL, ARCHITECTURE.ok_or(io::ErrorKind::Unsupported)?) },
-        refuse,
-        step(LOAD, OFFSET_OF_NUMBER),
-    ];
-    filter.extend(refuse_if(IF_AT_LEAST, FIRST_X32_CALL));
-    for call in REFUSED_CALLS {
-        filter.extend(refuse_if(IF_EQUAL, u32::try_from(call).map_err(io::Error::other)?));
-    }
-    filter.push(step(RETURN, libc::SECCOMP_RET_ALLOW));
-    Ok(filter)
-}
-
 /// Runs between `fork` and `exec`.
-fn enter(rules: &OwnedFd, filter: &[sock_filter]) -> io::Result<()> {
-    const ON: c_ulong = 1;
+fn enter(rules: &OwnedFd, filter: &mut CallFilter) -> io::Result<()> {
     set_parent_process_death_signal(Some(Signal::KILL))?;
-    // SAFETY: the call takes no pointer.
-    checked(unsafe { libc::prctl(libc::PR_SET_NO_NEW_PRIVS, ON, UNUSED, UNUSED, UNUSED) }.into())?;
+    stay_on_this_processor();
+    forbid_new_privileges()?;
     let rules = c_long::from(rules.as_raw_fd());
     // SAFETY: the call takes no pointer.
     checked(unsafe { libc::syscall(libc::SYS_landlock_restrict_self, rules, UNUSED) })?;
+    install(filter)
+}
+
+/// Decoders start threads for each processor that they may use, and the stacks count against the
+/// limit on memory. If the kernel refuses the binding, most files are still drawn.
+fn stay_on_this_processor() {
+    const CALLER: c_long = 0;
+    let mut mask = [0_u64; 128];
+    // SAFETY: the call takes no argument.
+    let processor = unsafe { libc::sched_getcpu() };
+    let Ok(processor) = usize::try_from(processor) else { return };
+    let Some(word) = mask.get_mut(processor / 64) else { return };
+    *word = 1 << (processor % 64);
+    let size = size_of_val(&mask);
+    // SAFETY: the kernel reads at most `size` bytes.
+    unsafe { libc::syscall(libc::SYS_sched_setaffinity, CALLER, size, mask.as_ptr()) };
+}
+
+fn forbid_new_privileges() -> io::Result<()> {
+    const ON: c_ulong = 1;
+    // SAFETY: the call takes no pointer.
+    checked(unsafe { libc::prctl(libc::PR_SET_NO_NEW_PRIVS, ON, UNUSED, UNUSED, UNUSED) }.into())?;
+    Ok(())
+}
+
+fn install(filter: &mut CallFilter) -> io::Result<()> {
+    let filter = filter.for_this_process();
     let len = u16::try_from(filter.len()).or(Err(io::ErrorKind::InvalidInput))?;
     let program = libc::sock_fprog { len, filter: filter.as_ptr().cast_mut() };
     let mode = c_ulong::from(libc::SECCOMP_MODE_FILTER);

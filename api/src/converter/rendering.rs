@@ -19,22 +19,35 @@ pub struct Rendering {
 
 #[cfg(target_os = "linux")]
 impl Rendering {
-    /// Returns a PNG image, or nothing if the program fails. It inherits this process's limits.
+    /// Returns a PNG image, or nothing if the program fails. It inherits this process's limits
+    /// and standard error. If it is killed, that is an error, because the file may be sound.
     pub(super) fn draw(&self, source: Vec<u8>) -> io::Result<Vec<u8>> {
+        use std::io::Write;
         use std::os::unix::fs::FileExt;
 
-        use rustix::fs::{MemfdFlags, memfd_create};
+        use rustix::fs::{MemfdFlags, SealFlags, fcntl_add_seals, memfd_create};
 
         // The programs seek, so a pipe would not do. The omitted part is a hole and takes no room.
-        let input = std::fs::File::from(memfd_create("source", MemfdFlags::CLOEXEC)?);
+        let flags = MemfdFlags::CLOEXEC | MemfdFlags::ALLOW_SEALING;
+        let input = std::fs::File::from(memfd_create("source", flags)?);
         let (head, tail) = source.split_at(source.len() / 2);
         input.write_all_at(head, 0)?;
         input.write_all_at(tail, self.omitted_bytes.saturating_add(head.len() as u64))?;
         drop(source);
+        // Bytes that the program wrote here would not count against its limit on memory.
+        fcntl_add_seals(&input, SealFlags::WRITE | SealFlags::GROW)?;
         let mut command = super::confinement::command(&self.program)?;
         command.args(self.arguments().split(' ')).stdin(input);
-        let output = command.stderr(std::process::Stdio::null()).output()?;
-        Ok(if output.status.success() { output.stdout } else { Vec::new() })
+        let output = command.stderr(std::process::Stdio::inherit()).output()?;
+        if output.status.success() {
+            return Ok(output.stdout);
+        }
+        let ending = format!("{} ended with {}", self.program.display(), output.status);
+        if super::was_killed(output.status) {
+            return Err(io::Error::other(ending));
+        }
+        writeln!(io::stderr(), "{ending}")?;
+        Ok(Vec::new())
     }
 
     fn arguments(&self) -> String {

@@ -15,6 +15,8 @@ use crate::harness::{FakePort, Node};
 
 #[cfg(target_os = "linux")]
 mod programs;
+#[cfg(target_os = "linux")]
+mod stand_in;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_thumbnail_is_small_current_and_private() {

@@ -1,6 +1,9 @@
 //! Tests the tags that change how a picture is drawn.
 
-use image::GrayImage;
+use std::io::Cursor;
+
+use image::codecs::png::PngEncoder;
+use image::{DynamicImage, GrayImage, ImageDecoder, ImageReader};
 
 use super::tiff::TiffFile;
 use crate::{Conversion, thumbnail_of_upright};
@@ -39,6 +42,23 @@ fn damaged_tags_stay_within_bounds() {
                 let mut sides = file.stretched(u32::MAX, 1, 64).into_iter().flatten();
                 assert!(sides.all(|side| (1..=64).contains(&side)));
             }
+        }
+    }
+}
+
+#[test]
+fn a_thumbnail_keeps_a_colour_profile_that_fits_it() {
+    for picture in [DynamicImage::new_rgb8(16, 16), DynamicImage::new_rgba8(16, 16)] {
+        for (space, length, is_kept) in
+            [(b"RGB ", 500, true), (b"CMYK", 500, false), (b"RGB ", 100_000, false)]
+        {
+            let mut profile = vec![7; length];
+            profile[16..20].copy_from_slice(space);
+            let mut source = Vec::new();
+            super::encode(&picture, Some(profile.clone()), PngEncoder::new(&mut source)).unwrap();
+            let reader = ImageReader::new(Cursor::new(Conversion::Thumbnail(8).run(source)));
+            let mut decoder = reader.with_guessed_format().unwrap().into_decoder().unwrap();
+            assert_eq!(decoder.icc_profile().unwrap(), is_kept.then_some(profile));
         }
     }
 }
