@@ -28,8 +28,8 @@ use crate::auth::authenticator::{
     Authenticator, LinkSession, SignInContext, SignedIn, looks_like_token,
 };
 use crate::auth::credentials::Credentials;
-use crate::auth::gate;
 use crate::auth::signing_keys::SigningKeys;
+use crate::auth::{gate, time_bounds};
 use crate::connectors::Connectors;
 use crate::connectors::passwords::PasswordUse;
 use crate::error_code::{ErrorCode, Failure};
@@ -165,7 +165,8 @@ impl App {
     pub fn with_feeds_max(parts: AppParts, options: AppOptions, feeds_max: usize) -> Self {
         let AppParts { metadata, chunks, node, clock, random } = parts;
         metadata.shares().limit_memory(options.held_bytes);
-        let authenticator = Authenticator::new(Arc::clone(&clock), random.as_ref());
+        let stamp_clock = time_bounds::stamp_clock(Arc::clone(&clock), metadata.clone());
+        let authenticator = Authenticator::new(stamp_clock, random.as_ref());
         let connectors = Connectors::new(random.as_ref());
         let memory = WorkingMemory::new(&options);
         let parts = ServiceParts { metadata, chunks, node, clock, random };
@@ -436,6 +437,7 @@ impl App {
     ) -> Result<Caller, Failure> {
         context.asked_by(who.actor());
         context.note_token(who.token_hash());
+        time_bounds::check_token(self.service(), &view, &who)?;
         if who.identity().link {
             context.note_visitor();
         }

@@ -11,12 +11,14 @@ pub(crate) mod oauth;
 pub mod password;
 pub(crate) mod password_checks;
 pub(crate) mod remembered;
+pub mod resealing;
 pub mod rights;
 pub(crate) mod same_site;
 pub(crate) mod sign_in_queue;
 pub(crate) mod signing_keys;
 pub(crate) mod steps;
 pub(crate) mod ticket;
+pub(crate) mod time_bounds;
 pub mod token;
 pub(crate) mod totp;
 

@@ -42,7 +42,7 @@ use crate::ports::outside::{OutsideServer, contain, error_line};
 use crate::secret::Secret;
 use crate::service::Service;
 
-const SECRET_PURPOSE: &str = "secret of a connector";
+pub(crate) const SECRET_PURPOSE: &str = "secret of a connector";
 const MINUTE_MICROS: u64 = 60_000_000;
 const DAY_MICROS: u64 = 24 * 60 * MINUTE_MICROS;
 

@@ -36,6 +36,7 @@ mod link_marks;
 mod live;
 mod lock_xml;
 mod locking;
+mod out_of_share;
 pub(crate) mod owncloud;
 pub(crate) mod path;
 mod prefixes;
@@ -91,8 +92,9 @@ async fn dispatch_root(app: App, request: Request) -> Result<Response, Failure> 
         "OPTIONS" => Ok(options()),
         "PROPFIND" => {
             let caller = authenticate(&app, &mut parts).await?;
-            propfind::propfind_root(
+            propfind::propfind_above_files(
                 &caller,
+                "dav".parse()?,
                 &parts,
                 read_whole(body, limits::XML_BODY_BYTES).await?,
             )

@@ -39,6 +39,9 @@ pub mod server;
 pub mod service;
 mod sync;
 mod thumbnails;
+mod undo;
+
+pub use self::outside_tls::tls_provider;
 
 // These paths are part of release 0.1.0.
 pub use self::app::refusals;

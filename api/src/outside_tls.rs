@@ -1,10 +1,20 @@
-//! The certificate authorities that Skep trusts when it connects to other servers.
+//! The cryptography of all TLS, and the authorities that Skep trusts at other servers.
 
 use std::sync::{Arc, LazyLock};
 
+use rustls::crypto::CryptoProvider;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use rustls::{ClientConfig, RootCertStore};
+
+/// Returns the cryptography provider for all TLS connections.
+#[expect(deprecated, reason = "ring is deprecated only for lacking post-quantum algorithms")]
+pub fn tls_provider() -> Arc<CryptoProvider> {
+    let mut provider = rustls::crypto::ring::default_provider();
+    // `rustls` offers P-384 first, which then takes most of a handshake's time.
+    provider.kx_groups.sort_by_key(|group| group.name() != rustls::NamedGroup::X25519);
+    Arc::new(provider)
+}
 
 /// Returns the usable authorities of the operating system. They are read once.
 pub(crate) fn system_roots() -> &'static [CertificateDer<'static>] {
@@ -23,8 +33,7 @@ pub(crate) fn client_config(authority_pem: &str) -> Result<ClientConfig, rustls:
     for authority in CertificateDer::pem_slice_iter(authority_pem.as_bytes()) {
         roots.add(authority.map_err(|error| rustls::Error::General(error.to_string()))?)?;
     }
-    #[expect(deprecated, reason = "all TLS uses ring")]
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = tls_provider();
     let builder =
         ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions()?;
     Ok(builder.with_root_certificates(roots).with_no_client_auth())

@@ -9,6 +9,7 @@
 //! acknowledged.
 
 mod backup;
+mod cause;
 mod cluster;
 pub mod drain_estimate;
 pub mod growth;
@@ -47,6 +48,7 @@ use crate::ports::peer_requests::{LiveNodes, PeerRequest};
 use crate::ports::protocols::ProtocolMeters;
 use crate::request::read_ids::CommandInFlight;
 pub use backup::{BackupScheduleStatus, BackupStatus, RunningBackupStatus};
+pub use cause::WarningCause;
 pub use cluster::{ActionMode, ClusterAction, NewDatasource, NodeReplacement, PreparedAction};
 pub use node_details::{NodeSetup, ProtocolStatus, TransferStatus};
 pub use proposal::Proposal;
@@ -296,7 +298,8 @@ pub trait NodePort: Send + Sync {
     /// if the file is malformed or exceeds a limit.
     ///
     /// # Errors
-    /// Fails for temporary reasons: the source cannot be read, or the machine is overloaded.
+    /// Fails for temporary reasons: the source cannot be read, the process was killed, or the
+    /// machine is overloaded or too small.
     ///
     /// # Cancel safety
     /// Dropping the future ends the process.
@@ -320,6 +323,11 @@ pub trait NodePort: Send + Sync {
         })
     }
 
+    /// Returns the number of conversions that fit into the node's memory. Further ones wait.
+    fn converters_max(&self) -> usize {
+        usize::MAX
+    }
+
     /// Returns the nodes that are responding.
     fn live_nodes(&self) -> LiveNodes;
 
@@ -333,6 +341,11 @@ pub trait NodePort: Send + Sync {
     /// Like [`NodePort::status`], but may reuse a status that is up to a second old.
     fn recent_status(&self) -> BoxFuture<'_, ClusterStatus> {
         self.status()
+    }
+
+    /// Groups the warnings of a status by their causes, worst first.
+    fn causes(&self, status: &ClusterStatus) -> Vec<WarningCause> {
+        status.warnings.iter().map(|text| WarningCause::new(&[text.as_str()], None)).collect()
     }
 
     /// Returns the meters in which the API counts its requests for the status.

@@ -36,6 +36,7 @@ pub(crate) mod status;
 pub(crate) mod thumbnail;
 pub(crate) mod tokens;
 pub(crate) mod tree;
+pub(crate) mod undo;
 pub(crate) mod user_meta;
 pub(crate) mod users;
 pub(crate) mod versions;
@@ -79,6 +80,7 @@ pub(crate) fn routes() -> RouteTable {
         .route("/tree/delete", post(tree::delete))
         .route("/tree/batch", post(batch::batch))
         .route("/tree/restore", post(tree::restore))
+        .merge(undo::routes())
         .route("/search/nodes", post(search::search_nodes))
         .route("/skep/thumbnail/{*path}", get(thumbnail::thumbnail))
         .route("/changes", get(changes::changes))
@@ -98,6 +100,7 @@ pub(crate) fn routes() -> RouteTable {
         .route("/skep/cluster/placement/{pool}", get(placement::placement))
         .route("/skep/cluster/placement/{pool}/{group}", get(placement::placement_contents))
         .route("/skep/cluster/actions", post(cluster::act))
+        .route("/skep/cluster/back-up", post(cluster::back_up))
         .route("/skep/cluster/replace-node", post(cluster::replace_node))
         .route("/skep/purge", post(purge::purge))
         .merge(page::routes())

@@ -50,13 +50,14 @@ mod queries;
 mod receipt;
 pub(crate) mod revision;
 pub(crate) mod scan_turns;
-mod sealing;
+pub(crate) mod sealing;
 pub(crate) mod sharing;
 pub(crate) mod sign_in;
 pub(crate) mod sync_folder;
 mod system_turns;
 pub mod workspaces;
 
+pub use self::objects::findings::{BucketFindings, bucket_findings};
 pub use self::sign_in::key_pairs::KeyPairOwner;
 pub use self::sign_in::key_setup::{KeySetup, set_up_key};
 

@@ -25,19 +25,20 @@ use http::{HeaderValue, Method, StatusCode};
 use percent_encoding::percent_decode_str;
 use skep_metadata::level::Level;
 use skep_metadata::state::name::folded_login;
-use skep_metadata::wire::meta::v1::Precondition;
 
 use self::refusal::NamedPaths;
 use crate::app::{App, Caller};
 use crate::auth::rights::WriteTree;
-use crate::dav::{self, if_header, path, transfer};
+use crate::dav::{self, path};
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::site::Site;
+use crate::limits;
 use crate::request::app_call::AppCall;
+use crate::request::body::read_whole;
 use crate::request::dav_address::{DavAddress, DavArea, destination_of};
 use crate::request::quirks::Quirk;
 use crate::service::desktops::is_desktop;
-use crate::service::files::tree::{DeleteRequest, StatRequest};
+use crate::service::files::tree::StatRequest;
 use crate::service::paths::place::RECYCLE_BIN;
 use crate::service::paths::user_path::UserPath;
 
@@ -78,7 +79,9 @@ async fn dispatch(app: App, request: Request) -> Result<Response, Failure> {
     if AppCall::of(parts.method.as_str(), parts.uri.path()) == Some(AppCall::FindById) {
         return Box::pin(by_id::search(caller, parts, body)).await;
     }
-    let address = DavAddress::of(parts.uri.path()).ok_or_else(|| elsewhere(&caller))?;
+    let Some(address) = DavAddress::of(parts.uri.path()) else {
+        return Box::pin(list_way_to_files(&caller, &parts, body)).await;
+    };
     let destination = destination_of(&parts.headers);
     if !is_own(&caller, address) || destination.is_some_and(|it| !is_own(&caller, it)) {
         return Err(elsewhere(&caller));
@@ -108,7 +111,27 @@ async fn dispatch(app: App, request: Request) -> Result<Response, Failure> {
     }
 }
 
-async fn serve(caller: Caller, mut parts: Parts, body: Body) -> Result<Response, Failure> {
+/// Lists a folder above the caller's files, so that gvfs can mount it.
+async fn list_way_to_files(
+    caller: &Caller,
+    parts: &Parts,
+    body: Body,
+) -> Result<Response, Failure> {
+    // A desktop that has lost its login would take the listing for its files, and delete them all.
+    if parts.method.as_str() != "PROPFIND" || is_desktop(caller) {
+        return Err(elsewhere(caller));
+    }
+    let files: UserPath = "remote.php/dav/files".parse()?;
+    let member = match parts.uri.path().trim_matches('/') {
+        "remote.php/dav" => files,
+        "remote.php/dav/files" => files.child(caller.login())?,
+        _ => return Err(elsewhere(caller)),
+    };
+    let xml = read_whole(body, limits::XML_BODY_BYTES).await?;
+    dav::propfind::propfind_above_files(caller, member, parts, xml).await
+}
+
+async fn serve(caller: Caller, parts: Parts, body: Body) -> Result<Response, Failure> {
     let address = DavAddress::of(parts.uri.path()).ok_or_else(|| elsewhere(&caller))?;
     if destination_of(&parts.headers).is_some() {
         refuse_bin(&caller, &path::destination(&parts)?).await?;
@@ -123,11 +146,6 @@ async fn serve(caller: Caller, mut parts: Parts, body: Body) -> Result<Response,
             return Err(Failure::new(ErrorCode::Forbidden, why));
         }
         ("PUT" | "MKCOL" | "LOCK" | "DELETE", Ok(path)) => refuse_bin(&caller, &path).await?,
-        ("MOVE", Ok(path)) if leaves_share(&caller, &path, &path::destination(&parts)?) => {
-            // A copy without members must not be followed by the deletion of all of them.
-            parts.headers.remove("depth");
-            return Box::pin(move_out_of_share(caller, &path, &parts)).await;
-        }
         _ => {}
     }
     dav::serve(caller, parts, body).await
@@ -167,31 +185,6 @@ async fn refuse_bin(caller: &Caller, path: &UserPath) -> Result<(), Failure> {
         }
     }
     Ok(())
-}
-
-fn leaves_share(caller: &Caller, from: &UserPath, to: &UserPath) -> bool {
-    caller.at::<WriteTree>(from).is_ok_and(|proof| {
-        let place = proof.subject();
-        place.is_share() && !place.is_workspace_root() && !place.has_same_root(to)
-    })
-}
-
-/// Copies an entry, and recycles the original unless it has changed meanwhile. Nothing can be moved
-/// out of a share, but the person has already moved the local file, and the client would retry
-/// indefinitely. The files keep their ETags, on which the client's next uploads depend.
-async fn move_out_of_share(
-    caller: Caller,
-    from: &UserPath,
-    parts: &Parts,
-) -> Result<Response, Failure> {
-    let caller = if_header::attach_to_caller(caller.keeping_version_ids(), from, parts)?;
-    let (service, request) = (caller.service(), StatRequest::default());
-    let original = service.stat(caller.at(from)?, request, caller.context()).await?;
-    let copied = transfer::copy(&caller, from, parts).await?;
-    let unchanged = Precondition { etags_any: vec![original.etag], ..Precondition::default() };
-    let request = DeleteRequest { permanently: false, condition: Some(unchanged) };
-    service.delete(caller.at(from)?, request, &caller.context().continued()).await?;
-    Ok(copied)
 }
 
 /// Renders a failure in the form from which the clients take the text that they show.

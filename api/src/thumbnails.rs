@@ -74,7 +74,7 @@ fn is_too_large(name: &str, size: u64) -> bool {
 
 impl Thumbnails {
     pub(crate) fn new(service: Service) -> Self {
-        let converters = Converters::default();
+        let converters = Converters::at_most(service.node().converters_max());
         Self { service, converters, made: ByteCache::new(limits::THUMBNAILS_KEPT_BYTES) }
     }
 
@@ -146,7 +146,7 @@ impl Thumbnails {
         drop(queued);
         let _busy = worker.busy();
         let made = source::scale(&self.service, job).await.inspect_err(|failure| {
-            // A missing program is the administrator's choice, and no fault of the worker.
+            // Missing programs or memory are the administrator's choice, not the worker's fault.
             if failure.code != ErrorCode::Conflict {
                 worker.failed(failure);
             }

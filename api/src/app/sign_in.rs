@@ -7,8 +7,8 @@ use skep_metadata::wire::meta::v1::{TokenKind, UserRecord};
 use super::{App, Caller};
 use crate::auth::authenticator::{SignInContext, SignedIn};
 use crate::auth::rights::{Administer, Authorized, Cluster};
-use crate::auth::steps;
 use crate::auth::ticket::{self, Ticket};
+use crate::auth::{steps, time_bounds};
 use crate::connectors::check_confirmed;
 use crate::connectors::passwords::{DirectorySignIn, PasswordUse};
 use crate::error_code::{ErrorCode, Failure};
@@ -69,7 +69,7 @@ impl App {
         let view = self.service().metadata().system(context.deadline()).await?;
         let record = view.token_by_hash(&ticket::hash(&secret))?.ok_or_else(ticket::ended)?;
         let user = steps::account(&view, record_id(&record.user))?;
-        let now = self.authenticator().now_micros(&view)?;
+        let now = time_bounds::latest(self.service(), &view)?;
         if !kinds.contains(&record.kind()) || !record.is_valid_ticket(&user, now) {
             return Err(ticket::ended());
         }

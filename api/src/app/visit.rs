@@ -23,7 +23,7 @@ use tokio::time::timeout_at;
 
 use crate::app::{App, Caller};
 use crate::auth::authenticator::{LinkSession, SignInContext, SignedIn};
-use crate::auth::sign_in_queue;
+use crate::auth::{sign_in_queue, time_bounds};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::account;
@@ -214,7 +214,7 @@ async fn open(
     let who = Identity::of_link(record_id(&share.id), settings.revision);
     let target = found.target(datasource);
     let rights = rights::rights_on(view, &who, &facts, &share, &target)?;
-    if rights == 0 {
+    if rights == 0 || !time_bounds::is_in_period(app.service(), view, &share)? {
         return Ok(None);
     }
     let name = found.names.pop().filter(|_| settings.label_follows_name);

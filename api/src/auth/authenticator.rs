@@ -10,7 +10,8 @@ mod tokens;
 
 pub(crate) use link::LinkSession;
 pub(crate) use tokens::{
-    by_token_hash, check_issuers, keeps_session_open, looks_like_token, wants_extension,
+    by_token_hash, check_issuers, credential_of, keeps_session_open, looks_like_token,
+    wants_extension,
 };
 
 use std::net::IpAddr;
@@ -19,7 +20,7 @@ use std::sync::Arc;
 use skep_metadata::state::name::folded_login;
 use skep_metadata::state::rights::{Facts, Identity};
 use skep_metadata::system_view::SystemView;
-use skep_metadata::wire::meta::v1::{JobRecord, TokenKind, UserRecord};
+use skep_metadata::wire::meta::v1::{Credential, CredentialKind, JobRecord, TokenKind, UserRecord};
 use skep_placement::ids::RecordId;
 use tokio::time::Instant;
 
@@ -45,10 +46,11 @@ enum SignInMethod {
         hash: [u8; 32],
         /// Set for an access token.
         session: Option<AccessSession>,
+        credential: Credential,
     },
     /// A job runs on behalf of the user who started it. It stops when the token with this hash
     /// expires or is revoked.
-    Job { token: Option<[u8; 32]> },
+    Job { token: Option<[u8; 32]>, credential: Option<Credential> },
     /// An operator runs the CLI on a node.
     Operator,
     /// Someone without an account visits a public link.
@@ -116,6 +118,20 @@ impl SignedIn {
         }
     }
 
+    /// Returns the credential that the change feed records. A job has that of its request.
+    pub(crate) fn credential(&self) -> Option<Credential> {
+        match self.method {
+            SignInMethod::Password | SignInMethod::Basic => {
+                Some(Credential::new(CredentialKind::Password, RecordId::default()))
+            }
+            SignInMethod::Token { credential, .. } => Some(credential),
+            SignInMethod::Job { credential, .. } => credential,
+            SignInMethod::Operator | SignInMethod::Link(_) | SignInMethod::PublicBucket { .. } => {
+                None
+            }
+        }
+    }
+
     /// Returns true for an operator who runs the CLI on a node.
     pub(crate) fn is_operator(&self) -> bool {
         self.method == SignInMethod::Operator
@@ -136,7 +152,10 @@ impl SignedIn {
         let request = Arc::new(job.facts.clone().unwrap_or_default());
         let who = Self {
             identity: Identity { revision: job.user_revision, ..identity },
-            method: SignInMethod::Job { token: job.token.as_ref().try_into().ok() },
+            method: SignInMethod::Job {
+                token: job.token.as_ref().try_into().ok(),
+                credential: job.credential,
+            },
             facts: Arc::new(Facts { request, now_micros: job.created_at }),
             quota: quota_of(&user),
         };
@@ -150,7 +169,7 @@ impl SignedIn {
         let user = view.user_by_login(login)?.ok_or_else(unknown)?;
         Ok(Self {
             identity: identity_of(&user, IdentityBinding::ToUser, Vec::new())?,
-            method: SignInMethod::Job { token: None },
+            method: SignInMethod::Job { token: None, credential: None },
             facts: Arc::new(Facts { now_micros: view.stamp()?, ..Facts::default() }),
             quota: quota_of(&user),
         })
@@ -203,14 +222,14 @@ impl SignedIn {
                 if is_open && is_unchanged { Ok(self.clone()) } else { Err(bad_token()) }
             }
             SignInMethod::Token { hash, .. } => by_token_hash(view, *hash, now_micros),
-            SignInMethod::Job { token: Some(hash) } => {
+            SignInMethod::Job { token: Some(hash), .. } => {
                 by_token_hash(view, *hash, now_micros).map(|_valid| self.clone())
             }
             SignInMethod::Basic if view.factors(self.identity.user)?.is_some() => {
                 let why = "this account now has a second factor; use a personal token";
                 Err(Failure::new(ErrorCode::Unauthorized, why))
             }
-            SignInMethod::Job { token: None } if self.predates_factors(view)? => {
+            SignInMethod::Job { token: None, .. } if self.predates_factors(view)? => {
                 let why = "the account has got a second factor since the job was started";
                 Err(Failure::new(ErrorCode::Unauthorized, why))
             }
@@ -219,7 +238,7 @@ impl SignedIn {
             SignInMethod::Password
             | SignInMethod::Basic
             | SignInMethod::Link(_)
-            | SignInMethod::Job { token: None }
+            | SignInMethod::Job { token: None, .. }
             | SignInMethod::Operator => Ok(self.clone()),
         }
     }

@@ -9,7 +9,7 @@ use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
 
 use super::error::ConnectorError;
-use crate::outside_tls::system_roots;
+use crate::outside_tls::{system_roots, tls_provider};
 
 /// Trusts the system's authorities and the given certificates.
 pub(super) fn client_config(pem: &str) -> Result<ClientConfig, ConnectorError> {
@@ -21,8 +21,7 @@ pub(super) fn client_config(pem: &str) -> Result<ClientConfig, ConnectorError> {
     if ignored > 0 || (added == 0 && !pem.trim().is_empty()) {
         return Err(ConnectorError::Authority);
     }
-    #[expect(deprecated, reason = "all TLS uses ring")]
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = tls_provider();
     let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
         .with_safe_default_protocol_versions()
         .expect("ring supports the default versions");

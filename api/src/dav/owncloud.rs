@@ -8,7 +8,7 @@ use skep_placement::chunk::{FileHasher, hash};
 use skep_placement::ids::EntryId;
 
 use crate::app::Caller;
-use crate::auth::rights::{ReadTree, WriteTree, if_allowed};
+use crate::auth::rights::{ReadTree, if_allowed};
 use crate::error_code::Failure;
 use crate::exchange::conditions::RIGHTS_SUFFIX;
 use crate::exchange::digest::hex;
@@ -16,6 +16,7 @@ use crate::request::dav_address::DavArea;
 use crate::service::desktops::is_desktop;
 use crate::service::desktops::workspaces::shares_ids;
 use crate::service::files::tree::is_folder;
+use crate::service::objects::read_only;
 use crate::service::paths::user_path::UserPath;
 use crate::service::sync_folder::file_id::FileId;
 
@@ -76,7 +77,7 @@ impl WorkspaceAccess {
             hasher.update(format!("desktop {}", access.ids.are_shared).as_bytes());
         }
         for root in top.roots(caller.view(), caller.who())? {
-            let is_writable = caller.may::<WriteTree>(&root);
+            let is_writable = read_only::is_editable(caller, &root);
             access.writable_roots.extend(is_writable.then(|| root.root_path()));
             let proof = if_allowed(caller.authorize::<ReadTree, _>(root))?;
             let reach = proof.as_ref().map(|proof| proof.reach());

@@ -202,10 +202,11 @@ async fn list_workspaces(
     Ok(items)
 }
 
-/// Handles PROPFIND on `/`. A client that mounts the bare host name starts here and finds `/dav/`
-/// as the only member.
-pub(super) async fn propfind_root(
+/// Handles PROPFIND on a folder above the files, such as `/`. A client that mounts it finds only
+/// `member`, which is the URL path of the next folder on the way to them.
+pub(crate) async fn propfind_above_files(
     caller: &Caller,
+    member: UserPath,
     parts: &Parts,
     xml: Bytes,
 ) -> Result<Response, Failure> {
@@ -213,7 +214,7 @@ pub(super) async fn propfind_root(
         mount: Mount::WHOLE_SERVER,
         ..PropertyWriter::of(caller, parts, xml).await?
     };
-    let paths = [UserPath::default(), "dav".parse()?];
+    let paths = [member.parent().unwrap_or_default(), member];
     Ok(writer.respond(paths.map(ListedEntry::folder).into(), None))
 }
 

@@ -8,6 +8,7 @@ use http::request::Parts;
 use http::{HeaderMap, HeaderValue, StatusCode};
 use skep_metadata::wire::meta::v1::Precondition;
 
+use super::out_of_share::{leaves_share, move_out_of_share};
 use super::transfer_job::{TransferMethod, earlier_answer, transfer_as_job};
 use super::{context, path, refuse_workspace};
 use crate::app::Caller;
@@ -69,6 +70,16 @@ pub(crate) async fn copy(
             false
         }
     };
+    copy_parsed(caller, from, transfer, parts).await
+}
+
+/// Copies in one command if it can, and otherwise by a job.
+pub(super) async fn copy_parsed(
+    caller: &Caller,
+    from: &UserPath,
+    mut transfer: TransferHeaders,
+    parts: &Parts,
+) -> Result<Response, Failure> {
     transfer.to = spelling::checked_target(caller, from, transfer.to).await?;
     let (source, target) = (caller.at::<ReadContent>(from)?, caller.at::<WriteTree>(&transfer.to)?);
     let done = caller
@@ -90,6 +101,9 @@ pub(super) async fn rename(
     parts: &Parts,
 ) -> Result<Response, Failure> {
     let mut transfer = parse_headers(from, parts)?;
+    if leaves_share(caller, from, &transfer.to) {
+        return Box::pin(move_out_of_share(caller, from, transfer, parts)).await;
+    }
     if let Some(response) = earlier_answer(caller, &transfer).await? {
         return Ok(response);
     }

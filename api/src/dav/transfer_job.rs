@@ -213,7 +213,7 @@ async fn check_conditions(
     ))
 }
 
-fn with_lists(context: &RequestContext, lists: Vec<StateList>) -> RequestContext {
+pub(super) fn with_lists(context: &RequestContext, lists: Vec<StateList>) -> RequestContext {
     let stated = RequestConditions { lists, ..RequestConditions::clone(&context.conditions) };
     context.clone().with_conditions(stated)
 }

@@ -11,8 +11,8 @@ use crate::service::content::OpenRequest;
 use crate::service::paths::user_path::UserPath;
 use crate::thumbnails::etag;
 
-/// Answers with a thumbnail whose longer side has at most `pixels`. Naming a version needs the
-/// right to download it.
+/// Answers with a thumbnail whose longer side has at most `pixels`. Naming a version or an instant
+/// needs the right to download it.
 pub(crate) async fn thumbnail_response(
     caller: &Caller,
     path: &UserPath,
@@ -20,7 +20,8 @@ pub(crate) async fn thumbnail_response(
     pixels: u32,
     headers: &HeaderMap,
 ) -> Result<Response, Failure> {
-    let proof = if request.version.is_some() {
+    let is_past = caller.place(path.clone())?.instant() != 0;
+    let proof = if is_past || request.version.is_some() {
         caller.at::<ViewContent>(path)?.into_reading()
     } else {
         caller.at::<PreviewContent>(path)?

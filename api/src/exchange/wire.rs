@@ -21,6 +21,7 @@ use skep_placement::ids::RecordId;
 use crate::app::refusals::Refused;
 use crate::app::{App, Caller};
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::protections::Protections;
 use crate::exchange::rest_error::RestError;
 use crate::limits;
 use crate::ports::ByteStream;
@@ -118,14 +119,24 @@ impl RestRequest {
     /// Parses the body as JSON, treating an empty body as `{}`. Unknown fields are ignored, because
     /// newer clients send them.
     pub(crate) fn json<T: DeserializeOwned>(&self) -> Result<T, Failure> {
-        let body: &[u8] = if self.body.is_empty() { b"{}" } else { &self.body };
-        let body = body.strip_prefix(skep_convert::text::BOM.as_bytes()).unwrap_or(body);
+        let body = self.json_text();
         check_value_count(body)?;
         match Json::<T>::from_bytes(body) {
             Ok(Json(message)) => Ok(message),
             Err(rejection) => without_nulls(body)
                 .ok_or_else(|| Failure::new(ErrorCode::BadRequest, rejection.body_text())),
         }
+    }
+
+    /// Refuses a body with a protection that is not among those `read`. Every call that gives
+    /// access does this once it has parsed the body.
+    pub(crate) fn check_protections(&self, read: &Protections) -> Result<(), Failure> {
+        read.check_json(self.json_text())
+    }
+
+    fn json_text(&self) -> &[u8] {
+        let body: &[u8] = if self.body.is_empty() { b"{}" } else { &self.body };
+        body.strip_prefix(skep_convert::text::BOM.as_bytes()).unwrap_or(body)
     }
 }
 

@@ -25,6 +25,22 @@ pub const WATCHED_READS_MAX: usize = 16_384;
 pub const WATCHED_READ_WINDOW: Duration = Duration::from_secs(600);
 /// The interval at which the leader of a datasource turns new changes into notices.
 pub const ACTIVITY_INTERVAL: Duration = Duration::from_millis(500);
+/// The interval at which the leader of a datasource counts deleted and overwritten files.
+pub(crate) const LOSS_INTERVAL: Duration = Duration::from_secs(1);
+/// The period within which those losses add up.
+pub(crate) const LOSS_WINDOW_MICROS: u64 = 600_000_000;
+/// The number of files whose loss through one credential raises a notice.
+pub(crate) const LOST_FILES: u64 = 200;
+/// Like [`LOST_FILES`], for files that others created.
+pub(crate) const LOST_FOREIGN_FILES: u64 = 20;
+/// The pause between two notices about one credential.
+pub(crate) const LOSS_QUIET_MICROS: u64 = 86_400_000_000;
+/// The number of log entries whose losses a new leader counts again.
+pub(crate) const LOSS_ENTRIES_REREAD: u64 = 2_000;
+/// The age beyond which a loss is no longer counted.
+pub(crate) const LOSS_AGE_MICROS_MAX: u64 = 3_600_000_000;
+/// The number of credentials for which a node counts. It forgets the least active one first.
+pub(crate) const LOSS_AUTHORS_MAX: usize = 4_096;
 /// The maximum number of users who are notified of one share.
 pub const SHARE_NOTICES: usize = 10_000;
 /// The number of new members above which a share is announced only in their inboxes, not by mail.

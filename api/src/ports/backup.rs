@@ -25,7 +25,7 @@ pub struct BackupScheduleStatus {
     pub every_seconds: u64,
     /// The time of the next run, in seconds since the Unix epoch.
     pub next_at: u64,
-    /// The error of the last run, if it failed.
+    /// The error of the last run, if it failed, or the reason why no run can start.
     pub last_error: Option<String>,
 }
 

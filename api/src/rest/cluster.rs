@@ -12,7 +12,9 @@ use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{Context, RestRequest, RestResult, answer, seconds};
 use crate::ports::drain_estimate::DrainEstimate;
 use crate::ports::tolerance::Tolerance;
-use crate::ports::{ActionMode, ClusterAction, ClusterStatus, NodeReplacement, Readiness};
+use crate::ports::{
+    ActionMode, ClusterAction, ClusterStatus, NodeReplacement, Readiness, WarningCause,
+};
 use crate::service::cluster;
 
 /// The state of the cluster and of the responding node.
@@ -21,6 +23,8 @@ pub(crate) struct ClusterOverview {
     /// The time of the response, in seconds since the Unix epoch.
     time: u64,
     status: ClusterStatus,
+    /// The warnings, grouped as in `skep status --brief`.
+    causes: Vec<WarningCause>,
     tolerance: Tolerance,
     readiness: Readiness,
     /// The names of the responding node's background tasks.
@@ -53,6 +57,7 @@ pub(crate) async fn overview(
     let _proof = caller.administer()?;
     let node = app.service().node();
     let mut status = node.recent_status().await;
+    let causes = node.causes(&status);
     // The idle workers of all nodes would make up most of the answer in a large cluster.
     status.workers.retain(|worker| worker.node == status.answered_by || worker.is_notable());
     status.protocols.clear();
@@ -61,6 +66,7 @@ pub(crate) async fn overview(
         time: seconds(app.service().now_micros()),
         tolerance: Tolerance::of(&status),
         status,
+        causes,
         readiness: node.ready(),
         tasks: node.tasks(),
     };
@@ -114,6 +120,28 @@ pub(crate) async fn replace_node(uri: Uri, request: RestRequest) -> RestResult {
     let message =
         cluster::replace_node(service, proof, caller.view(), wanted, mode, caller.context())
             .await?;
+    Ok(answer(ClusterActionResult { message, join_token: None, estimate: None }))
+}
+
+/// Starts the scheduled off-site backup now. The overview's `status.backup` shows its progress and
+/// its result. For administrators only.
+#[utoipa::path(
+    post, path = "/a/skep/cluster/back-up", tag = "cluster",
+    responses(
+        (status = 200, body = ClusterActionResult),
+        (status = 403, body = RestError),
+        (status = 409, body = RestError, description = "refused, with the reason and advice")
+    )
+)]
+pub(crate) async fn back_up(uri: Uri, request: RestRequest) -> RestResult {
+    let caller = request.caller().await?;
+    let proof = caller.administer()?;
+    if mode_of(&uri)? == ActionMode::DryRun {
+        return Err(Failure::new(ErrorCode::BadRequest, "a backup has no dry run").into());
+    }
+    let target =
+        cluster::backup::request(caller.service(), proof, caller.view(), caller.context()).await?;
+    let message = format!("a backup to {target} is due now");
     Ok(answer(ClusterActionResult { message, join_token: None, estimate: None }))
 }
 

@@ -93,7 +93,7 @@ fn node_in(fields: &WorkspaceFields, entry: &Entry, place: &Place) -> TreeNode {
     if place.is_whole_workspace() {
         write_workspace(place.workspace(), fields, &mut node.meta_store);
         if let Some(sums) = &entry.sums {
-            node.meta_store.insert("ws_quota_usage", sums.bytes.to_string());
+            node.meta_store.insert("ws_quota_usage", sums.for_quota().bytes.to_string());
         }
         node.uuid = fields.uuid.clone();
     }

@@ -76,6 +76,8 @@ pub(crate) struct WorkspaceSummary {
     /// True for a cell that the caller owns.
     is_mine: bool,
     is_personal: bool,
+    /// The rights of colleagues to whom no other rule applies: `r`, `rw` or empty.
+    default_rights: String,
     can_edit: bool,
     skip_recycle: bool,
     has_chat: bool,
@@ -98,6 +100,7 @@ pub(crate) async fn start(request: RestRequest) -> RestResult {
         is_cell: seen.scope() == "ROOM",
         is_mine: seen.record.owner == caller.user().0.as_slice(),
         is_personal: seen.record.roots.iter().any(|root| root.folder_per_user),
+        default_rights: super::workspaces::rights_text(seen.record.default_permission()).to_owned(),
         can_edit: seen.writable,
         skip_recycle: seen.record.skip_recycle,
         has_chat: seen.record.chat != 0,

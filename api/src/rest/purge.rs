@@ -34,7 +34,8 @@ pub(crate) struct PurgeStep {
     files: usize,
     /// The number of versions of other files that were deleted by their ids.
     versions: u64,
-    /// The size of both. Contents that other files share are not freed.
+    /// The bytes that were freed. Without `Confirm` it is an upper bound, since a copy or a
+    /// versioned bucket may keep a content.
     bytes: u64,
     /// The size of the contents that only their grace period still kept. The first step frees them,
     /// unless `OlderThanSeconds` is set.
@@ -71,7 +72,7 @@ pub(crate) async fn purge(request: RestRequest) -> RestResult {
         0 => u64::MAX,
         seconds => service.now_micros().saturating_sub(seconds.saturating_mul(1_000_000)),
     };
-    let wanted = DeletedQuery { after: id_bytes(after.0), deleted_until };
+    let wanted = DeletedQuery { after: id_bytes(after.0), deleted_until, kept: false };
     let mode = if sent.confirm { ActionMode::Apply } else { ActionMode::DryRun };
     let condemned_bytes = if after == EntryId::ROOT && sent.older_than_seconds == 0 {
         service.purge_condemned(&proof, (view, &record), mode, caller.context()).await?

@@ -11,13 +11,14 @@ use utoipa::ToSchema;
 use super::messages::TreeNode;
 use super::node::entry_node;
 use crate::app::Caller;
-use crate::auth::rights::{Authorized, ReadTree, WriteTree, if_allowed};
+use crate::auth::rights::{Authorized, ReadTree, if_allowed};
 use crate::error_code::{ErrorCode, Failure};
 use crate::exchange::charged_response::charged;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer, number};
 use crate::search::{SearchTerms, limits};
 use crate::service::files::search::{SearchOutcome, passages, past, search};
+use crate::service::objects::read_only::is_editable;
 use crate::service::paths::instant;
 use crate::service::paths::place::Place;
 use crate::service::paths::user_path::UserPath;
@@ -182,7 +183,7 @@ async fn answer_search(caller: Caller, request: RestRequest) -> RestResult {
     let now_micros = at.unwrap_or_else(|| caller.service().now_micros());
     let counts = with_counts.then(|| SearchCounts::of(&outcome.found, now_micros, caller.view()));
     let results =
-        page.iter().map(|(entry, place)| entry_node(entry, place, caller.may::<WriteTree>(place)));
+        page.iter().map(|(entry, place)| entry_node(entry, place, is_editable(&caller, place)));
     let response = answer(NodeSearchResults {
         results: results.collect(),
         total: outcome.found.len().min(from + size + 1),

@@ -3,12 +3,14 @@
 mod archive;
 mod cards;
 mod cells;
+mod covering;
 pub(crate) mod hand_over;
 pub(crate) mod links;
 mod messages;
 pub(crate) mod ownerless_homes;
 mod public_buckets;
 mod resources;
+mod resuming;
 mod rules;
 
 use axum::response::Response;
@@ -42,6 +44,7 @@ use crate::service::sharing::{Share, check_texts, reread, viewer};
     links::link_qr_code,
     resources::list_shares,
     resources::put_share_policies,
+    resuming::resume_share,
     rules::get_sharing_rules,
     rules::put_sharing_rules,
     hand_over::hand_over,
@@ -62,6 +65,7 @@ pub(crate) fn routes() -> RouteTable {
         .route("/skep/share/cell/{uuid}/members", patch(cells::change_cell_members))
         .route("/skep/share/cell/{uuid}/leave", post(cells::leave_cell))
         .route("/skep/share/link/{uuid}/qr", get(links::link_qr_code))
+        .route("/skep/share/resume", post(resuming::resume_share))
         .route("/skep/share/try", post(cells::try_cell))
         .route("/skep/share/rules", get(rules::get_sharing_rules).put(rules::put_sharing_rules))
         .route(

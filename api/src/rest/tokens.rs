@@ -13,6 +13,7 @@ use super::messages::{
 };
 use crate::app::{App, Caller};
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::protections::Protections;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{Context, RestRequest, RestResult, answer, seconds};
 use crate::service::people::identity::{by_login, record_id};
@@ -27,6 +28,7 @@ use crate::service::sign_in::sessions::TokenRequest;
 )]
 pub(crate) async fn create(State(_app): State<App>, request: RestRequest) -> RestResult {
     let message: PersonalTokenRequest = request.json()?;
+    request.check_protections(&Protections::TOKEN)?;
     let caller = request.caller().await?;
     let wanted = token_request(&message, &caller)?;
     let own = message.user_login.is_empty() || message.user_login == caller.login();
@@ -68,6 +70,7 @@ pub(crate) struct KeyPairResponse {
 )]
 pub(crate) async fn create_key_pair(State(_app): State<App>, request: RestRequest) -> RestResult {
     let message: PersonalTokenRequest = request.json()?;
+    request.check_protections(&Protections::TOKEN)?;
     let caller = request.caller().await?;
     let (service, view, context) = (caller.service(), caller.view(), caller.context());
     let wanted = token_request(&message, &caller)?;

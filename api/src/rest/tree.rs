@@ -120,7 +120,7 @@ pub(crate) async fn stat_node(
 
 /// Returns true if the caller may write at `place`.
 pub(crate) fn is_writable(caller: &Caller, place: &Place) -> bool {
-    caller.may::<WriteTree>(place)
+    crate::service::objects::read_only::is_editable(caller, place)
 }
 
 /// Creates folders and files. A file is empty unless `Contents` provides its text.

@@ -20,6 +20,7 @@ use self::search::WorkspaceSearch;
 use super::messages::{DoneResponse, SentNode};
 use crate::app::App;
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::protections::Protections;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{Context, RestRequest, RestResult, answer, seconds};
 use crate::limits;
@@ -215,6 +216,7 @@ pub(crate) async fn put(
     request: RestRequest,
 ) -> RestResult {
     let sent: PutWorkspaceRequest = request.json()?;
+    request.check_protections(&Protections::NONE)?;
     let caller = request.caller().await?;
     let (service, context) = (caller.service(), caller.context());
     let proof = caller.administer()?;
@@ -427,11 +429,7 @@ fn attributes_text(record: &WorkspaceRecord) -> String {
         .iter()
         .map(|(name, text)| (name.clone(), serde_json::from_str(text).unwrap_or(Value::Null)));
     let mut shown: BTreeMap<String, Value> = kept.collect();
-    let rights = match record.default_permission() {
-        Permission::Unspecified => "",
-        Permission::Read => "r",
-        Permission::ReadWrite => "rw",
-    };
+    let rights = rights_text(record.default_permission());
     shown.insert(DEFAULT_RIGHTS.to_owned(), rights.into());
     shown.insert(SKIP_RECYCLE.to_owned(), record.skip_recycle.into());
     for (name, number) in [(QUOTA, record.quota_bytes), (QUOTA_ENTRIES, record.quota_entries)] {
@@ -440,6 +438,15 @@ fn attributes_text(record: &WorkspaceRecord) -> String {
         }
     }
     serde_json::to_string(&shown).unwrap_or_default()
+}
+
+/// Formats the default rights of a workspace.
+pub(super) fn rights_text(permission: Permission) -> &'static str {
+    match permission {
+        Permission::Unspecified => "",
+        Permission::Read => "r",
+        Permission::ReadWrite => "rw",
+    }
 }
 
 #[cfg(test)]

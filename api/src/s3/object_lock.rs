@@ -159,7 +159,7 @@ fn checked(call: &Call, object: &ObjectPath, mut change: HoldChange) -> S3Result
         if left == 0 {
             return refuse(Code::InvalidArgument, "the retention's date must be in the future");
         }
-        holds::check_length(bucket, left.div_ceil(DAY_MICROS))?;
+        holds::check_length(call.caller.view(), bucket, left.div_ceil(DAY_MICROS))?;
         let age = dates::age_micros(&call.headers);
         retention.clock_lead = age.filter(|age| *age >= CLOCK_LEAD_MICROS_MIN).unwrap_or(0);
     }

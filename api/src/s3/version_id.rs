@@ -4,6 +4,7 @@ use http::HeaderMap;
 use s3s::S3ErrorCode as Code;
 use skep_metadata::level::Level;
 use skep_metadata::state::object_id;
+pub(super) use skep_metadata::state::object_id::text as shown;
 use skep_placement::ids::VersionId;
 
 use super::call::set_header;
@@ -26,10 +27,6 @@ pub(super) fn parse(caller: &Caller, text: Option<&str>) -> S3Result<Option<Vers
         Err(_) => object_id::to_version(object_id::NULL),
     };
     Ok(Some(id))
-}
-
-pub(super) fn shown(id: u64) -> String {
-    if id == object_id::NULL { NULL.to_owned() } else { object_id::to_version(id).to_string() }
 }
 
 /// Returns the header `name` with the id that a versioned bucket has reported, or else with the one

@@ -25,12 +25,14 @@ use super::request::{SearchScope, SearchTerms, extension_of};
 use super::text_turns::TextAccount;
 
 mod candidates;
+mod columns;
 mod document_set;
 mod encrypted_directory;
 mod matching;
 mod segment_search;
 mod tokens;
 
+use columns::OpenColumns;
 use encrypted_directory::EncryptedDirectory;
 use matching::MatchClass;
 use segment_search::{BestMatches, SegmentSearch};
@@ -135,6 +137,7 @@ impl IndexUpdate {
 pub(super) struct SearchIndex {
     index: Index,
     reader: IndexReader,
+    columns: OpenColumns,
     /// The writer with its threads, or `None` while the index is idle.
     writer: Mutex<Option<IndexWriter>>,
     key: Field,
@@ -206,6 +209,7 @@ impl SearchIndex {
         Ok(Self {
             index,
             reader,
+            columns: OpenColumns::default(),
             writer,
             key,
             version,
@@ -254,7 +258,12 @@ impl SearchIndex {
         let mut commit = writer.prepare_commit()?;
         commit.set_payload(positions);
         commit.commit()?;
-        self.reader.reload()
+        self.reload()
+    }
+
+    fn reload(&self) -> tantivy::Result<()> {
+        self.reader.reload()?;
+        self.columns.keep_only(self.reader.searcher().segment_readers())
     }
 
     fn open_writer(&self) -> tantivy::Result<IndexWriter> {
@@ -271,7 +280,7 @@ impl SearchIndex {
         };
         if let Some(writer) = open.take_if(is_done) {
             // The reader keeps the segments that were merged since the last commit.
-            self.reader.reload()?;
+            self.reload()?;
             writer.garbage_collect_files().wait()?;
             writer.wait_merging_threads()?;
         }

@@ -15,6 +15,7 @@ pub(crate) mod acl_rows;
 pub(crate) mod explanation;
 mod grant_edit;
 pub(crate) mod holders;
+mod open_alone;
 pub(crate) mod security;
 
 impl Service {

@@ -9,6 +9,7 @@
 pub(crate) mod chat;
 pub(crate) mod concerned;
 pub(crate) mod digest;
+mod mass_change;
 mod notify;
 pub(crate) mod reads;
 pub(crate) mod shown;

@@ -10,6 +10,7 @@ use crate::error_code::Failure;
 use crate::ports::{ActionMode, ClusterAction, NodeReplacement, PreparedAction};
 use crate::request::context::RequestContext;
 
+pub(crate) mod backup;
 pub mod datasources;
 pub mod freeze;
 pub(crate) mod placement_group;

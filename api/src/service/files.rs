@@ -11,6 +11,7 @@ pub mod properties;
 pub(super) mod restrictions;
 pub(crate) mod saves;
 pub(crate) mod search;
+pub(crate) mod subtree;
 pub mod transfer;
 pub mod tree;
 pub(crate) mod tree_walk;

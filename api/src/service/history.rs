@@ -11,4 +11,5 @@ pub mod policies;
 pub(crate) mod recent_changes;
 pub mod recycle;
 pub mod restore;
+mod stand_in;
 pub mod versions;

@@ -38,6 +38,7 @@ mod duplicates;
 mod endpoints;
 mod home_move;
 pub(in crate::service) mod home_past;
+mod inheritance;
 mod leases;
 mod leftovers;
 mod move_across;
@@ -57,6 +58,7 @@ mod steps;
 mod submitted;
 mod switch_over;
 mod transfer_job;
+pub(crate) mod undo_job;
 mod unrestricted;
 mod work;
 pub mod worker;
@@ -197,6 +199,7 @@ impl Service {
         let label = transfer_label(kind, nodes.len());
         let mut submitted = StoredConditions::of(&context.conditions);
         submitted.keeps_version_ids = context.keeps_version_ids;
+        submitted.inherits = inheritance::applies(self, context);
         let mut parameters = TransferParameters {
             nodes,
             target: target.subject().path().to_string(),
@@ -245,6 +248,7 @@ impl Service {
             at,
             into_shares,
             home_of: None,
+            by_operator: false,
             submitted: StoredConditions::of(&context.conditions),
         };
         let json = parameters.to_json();
@@ -350,11 +354,12 @@ impl Service {
     async fn create_job<A: Action, S: Subject>(
         &self,
         proof: &Authorized<A, S>,
-        kind: JobKind,
+        kind: impl Into<record::NamedKind>,
         label: String,
         parameters_json: String,
         context: &RequestContext,
     ) -> Result<QueuedJob, Failure> {
+        let record::NamedKind { kind, name } = kind.into();
         let identity = proof.who().identity();
         if identity.link {
             return Err(Failure::new(ErrorCode::Forbidden, "visitors of a link cannot start jobs"));
@@ -391,7 +396,7 @@ impl Service {
         let _turn = turn.filter(|_| is_large || kind.has_work());
         let job = JobRecord {
             id: id_bytes(self.draw_id()),
-            name: kind.name().to_owned(),
+            name: name.to_owned(),
             label,
             user: Bytes::copy_from_slice(&identity.user.0),
             login: identity.login.clone(),
@@ -403,6 +408,7 @@ impl Service {
             facts: Some(facts),
             token,
             user_revision: identity.revision,
+            credential: proof.who().credential().filter(|_| self.metadata().level() >= Level::FOUR),
             ..JobRecord::default()
         };
         let what = command::What::Job(JobCommand {

@@ -29,9 +29,9 @@ use crate::ports::outside::error_line;
 use crate::request::context::RequestContext;
 use crate::secret::Secret;
 
-const MESSAGE_PURPOSE: &str = "mail";
-const PASSWORD_PURPOSE: &str = "SMTP password";
-const REFRESH_TOKEN_PURPOSE: &str = "SMTP refresh token";
+pub(crate) const MESSAGE_PURPOSE: &str = "mail";
+pub(crate) const PASSWORD_PURPOSE: &str = "SMTP password";
+pub(crate) const REFRESH_TOKEN_PURPOSE: &str = "SMTP refresh token";
 
 /// The secrets of the mail settings. `None` keeps the stored one.
 pub(crate) struct MailSecrets {

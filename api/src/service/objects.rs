@@ -2,13 +2,19 @@
 //! *implicit*: created only because other keys lead through it.
 
 pub(crate) mod buckets;
+mod expiry_rights;
+pub(crate) mod findings;
+pub(crate) mod folders;
 pub(crate) mod holds;
 mod listing;
 pub(crate) mod overview;
 pub(crate) mod public;
+pub(crate) mod read_only;
 mod removal;
 pub(crate) mod rules;
+mod scoped;
 pub(crate) mod spelling;
+mod unlisted;
 pub(crate) mod versioned;
 
 use std::collections::BTreeMap;

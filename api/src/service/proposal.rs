@@ -220,9 +220,12 @@ impl Service {
         what: command::What,
         context: &RequestContext,
     ) -> Command {
+        let level = self.metadata().level();
         Command {
+            credential: proof.who().credential().filter(|_| level >= Level::FOUR),
+            is_arrival: context.keeps_version_ids && level >= Level::FOUR,
             quotas: proof.quotas(),
-            even_if_frozen: context.even_if_frozen && self.metadata().level() >= Level::TWO,
+            even_if_frozen: context.even_if_frozen && level >= Level::TWO,
             origin: Some(self.origin(proof, context)),
             ..command_of(proof.actor(), proof.index(), what, context)
         }

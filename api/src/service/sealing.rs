@@ -9,14 +9,22 @@ use zeroize::Zeroizing;
 
 use super::Service;
 use crate::error_code::{ErrorCode, Failure};
+use crate::ports::Random;
 
-impl Service {
+/// The key of the secrets of one cluster.
+pub(crate) struct SealingKey(LessSafeKey);
+
+impl SealingKey {
+    pub(crate) fn new(bytes: &[u8; 32]) -> Self {
+        Self(LessSafeKey::new(UnboundKey::new(&AES_256_GCM, bytes).expect("the key has 256 bits")))
+    }
+
     /// Returns a random nonce followed by the encrypted secret and its tag.
-    pub(crate) fn seal(&self, purpose: &str, secret: &[u8]) -> Bytes {
+    pub(crate) fn seal(&self, random: &dyn Random, purpose: &str, secret: &[u8]) -> Bytes {
         let mut nonce = [0; NONCE_LEN];
-        self.random().fill(&mut nonce);
+        random.fill(&mut nonce);
         let mut sealed = secret.to_vec();
-        self.sealing_key()
+        self.0
             .seal_in_place_append_tag(
                 Nonce::assume_unique_for_key(nonce),
                 Aad::from(purpose),
@@ -26,15 +34,25 @@ impl Service {
         [nonce.as_slice(), &sealed].concat().into()
     }
 
-    /// Returns the secret, or `None` if this cluster did not seal it for this purpose.
     pub(crate) fn unseal(&self, purpose: &str, sealed: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
         let (nonce, rest) = sealed.split_first_chunk::<NONCE_LEN>()?;
         let nonce = Nonce::assume_unique_for_key(*nonce);
         let mut secret = Zeroizing::new(rest.to_vec());
-        let length =
-            self.sealing_key().open_in_place(nonce, Aad::from(purpose), &mut secret).ok()?.len();
+        let length = self.0.open_in_place(nonce, Aad::from(purpose), &mut secret).ok()?.len();
         secret.truncate(length);
         Some(secret)
+    }
+}
+
+impl Service {
+    /// Seals a secret. One that is stored also needs a step in [`crate::auth::resealing`].
+    pub(crate) fn seal(&self, purpose: &str, secret: &[u8]) -> Bytes {
+        self.sealing_key().seal(self.random(), purpose, secret)
+    }
+
+    /// Returns the secret, or `None` if this cluster did not seal it for this purpose.
+    pub(crate) fn unseal(&self, purpose: &str, sealed: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
+        self.sealing_key().unseal(purpose, sealed)
     }
 
     /// Returns a secret from the metadata, where a failure to decrypt is the server's fault.
@@ -49,8 +67,7 @@ impl Service {
         })
     }
 
-    fn sealing_key(&self) -> LessSafeKey {
-        let key = UnboundKey::new(&AES_256_GCM, self.node().sealing_key().as_slice());
-        LessSafeKey::new(key.expect("the key has 256 bits"))
+    fn sealing_key(&self) -> SealingKey {
+        SealingKey::new(&self.node().sealing_key())
     }
 }

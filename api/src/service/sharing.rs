@@ -18,6 +18,7 @@ pub(crate) mod icons;
 pub(crate) mod links;
 pub(super) mod moved_root;
 pub(crate) mod recipients;
+pub(crate) mod resuming;
 pub(crate) mod roots;
 pub(crate) mod sweep;
 pub(crate) mod uploads;
@@ -236,13 +237,18 @@ impl Share {
     /// Stores the share, unless it has changed since it was read. Returns its id, which differs
     /// from [`Share::id`] if an earlier attempt of the same request has created the share.
     async fn store(&self, caller: &Caller, proof: ShareProof) -> Result<RecordId, Failure> {
-        let put = PutShare {
+        let put = self.put_command(caller).await?;
+        propose(caller, proof, workspace_command::What::PutShare(put)).await
+    }
+
+    async fn put_command(&self, caller: &Caller) -> Result<PutShare, Failure> {
+        Ok(PutShare {
             workspace: Some(roots::dated(caller, self.record.clone()).await?),
             grants: grants_of(&self.members),
             changed_at_was: self.record.changed_at,
             new_paths: roots::new_paths(caller, &self.record).await?,
-        };
-        propose(caller, proof, workspace_command::What::PutShare(put)).await
+            ..PutShare::default()
+        })
     }
 
     /// Replaces the resource policies that are not locked.

@@ -12,7 +12,7 @@ pub(crate) mod key_pairs;
 pub(crate) mod key_setup;
 mod mailed;
 pub(crate) mod oauth;
-mod rsa_key;
+pub(crate) mod rsa_key;
 pub mod sessions;
 
 use skep_admission::budget::subnet_of;

@@ -64,6 +64,9 @@ impl SyncFolder {
         }
         let planner = Planner::new(caller, caller.user())?;
         let layout: SyncLayout = Box::pin(planner.settle(extent, used)).await?;
+        if is_desktop(caller) {
+            layout::check_sign_in(caller, &layout)?;
+        }
         let names = (!layout.workspaces.is_empty()).then(|| Arc::new(TopNames::new(layout)));
         Ok(Self { names, has_stubs: is_desktop(caller) && caller.identity().scopes.is_empty() })
     }

@@ -19,6 +19,7 @@ use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::request::context::RequestContext;
 use crate::service::lookup::workspace_named;
+use crate::service::objects::read_only;
 use crate::service::paths::name::check_name;
 
 mod root_folders;
@@ -325,7 +326,9 @@ pub(crate) fn seen_by(view: &SystemView, who: &SignedIn) -> Result<Vec<SeenWorks
     for record in rights::workspaces_of(view, who.identity(), who.facts())? {
         let most = rights::rights_in(view, who.identity(), who.facts(), &record)?;
         if most & bits::READ != 0 {
-            seen.push(SeenWorkspace { record, writable: most & bits::WRITING != 0 });
+            let writable = most & bits::WRITING != 0
+                && !record.roots.iter().all(|root| read_only::covers(view, &record, root));
+            seen.push(SeenWorkspace { record, writable });
         }
     }
     seen.sort_by(|a, b| a.record.slug.cmp(&b.record.slug));

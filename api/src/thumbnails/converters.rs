@@ -39,6 +39,8 @@ struct QueuePlace {
 
 #[derive(Debug, Default)]
 struct Schedule {
+    /// The number of converters for which the node lacks the memory.
+    missing: usize,
     arrivals: u64,
     /// The persons who have a request that is waiting or running.
     persons: BTreeMap<RecordId, PersonRequests>,
@@ -54,6 +56,11 @@ struct PersonRequests {
 }
 
 impl Converters {
+    pub(super) fn at_most(count: usize) -> Self {
+        let missing = limits::THUMBNAILS_AT_ONCE.saturating_sub(count);
+        Self { schedule: Mutex::new(Schedule { missing, ..Schedule::default() }) }
+    }
+
     /// Waits for a converter. The caller must set a timeout.
     pub(super) async fn wait(&self, account: RecordId) -> ConverterTurn<'_> {
         let (place, started) = self.schedule().join(account, Instant::now());
@@ -103,7 +110,7 @@ impl Schedule {
     /// no more than one.
     fn start_next(&mut self, now: Instant) {
         let running = self.persons.values().filter(|it| it.running_since.is_some()).count();
-        if running >= limits::THUMBNAILS_AT_ONCE {
+        if running + self.missing >= limits::THUMBNAILS_AT_ONCE {
             return;
         }
         // A person who is running still competes. Otherwise the others would lose their leads over
@@ -195,6 +202,16 @@ mod tests {
         let (_, mut second_quick) = schedule.join(accounts(3)[0], now + SLOW);
         schedule.leave(quick, now + SLOW + QUICK);
         assert!(second_quick.try_recv().is_ok() && again.try_recv().is_err());
+    }
+
+    #[test]
+    fn a_small_node_serves_one_person_at_a_time() {
+        let converters = Converters::at_most(1);
+        let first = converters.wait(accounts(1)[0]).now_or_never().expect("a converter is free");
+        let mut second = Box::pin(converters.wait(accounts(2)[0]));
+        assert!(second.as_mut().now_or_never().is_none());
+        drop(first);
+        assert!(second.now_or_never().is_some());
     }
 
     #[test]

@@ -17,9 +17,12 @@ mod canary;
 mod copied_notes;
 mod deleted;
 mod explanations;
+mod future_stamps;
+mod heirs;
 mod hidden_versions;
 mod lasting;
 mod lineage;
+mod mounts;
 mod moves;
 mod named_like_bins;
 mod policy_rows;
@@ -33,9 +36,11 @@ mod s3;
 mod saves;
 mod searching;
 mod shared_pages;
+mod stand_ins;
 mod strangers;
 mod through_shares;
 mod undeleting;
+mod undoing;
 mod uploads;
 
 /// The id of the workspace `common-files`.

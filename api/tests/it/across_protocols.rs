@@ -33,7 +33,7 @@ use bucket::player::BucketPlayer;
 use checks::{Fault, Property};
 use player::Player;
 use settings::Settings;
-use steps::Step;
+use steps::{Homes, Step};
 use world::World;
 
 /// The seeds that run at once, each on a node of its own. A run often waits for a job or the clock.
@@ -55,8 +55,9 @@ fn run(settings: &Settings, steps: &[Step]) -> Outcome {
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
     runtime.worker_threads(2).thread_stack_size(STACK_BYTES).enable_all();
     let runtime = runtime.build().expect("a runtime");
+    let homes = if let [Step::Begin { homes }, ..] = steps { *homes } else { Homes::Together };
     let whole = Box::pin(async {
-        let world = World::start(settings).await;
+        let world = World::start(settings, homes).await;
         let played = play_all(&world, steps, &mut outcome).await;
         world.stop().await;
         played

@@ -89,6 +89,14 @@ impl Node {
         Person { id: text_of(&made["Uuid"]), login: login.to_owned(), token }
     }
 
+    /// Returns a user with a new personal token.
+    pub(crate) async fn with_new_token(&self, who: &Person) -> Person {
+        let wanted = json!({"UserLogin": who.login, "Label": "test"});
+        let made =
+            self.call_as(&self.admin().await, "POST", "/a/auth/token/personal", wanted).await;
+        Person { token: text_of(&made["AccessToken"]), ..who.clone() }
+    }
+
     /// Creates a user group in an existing parent, and returns its id.
     pub(crate) async fn user_group(&self, path: &str) -> String {
         let (parent, name) = path.rsplit_once('/').expect("the path starts with a slash");

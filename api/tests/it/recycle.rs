@@ -46,6 +46,7 @@ async fn restore_recreates_parent_folders() {
             .is_none()
     );
 
+    node.write("common-files/a/new.txt", "text").await;
     let (status, taken) = restore(&node, &token, "common-files/recycle_bin/a").await;
     assert_eq!((status, &taken["Meta"]["code"]), (409, &json!("already-exists")), "{taken}");
     assert_eq!(node.names(&token, "common-files/recycle_bin").await, ["a"]);

@@ -6,6 +6,7 @@ mod factors;
 mod faulty_servers;
 mod mail;
 mod mail_relays;
+mod mass_change;
 mod oidc;
 mod sessions;
 pub(crate) mod smtp;

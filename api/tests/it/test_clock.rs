@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use skep_api::ports::Clock;
 use skep_metadata::wire::meta::v1::{
-    AdvanceHorizon, Command, ContentCommand, ExpireTokens, IdentityCommand, command,
-    content_command, identity_command,
+    AdvanceHorizon, Command, ContentCommand, ExpireTokens, IdentityCommand, PruneHistory, command,
+    content_command, identity_command, tree_command,
 };
 use skep_placement::ids::GroupId;
 
@@ -39,26 +39,40 @@ impl Clock for TestClock {
     }
 }
 
+fn token_sweep() -> Command {
+    let what = Some(identity_command::What::ExpireTokens(ExpireTokens { limit: 100 }));
+    let what = Some(command::What::Identity(IdentityCommand { what }));
+    Command { what, ..Command::default() }
+}
+
 impl Node {
     /// Sets the clock forward, and waits until stamps follow. The cluster ignores a jump at first.
     pub(crate) async fn skip_seconds(&self, seconds: u64) {
         self.clock.ahead_seconds.fetch_add(seconds, Ordering::Relaxed);
         let wanted = self.clock.micros();
-        let what = Some(identity_command::What::ExpireTokens(ExpireTokens { limit: 100 }));
-        let what = Some(command::What::Identity(IdentityCommand { what }));
-        let sweep = Command { what, ..Command::default() };
         self.eventually("the cluster's time", async || {
-            self.propose(GroupId::SYSTEM, sweep.clone()).await;
+            self.propose(GroupId::SYSTEM, token_sweep()).await;
             self.metadata.system_stale().stamp().expect("the state is readable") >= wanted
         })
         .await;
     }
 
-    /// Leaves the stamps of one datasource an hour ahead, as a wrong clock does that is corrected.
+    /// Prunes the whole history of the common files.
+    pub(crate) async fn end_common_history(&self) {
+        self.skip_seconds(2).await;
+        let prune = PruneHistory { retention_seconds: 1, limit: 100 };
+        self.propose_tree_command(tree_command::What::PruneHistory(prune)).await;
+    }
+
+    /// Leaves the stamps of one group an hour ahead, as a wrong clock does that is corrected.
     pub(crate) async fn date_ahead(&self, group: GroupId) {
         let what = Some(content_command::What::AdvanceHorizon(AdvanceHorizon { collection: 0 }));
         let what = Some(command::What::Content(ContentCommand { what }));
-        let nothing = Command { what, ..Command::default() };
+        let nothing = if group == GroupId::SYSTEM {
+            token_sweep()
+        } else {
+            Command { what, ..Command::default() }
+        };
         self.clock.is_wrong.store(true, Ordering::Relaxed);
         for seconds in [3_600, 0] {
             self.clock.ahead_seconds.store(seconds, Ordering::Relaxed);

@@ -121,7 +121,9 @@ async fn deleted_versions_return_410_and_unknown_ones_404() {
         .await;
     assert_eq!(deleted.status, 200, "{}", deleted.text());
     let purge = json!({"Datasource": "pydiods1", "Confirm": true});
-    assert_eq!(node.rest(&token, "POST", "/a/skep/purge", &purge).await.json()["Versions"], 1);
+    let purged = node.rest(&token, "POST", "/a/skep/purge", &purge).await.json();
+    assert_eq!(purged["Versions"], 1);
+    assert_eq!(purged["Bytes"], "three".len());
     for way in [
         format!("common-files/v.txt?versionId={}", versions[0]),
         format!("common-files@{then}/v.txt"),

@@ -17,6 +17,7 @@ use tokio::time::Instant;
 use super::{Authenticator, SignInContext, SignInMethod, SignedIn};
 use crate::auth::password_checks::{PasswordAttempt, PasswordVerdict};
 use crate::auth::remembered::StoredPassword;
+use crate::auth::time_bounds;
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
 use crate::secret::Secret;
@@ -55,9 +56,10 @@ impl LinkSession {
         view: &SystemView,
     ) -> Result<Option<Self>, Failure> {
         let Some(session) = Self::unseal(token, service) else { return Ok(None) };
-        let link = view.workspace(session.link)?.and_then(|share| share.link);
-        let is_valid = link.is_some_and(|link| link.revision == session.revision)
-            && service.now_micros().max(view.stamp()?) < session.expires_at;
+        let Some(share) = view.workspace(session.link)? else { return Ok(None) };
+        let is_valid = share.link.as_ref().is_some_and(|link| link.revision == session.revision)
+            && share.access_start <= service.now_micros()
+            && time_bounds::latest(service, view)? < session.expires_at;
         Ok(is_valid.then_some(session))
     }
 

@@ -4,7 +4,7 @@ use std::sync::{Arc, LazyLock};
 
 use skep_metadata::state::rights::Facts;
 use skep_metadata::system_view::SystemView;
-use skep_metadata::wire::meta::v1::{TokenKind, TokenRecord};
+use skep_metadata::wire::meta::v1::{Credential, CredentialKind, TokenKind, TokenRecord};
 use skep_placement::ids::{RecordId, Stamp};
 
 use super::{AccessSession, IdentityBinding, SignInMethod, SignedIn, identity_of, quota_of};
@@ -51,10 +51,21 @@ pub(crate) fn by_token_hash(
     });
     Ok(SignedIn {
         identity: identity_of(&user, bound, record.scopes.clone())?,
-        method: SignInMethod::Token { hash, session },
+        method: SignInMethod::Token { hash, session, credential: credential_of(&record) },
         facts: Arc::clone(&NO_FACTS),
         quota,
     })
+}
+
+/// Returns the credential of a token. All tokens of a session have the same one.
+pub(crate) fn credential_of(token: &TokenRecord) -> Credential {
+    let (kind, id) = match token.kind() {
+        TokenKind::Personal => (CredentialKind::Token, &token.id),
+        TokenKind::Document => (CredentialKind::Editor, &token.id),
+        _ if token.family.is_empty() => (CredentialKind::Session, &token.id),
+        _ => (CredentialKind::Session, &token.family),
+    };
+    Credential::new(kind, RecordId::try_from(id.as_ref()).unwrap_or_default())
 }
 
 /// Returns true if a session lasts because of this token. A document token does not count, or else

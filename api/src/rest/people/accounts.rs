@@ -11,6 +11,7 @@ use utoipa::ToSchema;
 use super::messages::UserMessage;
 use super::{policies_of, role_id};
 use crate::error_code::Failure;
+use crate::exchange::protections::Protections;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::limits;
@@ -44,6 +45,9 @@ pub(crate) struct PutUserRequest {
     password: String,
     /// The current password. Required to change one's own password or email address.
     old_password: String,
+    /// One's own address, to confirm it for password resets. This Skep extension needs
+    /// `OldPassword`.
+    confirm_email: String,
     /// The roles in their order, and the teams.
     roles: Option<Vec<RoleReference>>,
     /// The rules of its visibility.
@@ -83,6 +87,7 @@ pub(crate) async fn get_user(Path(login): Path<String>, request: RestRequest) ->
 pub(crate) async fn put_user(Path(login): Path<String>, request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let sent: PutUserRequest = request.json()?;
+    request.check_protections(&Protections::USER)?;
     let given = |text: String| Some(text).filter(|text| !text.is_empty());
     let id = given(sent.uuid).as_deref().map(role_id).transpose()?;
     let policies = sent.policies.as_deref().map(policies_of).transpose()?;
@@ -109,6 +114,7 @@ pub(crate) async fn put_user(Path(login): Path<String>, request: RestRequest) ->
         attributes,
         password: given(sent.password).map(Secret::new),
         old_password: given(sent.old_password).map(Secret::new),
+        confirm_email: given(sent.confirm_email),
         roles: sent.roles.as_deref().map(role_ids).transpose()?,
         policies,
         create_only: sent.create_only,
@@ -128,6 +134,7 @@ pub(crate) async fn put_user(Path(login): Path<String>, request: RestRequest) ->
 pub(crate) async fn put_user_roles(Path(name): Path<String>, request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let sent: PutUserRequest = request.json()?;
+    request.check_protections(&Protections::USER)?;
     let login = Viewer::calling(&caller)?.user_named(&name)?.login;
     check_login(&login, &sent.login)?;
     let listed = sent.roles.ok_or_else(|| malformed("Roles: send a list, which may be empty"))?;

@@ -10,6 +10,7 @@ use utoipa::ToSchema;
 use super::messages::RoleMessage;
 use super::{policies_of, role_id};
 use crate::error_code::Failure;
+use crate::exchange::protections::Protections;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::rest::messages::PolicyMessage;
@@ -70,6 +71,7 @@ pub(crate) async fn get_role(Path(uuid): Path<String>, request: RestRequest) -> 
 pub(crate) async fn put_role(Path(uuid): Path<String>, request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let sent: PutRoleRequest = request.json()?;
+    request.check_protections(&Protections::NONE)?;
     let id = role_id(&uuid)?;
     let other = fixed_text(&sent.uuid);
     if !other.is_empty()
@@ -113,6 +115,7 @@ pub(crate) async fn delete_role(Path(uuid): Path<String>, request: RestRequest) 
 pub(crate) async fn change_team(Path(uuid): Path<String>, request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let TeamMembersRequest { add, remove } = request.json()?;
+    request.check_protections(&Protections::NONE)?;
     let change = TeamChange { team: role_id(&uuid)?, add, remove };
     Ok(answer(changed(&roles::change_members(&caller, &change).await?, change.team)?))
 }

@@ -16,6 +16,7 @@ use super::links::PERMISSIONS;
 use super::messages::{
     CellMember, CellMessage, LinkMessage, MemberAction, RecipientMessage, ShareCard, SharePerson,
 };
+use super::resuming::resumable_items;
 use crate::app::Caller;
 use crate::error_code::Failure;
 use crate::exchange::wire::seconds;
@@ -129,6 +130,7 @@ pub(super) async fn card(caller: &Caller, share: &Share) -> Result<ShareCard, Fa
     if card.policies_context_editable {
         card.policies = policies_json(&card.uuid, &share.visibility());
     }
+    card.resumable = resumable_items(caller, share).await?;
     let seen = roots::seen_by(caller, share).await?;
     for (root, seen) in record.roots.iter().zip(seen) {
         let mut node = TreeNode {

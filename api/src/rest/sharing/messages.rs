@@ -121,6 +121,9 @@ pub(crate) struct ShareCard {
     pub description: String,
     /// The shared items. One that the caller cannot open has no path.
     pub root_nodes: Vec<TreeNode>,
+    /// For the owner: the items on which `POST /a/skep/share/resume` would resume the share.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub resumable: Vec<super::resuming::ResumableItem>,
     /// The time at which access ends.
     pub access_end: String,
     /// The user whose rights the share passes on.
@@ -369,6 +372,8 @@ pub(crate) struct ListSharesRequest {
     pub owned_by_subject: bool,
     /// Lists the shares of this entry instead.
     pub node_uuid: String,
+    /// With `NodeUuid`: also lists the shares and public buckets that contain the entry.
+    pub with_above: bool,
     /// The number of shares to skip.
     #[serde(deserialize_with = "number")]
     pub offset: i64,
@@ -393,6 +398,9 @@ pub(crate) struct SharesResponse {
     /// The subject's public S3 buckets, if there are any. They come with each page of links.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub public_buckets: Vec<super::public_buckets::PublicBucket>,
+    /// With `WithAbove`: the ids of the caller's workspaces and cells that contain the entry.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub workspace_uuids: Option<Vec<String>>,
 }
 
 /// A share with its first item.

@@ -10,19 +10,18 @@ use skep_metadata::keys::OwnedKind;
 use skep_metadata::state::resource_policy::Subjects;
 use skep_metadata::system_view::{WorkspaceClass, WorkspacePage};
 use skep_metadata::wire::meta::v1::WorkspaceScope;
-use skep_placement::ids::{EntryId, RecordId};
+use skep_placement::ids::RecordId;
 
 use super::messages::{
     ListSharesRequest, SharePoliciesRequest, SharePoliciesResponse, SharedResource, SharesResponse,
 };
-use super::{bad, cards, check_if_match, public_buckets, reread, sent_revision};
+use super::{bad, cards, check_if_match, covering, public_buckets, reread, sent_revision};
 use crate::app::Caller;
 use crate::error_code::Failure;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer};
 use crate::limits;
 use crate::rest::people::policies_of;
-use crate::service::paths::by_id::place_of_text;
 use crate::service::people::identity::record_id;
 use crate::service::sharing::{Share, no_share, viewer};
 
@@ -51,7 +50,9 @@ pub(crate) async fn list_shares(request: RestRequest) -> RestResult {
         if limit == 0 { limits::SHARES_LISTED } else { limit.min(limits::SHARES_LISTED) };
     let subject = subject_of(&caller, &sent.subject)?;
     let positions = offset..offset.saturating_add(limit);
-    let page = find_page(&caller, &sent, subject.as_ref(), scope, positions).await?;
+    let at_entry = covering::find(&caller, &sent).await?;
+    let containing = at_entry.clone().filter(|_| sent.with_above);
+    let page = find_page(&caller, &sent, at_entry, subject.as_ref(), scope, positions).await?;
     let mut resources = Vec::new();
     let mut memory = caller.service().collected_size();
     for id in &page.ids {
@@ -66,18 +67,26 @@ pub(crate) async fn list_shares(request: RestRequest) -> RestResult {
         memory.add(serde_json::to_vec(&resource).map_or(0, |json| json.len()))?;
         resources.push(resource);
     }
-    let public_buckets = if scope != Some(WorkspaceScope::Room) && sent.node_uuid.is_empty() {
+    let has_links = scope != Some(WorkspaceScope::Room);
+    let public_buckets = if has_links && let Some(ids) = &containing {
+        let mut buckets = public_buckets::list(&caller, None)?;
+        buckets.retain(|bucket| bucket.uuid.parse::<RecordId>().is_ok_and(|id| ids.contains(&id)));
+        buckets
+    } else if has_links && sent.node_uuid.is_empty() {
         public_buckets::list(&caller, subject.map(|subject| subject.user))?
     } else {
         Vec::new()
     };
-    Ok(answer(SharesResponse { resources, offset, limit, total: page.total, public_buckets }))
+    let workspace_uuids = containing.map(|ids| covering::open_to(&caller, &ids)).transpose()?;
+    let total = page.total;
+    Ok(answer(SharesResponse { resources, offset, limit, total, public_buckets, workspace_uuids }))
 }
 
 /// Returns the shares at some positions of the list, which has the newest first.
 async fn find_page(
     caller: &Caller,
     sent: &ListSharesRequest,
+    at_entry: Option<BTreeSet<RecordId>>,
     subject: Option<&Subjects>,
     scope: Option<WorkspaceScope>,
     positions: Range<usize>,
@@ -98,7 +107,7 @@ async fn find_page(
     }
     let owner = subject.filter(|_| sent.owned_by_subject).map(|subject| subject.user);
     let mut found = Vec::new();
-    for id in candidates(caller, subject, &sent.node_uuid).await? {
+    for id in candidates(caller, subject, at_entry).await? {
         if let Some(share) = Share::read_for(caller.view(), id, &own)?
             && scope.is_none_or(|scope| scope == share.record.scope())
             && owner.is_none_or(|owner| owner == share.owner())
@@ -132,13 +141,11 @@ fn subject_of(caller: &Caller, sent: &str) -> Result<Option<Subjects>, Failure> 
 async fn candidates(
     caller: &Caller,
     subject: Option<&Subjects>,
-    node: &str,
+    at_entry: Option<BTreeSet<RecordId>>,
 ) -> Result<BTreeSet<RecordId>, Failure> {
     let view = caller.view();
-    if !node.is_empty() {
-        let datasource = place_of_text(caller, node).await?.datasource();
-        let entry = EntryId(node.parse::<RecordId>().unwrap_or_default().0);
-        return Ok(view.workspaces_at(datasource, entry)?.into_iter().collect());
+    if let Some(ids) = at_entry {
+        return Ok(ids);
     }
     let Some(subject) = subject else {
         return Ok(view.workspace_ids()?.into_iter().collect());

@@ -11,6 +11,7 @@ use crate::auth::oauth::client_name;
 use crate::auth::rights::{ReadTree, WriteContent};
 use crate::auth::token;
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::protections::Protections;
 use crate::exchange::rest_error::RestError;
 use crate::exchange::wire::{RestRequest, RestResult, answer, seconds};
 use crate::rest::messages::{DoneResponse, PersonalTokenResponse};
@@ -107,6 +108,7 @@ pub(super) async fn document_token(request: RestRequest) -> RestResult {
     let caller = request.caller().await?;
     let (service, proof) = (caller.service(), caller.own()?);
     let path = request.json::<DocumentTokenRequest>()?.path.parse()?;
+    request.check_protections(&Protections::DOCUMENT_TOKEN)?;
     let file = caller.at::<ReadTree>(&path)?;
     let file = service.stat(file, StatRequest::default(), caller.context()).await?;
     if file.kind() != EntryKind::File {

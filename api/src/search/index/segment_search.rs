@@ -72,8 +72,8 @@ impl SegmentSearch<'_> {
         classes: Vec<(u8, DocumentSet)>,
         best: &mut BestMatches,
     ) -> Result<()> {
-        let sizes = self.segment.fast_fields().u64(SIZE)?.first_or_default_col(0);
-        let mtimes = self.segment.fast_fields().u64(MTIME)?.first_or_default_col(0);
+        let sizes = self.fields.columns.get(self.segment, SIZE)?;
+        let mtimes = self.fields.columns.get(self.segment, MTIME)?;
         let is_any_size = terms.sizes == (0..=u64::MAX);
         for (class, documents) in classes {
             if best.floor.is_some_and(|floor| (class, mtimes.max_value()) < (floor.0, floor.1)) {
@@ -98,9 +98,9 @@ impl SegmentSearch<'_> {
         now_micros: u64,
         mut visit: impl FnMut(TextAccount, MatchRank),
     ) -> Result<()> {
-        let accounts = self.segment.fast_fields().u64(ACCOUNT)?.first_or_default_col(0);
-        let sizes = self.segment.fast_fields().u64(SIZE)?.first_or_default_col(0);
-        let due = self.segment.fast_fields().u64(TEXT_DUE)?.first_or_default_col(0);
+        let accounts = self.fields.columns.get(self.segment, ACCOUNT)?;
+        let sizes = self.fields.columns.get(self.segment, SIZE)?;
+        let due = self.fields.columns.get(self.segment, TEXT_DUE)?;
         let filter = SegmentFilter { search: self, among: None };
         filter.with_word(self.fields.marks, UNREAD)?.for_each(|document| {
             let due = due.get_val(document);

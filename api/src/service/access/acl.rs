@@ -14,6 +14,7 @@ use skep_placement::ids::{DatasourceId, EntryId, RecordId};
 
 use super::acl_rows::{AclAction, AclFilter, AclNode, AclRow, AclRows, DATASOURCE_ROOT};
 use super::grant_edit::GrantEdit;
+use super::open_alone;
 use crate::auth::rights::{Administer, Authorized, Cluster};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
@@ -133,8 +134,10 @@ impl Service {
         matches: impl Fn(&AclRow) -> bool,
         context: &RequestContext,
     ) -> Result<usize, Failure> {
-        if let Some(named) = named {
-            self.refuse_rows_of_relatives(named, &matches, context).await?;
+        if let Some(named) = named
+            && let Some(heir) = Box::pin(open_alone::needed(self, named, &matches, context)).await?
+        {
+            return Box::pin(open_alone::open(self, &proof, heir, &matches, context)).await;
         }
         let plan = |view: &SystemView| {
             let (rows, mut changed, mut count) = (AclRows::new(view)?, Vec::new(), 0);
@@ -152,43 +155,8 @@ impl Service {
         self.change_grants(&proof, plan, context).await
     }
 
-    /// Fails if a matching row was created for a different entry that is still in use. This happens
-    /// when that entry shares its lineage (the id prefix to which restrictions are tied) with
-    /// `named`, for example after a restore. Deleting the row would silently lift the other entry's
-    /// restrictions too.
-    async fn refuse_rows_of_relatives(
-        &self,
-        named: EntryId,
-        matches: impl Fn(&AclRow) -> bool,
-        context: &RequestContext,
-    ) -> Result<(), Failure> {
-        let view = self.metadata().system(context.deadline()).await?;
-        let (rows, mut relatives) = (AclRows::new(&view)?, BTreeSet::new());
-        for (id, workspace) in editable_workspaces(&view)? {
-            for grant in view.grants_on(id)? {
-                let found = rows.of_grant(&workspace, &grant).into_iter().filter(&matches);
-                relatives.extend(found.filter_map(|row| row.inner));
-            }
-        }
-        for (datasource, entry) in relatives {
-            let entry = EntryId::try_from(entry.as_ref()).unwrap_or_default();
-            if entry != named
-                && let Some(found) = self.located(DatasourceId(datasource), entry, context).await?
-                && !found.is_of_bin()
-            {
-                let why = format!(
-                    "NodeID: this entry shares its restrictions with /{}, from whose past it was \
-                     made; to lift them for both, send the id {entry}",
-                    found.names.join("/")
-                );
-                return Err(Failure::new(ErrorCode::Conflict, why));
-            }
-        }
-        Ok(())
-    }
-
     /// Stores the grants that `plan` has read and changed, and returns its count of rows.
-    async fn change_grants(
+    pub(super) async fn change_grants(
         &self,
         proof: &Authorized<Administer, Cluster>,
         plan: impl Fn(&SystemView) -> Result<(Vec<GrantRecord>, usize), Failure>,
@@ -262,7 +230,7 @@ impl Service {
     }
 
     /// Returns the datasource, the id and the ancestors of the entry that a client names.
-    async fn locate_anywhere(
+    pub(super) async fn locate_anywhere(
         &self,
         view: &SystemView,
         node: &str,
@@ -296,7 +264,9 @@ pub(crate) fn admin_workspace(view: &SystemView, id: RecordId) -> Result<Workspa
 
 /// Returns the admin workspaces, plus a placeholder workspace record under which the denials are
 /// listed.
-fn editable_workspaces(view: &SystemView) -> Result<BTreeMap<RecordId, WorkspaceRecord>, Failure> {
+pub(super) fn editable_workspaces(
+    view: &SystemView,
+) -> Result<BTreeMap<RecordId, WorkspaceRecord>, Failure> {
     let denials = WorkspaceRecord { id: id_bytes(DENIALS.0), ..WorkspaceRecord::default() };
     let all = view.admin_workspaces()?.into_iter().chain([denials]);
     Ok(all.map(|workspace| (record_id(&workspace.id), workspace)).collect())

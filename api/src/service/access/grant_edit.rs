@@ -102,7 +102,12 @@ impl GrantEdit<'_> {
     fn change_entry(&mut self, node: &AclNode, change: impl Fn(Option<u32>) -> Option<u32>) {
         let rights = change(self.entry_row(node).map(|index| self.grant.at.remove(index).rights));
         let (datasource, entry) = node.clone();
-        self.grant.at.extend(rights.map(|rights| EntryRights { datasource, entry, rights }));
+        self.grant.at.extend(rights.map(|rights| EntryRights {
+            datasource,
+            entry,
+            rights,
+            restricts_since: 0,
+        }));
     }
 
     fn change_root(&mut self, node: &AclNode, change: impl Fn(Option<u32>) -> Option<u32>) {

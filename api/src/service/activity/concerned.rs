@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use skep_metadata::keys::OwnedKind;
+use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{WorkspaceRecord, WorkspaceScope};
 use skep_placement::ids::DatasourceId;
 
@@ -11,7 +12,7 @@ use crate::auth::rights::ReadTree;
 use crate::error_code::Failure;
 
 /// Returns the groups of the entries that the caller may read, and of the shares that the caller
-/// can open or owns. A notice is shown only if it is about one of those.
+/// can open or owns. A notice is shown only if it is about one of those, or about a mass change.
 pub(crate) fn groups_of(caller: &Caller) -> Result<BTreeSet<DatasourceId>, Failure> {
     let roots = caller.roots::<ReadTree>()?;
     let mut groups: BTreeSet<_> = roots.iter().map(|root| root.subject().datasource()).collect();
@@ -27,7 +28,15 @@ pub(crate) fn groups_of(caller: &Caller) -> Result<BTreeSet<DatasourceId>, Failu
             add(caller.view().workspace(id)?.unwrap_or_default());
         }
     }
+    if caller.is_admin() {
+        groups.extend(administrators_group(caller.view())?);
+    }
     // A link has no chat, and a broken share can name a deleted datasource.
     groups.retain(|id| !matches!(caller.view().datasource(*id), Ok(None)));
     Ok(groups)
+}
+
+/// Returns the group that holds the administrators' notices about mass changes in all groups.
+pub(super) fn administrators_group(view: &SystemView) -> Result<Option<DatasourceId>, Failure> {
+    Ok(view.serving_datasources()?.iter().map(|record| DatasourceId(record.id)).min())
 }

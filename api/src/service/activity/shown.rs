@@ -12,6 +12,7 @@ use skep_placement::ids::{DatasourceId, EntryId};
 use utoipa::ToSchema;
 
 use super::PeopleAnswers;
+use super::mass_change::announce::preview_path;
 use crate::app::Caller;
 use crate::auth::rights::if_allowed;
 use crate::error_code::Failure;
@@ -26,7 +27,7 @@ use crate::service::people::identity::record_id;
 pub(crate) struct ActivityItem {
     /// The same text on every node, by which clients recognise an activity.
     id: String,
-    /// Create, Update, Move, Delete, Read, UpdateComment, Mention, Share or Remove.
+    /// Create, Update, Move, Delete, Read, UpdateComment, Mention, Share, Remove or Flag.
     #[serde(rename = "type")]
     kind: &'static str,
     /// A sentence in plain text.
@@ -39,12 +40,15 @@ pub(crate) struct ActivityItem {
     actor: ActivityParty,
     /// The file, folder, cell or link.
     object: ActivityParty,
+    /// With Flag, which reports a mass change, the page's address for the preview of its undo.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    url: String,
 }
 
 /// The actor or the object of an activity.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct ActivityParty {
-    /// Person, Document, Folder, Cell or Link.
+    /// Person, Document, Folder, Cell, Link or Collection.
     #[serde(rename = "type")]
     kind: &'static str,
     /// The login of a person, or a UUID.
@@ -102,6 +106,7 @@ impl NoticeReader<'_> {
         notice: &NoticeRecord,
     ) -> Result<Option<ActivityItem>, Failure> {
         let (mut kind, mut verb) = wording(notice.kind());
+        let is_mass_change = notice.kind() == NoticeKind::MassChange;
         let object = if let Ok(id) = EntryId::try_from(notice.entry.as_ref()) {
             let found = match self.entries.get(&(datasource, id)) {
                 Some(known) => known.clone(),
@@ -125,6 +130,12 @@ impl NoticeReader<'_> {
                 _ => {}
             }
             party_of(&found)
+        } else if is_mass_change {
+            if !self.caller.is_admin() && record_id(&notice.actor) != self.caller.user() {
+                return Ok(None);
+            }
+            let name = "many files".to_owned();
+            ActivityParty { kind: "Collection", id: String::new(), name, href: String::new() }
         } else {
             let Some(share) = self.share(notice)? else { return Ok(None) };
             share
@@ -136,6 +147,7 @@ impl NoticeReader<'_> {
             summary: format!("{} {verb} {}", actor.name, object.name),
             updated: instant::show(notice.stamp),
             unread: false,
+            url: if is_mass_change { preview_path(&actor.id, notice) } else { String::new() },
             actor,
             object,
         }))
@@ -196,6 +208,7 @@ fn wording(kind: NoticeKind) -> (&'static str, &'static str) {
         NoticeKind::Updated | NoticeKind::Unspecified => ("Update", "changed"),
         NoticeKind::Moved => ("Move", "moved or renamed"),
         NoticeKind::DeletedIn => ("Delete", "permanently deleted something in"),
+        NoticeKind::MassChange => ("Flag", "deleted or overwrote"),
         NoticeKind::Read => ("Read", "opened"),
         NoticeKind::Commented => ("UpdateComment", "commented on"),
         NoticeKind::Mentioned => ("Mention", "mentioned you in"),

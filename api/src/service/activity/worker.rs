@@ -59,7 +59,8 @@ pub(crate) async fn run(service: &Service) {
             sleep(limits::HOUSEKEEPING).await;
         }
     };
-    let ((), (), ()) = tokio::join!(notify, sweep, super::reads::run(service));
+    let count = Box::pin(super::mass_change::run(service));
+    let ((), (), (), ()) = tokio::join!(notify, sweep, count, super::reads::run(service));
 }
 
 pub(super) async fn led_datasources(service: &Service) -> Vec<DatasourceId> {

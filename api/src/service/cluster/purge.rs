@@ -54,7 +54,8 @@ impl Service {
         Ok(totals.condemned_bytes)
     }
 
-    /// Finds one page of deleted files, and purges them unless this is a dry run.
+    /// Finds one page of deleted files, and purges them unless this is a dry run. After a
+    /// purge, the page's size is that of the contents whose last reference went.
     pub(crate) async fn purge_page(
         &self,
         proof: Authorized<Administer, Cluster>,
@@ -77,6 +78,7 @@ impl Service {
             return Ok(page);
         }
         check_may_purge(view, record)?;
+        let mut bytes = 0;
         for (files, hidden_until) in [(&page.files, 0), (&page.files_with_hidden, deleted_until)] {
             let mut left: &[Bytes] = files;
             while !left.is_empty() {
@@ -84,12 +86,13 @@ impl Service {
                 let what = Some(content_command::What::PurgeFiles(purge));
                 let what = command::What::Content(ContentCommand { what });
                 let context = context.continued().once();
-                let next =
-                    self.propose(&proof, datasource.into(), what, &context).await?.done.cursor;
+                let done = self.propose(&proof, datasource.into(), what, &context).await?.done;
+                bytes += done.number;
+                let next = done.cursor;
                 left = &left[left.iter().position(|file| *file == next).unwrap_or(left.len())..];
             }
         }
-        Ok(page)
+        Ok(DeletedPage { bytes, ..page })
     }
 }
 

@@ -95,6 +95,7 @@ pub(crate) async fn open(
         workspace: proof.subject().workspace().id.clone(),
         path: path.to_string(),
         options: Some(options),
+        began_at: if service.metadata().level() >= Level::FOUR { service.now_micros() } else { 0 },
         pinned_folder: pin.folder.map(id_bytes).unwrap_or_default(),
         pinned_file: pin.file.map(id_bytes).unwrap_or_default(),
         ..MultipartRecord::default()

@@ -129,6 +129,7 @@ impl Service {
                 since,
                 known: condition.within.iter().cloned().chain(file.map(id_bytes)).collect(),
                 keeps_folders: pin.keeps_folders,
+                needs_history: needs_history(self)?,
                 ..PathPin::default()
             };
             // Parts that are copied to another datasource keep the pin of their upload.
@@ -145,6 +146,14 @@ impl Service {
         }
         Ok(condition)
     }
+}
+
+/// Returns true if any entry that has left a path could be a restricted one.
+fn needs_history(service: &Service) -> Result<bool, Failure> {
+    let view = service.metadata().system_stale();
+    Ok(service.metadata().level() >= Level::FOUR
+        && (rights::has_restricted_entries(&view)?
+            || !rights::note_restrictions(&view)?.namespaces.is_empty()))
 }
 
 /// Prepares a commit for another attempt: accepts or refuses each change of its pinned path. Other

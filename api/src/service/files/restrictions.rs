@@ -119,7 +119,8 @@ impl Service {
                 }
             }
             (What::MoveEntry(_) | What::CopyEntry(_), [source, target])
-                if !target.as_ref().map_or(Ok(false), needs_list)? =>
+                if !target.as_ref().map_or(Ok(false), needs_list)?
+                    && (target.is_none() || !source.as_ref().is_some_and(is_folder)) =>
             {
                 // No path finds a source that a job has staged, but the command names its id.
                 if let What::MoveEntry(command) = what {

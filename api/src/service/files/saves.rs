@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use skep_metadata::level::Level;
 use skep_metadata::state::policy::Rules;
-use skep_metadata::state::rights;
+use skep_metadata::state::{lineage, rights};
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::tree_command::What;
 use skep_metadata::wire::meta::v1::{
@@ -46,7 +46,7 @@ impl Service {
         sent.keeps_overwritten = is_policy_shorter_than_bin(&view, place)?;
         if let Some(began) = began {
             let all = rights::note_restrictions(&view)?;
-            let files = self.files_of_save(place, what, &view, context).await?;
+            let files = self.files_of_save(place, what, &view, &mut sent, context).await?;
             for file in &files {
                 sent.entries.extend(rights::restricted_relative(&view, file)?);
                 if view.is_root(
@@ -55,6 +55,9 @@ impl Service {
                 )? {
                     sent.shared.push(file.clone());
                 }
+            }
+            if !sent.entries.is_empty() && self.metadata().level() >= Level::FOUR {
+                sent.dates = rights::restriction_dates(&view, &sent.entries)?;
             }
             (sent.namespaces, sent.opening) = (all.namespaces, all.opening);
             let token = who.token_hash().into_iter().flatten().take(8);
@@ -70,17 +73,22 @@ impl Service {
     }
 
     /// Returns the ids of the original and the successor, if a command may join two such files.
+    /// Adds to `sent` what the arrival of a folder needs.
     async fn files_of_save(
         &self,
         place: &Place,
         what: &What,
         view: &SystemView,
+        sent: &mut Restrictions,
         context: &RequestContext,
     ) -> Result<Vec<Bytes>, Failure> {
         let may_inherit = rights::has_restricted_entries(view)?;
         // A new file has no shares, so most uploads need no query.
         let paths = match what {
             What::PutFile(put) if may_inherit => vec![&put.path],
+            What::CreateFolder(folder) if may_inherit && self.metadata().level() >= Level::FOUR => {
+                vec![&folder.path]
+            }
             What::SetLock(lock) if may_inherit => vec![&lock.path],
             What::CopyEntry(copy) if may_inherit => vec![&copy.to],
             What::MoveEntry(moved) => vec![&moved.from, &moved.to],
@@ -94,7 +102,7 @@ impl Service {
             _ => return Ok(Vec::new()),
         };
         let paths = paths.into_iter().flatten().cloned().collect();
-        Box::pin(self.locate_files_of_save(place, what, paths, context)).await
+        Box::pin(self.locate_files_of_save(place, what, paths, sent, context)).await
     }
 
     async fn locate_files_of_save(
@@ -102,32 +110,55 @@ impl Service {
         place: &Place,
         what: &What,
         paths: Vec<EntryPath>,
+        sent: &mut Restrictions,
         context: &RequestContext,
     ) -> Result<Vec<Bytes>, Failure> {
         let mut found = locate(self, place, paths, context).await?;
         let last = found.pop().unwrap_or_default();
-        let mut files = vec![last.save_partner, last.predecessor.clone()];
-        files.retain(|id| !id.is_empty());
+        // The folder may leave its name before the command is applied.
+        if let (What::CreateFolder(_), Some(there)) = (what, &last.entry) {
+            return Ok(vec![there.entry.clone()]);
+        }
+        let mut predecessors = last.path_predecessors;
+        predecessors.push(last.predecessor);
+        predecessors.retain(|id| !id.is_empty());
+        let mut files = predecessors.clone();
+        files.extend(Some(last.save_partner).filter(|id| !id.is_empty()));
         files.dedup();
         if files.is_empty() || last.entry.is_some() != matches!(what, What::DeleteEntry(_)) {
             return Ok(Vec::new());
         }
-        let Some(source) = found.pop().and_then(|found| found.entry) else { return Ok(files) };
-        // A file that already has all restrictions of its predecessor has none to inherit.
         let view = self.metadata().system_stale();
-        let predecessor = Entry { entry: last.predecessor, ..Entry::default() };
-        if rights::is_restricted(&view, &source.entry)?
-            && rights::restricts_alike(&view, &predecessor, &source)?
+        let source = found.pop().and_then(|found| found.entry);
+        // Any member of the former folder may be restricted.
+        if last.had_folder
+            && matches!(what, What::MoveEntry(_) | What::CopyEntry(_))
+            && source.as_ref().is_none_or(is_folder)
         {
-            files.retain(|id| *id != predecessor.entry);
+            sent.entries = rights::restrictions(&view)?.entries;
+        }
+        let Some(source) = source else { return Ok(files) };
+        // A grant would no more follow a folder to a new id than a share.
+        if is_folder(&source) && !rights::grants_opening(&view, &source.entry)?.is_empty() {
+            sent.shared.push(source.entry.clone());
+        }
+        // An entry that already has all restrictions of its predecessor has none to inherit.
+        for entry in predecessors {
+            let predecessor = Entry { entry, ..Entry::default() };
+            if rights::is_restricted(&view, &source.entry)?
+                && rights::restricts_alike(&view, &predecessor, &source)?
+            {
+                files.retain(|id| *id != predecessor.entry);
+                sent.entries.retain(|id| !lineage::are_related(id, &predecessor.entry));
+            }
         }
         files.push(source.entry);
         Ok(files)
     }
 }
 
-/// Refuses to let a job bring a file to a free name that would pass on restrictions. Only a single
-/// command can do that.
+/// Refuses to let a job bring a file to a free name that would pass on restrictions. From level 4,
+/// the job passes them on.
 pub(crate) async fn check_arrival_by_job(
     caller: &Caller,
     source: Authorized<ReadTree, Place>,
@@ -135,6 +166,9 @@ pub(crate) async fn check_arrival_by_job(
     keeps_lineage: bool,
 ) -> Result<(), Failure> {
     let service = caller.service();
+    if service.metadata().level() >= Level::FOUR {
+        return Ok(());
+    }
     let context = caller.context().aside().continued();
     let path = target.subject().entry();
     let found = locate(service, target.subject(), vec![path.clone()], &context).await?;
@@ -153,17 +187,23 @@ pub(crate) async fn check_arrival_by_job(
 }
 
 /// Finds the entries at some paths, and the other files that a save there may concern.
-async fn locate(
+pub(in crate::service) async fn locate(
     service: &Service,
     place: &Place,
     paths: Vec<EntryPath>,
     context: &RequestContext,
 ) -> Result<Vec<LocateAnswer>, Failure> {
+    let level = service.metadata().level();
+    // The request is older when its command is applied, but at most until its deadline.
+    let age = context.save_step_at.map(|began| context.deadline().duration_since(began));
+    let may_inherit = rights::has_restricted_entries(&service.metadata().system_stale())?;
+    let age = age.filter(|_| may_inherit && level >= Level::FOUR);
     let wanted = LocateManyQuery {
         paths,
         without_names: true,
-        with_save_partners: service.metadata().level() >= Level::TWO,
-        with_predecessors: service.metadata().level() >= Level::THREE,
+        with_save_partners: level >= Level::TWO,
+        with_predecessors: level == Level::THREE,
+        request_micros: age.map(|age| u64::try_from(age.as_micros()).unwrap_or(0)),
         ..LocateManyQuery::default()
     };
     let question = Query { what: Some(query::What::LocateMany(wanted)), reach: None };

@@ -14,7 +14,9 @@ use crate::service::paths::instant::{check_past, show};
 impl Service {
     /// Fails if the datasource's stamps are ahead, unless `at` is from before they jumped or is
     /// itself one of those stamps.
-    pub(super) async fn refuse_misdated_instant(
+    ///
+    /// Public: a stamp reveals nothing about any entry.
+    pub(crate) async fn refuse_misdated_instant(
         &self,
         datasource: DatasourceId,
         at: u64,

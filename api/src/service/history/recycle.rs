@@ -11,6 +11,7 @@ use skep_metadata::wire::meta::v1::{
     tree_command,
 };
 
+use super::stand_in;
 use crate::auth::rights::{Authorized, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::request::context::RequestContext;
@@ -126,7 +127,7 @@ impl Service {
     }
 
     /// Moves an entry from the recycle bin to its original path and creates missing parents, in one
-    /// command.
+    /// command. A folder replaces the one that an earlier restore has created in its place.
     ///
     /// # Errors
     /// [`ErrorCode::AlreadyExists`] if the name is now taken, [`ErrorCode::AcrossDatasources`],
@@ -151,19 +152,27 @@ impl Service {
         check_move(&bin, &place)?;
         let former = self.former_parents(&mut from, &entry, &place, context).await?;
         let parents = self.check_parents(&place, &former, context).await?;
-        let mut steps =
-            Vec::from_iter(recreate_parents(&place.entry(), &former, &mut || self.draw_id()));
-        steps.push(batch_step::What::MoveEntry(MoveEntry {
+        let restore = MoveEntry {
             from: Some(bin.entry()),
             to: Some(place.entry()),
             expected: entry,
             target_condition: parents.guard(None),
             restore: true,
             ..MoveEntry::default()
-        }));
+        };
+        let replacing =
+            Box::pin(stand_in::replacing_steps(self, &place, &restore, context)).await?;
+        let has_stand_in = replacing.is_some();
+        let steps = replacing.unwrap_or_else(|| {
+            let recreate = recreate_parents(&place.entry(), &former, &mut || self.draw_id());
+            recreate.into_iter().chain([batch_step::What::MoveEntry(restore)]).collect()
+        });
         let steps = steps.into_iter().map(|what| BatchStep { what: Some(what) }).collect();
         let what = tree_command::What::Batch(TreeBatch { steps });
-        let proposed = self.propose_transfer(&from, &to, what, context).await?;
+        let proposed = match self.propose_transfer(&from, &to, what, &context.continued()).await {
+            Err(failure) if has_stand_in => return Err(stand_in::as_taken_name(failure, &place)),
+            proposed => proposed?,
+        };
         let moved = proposed.done.steps.into_iter().next_back();
         required(moved.and_then(|done| done.entry), "entry")
     }

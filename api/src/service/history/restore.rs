@@ -10,6 +10,7 @@
 //! - If the subtree changes after a step was planned, the step is rejected and planned again.
 
 mod consent;
+mod former_bucket;
 pub(in crate::service) mod former_home;
 pub(in crate::service) mod headway;
 mod leavers_locks;
@@ -268,6 +269,19 @@ impl Service {
         }
         Ok(())
     }
+}
+
+/// Fails if the steps of a plan need the consent that a restore to `at` would need for them.
+///
+/// Public: it names no share and no entry.
+pub(crate) fn check_consent(
+    view: &SystemView,
+    place: &Place,
+    plan: &RestorePlan,
+    at: u64,
+) -> Result<(), Failure> {
+    let settings = RestoreSettings::new(RestorePoint { at, into_shares: false });
+    consent::check(view, place, &RestoreSettings { plan: plan.clone(), ..settings })
 }
 
 /// Returns the failure of a restore whose last step may have been applied.

@@ -134,6 +134,7 @@ impl ArrivedItem<'_> {
                 datasource: self.to.datasource.0,
                 shares: Vec::new(),
                 grants: std::mem::take(&mut grants),
+                leaves_lineage: !lineage::are_related(entry, successor),
             };
             for share in shares.split_off(shares.len().saturating_sub(SHARES_AT_ONCE)) {
                 let share = self.view.workspace(share)?.unwrap_or_default();

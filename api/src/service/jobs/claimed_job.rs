@@ -115,7 +115,7 @@ impl ClaimedJob {
     }
 
     /// Returns the current item's progress counter.
-    pub(crate) fn work(&self) -> &ItemProgress {
+    pub(super) fn work(&self) -> &ItemProgress {
         &self.work
     }
 
@@ -141,10 +141,15 @@ impl ClaimedJob {
         self.submitted.keeps_version_ids
     }
 
+    pub(super) fn inherits(&self) -> bool {
+        self.submitted.inherits
+    }
+
     /// Returns the context for the command that makes the result visible. It carries all conditions
     /// of the original request.
     pub(crate) fn commit_context(&self) -> RequestContext {
-        let context = self.context().with_conditions(self.submitted.whole());
+        let mut context = self.context().with_conditions(self.submitted.whole());
+        context.keeps_version_ids = self.keeps_version_ids();
         // A restore that runs twice would undo whatever users wrote after the first run, so it must
         // be applied at most once.
         let is_restore = JobKind::of(&self.job) == Some(JobKind::Restore);

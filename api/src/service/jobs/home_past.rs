@@ -42,7 +42,7 @@ impl HomeCopy {
     }
 }
 
-/// Queues the restore of a place in a home, which the job follows to its heir.
+/// Queues the restore of a place in a home, which the job follows to its heir, or in a bucket.
 pub(in crate::service) async fn queue_restore(
     service: &Service,
     proof: &Authorized<Administer, Cluster>,
@@ -54,7 +54,8 @@ pub(in crate::service) async fn queue_restore(
         node: former.path().to_string(),
         at,
         into_shares,
-        home_of: Some(former.home_user().0),
+        home_of: former.home().map(|(user, _workspace)| user.0),
+        by_operator: former.home().is_none(),
         ..RestoreParameters::default()
     };
     let json = parameters.to_json();

@@ -50,6 +50,12 @@ pub(crate) struct JobPosition {
     pub keeps_lineage: bool,
     /// True if the item itself gets the lineage of its source, to keep a restriction on it.
     pub keeps_restriction: bool,
+    /// True if the item goes to a free path, whose former restrictions its link must pass on.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub may_inherit: bool,
+    /// The restricted entry that has left that path, and whose lineage the item gets.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub predecessor: Option<[u8; 16]>,
     /// The generation that each group had when the job first used it, for any item.
     pub generations: BTreeMap<u64, u64>,
     /// The number of times that a move has begun to link a copy, for any item.
@@ -66,6 +72,9 @@ pub(crate) struct JobPosition {
     pub route: Option<MoveRoute>,
     /// True if a part of the item's past is out of the user's reach, and was left out.
     pub is_incomplete: bool,
+    /// The checkpoint and the report of an undo.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub undo: Option<serde_json::Value>,
     /// The number of earlier items of which a part was left out.
     pub incomplete_items: u64,
     /// The first files of all items that were left out, because their contents are no longer kept.

@@ -44,9 +44,27 @@ impl JobKind {
     }
 
     pub(crate) fn of(job: &JobRecord) -> Option<Self> {
+        if job.name == UNDO.name {
+            return Some(UNDO.kind);
+        }
         [Self::Copy, Self::Move, Self::Delete, Self::Recycled, Self::Restore, Self::Resync]
             .into_iter()
             .find(|kind| kind.name() == job.name)
+    }
+}
+
+/// The name that a job is stored under, and the kind by which it is limited and scheduled.
+#[derive(Clone, Copy)]
+pub(super) struct NamedKind {
+    pub(super) kind: JobKind,
+    pub(super) name: &'static str,
+}
+
+pub(super) const UNDO: NamedKind = NamedKind { kind: JobKind::Restore, name: "undo" };
+
+impl From<JobKind> for NamedKind {
+    fn from(kind: JobKind) -> Self {
+        Self { kind, name: kind.name() }
     }
 }
 
@@ -146,6 +164,9 @@ pub struct RestoreParameters {
     /// The user in whose home `node` was at that time. Only the operator's restore sets it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) home_of: Option<[u8; 16]>,
+    /// True if the operator restores a bucket, in which no user may have a right.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) by_operator: bool,
     /// The lock tokens and state conditions of the original request.
     #[serde(default, skip_serializing_if = "StoredConditions::is_nothing")]
     pub(crate) submitted: StoredConditions,

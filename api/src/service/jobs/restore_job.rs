@@ -30,7 +30,7 @@ use crate::service::paths::place::Place;
 
 /// Authorizes the restore with the rights of the job's user, or as the operator's.
 async fn prepare(running: &ClaimedJob) -> Result<PreparedRestore, Failure> {
-    let RestoreParameters { node, at, into_shares, home_of, .. } =
+    let RestoreParameters { node, at, into_shares, home_of, by_operator, .. } =
         RestoreParameters::from_json(&running.job.parameters_json)?;
     let point = RestorePoint { at, into_shares };
     let view = running.service().metadata().system(running.context().deadline()).await?;
@@ -39,6 +39,10 @@ async fn prepare(running: &ClaimedJob) -> Result<PreparedRestore, Failure> {
         let finder = HomeFinder { service: running.service(), view: &view, point };
         let moved = || Failure::new(ErrorCode::Conflict, "the home has moved; restore it again");
         return finder.prepare(&former).await?.ok_or_else(moved);
+    }
+    if by_operator {
+        let proof = Authorized::operator_at(&view, node.parse()?, "")?;
+        return Ok(PreparedRestore { proof, settings: RestoreSettings::new(point) });
     }
     let who = Arc::new(SignedIn::of_job(&view, &running.job)?);
     let place = Place::find(&view, &who, node.parse()?)?;

@@ -71,6 +71,9 @@ fn staged_id(
 /// Returns the id of the staged copy of the item at `position`.
 pub(super) fn staged_root(job: &JobRecord, position: &JobPosition) -> EntryId {
     let derived = derived_id(super::job_id(job), position.item, "item", b"");
+    if let Some(predecessor) = &position.predecessor {
+        return EntryId(lineage::successor(predecessor, derived));
+    }
     if position.keeps_restriction {
         return EntryId(lineage::successor(&position.source_bytes(), derived));
     }

@@ -22,6 +22,9 @@ pub(crate) struct StoredConditions {
     /// True if copied files keep their ETags.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) keeps_version_ids: bool,
+    /// True if the item takes on the restrictions that its target path has lately had.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) inherits: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -64,6 +67,7 @@ impl StoredConditions {
             fence: conditions.fence,
             lists: lists.collect(),
             keeps_version_ids: false,
+            inherits: false,
         }
     }
 

@@ -22,7 +22,7 @@ use super::record::{JobKind, TransferParameters, derived_id};
 use super::staged_copy::StagedCopy;
 use super::steps::transfer_step;
 use super::work::ItemProgress;
-use super::{leftovers, recoveries};
+use super::{inheritance, leftovers, recoveries};
 use crate::auth::rights::{Authorized, WriteTree};
 use crate::error_code::{ErrorCode, Failure};
 use crate::limits;
@@ -128,6 +128,9 @@ async fn item(
             running.set_position(position);
             return Ok(used);
         }
+        if there.is_none() && running.inherits() {
+            Box::pin(inheritance::plan(running, &endpoints, &source, &mut position)).await?;
+        }
         begin(running, &endpoints, &source, stamp, &mut position).await?;
     }
     running.work().begin(position.work, position.work_done);
@@ -192,7 +195,8 @@ async fn begin(
     // A copy that may overwrite its target is always staged. If it were a single command, a retry
     // would overwrite the copy that the first attempt made, whereas a staged copy is linked only
     // once.
-    position.stepwise = endpoints.overwrite && endpoints.removal.is_none();
+    position.stepwise =
+        (endpoints.overwrite || position.may_inherit) && endpoints.removal.is_none();
     position.source = Some(entry_id(source).to_string());
     position.source_etag = Some(source.etag.clone());
     // A share does not allow reading the state from before the share was created.

@@ -21,6 +21,7 @@ use super::leases::JobLeases;
 use super::position::JobPosition;
 use super::record::JobKind;
 use super::schedule::JobSchedule;
+use super::undo_job::{UndoWork, is_undo};
 use super::{Service, job_id, leftovers, restore_job, transfer_job};
 use crate::error_code::{ErrorCode, Failure};
 use crate::request::context::RequestContext;
@@ -276,6 +277,7 @@ async fn steps(running: &ClaimedJob, position_is_good: bool) -> Result<(), Failu
         Some(JobKind::Move) => transfer_job::run(running, JobKind::Move).await,
         // These took effect before the job was created and must not be repeated.
         Some(JobKind::Delete | JobKind::Recycled | JobKind::Resync) => Ok(()),
+        Some(JobKind::Restore) if is_undo(&running.job) => running.undo().await,
         Some(JobKind::Restore) => restore_job::run(running).await,
         None => Err(Failure::new(
             ErrorCode::Unsupported,

@@ -8,6 +8,7 @@ use s3s::path::check_bucket_name;
 use skep_metadata::level::Level;
 use skep_metadata::state::policy;
 use skep_metadata::state::rights::{self, bits};
+use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
     ChangeDatasource, Permission, PutGrant, Query, ReleaseRoot, SpaceName, TotalsQuery,
     TreeCommand, WorkspaceRecord, answer, cluster_command, command, identity_command, key_command,
@@ -15,7 +16,7 @@ use skep_metadata::wire::meta::v1::{
 };
 use skep_placement::ids::{DatasourceId, EntryId, RecordId};
 
-use super::{holds, on_keys};
+use super::{holds, on_keys, unlisted};
 use crate::app::Caller;
 use crate::auth::rights::WriteTree;
 use crate::error_code::{AuditRule, ErrorCode, Failure};
@@ -29,7 +30,7 @@ use crate::service::workspaces::{WorkspaceChange, WorkspaceRequest};
 /// The attribute of a workspace that was created as a bucket. Its value is the requested region.
 pub(crate) const MARK: &str = "S3_BUCKET";
 /// The datasource of new buckets. It keeps only its history, so that backup tools can free space.
-const DATASOURCE: &str = "buckets";
+pub(super) const DATASOURCE: &str = "buckets";
 
 /// Returns a workspace in which the caller has any right.
 pub(crate) fn find(caller: &Caller, name: &str) -> Result<Arc<WorkspaceRecord>, Failure> {
@@ -64,6 +65,14 @@ pub(crate) fn configurable(caller: &Caller, name: &str) -> Result<Arc<WorkspaceR
         let _proof = caller.administer().map_err(|failure| failure.at(&action))?;
     }
     Ok(workspace)
+}
+
+/// Returns the stamp from which the cluster has had level 4. Below that, it is after every stamp.
+pub(crate) fn level_four_at(view: &SystemView) -> Result<u64, Failure> {
+    if view.level()? < Level::FOUR {
+        return Ok(u64::MAX);
+    }
+    Ok(view.cluster()?.unwrap_or_default().level_four_at)
 }
 
 /// Returns the scope of a key that is made for a bucket.
@@ -169,29 +178,34 @@ async fn ensure_workspace(caller: &Caller, name: &str, region: &str) -> Result<C
 
 async fn create_workspace(caller: &Caller, name: &str, region: &str) -> Result<(), Failure> {
     let service = caller.service();
-    let attributes = [(MARK.to_owned(), serde_json::json!(region).to_string())].into();
     // A deleted workspace of this name may have left its files behind.
     let folder = format!("{name}.{}", service.draw_entry());
     let whole = datasource_named(caller.view(), DATASOURCE)?.whole();
-    check_uncovered(caller, whole)?;
+    check_uncovered(caller.view(), whole)?;
     place_folder(caller, whole, &folder).await?;
     let caller = &refreshed(caller).await?;
-    let request = WorkspaceRequest {
-        slug: name.to_owned(),
-        datasource: DATASOURCE.to_owned(),
-        folder,
-        set: WorkspaceChange { skip_recycle: Some(true), attributes, ..WorkspaceChange::default() },
-        ..WorkspaceRequest::default()
-    };
+    let request = request_for(name, folder, region);
     service
         .create_workspace(caller.administer()?, caller.view(), request, caller.context())
         .await?;
     Ok(())
 }
 
+/// Describes the workspace of a bucket.
+pub(crate) fn request_for(name: &str, folder: String, region: &str) -> WorkspaceRequest {
+    let attributes = [(MARK.to_owned(), serde_json::json!(region).to_string())].into();
+    WorkspaceRequest {
+        slug: name.to_owned(),
+        datasource: DATASOURCE.to_owned(),
+        folder,
+        set: WorkspaceChange { skip_recycle: Some(true), attributes, ..WorkspaceChange::default() },
+        ..WorkspaceRequest::default()
+    }
+}
+
 /// Fails if a workspace shows the whole datasource, and so would show a new bucket to its users.
-fn check_uncovered(caller: &Caller, datasource: DatasourceId) -> Result<(), Failure> {
-    for workspace in &caller.view().admin_workspaces()? {
+pub(crate) fn check_uncovered(view: &SystemView, datasource: DatasourceId) -> Result<(), Failure> {
+    for workspace in &view.admin_workspaces()? {
         let mut roots = workspace.roots.iter().filter(|root| root.datasource == datasource.0);
         if roots.any(|root| root.entry == EntryId::ROOT.0.as_slice()) {
             let why = format!(
@@ -270,6 +284,7 @@ pub(crate) async fn delete(caller: &Caller, name: &str) -> Result<(), Failure> {
         return Err(Failure::new(ErrorCode::Forbidden, why));
     }
     let root = caller.at::<WriteTree>(&name.parse()?)?;
+    Box::pin(unlisted::discard(caller, &root)).await?;
     let remove = on_keys(key_command::What::RemoveRoot(ReleaseRoot {
         entry: root.subject().root().base,
         workspace: workspace.id.clone(),

@@ -3,6 +3,8 @@
 //! Invariant: a workspace is marked as locked before its root is, and until that root is gone. So
 //! it cannot be deleted or get another root while it has a hold, even if a node dies in between.
 
+use skep_metadata::state::limits::DEFAULT_RETENTION_DAYS_MAX;
+use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::set_root_rules::Part;
 use skep_metadata::wire::meta::v1::{
     KeysQuery, LockRule, ObjectQuery, PutWorkspace, SetHold, WorkspaceCommand, WorkspaceRecord,
@@ -18,12 +20,12 @@ use crate::service::is_outdated;
 use crate::service::people::identity::record_id;
 
 /// The attribute of a workspace that limits new retentions to a number of days.
-const DAYS_MAX: &str = "S3_RETENTION_DAYS_MAX";
+pub(super) const DAYS_MAX: &str = "S3_RETENTION_DAYS_MAX";
 
 /// Sets the default retention of a versioned bucket. Only an administrator locks it at first.
 pub(crate) async fn set_rule(caller: &Caller, name: &str, rule: LockRule) -> Result<(), Failure> {
     let bucket = buckets::configurable(caller, name)?;
-    check_length(&bucket, rule.total_days())?;
+    check_length(caller.view(), &bucket, rule.total_days())?;
     if !bucket.is_locked {
         mark(caller, &bucket, true).await?;
     }
@@ -74,10 +76,20 @@ pub(super) async fn mark(
 }
 
 /// Refuses a longer retention than an administrator allows. A malformed limit allows none.
-pub(crate) fn check_length(bucket: &WorkspaceRecord, days: u64) -> Result<(), Failure> {
+pub(crate) fn check_length(
+    view: &SystemView,
+    bucket: &WorkspaceRecord,
+    days: u64,
+) -> Result<(), Failure> {
     match bucket.attributes.get(DAYS_MAX) {
         Some(most) if days > most.trim_matches('"').parse::<u64>().unwrap_or(0) => {
             let why = format!("{DAYS_MAX} limits retentions in {} to {most} days", bucket.slug);
+            Err(Failure::new(ErrorCode::Forbidden, why))
+        }
+        None if days > DEFAULT_RETENTION_DAYS_MAX
+            && bucket.created_at >= buckets::level_four_at(view)? =>
+        {
+            let why = format!("a retention lasts at most 100 years, unless {DAYS_MAX} allows more");
             Err(Failure::new(ErrorCode::Forbidden, why))
         }
         Some(_) | None => Ok(()),

@@ -1,12 +1,13 @@
 //! Reads keys in byte order, across the roots of a bucket, and the versions of a key.
 
+use bytes::Bytes;
 use skep_metadata::level::Level;
 use skep_metadata::wire::meta::v1::{
     CurrentRecord, Entry, KeyPage, KeysQuery, VersionRecord, VersionsQuery, answer, query,
 };
 use skep_placement::ids::VersionId;
 
-use super::ObjectPath;
+use super::{ObjectPath, scoped};
 use crate::app::Caller;
 use crate::auth::rights::{Authorized, ReadTree};
 use crate::error_code::Failure;
@@ -16,7 +17,9 @@ use crate::service::paths::place::Place;
 /// A root of a workspace, with the key that it has in a bucket.
 pub(crate) struct KeyRoot {
     pub(crate) proof: Authorized<ReadTree, Place>,
-    key: String,
+    pub(super) key: String,
+    /// The folders that lead to the caller's scopes, if those do not cover the whole root.
+    pub(super) ways: Vec<Bytes>,
 }
 
 impl KeyRoot {
@@ -26,7 +29,7 @@ impl KeyRoot {
         if !key.is_empty() && proof.subject().is_root_folder() {
             key.push('/');
         }
-        Self { proof: proof.browsing(), key }
+        Self { proof: proof.browsing(), key, ways: Vec::new() }
     }
 }
 
@@ -37,15 +40,21 @@ pub(crate) async fn list(
     mut wanted: KeysQuery,
 ) -> Result<KeyPage, Failure> {
     roots.retain(|KeyRoot { key, .. }| {
-        (key.starts_with(&wanted.prefix) || wanted.prefix.starts_with(key.as_str()))
-            && (*key > wanted.after || wanted.after.starts_with(key.as_str()))
+        key.starts_with(&wanted.prefix) || wanted.prefix.starts_with(key.as_str())
+    });
+    if !caller.identity().scopes.is_empty() {
+        roots = Box::pin(scoped::permitted(caller, roots, &wanted.prefix)).await?;
+    }
+    roots.retain(|KeyRoot { key, .. }| {
+        *key > wanted.after || wanted.after.starts_with(key.as_str())
     });
     roots.sort_by(|one, other| one.key.cmp(&other.key));
     // The top of a spread datasource appears once for each part, and any of them lists all.
     roots.dedup_by(|one, other| one.key == other.key);
     let mut keys = Vec::new();
-    for KeyRoot { mut proof, key } in roots {
-        let page = ask(caller, &mut proof, KeysQuery { root_key: key, ..wanted.clone() }).await?;
+    for KeyRoot { mut proof, key, ways } in roots {
+        let page =
+            ask(caller, &mut proof, KeysQuery { root_key: key, ways, ..wanted.clone() }).await?;
         let root = Entry { entry: proof.subject().root().base, ..Entry::default() };
         caller.service().audit_read(&proof, &root, AuditedRead::List, caller.context());
         if let Some(last) = page.keys.last() {

@@ -4,9 +4,10 @@
 
 use std::sync::Arc;
 
+use skep_metadata::level::Level;
 use skep_metadata::state::people::is_internal;
-use skep_metadata::state::rights::{self, Identity};
-use skep_metadata::system_view::WorkspaceClass;
+use skep_metadata::state::rights::{self, Facts, Identity};
+use skep_metadata::system_view::{SystemView, WorkspaceClass};
 use skep_metadata::wire::meta::v1::{
     LinkRecord, PublicReading, PutWorkspace, WorkspaceCommand, WorkspaceRecord, command,
     workspace_command,
@@ -31,6 +32,10 @@ pub(crate) async fn open(
     check_may_publish(caller).map_err(|failure| failure.at("a public bucket counts as a link"))?;
     let proof = caller.at::<ReadContent>(&name.parse()?)?;
     public.author = id_bytes(caller.user().0);
+    if caller.view().level()? >= Level::FOUR {
+        let last = caller.service().last_stamp(proof.subject().datasource()).await?;
+        public.changed_at = caller.service().now_micros().max(last + 1);
+    }
     store(caller, &proof, &bucket, Some(Box::new(public))).await
 }
 
@@ -72,7 +77,7 @@ async fn store<A: Action, S: Subject>(
             .filter(|was| was.slug == bucket.slug && was.roots == bucket.roots)
             .ok_or_else(|| Failure::not_found(&bucket.slug))?;
         // Programs set their policy at each start, and a change of rights slows everybody.
-        if was.public_reading == public_reading {
+        if was.public_reading.as_deref().map(undated) == public_reading.as_deref().map(undated) {
             return Ok(());
         }
         let put = workspace_command::What::PutWorkspace(PutWorkspace {
@@ -88,16 +93,28 @@ async fn store<A: Action, S: Subject>(
     }
 }
 
+fn undated(policy: &PublicReading) -> PublicReading {
+    PublicReading { changed_at: 0, ..policy.clone() }
+}
+
 /// Returns true if a bucket has a policy that its author's rights and the sharing rules uphold.
 pub(crate) fn is_open(caller: &Caller, bucket: &WorkspaceRecord) -> Result<bool, Failure> {
+    is_upheld(caller.view(), caller.facts(), bucket)
+}
+
+pub(super) fn is_upheld(
+    view: &SystemView,
+    facts: &Facts,
+    bucket: &WorkspaceRecord,
+) -> Result<bool, Failure> {
     if bucket.public_reading.is_none() {
         return Ok(false);
     }
     let id = record_id(&bucket.id);
     let decision = rights::decide_at_best(
-        caller.view(),
+        view,
         &Identity::of_link(id, 0),
-        caller.facts(),
+        facts,
         rights::Action::ReadTree,
         &rights::Resource::Workspace(id),
     )?;

@@ -10,7 +10,7 @@ use skep_metadata::wire::meta::v1::{
     ObjectVersion, Precondition, RemoveKey, Restrictions, key_command,
 };
 
-use super::{ObjectPath, on_keys};
+use super::{ObjectPath, on_keys, scoped};
 use crate::app::Caller;
 use crate::auth::rights::WriteTree;
 use crate::error_code::{ErrorCode, Failure};
@@ -55,6 +55,9 @@ async fn try_remove(
         let why = format!("{}: a workspace root cannot be deleted", place.path());
         return Err(Failure::new(ErrorCode::Forbidden, why));
     }
+    if object.is_folder && !caller.identity().scopes.is_empty() {
+        Box::pin(scoped::check_removal(caller, place)).await?;
+    }
     let parents = parents(caller, place).await?;
     if wanted.object_id.is_some() {
         wanted.seen_parent = parents.first().cloned().unwrap_or_default();
@@ -86,5 +89,6 @@ fn removable_parents(
         return Ok(parents);
     }
     let named = NamedFolders::of(caller.view(), place.datasource(), place.id())?;
-    Ok(named.removable(parents.into_iter())?)
+    // The scopes of keys from before level 4 are not indexed.
+    Ok(named.removable(parents.into_iter().take_while(|id| !scoped::is_scope(caller, id)))?)
 }

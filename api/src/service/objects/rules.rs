@@ -5,7 +5,7 @@ use skep_metadata::wire::meta::v1::{
     RootRules, SetRootRules, answer, key_command, query, set_root_rules,
 };
 
-use super::{buckets, on_keys};
+use super::{buckets, expiry_rights, on_keys, read_only};
 use crate::app::Caller;
 use crate::auth::rights::{ReadTree, WriteTree};
 use crate::error_code::Failure;
@@ -31,9 +31,16 @@ pub(crate) async fn set(
     bucket: &str,
     part: set_root_rules::Part,
 ) -> Result<(), Failure> {
-    buckets::configurable(caller, bucket)?;
+    let workspace = buckets::configurable(caller, bucket)?;
     let proof = caller.at::<WriteTree>(&bucket.parse()?)?;
+    if let set_root_rules::Part::Expiry(sent) = &part
+        && !caller.is_admin()
+    {
+        let stored = get(caller, bucket).await?.expiry.unwrap_or_default();
+        Box::pin(expiry_rights::check(caller, &proof, &stored.rules, sent)).await?;
+    }
     let set = SetRootRules { root: proof.subject().root().base, part: Some(part) };
     let set = on_keys(key_command::What::SetRules(set));
-    caller.service().propose_tree(&proof, set, &caller.context().continued()).await.map(drop)
+    caller.service().propose_tree(&proof, set, &caller.context().continued()).await?;
+    Box::pin(read_only::mark(caller.service(), &workspace, &caller.context().continued())).await
 }

@@ -11,6 +11,7 @@ use skep_metadata::state::people::{
 };
 use skep_metadata::state::resource_policy::{ObjectAction, Visibility};
 use skep_metadata::wire::meta::v1::{UserProfile, UserRecord};
+use skep_placement::ids::RecordId;
 
 use super::{Viewer, check_label, forbidden, malformed, require};
 use crate::connectors::Connector;
@@ -26,6 +27,8 @@ const AVATAR: &str = "avatar";
 const LANGUAGE: &str = "parameter:core.conf:lang";
 /// The choice of mails about unread notices: `off`, or empty to get them.
 pub(crate) const NOTICE_MAILS: &str = "skep:notice_mails";
+/// The ids of the tokens whose mass changes raise no notice, separated by spaces.
+pub(crate) const MUTED_TOKENS: &str = "skep:muted_tokens";
 const LOCKS: &str = "locks";
 const LOCKED_OUT: &str = "logout";
 const CHANGE_PASSWORD: &str = "pass_change";
@@ -37,6 +40,8 @@ const OWNER: &str = "skep:owner";
 const CONNECTOR: &str = "skep:connector";
 /// The kind of that connector: `directory` or `provider`.
 const CONNECTOR_KIND: &str = "skep:connector_kind";
+/// Present in the viewer's own record if somebody else has entered its address.
+const EMAIL_UNCONFIRMED: &str = "skep:email_unconfirmed";
 const SIGNED_IN: &str = "skep:signed_in";
 /// The time at which the latest session began, in seconds since the Unix epoch.
 const LAST_SIGN_IN: &str = "skep:last_sign_in";
@@ -61,6 +66,8 @@ pub(crate) fn shown(
     };
     show(true, DISPLAY_NAME, &user.display_name);
     show(sees_all || is_internal(&viewer.user), EMAIL, &user.email);
+    let can_confirm = viewer.user.id == user.id && user.email_unconfirmed && !user.email.is_empty();
+    show(can_confirm, EMAIL_UNCONFIRMED, "true");
     show(sees_all || !is_internal(user), PROFILE, profile_name(profile_of(user)));
     // Without the revision, an old form could put the user back into one of the viewer's teams.
     let needs_revision = edits || !super::roles::shown(viewer, user)?.is_empty();
@@ -116,7 +123,8 @@ impl AttributeEdit<'_> {
                 continue;
             }
             match name.as_str() {
-                ADDED_BY | SIGNED_IN | LAST_SIGN_IN | CONNECTOR | CONNECTOR_KIND => {}
+                ADDED_BY | SIGNED_IN | LAST_SIGN_IN | CONNECTOR | CONNECTOR_KIND
+                | EMAIL_UNCONFIRMED => {}
                 REVISION => return Err(outdated()),
                 _ => {
                     self.authorize(name)?;
@@ -133,6 +141,18 @@ impl AttributeEdit<'_> {
         Ok(user)
     }
 
+    /// Lets the viewer's own address reset the password, if it is still the one that they saw.
+    pub(super) fn confirm_email(&self, user: &mut UserRecord, seen: &str) -> Result<(), Failure> {
+        if !self.is_confirmed {
+            return Err(forbidden("OldPassword: send it to confirm your own email address"));
+        }
+        if user.email != seen {
+            return Err(outdated());
+        }
+        user.email_unconfirmed = false;
+        Ok(())
+    }
+
     fn authorize(&self, name: &str) -> Result<(), Failure> {
         let Self { viewer, was, is_confirmed } = *self;
         let is_preparing = viewer.looks_after(was) && was.first_sign_in == 0;
@@ -145,7 +165,7 @@ impl AttributeEdit<'_> {
                 return Err(forbidden("OldPassword: send it to change your email address"));
             }
             EMAIL => is_preparing || is_confirmed,
-            NOTICE_MAILS => viewer.user.id == was.id,
+            NOTICE_MAILS | MUTED_TOKENS => viewer.user.id == was.id,
             _ => false,
         };
         require(is_allowed, &format!("Attributes.{name}"))
@@ -187,7 +207,10 @@ fn set(user: &mut UserRecord, name: &str, value: &str) -> Result<(), Failure> {
         QUOTA_BYTES => user.quota_bytes = quota()?,
         QUOTA_ENTRIES => user.quota_entries = quota()?,
         NOTICE_MAILS if !matches!(value, "" | "off") => return Err(expected("off or empty")),
-        _ if name.starts_with("skep:") && name != NOTICE_MAILS => {
+        MUTED_TOKENS if value.split_whitespace().any(|id| id.parse::<RecordId>().is_err()) => {
+            return Err(expected("a list of token ids, separated by spaces"));
+        }
+        _ if name.starts_with("skep:") && !matches!(name, NOTICE_MAILS | MUTED_TOKENS) => {
             return Err(malformed(format!("Attributes.{name}: it is unknown or read-only")));
         }
         _ if value.is_empty() => drop(user.attributes.remove(name)),

@@ -163,6 +163,7 @@ fn form_of(table: &PeopleTable, row: &CsvRow) -> UserForm {
         attributes,
         password: given(table.cell(row, PersonColumn::Password).to_owned()).map(Secret::new),
         old_password: None,
+        confirm_email: None,
         roles: None,
         policies: None,
         create_only: true,

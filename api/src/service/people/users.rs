@@ -33,6 +33,8 @@ pub(crate) struct UserForm {
     pub attributes: BTreeMap<String, String>,
     pub password: Option<Secret>,
     pub old_password: Option<Secret>,
+    /// The address that the user accepts as their own.
+    pub confirm_email: Option<String>,
     pub roles: Option<Vec<RecordId>>,
     pub policies: Option<Vec<ResourcePolicy>>,
     /// Refuses the request if the user exists.
@@ -145,6 +147,9 @@ impl UserPlan<'_> {
         let is_confirmed = viewer.user.id == was.id && self.confirmed == Some(was.revision);
         let edit = AttributeEdit { viewer, was: &was, is_confirmed };
         let mut user = edit.apply(&self.form.attributes)?;
+        if let Some(seen) = &self.form.confirm_email {
+            edit.confirm_email(&mut user, seen)?;
+        }
         // An external user who is created by a non-administrator is always put in the root group.
         if let Some(path) = self.form.group_path.as_ref().filter(|_| viewer.is_admin() || !is_new)
             && path.trim_matches('/') != viewer.view.group_path(group_of(&was))?.trim_matches('/')

@@ -12,6 +12,7 @@ pub(in crate::service) mod after_job;
 pub(crate) mod fates;
 mod locks;
 pub(crate) mod ownerless;
+mod public_buckets;
 
 use bytes::Bytes;
 use futures_util::FutureExt;
@@ -94,7 +95,10 @@ pub(crate) async fn run(
     };
     let done = match &heir {
         Some(heir) => Box::pin(give(caller, [&user, heir], step, &mut shares)).await,
-        None => propose_all_steps(caller, &step).await,
+        None => {
+            let public_buckets = public_buckets::ids(caller.view(), &user.id)?;
+            propose_all_steps(caller, &HandOver { public_buckets, ..step }).await
+        }
     };
     done.map_err(|failure| naming_ended(failure, &shares))?;
     Ok(HandedOver { revision: user.revision, shares })
@@ -195,6 +199,7 @@ async fn give(
     let parties = Parties { service: caller.service(), view, user, heir, keeps_links };
     let judged = parties.judge().await?;
     step.kept_shares = fates::left_open(&judged);
+    step.public_buckets = public_buckets::ids(view, &user.id)?;
     propose_all_steps(caller, &step).await?;
     parties.tell_heir(&judged).await;
     for share in judged {
@@ -282,9 +287,7 @@ async fn check_heir_has_homes(
 async fn check_none_is_unfinished(caller: &Caller, user: &UserRecord) -> Result<(), Failure> {
     let heir = caller.view().user(record_id(&user.heir))?;
     let Some(heir) = heir.filter(|heir| !heir.disabled) else { return Ok(()) };
-    let owned = |kind| caller.view().owned(record_id(&user.id), kind);
-    if owned(OwnedKind::Cell)?.is_empty()
-        && owned(OwnedKind::Link)?.is_empty()
+    if fates::shares_of(caller.view(), &user.id)?.is_empty()
         && homes_in_use(caller, user).await?.is_empty()
     {
         return Ok(());

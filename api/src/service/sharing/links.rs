@@ -68,7 +68,7 @@ async fn check_same_target(
             true
         };
         if !is_same {
-            return Err(bad("RootNodes: a link keeps its target; create a new link instead"));
+            return Err(bad("RootNodes: a link keeps its target; resume it, or create a new link"));
         }
     }
     Ok(())

@@ -12,6 +12,7 @@ use crate::app::Caller;
 use crate::auth::rights::ReadTree;
 use crate::error_code::{ErrorCode, Failure};
 use crate::service::files::tree::{StatRequest, entry_id, is_folder};
+use crate::service::objects::read_only;
 use crate::service::paths::by_id::{place_of_text, place_of_uuid};
 use crate::service::paths::place::Place;
 use crate::service::paths::user_path::UserPath;
@@ -177,6 +178,10 @@ pub(super) fn trial_cell(
 /// Refuses a share that grants write access if its owner may not write to one of the roots.
 pub(super) fn check_writable(caller: &Caller, share: &Share, wanted: u32) -> Result<(), Failure> {
     let wanted = wanted & bits::WRITING;
+    let is_versioned = |root: &WorkspaceRoot| read_only::covers(caller.view(), &share.record, root);
+    if wanted != 0 && share.is_link() && share.record.roots.iter().any(is_versioned) {
+        return Err(forbidden("only S3 can change a versioned bucket, so a link takes no uploads"));
+    }
     if wanted == 0 || share.owner() != caller.user() {
         return Ok(());
     }
@@ -238,7 +243,10 @@ async fn open(
 }
 
 /// Returns the present place of a root in its parent workspace.
-async fn in_parent(caller: &Caller, root: &WorkspaceRoot) -> Result<Option<Place>, Failure> {
+pub(super) async fn in_parent(
+    caller: &Caller,
+    root: &WorkspaceRoot,
+) -> Result<Option<Place>, Failure> {
     let (datasource, entry) = (DatasourceId(root.datasource), entry_of(&root.entry));
     let located = caller.service().locate(datasource, entry, caller.context()).await?;
     let parent = caller.view().workspace(record_id(&root.from_workspace))?;

@@ -17,6 +17,7 @@ use super::roots::{entry_of, trial_cell};
 use crate::error_code::Failure;
 use crate::limits;
 use crate::service::jobs::worker::cluster_context;
+use crate::service::objects::read_only;
 use crate::service::people::identity::record_id;
 use crate::service::{Service, command_of};
 
@@ -56,6 +57,8 @@ async fn check_page(service: &Service, after: &mut RecordId) -> Result<(), Failu
             worker.done(1);
             left -= 1;
             worker.set_queue(left);
+        } else {
+            read_only::mark(service, share, &cluster_context("check-shares")).await?;
         }
     }
     if page.len() < limits::SHARES_SWEPT {

@@ -162,7 +162,7 @@ fn other_sessions(user: RecordId, except: Bytes) -> EndSessions {
     EndSessions { user: id_bytes(user.0), family: Bytes::new(), except }
 }
 
-fn purpose(user: RecordId) -> String {
+pub(crate) fn purpose(user: RecordId) -> String {
     format!("second factor of {user}")
 }
 

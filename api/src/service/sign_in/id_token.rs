@@ -29,7 +29,7 @@ use crate::service::people::identity::record_id;
 use crate::service::{Service, required};
 
 const PURPOSE: &str = "signing key";
-const RSA_PURPOSE: &str = "RSA signing key";
+pub(crate) const RSA_PURPOSE: &str = "RSA signing key";
 
 /// The cluster's keys for ID tokens.
 pub(crate) struct SigningKey {

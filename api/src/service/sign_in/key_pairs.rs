@@ -19,7 +19,7 @@ use crate::request::context::RequestContext;
 use crate::secret::Secret;
 use crate::service::Service;
 
-const PURPOSE: &str = "secret of an S3 key";
+pub(crate) const PURPOSE: &str = "secret of an S3 key";
 const ACCESS_KEY_LETTERS: &[u8; 32] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
 
 /// The user who gets a key pair, with the proof that the caller may create one for them.

@@ -17,7 +17,7 @@ const MODULUS_BITS: usize = 2048;
 
 /// Returns a new key in its stored form: a JSON array of eight big-endian numbers without leading
 /// zeros. This blocks the thread.
-pub(super) fn generate(random: &dyn Random) -> Zeroizing<Vec<u8>> {
+pub(crate) fn generate(random: &dyn Random) -> Zeroizing<Vec<u8>> {
     let key = PrivateKey::new(&mut Generator(random), MODULUS_BITS)
         .expect("the size is allowed, and the generator cannot fail");
     let ([p, q], Some(d_p), Some(d_q), Some(inverse)) =

@@ -10,13 +10,14 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use skep_metadata::level::Level;
 use skep_metadata::state::limits::DESKTOP_WORKSPACES_MAX;
 use skep_metadata::state::name::composed;
 use skep_metadata::state::rights::{self, Action, Resource};
 use skep_metadata::system_view::{SystemView, WorkspaceClass};
 use skep_metadata::wire::meta::v1::{
     DesktopWorkspace, DesktopWorkspaces, EntryPath, ListQuery, PutSyncLayout, SyncLayout,
-    WorkspaceRecord, WorkspaceScope, answer, identity_command, query,
+    TokenKind, WorkspaceRecord, WorkspaceScope, answer, identity_command, query,
 };
 use skep_placement::ids::RecordId;
 use utoipa::ToSchema;
@@ -83,11 +84,35 @@ pub(crate) async fn switch(caller: &Caller, login: &str, top: SyncTop) -> Result
         layout = TopNames::extended(layout, &newcomers, &BTreeSet::new());
         mark_overlaps(caller.view(), &mut layout.workspaces)?;
     }
+    if is_chosen && caller.service().metadata().level() >= Level::FOUR {
+        layout.sign_ins_from = caller.service().now_micros();
+    }
     layout.changed_at = row.layout.map_or(0, |was| was.changed_at);
     let put =
         PutSyncLayout { user: id_bytes(planner.user.0), layout: Some(layout), is_switch: true };
     let what = identity_command::What::PutSyncLayout(put);
     caller.service().propose_identity(&proof, what, caller.context()).await
+}
+
+/// Refuses a desktop that signed in under another layout. A password has no date, and passes.
+pub(super) fn check_sign_in(caller: &Caller, layout: &SyncLayout) -> Result<(), Failure> {
+    if layout.sign_ins_from == 0 {
+        return Ok(());
+    }
+    let Some(token) = caller.who().token(caller.view())? else { return Ok(()) };
+    // A session keeps exchanging its tokens, and its start is not a stamp.
+    let is_older = if token.kind() == TokenKind::Personal || token.signed_in_at == 0 {
+        token.created_at < layout.switched_at
+    } else {
+        token.signed_in_at < layout.sign_ins_from
+    };
+    if is_older {
+        // After a 401, the client would sign in again and keep its folder.
+        let why = "the layout of your sync folder has changed; remove the account from this \
+                   client, and add it again with an empty folder and a new sign-in or token";
+        return Err(Failure::new(ErrorCode::Forbidden, why));
+    }
+    Ok(())
 }
 
 /// Works out one user's layout.

@@ -13,6 +13,7 @@ use time::macros::format_description;
 use super::card::day_of;
 use super::{MAY_CREATE, MAY_READ, PUBLIC_LINK, SAME_PASSWORD};
 use crate::error_code::{ErrorCode, Failure};
+use crate::exchange::protections::Protections;
 use crate::exchange::wire::check_value_count;
 use crate::secret::Secret;
 use crate::service::sharing::check_texts;
@@ -72,6 +73,9 @@ impl LinkForm {
         is_folder: bool,
         now: u64,
     ) -> Result<LinkRequest, Failure> {
+        for (name, value) in &self.0 {
+            Protections::APP_LINK.check_parameter(name, value)?;
+        }
         let label = self.text("label").or_else(|| self.text("name")).unwrap_or_default();
         let description = self.text("note").unwrap_or(&was.description);
         check_texts(label, description)?;

@@ -45,9 +45,11 @@ async fn a_ban_on_some_downloads_covers_the_thumbnails_of_old_versions() {
     for (path, status) in [("common-files/hr/a.png", 403), ("common-files/open/a.png", 200)] {
         store_picture(node, path).await;
         let old = office.dav(&office.ana, "GET", path, "").await.header("etag").replace('"', "");
+        let past = path.replacen('/', &format!("@{}/", now()), 1);
         store_picture(node, path).await;
-        for (query, status) in [(String::new(), 200), (format!("?versionId={old}"), status)] {
-            let url = format!("/a/skep/thumbnail/{path}{query}");
+        let version = format!("{path}?versionId={old}");
+        for (wanted, status) in [(path, 200), (version.as_str(), status), (past.as_str(), status)] {
+            let url = format!("/a/skep/thumbnail/{wanted}");
             assert_eq!(
                 node.status_as(&office.bob, "GET", &url, json!(null)).await,
                 status,

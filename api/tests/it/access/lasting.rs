@@ -304,6 +304,22 @@ async fn an_entry_that_a_batch_takes_out_of_a_bin_forgets_its_old_path() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_version_that_a_rule_hides_is_neither_listed_nor_deleted() {
+    let path = "common-files/a.txt";
+    let office = Office::with(&[path]).await;
+    office.play(&office.ana, "PUT ~/a.txt secret 204\nPUT ~/a.txt x 204").await;
+    let mut versions = office.versions(path).await;
+    let hidden = versions.remove(1);
+    office.rule("read", "NodeMetaSize", "^6$").await;
+    assert_eq!(office.versions(path).await, versions);
+    let url = format!("/n/node/{}/versions/{hidden}", office.id(path).await);
+    for (who, status) in [(&office.bob, 404), (&office.ana, 200)] {
+        assert_eq!(office.node.status_as(who, "DELETE", &url, Value::Null).await, status);
+    }
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_rule_on_sizes_holds_for_old_versions() {
     let office = Office::with(&["common-files/a.txt"]).await;
     office.play(&office.ana, "PUT ~/a.txt x 204").await;
@@ -361,7 +377,9 @@ async fn the_past_is_not_copied_into_a_namesake_of_its_denied_folder() {
     let office = Office::with(&["common-files/hr/pay.txt"]).await;
     office.set(&office.bob.id, "deny", "common-files/hr").await;
     let copy = format!("COPY ~@{}/hr/pay.txt ~/hr/pay.txt 409", now());
-    office.play(&office.ana, &format!("DELETE ~/hr 204\nMKCOL ~/hr 201\n{copy}")).await;
+    office.play(&office.ana, "DELETE ~/hr 204").await;
+    office.create(&["common-files/hr"]).await;
+    office.play(&office.ana, &copy).await;
     office.node.stop().await;
 }
 

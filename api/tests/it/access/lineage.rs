@@ -149,7 +149,8 @@ async fn a_restricted_folder_is_not_restored_into_another_of_the_same_name() {
     office.restrict().await;
     let then = now();
     for folder in ["denied", "narrow", "ruled"].map(|name| format!("common-files/a/{name}")) {
-        office.expect(&office.ana, &format!("DELETE {folder} 204\nMKCOL {folder} 201")).await;
+        office.expect(&office.ana, &format!("DELETE {folder} 204")).await;
+        office.create(&[&folder]).await;
         office.restore(&format!("{folder}/in/x.txt"), &then, "Error").await;
         office
             .expect(&office.ana, &format!("GET {folder}/in/x.txt 404\nDELETE {folder} 204"))
@@ -180,8 +181,6 @@ async fn an_inherited_restriction_can_be_lifted_and_no_right_is_inherited() {
         office.set(&bob.id, action, "common-files/a/narrow").await;
     }
     let denial = json!({"RoleID": bob.id, "NodeID": office.id("common-files/a/denied").await});
-    let status = node.status_as(admin, "POST", "/a/acl/bulk/delete", denial.clone()).await;
-    assert_eq!(status, 409, "this would also open the original");
     office.expect(ana, "DELETE common-files/old/denied 204").await;
     node.call_as(admin, "POST", "/a/acl/bulk/delete", denial).await;
     let script = "PUT common-files/a/narrow/in/x.txt new 204

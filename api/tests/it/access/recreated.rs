@@ -98,11 +98,9 @@ async fn a_folder_is_not_restored_below_the_replacement_of_its_denied_parent() {
     let (_jobs, Office { ana, bob, .. }) = (office.node.start_worker(), &office);
     office.set(&bob.id, "deny", "common-files/hr").await;
     let then = now();
-    let script = "MOVE ~/hr ~/old 201
-        MOVE ~/old/d/pay.txt ~/old/pay.txt 201
-        MKCOL ~/hr 201
-        MOVE ~/old/d ~/hr/d 201";
-    office.play(ana, script).await;
+    office.play(ana, "MOVE ~/hr ~/old 201\nMOVE ~/old/d/pay.txt ~/old/pay.txt 201").await;
+    office.create(&["common-files/hr"]).await;
+    office.play(ana, "MOVE ~/old/d ~/hr/d 201").await;
     office.restore("common-files/hr/d", &then, "Error").await;
     office.play(bob, "GET ~/hr/d/pay.txt 404").await;
     office.node.stop().await;

@@ -112,7 +112,8 @@ async fn a_copy_of_the_past_beside_its_source_keeps_restrictions() {
         office.set(&bob.id, "deny", &format!("common-files/w-{way}")).await;
         office.play(bob, "GET ~/w/open.txt 200").await;
     }
-    office.play(ana, "MOVE ~/w/hr ~/w/people 201\nMKCOL ~/w/hr 201").await;
+    office.play(ana, "MOVE ~/w/hr ~/w/people 201").await;
+    office.create(&["common-files/w/hr"]).await;
     office.play(ana, &format!("COPY {past}/w/hr/pay.txt ~/w/hr/copy.txt 409")).await;
     office.node.stop().await;
 }
@@ -263,5 +264,18 @@ async fn a_restore_fills_no_shared_relative_that_has_taken_the_name() {
     office.restore("common-files/w", &then, "Finished").await;
     office.play(ana, "GET ~/w/pay.txt 200").await;
     office.play(&office.bob, &format!("GET {cell}/pay.txt 404")).await;
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_restore_asks_before_it_renames_a_file_out_of_a_ban() {
+    let office = Office::with(&["common-files/w/a.txt", "common-files/v/a.txt"]).await;
+    let _jobs = office.node.start_worker();
+    office.rule("read", "NodeMetaExtension", "^env$").await;
+    let then = now();
+    let script = "MOVE ~/w/a.txt ~/w/a.env 201\nMOVE ~/v/a.txt ~/v/b.txt 201";
+    office.play(&office.ana, script).await;
+    office.restore("common-files/w", &then, "Error").await;
+    office.restore("common-files/v", &then, "Finished").await;
     office.node.stop().await;
 }

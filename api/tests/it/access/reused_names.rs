@@ -130,12 +130,12 @@ async fn a_file_that_cannot_inherit_stays_where_it_is() {
     let office = Office::with(&["common-files/linked.txt", "personal-files/far.txt"]).await;
     let _jobs = office.node.start_worker();
     let link = office.link("linked.txt").await;
+    office.node.create_link(&office.ana.token, "personal-files/far.txt", &["Download"]).await;
     let alike = office.denied_document("alike.txt").await;
     office.denied_document("f.txt").await;
     let script = "MOVE ~/f.txt personal-files/f.txt 201
                   MOVE ~/linked.txt ~/f.txt 403
                   MOVE personal-files/far.txt ~/f.txt 403
-                  COPY personal-files/far.txt ~/f.txt 403
                   MOVE personal-files/f.txt ~/f.txt 201
                   DELETE ~/f.txt 204
                   MOVE ~/alike.txt ~/f.txt 201";

@@ -109,6 +109,10 @@ impl Scene {
                 node.team(ana, "New", &[bob]).await
             }
             "token" => self.office.with_token(ana, json!({})).await.1,
+            "undo" => {
+                let preview = json!({"Since": super::now(), "DryRun": true});
+                text_of(&node.call_as(ana, "POST", "/a/skep/undo", preview).await["Id"])
+            }
             "id" => new_uuid(),
             other => panic!("the table asks for a new {other}"),
         };

@@ -59,7 +59,12 @@ fn identity(what: identity_command::What) -> command::What {
 /// Gives a stranger a grant, and denies them another entry than before.
 async fn change_rights(node: &Node, number: u8, denied: &str) {
     let of_user = meta::GrantRecord { user: id("user", number), ..Default::default() };
-    let at = vec![meta::EntryRights { datasource: 1, entry: id(denied, number), rights: 0 }];
+    let at = vec![meta::EntryRights {
+        datasource: 1,
+        entry: id(denied, number),
+        rights: 0,
+        restricts_since: 0,
+    }];
     let denial = meta::GrantRecord { workspace: vec![0; 16].into(), at, ..of_user.clone() };
     let grant =
         meta::GrantRecord { workspace: id("w", number), rights: Some(bits::ALL), ..of_user };

@@ -2,6 +2,7 @@
 
 pub(super) mod history;
 pub(super) mod readers;
+pub(super) mod undo;
 
 use super::oracle::Tree;
 
@@ -36,6 +37,8 @@ pub(super) enum Property {
     Past,
     /// Each snapshot can be restored.
     Restore,
+    /// An undo takes back its author's changes, and loses nothing.
+    Undo,
 }
 
 #[derive(Clone, Debug)]

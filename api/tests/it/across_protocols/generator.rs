@@ -1,13 +1,14 @@
 //! Draws steps. Independent steps rarely meet, so they come in *episodes*: one user creates a file,
 //! perhaps shares or restricts it, and then works on it for a few steps. Unrelated steps interrupt.
 
+mod accidents;
 mod departure;
 
 use super::bucket;
 use super::places::{Name, Spot, View};
 use super::protocols::Protocol;
 use super::recipes::Recipe;
-use super::steps::{Actor, AppAction, Bucket, Pause, Step, User};
+use super::steps::{Actor, AppAction, Bucket, Homes, Pause, Step, User};
 
 /// A SplitMix64 generator, so that no upgrade of a library changes the meaning of a seed.
 pub(super) struct Dice(pub(super) u64);
@@ -37,10 +38,18 @@ impl Dice {
 const DEPARTURES_ABOVE: u64 = 100;
 /// Above this seed, another third of the runs plays with the settings of the bucket.
 const BUCKETS_ABOVE: u64 = 200;
+/// Above this seed, the last third also makes folders again.
+const RECREATIONS_ABOVE: u64 = 300;
+/// From this seed on, two runs in five have accidents instead, and one of them spread homes.
+const ACCIDENTS_FROM: u64 = 10_000;
 
 /// Returns about `count` steps, or more.
 pub(super) fn draw(seed: u64, count: usize) -> Vec<Step> {
     let mut dice = Dice(seed);
+    if seed >= ACCIDENTS_FROM && seed % 5 < 2 {
+        let homes = if seed % 5 == 1 { Homes::Spread } else { Homes::Together };
+        return accidents::draw(&mut dice, count, homes);
+    }
     if seed > BUCKETS_ABOVE && seed % 3 == 1 {
         return bucket::generator::draw(dice, count);
     }
@@ -49,7 +58,11 @@ pub(super) fn draw(seed: u64, count: usize) -> Vec<Step> {
     let count = if has_departure { count / 2 } else { count };
     while steps.len() < count {
         let mut episode = Episode::new(&mut dice);
+        let recreates = seed > RECREATIONS_ABOVE
+            && seed % 3 == 2
+            && (steps.is_empty() || episode.dice.one_in(3));
         match episode.dice.below(12) {
+            _ if recreates => episode.recreated_folder(),
             0..=2 => episode.saves(),
             3..=5 => episode.reused_name(),
             6..=7 => episode.disturbed_upload(),
@@ -157,6 +170,18 @@ impl<'a> Episode<'a> {
             self.steps.push(Step::Write { by, at });
         }
         self.steps.push(if is_deleted { leave } else { Step::Delete { by, at: aside } });
+    }
+
+    /// A folder goes and comes back twice, as when a mounted working tree changes its branch.
+    fn recreated_folder(&mut self) {
+        self.by.via = self.dice.pick(&[Protocol::Dav, Protocol::Sync, Protocol::Desktop]);
+        self.at = Spot { view: View::Common, name: self.dice.pick(&[Name::HrPay, Name::SentPay]) };
+        let Self { by, at, .. } = *self;
+        self.create(at);
+        let denied = self.file_or_folder();
+        self.add(|it| it.deny(denied));
+        let aside = self.elsewhere(Spot { name: at.name.top(), ..at });
+        self.steps.extend([None, Some(aside)].map(|aside| Step::Recreate { by, at, aside }));
     }
 
     /// The target of an upload changes before its completion.

@@ -8,10 +8,11 @@
 //! - What was given stays given, except while the user is suspended or lacks that workspace.
 
 mod leaving;
+mod returns;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::places::{Place, View};
+use super::places::{BANNED_NAME, Place, View};
 use super::steps::{Content, User};
 
 /// The current content of each file outside the recycle bins.
@@ -43,7 +44,7 @@ struct Permit {
 }
 
 /// A document, or a folder that is shared or denied.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Item {
     /// The last one is current. A folder has none.
     contents: Vec<Content>,
@@ -82,6 +83,10 @@ pub(super) struct Oracle {
     items: BTreeMap<Place, Item>,
     /// The item that was last deleted at each place.
     deleted: BTreeMap<Place, Item>,
+    /// The item that each entry would be if it came back, by its id.
+    remembered: BTreeMap<String, Item>,
+    /// The users to whom a policy closes [`BANNED_NAME`].
+    banned: BTreeSet<User>,
     heirs: BTreeMap<User, User>,
     shares: Vec<Share>,
     ended: BTreeSet<Access>,
@@ -188,6 +193,16 @@ impl Oracle {
         self.ever_denied.insert(user);
     }
 
+    pub(super) fn ban_name(&mut self, user: User) {
+        self.banned.insert(user);
+        self.ever_denied.insert(user);
+    }
+
+    /// Returns the users to whom the item at a place is itself denied.
+    pub(super) fn denied_at(&self, at: &Place) -> BTreeSet<User> {
+        self.items.get(at).map(|it| it.denied.clone()).unwrap_or_default()
+    }
+
     pub(super) fn set_access(&mut self, user: User, view: View, is_open: bool) {
         set_member(&mut self.ended, Access { user, view }, !is_open);
     }
@@ -240,7 +255,8 @@ impl Oracle {
     }
 
     fn denied(&self, at: &Place) -> BTreeSet<User> {
-        self.above(at).flat_map(|it| it.denied.iter().copied()).collect()
+        let banned = self.banned.iter().filter(|_| at.name().starts_with(BANNED_NAME));
+        self.above(at).flat_map(|it| &it.denied).chain(banned).copied().collect()
     }
 
     /// Returns the item at a place, and the folders above it.

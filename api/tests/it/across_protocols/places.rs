@@ -9,6 +9,8 @@ use super::steps::User;
 /// The folder of the cell, in Ana's home.
 pub(super) const CELL_FOLDER: &str = "team";
 pub(super) const BIN: &str = "recycle_bin";
+/// The start of the names that a security policy can close.
+pub(super) const BANNED_NAME: &str = "pay";
 /// The start of the name of a home inside that of its heir.
 pub(super) const INHERITED: &str = "Files of ";
 

@@ -8,6 +8,7 @@ mod drop_box;
 mod files;
 mod handed_shares;
 mod leaving;
+mod returns;
 mod saves;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,6 +42,7 @@ pub(super) struct Player<'a> {
     /// The places at which a file was deleted through WebDAV.
     deleted: BTreeSet<Place>,
     writes: u32,
+    has_accidents: bool,
 }
 
 impl<'a> Player<'a> {
@@ -58,8 +60,10 @@ impl<'a> Player<'a> {
             recycled: BTreeSet::new(),
             deleted: BTreeSet::new(),
             writes: 0,
+            has_accidents: false,
         };
         player.snapshots = vec![player.look().await];
+        player.oracle.remember(&player.snapshots[0]);
         player
     }
 
@@ -68,24 +72,37 @@ impl<'a> Player<'a> {
         let is_acknowledged = Box::pin(self.act(step)).await?;
         self.world.trace(format_args!("acknowledged: {is_acknowledged}"));
         self.oracle.give();
-        let after = self.look().await;
+        let after = Snapshot { author: step.author(), ..self.look().await };
+        self.record_and_check(after).await?;
+        Ok(is_acknowledged)
+    }
+
+    async fn record_and_check(&mut self, after: Snapshot) -> Result<(), Fault> {
+        self.oracle.remember(&after);
         for content in difference(&self.now().tree(), &after.tree()).into_values() {
             self.retention.supersede(content);
         }
         self.snapshots.push(after);
         self.check_tree()?;
         readers::check(self.world, &self.oracle, &self.snapshots, &self.entrances).await?;
-        self.check_ids().await?;
-        Ok(is_acknowledged)
+        self.check_ids().await
     }
 
-    pub(super) async fn finish(self) -> Result<(), Fault> {
+    pub(super) async fn finish(mut self) -> Result<(), Fault> {
         self.check_past().await?;
+        if self.has_accidents {
+            return Box::pin(self.restore_all()).await;
+        }
         history::check_restores(self.world, &self.oracle, &self.snapshots, &self.retention).await
     }
 
     async fn act(&mut self, step: Step) -> Played {
         match step {
+            Step::Begin { .. } => {
+                self.has_accidents = true;
+                Ok(true)
+            }
+            Step::Undo(undo) => Box::pin(self.undo(undo)).await,
             Step::Write { by, at } => self.write(by, at).await,
             Step::Save { by, at, recipe } => self.save(by, at, recipe).await,
             Step::OpenParts { by, at } => self.open_parts(by, at).await,
@@ -93,11 +110,14 @@ impl<'a> Player<'a> {
             Step::Move { by, from, to } => self.relocate(by, from, to).await,
             Step::Copy { by, from, to } => self.copy(by, from, to).await,
             Step::Delete { by, at } => self.delete(by, at).await,
+            Step::Recreate { by, at, aside } => Box::pin(self.recreate(by, at, aside)).await,
             Step::DeleteVersion { by, at } => self.delete_version(by, at).await,
             Step::EmptyBucket { user, bucket } => self.empty_bucket(user, bucket).await,
             Step::Share { user, at, member } => self.share(user, at, member).await,
             Step::Deny { user, at, whom } => self.deny(&at.place(user), whom).await,
             Step::DenyRole { user, at, members } => self.deny_role(&at.place(user), members).await,
+            Step::BanFolder { user, at, whom } => self.ban_folder(&at.place(user), whom).await,
+            Step::BanName { whom } => self.ban_name(whom).await,
             Step::SetAccess { user, view, is_open } => self.set_access(user, view, is_open).await,
             Step::SetSuspended { user, is_suspended } => self.suspend(user, is_suspended).await,
             Step::InApp { user, at, action } => self.in_app(user, at, action).await,

@@ -8,7 +8,7 @@ use skep_api::service::instant;
 use super::oracle::Tree;
 use super::places::{Area, INHERITED, Place};
 use super::protocols::{Protocol, Selector};
-use super::steps::Content;
+use super::steps::{Content, User};
 use super::world::World;
 use crate::people_fixtures::text_of;
 
@@ -30,13 +30,24 @@ pub(super) struct File {
 pub(super) struct Snapshot {
     pub(super) instant: u64,
     pub(super) files: BTreeMap<Place, File>,
+    /// The ids of all files and folders.
+    pub(super) ids: BTreeMap<Place, String>,
+    /// The author of the step that led here.
+    pub(super) author: Option<User>,
+}
+
+#[derive(Default)]
+struct Listing {
+    files: Vec<Place>,
+    ids: BTreeMap<Place, String>,
 }
 
 impl Snapshot {
     /// Looks at some areas. It downloads only the versions that `known` lacks at their place.
     pub(super) async fn take(world: &World, areas: &[Area], known: &Self) -> Self {
         let began = world.node.clock.micros();
-        let paths = Vec::from_iter(list(world, areas, None).await.iter().map(Place::to_string));
+        let Listing { files, ids } = walk(world, areas, None).await;
+        let paths = Vec::from_iter(files.iter().map(Place::to_string));
         let mut files = BTreeMap::<Place, File>::new();
         for node in nodes(world, json!({"NodePaths": paths, "Versions": true})).await {
             let path = text_of(&node["Path"]);
@@ -52,7 +63,12 @@ impl Snapshot {
             file.versions.push(Version { id, content });
         }
         // Stamps follow the clock only closely, so the instant keeps its distance from all changes.
-        Self { instant: began.midpoint(world.node.clock.micros()), files }
+        Self { instant: began.midpoint(world.node.clock.micros()), files, ids, author: None }
+    }
+
+    /// Returns the place and the current content of the file with an id.
+    pub(super) fn find(&self, uuid: &str) -> Option<(&Place, Content)> {
+        self.currents().find(|(at, _)| self.files[*at].uuid == uuid)
     }
 
     fn content_of(&self, place: &Place, version: &str) -> Option<Content> {
@@ -72,22 +88,29 @@ impl Snapshot {
 
 /// Lists the files in some areas, now or at an instant, with one request for each depth.
 pub(super) async fn list(world: &World, areas: &[Area], at: Option<u64>) -> Vec<Place> {
+    walk(world, areas, at).await.files
+}
+
+async fn walk(world: &World, areas: &[Area], at: Option<u64>) -> Listing {
     let at = at.map(instant::show).unwrap_or_default();
     let mut folders = Vec::from_iter(areas.iter().map(|area| format!("{}/*", area.slug())));
-    let mut files = Vec::new();
+    let mut listing = Listing::default();
     while !folders.is_empty() {
         let wanted = json!({"NodePaths": std::mem::take(&mut folders), "At": at});
         for node in nodes(world, wanted).await {
             let path = text_of(&node["Path"]);
+            listing
+                .ids
+                .extend(node["Uuid"].as_str().map(|id| (Place::parse(&path), id.to_owned())));
             if node["Type"] == "LEAF" {
-                files.push(Place::parse(&path));
+                listing.files.push(Place::parse(&path));
             } else if !path.contains(INHERITED) {
                 folders.push(format!("{path}/*"));
             }
         }
     }
-    files.sort();
-    files
+    listing.files.sort();
+    listing
 }
 
 async fn nodes(world: &World, wanted: Value) -> Vec<Value> {

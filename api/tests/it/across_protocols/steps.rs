@@ -87,9 +87,28 @@ pub(super) struct Departure {
     pub(super) is_deleted: bool,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Homes {
+    Together,
+    Spread,
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(super) struct Undo {
+    pub(super) author: User,
+    /// The length of the period, in anybody's steps. An earlier undo counts twice.
+    pub(super) steps: usize,
+    pub(super) by_administrator: bool,
+    pub(super) recycles_new: bool,
+}
+
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 #[serde(tag = "step")]
 pub(super) enum Step {
+    /// Opens a run with accidents, which also checks the readers after the restores at its end.
+    Begin { homes: Homes },
+    /// Previews an undo and runs it, with consent if that is asked for.
+    Undo(Undo),
     /// Uploads the next content of the document at a name, or a new document if the name is free.
     Write { by: Actor, at: Spot },
     /// Opens a document in a program, and saves it.
@@ -104,6 +123,8 @@ pub(super) enum Step {
     Copy { by: Actor, from: Spot, to: Spot },
     /// Deletes a file or a folder.
     Delete { by: Actor, at: Spot },
+    /// Deletes a file's folder or moves it aside, and makes both again through WebDAV.
+    Recreate { by: Actor, at: Spot, aside: Option<Spot> },
     /// Deletes the version before the current one.
     DeleteVersion { by: Actor, at: Spot },
     /// Syncs an empty folder to a bucket, like `aws s3 sync --delete`.
@@ -118,6 +139,10 @@ pub(super) enum Step {
     Deny { user: User, at: Spot, whom: User },
     /// The administrator closes it to a new role with two members.
     DenyRole { user: User, at: Spot, members: [User; 2] },
+    /// A security policy closes a folder to `whom`.
+    BanFolder { user: User, at: Spot, whom: User },
+    /// A security policy closes to `whom` all files whose names begin with `pay`.
+    BanName { whom: User },
     /// The administrator ends or grants a user's access to a workspace or the cell.
     SetAccess { user: User, view: View, is_open: bool },
     /// The administrator disables or enables an account.
@@ -138,6 +163,26 @@ pub(super) enum Step {
     Wait { pause: Pause },
     /// Either all steps of a run are of this kind, or none.
     InBucket(Action),
+}
+
+impl Step {
+    /// Returns the user in whose name the step changes files.
+    pub(super) fn author(self) -> Option<User> {
+        match self {
+            Self::Write { by, .. }
+            | Self::Save { by, .. }
+            | Self::OpenParts { by, .. }
+            | Self::Move { by, .. }
+            | Self::Copy { by, .. }
+            | Self::Delete { by, .. }
+            | Self::Recreate { by, .. }
+            | Self::DeleteVersion { by, .. } => Some(by.user),
+            Self::CompleteParts { user }
+            | Self::EmptyBucket { user, .. }
+            | Self::InApp { user, .. } => Some(user),
+            _ => None,
+        }
+    }
 }
 
 impl fmt::Display for Step {

@@ -22,7 +22,7 @@ use super::leavers::Leavers;
 use super::places::{Area, CELL_FOLDER, Place, Spot, View};
 use super::protocols::{Client, Protocol};
 use super::settings::Settings;
-use super::steps::{Actor, User};
+use super::steps::{Actor, Homes, User};
 use crate::harness::{Node, TestResponse};
 use crate::people_fixtures::{Person, text_of};
 use crate::shares::{TestShare, member};
@@ -61,10 +61,13 @@ pub(super) struct World {
 }
 
 impl World {
-    pub(super) async fn start(settings: &Settings) -> Self {
+    pub(super) async fn start(settings: &Settings, homes: Homes) -> Self {
         let traced_since = settings.is_traced.then(Instant::now);
         let node = Node::start_at_level(settings.level, AppOptions::default()).await;
         create_datasource_of_buckets(&node).await;
+        if homes == Homes::Spread {
+            node.spread().await;
+        }
         let session = node.admin().await;
         let admin = Account::issue(&node, &session, &session).await;
         let folder = format!("personal-files/{CELL_FOLDER}");
@@ -83,6 +86,8 @@ impl World {
         let leavers = RefCell::default();
         let has_stub = Cell::new(false);
         let world = Self { node, admin, users, leavers, cell, worker, has_stub, traced_since };
+        let [ana, bob] = [User::Ana, User::Bob].map(|user| world.node.home_group(&world.id(user)));
+        assert_eq!(ana != bob, homes == Homes::Spread, "the homes are not {homes:?}");
         world.create_workspaces().await;
         world
     }

@@ -86,7 +86,9 @@ async fn an_absent_field_lifts_no_limit_of_a_share() {
         assert_eq!(office.change_link(&link, sent.clone()).await, 200);
         let card = office.call("GET", &card_path(&link), Value::Null).await;
         assert_eq!(changed(&card, wanted), card, "{sent}");
-        assert_eq!(office.change_cell(&cell, sent.clone()).await, 200);
+        let mut of_cell = sent.as_object().expect("an object").clone();
+        of_cell.retain(|name, _| name == "AccessEnd" || name == "Label");
+        assert_eq!(office.change_cell(&cell, of_cell.into()).await, 200);
         let card = office.call("GET", &card_path(&cell), Value::Null).await;
         assert_eq!(card["AccessEnd"], wanted["AccessEnd"], "{sent}");
     }

@@ -103,6 +103,36 @@ async fn a_deleted_creator_keeps_nothing_by_signing_in_first() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_its_user_confirms_an_address_and_only_on_purpose() {
+    let node = Node::start().await;
+    let ana = node.person("ana").await;
+    let address = "guest@example.org";
+    let made = json!({"Password": PASSWORD, "Attributes": {"email": address}});
+    let id = text_of(&node.call_as(&ana, "PUT", "/a/user/guest", made).await["Uuid"]);
+    let page = submit(&node, "/login", &[("login", "guest"), ("password", PASSWORD)]).await;
+    answer_step(&node, &page, NEW).await;
+    let body = json!({"AuthInfo": {"type": "credentials", "login": "guest", "password": NEW.1}});
+    let session = node.rest("none", "POST", "/a/frontend/session", &body).await.json();
+    let guest = Person { id, login: "guest".to_owned(), token: text_of(&session["JWT"]) };
+    let attributes = async || {
+        node.call_as(&guest, "GET", "/a/user/guest", Value::Null).await["Attributes"].take()
+    };
+    let confirmation = json!({"ConfirmEmail": address, "OldPassword": NEW.1});
+    for (who, form, status) in [
+        (&ana, confirmation.clone(), 403),
+        (&guest, json!({"ConfirmEmail": address}), 403),
+        (&guest, json!({"ConfirmEmail": "other@example.org", "OldPassword": NEW.1}), 409),
+        (&guest, json!({"Attributes": attributes().await, "OldPassword": NEW.1}), 200),
+    ] {
+        assert_eq!(node.status_as(who, "PUT", "/a/user/guest", form).await, status);
+        assert_eq!(attributes().await["skep:email_unconfirmed"], "true");
+    }
+    node.call_as(&guest, "PUT", "/a/user/guest", confirmation).await;
+    assert!(attributes().await["skep:email_unconfirmed"].is_null());
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_heir_can_invite_an_external_user_again_but_cannot_take_the_account() {
     let Some((smtp, node)) = SmtpServer::with_node().await else { return };
     let (admin, heir) = (node.admin().await, node.person("heir").await);

@@ -45,6 +45,9 @@ pub(crate) async fn complete(
     let mut context = caller.context().continued();
     context.save_step_at = context.save_step_at.map(|at| at.checked_sub(age).unwrap_or(at));
     if proof.subject().datasource() != upload.datasource {
+        // A wrong clock may have left the stamps of the parts' datasource ahead of the target's.
+        let since = Some(upload.record.began_at).filter(|at| *at != 0).or(pin.since);
+        let pin = UploadPin { since, ..pin };
         let condition = service.pinned(pin, proof.subject(), request.condition)?;
         let request = PutRequest { expected_length: Some(size), condition, ..request };
         let body = read_parts(caller, upload, parts);

@@ -95,6 +95,7 @@ impl SearchedFolder {
             without_names: false,
             with_save_partners: false,
             with_predecessors: false,
+            request_micros: None,
             paths,
             // The visitors of a link must not learn logins.
             with_author: !caller.identity().link,

@@ -7,10 +7,12 @@ use skep_placement::ids::EntryId;
 
 use super::RestoreSettings;
 use crate::error_code::{ErrorCode, Failure};
+use crate::service::objects::buckets;
 use crate::service::paths::place::Place;
 
 pub(super) const LATER_SHARE: &str = "put contents into a cell or link that was created after \
-                                      that time, and its users may never have seen them";
+                                      that time, or into a bucket that was published since, and \
+                                      its users may never have seen them";
 
 /// Fails if the latest plan needs a consent that the request lacks.
 pub(super) fn check(
@@ -25,6 +27,7 @@ pub(super) fn check(
         Err(needs_consent(LATER_SHARE))
     } else if rights::restricts_any(view, &plan.left)?
         || (plan.changes_paths && rights::has_rules_on_paths(view)?)
+        || rights::escapes_by_name(view, &plan.renamed)?
     {
         Err(needs_consent("take something out of a place with restricted access"))
     } else if rights::opens_any(view, place.datasource(), &plan.entered.iter().cloned().collect())?
@@ -47,8 +50,13 @@ pub(super) fn last_shared_at(
     for receiver in receivers {
         let entry = EntryId::try_from(receiver.as_ref()).unwrap_or_default();
         for share in view.workspaces_at(place.datasource(), entry)? {
-            let roots = view.workspace(share)?.unwrap_or_default().roots;
-            let roots = roots.iter().filter(|root| root.entry == *receiver);
+            let share = view.workspace(share)?.unwrap_or_default();
+            last = last.max(match share.public_reading.as_ref().map(|policy| policy.changed_at) {
+                None => 0,
+                Some(0) => buckets::level_four_at(view)?,
+                Some(changed_at) => changed_at,
+            });
+            let roots = share.roots.iter().filter(|root| root.entry == *receiver);
             last = roots.map(|root| root.shared_at).fold(last, u64::max);
         }
     }

@@ -1,9 +1,10 @@
 //! The restore of `skep restore`. Unlike a user's, it also reaches the home of somebody who is
-//! disabled or deleted, and follows a home to its heir.
+//! disabled or deleted, follows a home to its heir, and brings back a deleted bucket.
 
 use skep_metadata::system_view::SystemView;
-use skep_placement::ids::RecordId;
+use skep_placement::ids::{DatasourceId, RecordId};
 
+use super::former_bucket::BucketFinder;
 use super::former_home::{FormerPlace, HomeFinder, PreparedRestore};
 use super::{RestorePoint, RestoreSettings, Restored, leavers_locks, unrestored};
 use crate::auth::rights::{Administer, Authorized, Cluster, Subject, WriteTree};
@@ -13,6 +14,7 @@ use crate::request::context::RequestContext;
 use crate::service::Service;
 use crate::service::cluster::freeze::refuse_frozen;
 use crate::service::jobs::home_past;
+use crate::service::objects::buckets::is_bucket;
 use crate::service::paths::instant;
 use crate::service::paths::place::Place;
 use crate::service::paths::user_path::UserPath;
@@ -56,11 +58,11 @@ pub struct RestoreOutcome {
     pub destination: Option<RestoreDestination>,
 }
 
-/// A path in somebody's home.
+/// A path in somebody's home, or a bucket that has come back.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct RestoreDestination {
-    /// The login of the home's user, or the id of a deleted one.
+    /// The login of the home's user, or the id of a deleted one. It is empty for a bucket.
     pub user: String,
     /// The path, as that user names it.
     pub path: String,
@@ -84,6 +86,9 @@ impl Service {
             return Err(Failure::new(ErrorCode::Forbidden, "only the operator can do this"));
         }
         let call = RestoreCall { service: self, proof, view, wanted, context };
+        if let Some(outcome) = Box::pin(call.deleted_bucket()).await? {
+            return Ok(outcome);
+        }
         Box::pin(call.run()).await
     }
 }
@@ -106,12 +111,7 @@ impl RestoreCall<'_> {
                 (own.subject().clone(), Some(own))
             }
         };
-        if !self.context.even_if_frozen && !self.wanted.dry_run {
-            refuse_frozen(self.view, named.datasource()).map_err(|mut failure| {
-                failure.detail += ", or pass --even-if-frozen";
-                failure
-            })?;
-        }
+        self.check_thawed(named.datasource())?;
         self.service
             .check_restore_instant(&named, self.wanted.point.at)
             .await
@@ -125,6 +125,47 @@ impl RestoreCall<'_> {
             return Box::pin(self.at_path(own)).await;
         }
         Box::pin(self.follow(&named, FormerPlace { place: named.clone(), is_copied: false })).await
+    }
+
+    fn check_thawed(&self, datasource: DatasourceId) -> Result<(), Failure> {
+        if !self.context.even_if_frozen && !self.wanted.dry_run {
+            refuse_frozen(self.view, datasource).map_err(|mut failure| {
+                failure.detail += ", or pass --even-if-frozen";
+                failure
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Restores a deleted bucket. Returns `None` if the request names none.
+    async fn deleted_bucket(&self) -> Result<Option<RestoreOutcome>, Failure> {
+        let ([named], "") = (self.wanted.path.names(), self.wanted.user.as_str()) else {
+            return Ok(None);
+        };
+        let Self { service, view, context, .. } = *self;
+        let finder = BucketFinder { service, view, point: self.wanted.point, context };
+        let Some(bucket) = finder.find(named).await? else { return Ok(None) };
+        let path = bucket.name.clone();
+        let destination = Some(RestoreDestination { user: String::new(), path, is_copy: false });
+        if !bucket.is_back {
+            self.check_thawed(bucket.folder.part)?;
+            let done = finder.preview(&bucket.folder).await.map_err(unrestored)?;
+            if self.wanted.dry_run {
+                return Ok(Some(RestoreOutcome { done, destination, ..RestoreOutcome::default() }));
+            }
+            finder.revive(&bucket).await?;
+        }
+        let context = &context.continued();
+        let view = &service.metadata().system(context.deadline()).await?;
+        let wanted = OperatorRestore { path: bucket.name.parse()?, ..self.wanted.clone() };
+        let call =
+            RestoreCall { service, proof: Authorized::operator(view)?, view, wanted, context };
+        let outcome = Box::pin(call.run()).await.map_err(|mut failure| {
+            failure.detail =
+                format!("{}, but the bucket {} exists again", failure.detail, bucket.name);
+            failure
+        })?;
+        Ok(Some(RestoreOutcome { destination, ..outcome }))
     }
 
     fn finder(&self) -> HomeFinder<'_> {
@@ -162,8 +203,13 @@ impl RestoreCall<'_> {
             return Ok(outcome);
         }
         let context = self.context.continued();
-        let job = self.service.queue_restore(restore.proof, point, &context).await?;
-        Ok(RestoreOutcome { job: Some(record_id(&job.id)), ..RestoreOutcome::default() })
+        let job = if self.wanted.user.is_empty() {
+            let place = restore.proof.subject();
+            home_past::queue_restore(self.service, &self.proof, place, point, &context).await?
+        } else {
+            record_id(&self.service.queue_restore(restore.proof, point, &context).await?.id)
+        };
+        Ok(RestoreOutcome { job: Some(job), ..RestoreOutcome::default() })
     }
 
     /// Restores a place in a home, wherever that is now.
@@ -192,7 +238,8 @@ impl RestoreCall<'_> {
         PreparedRestore { proof, settings }: &mut PreparedRestore,
     ) -> Result<Option<RestoreOutcome>, Failure> {
         settings.dry_run = self.wanted.dry_run;
-        let may_queue = !self.wanted.dry_run && !self.wanted.user.is_empty();
+        let may_queue = !self.wanted.dry_run
+            && (!self.wanted.user.is_empty() || is_bucket(proof.subject().workspace()));
         let confirm = |_planned, _began_at| std::future::ready(Ok(()));
         match self.service.restore_step(proof, settings, self.context, confirm).await {
             Ok(done) => {

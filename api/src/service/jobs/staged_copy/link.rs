@@ -3,6 +3,7 @@
 //!
 //! An *owner* of a job is a node that holds or once held the job's lease.
 
+use skep_metadata::level::Level;
 use skep_metadata::state::lineage;
 use skep_metadata::system_view::SystemView;
 use skep_metadata::wire::meta::v1::{
@@ -18,9 +19,9 @@ use crate::service::files::tree::{entry_id, is_folder};
 use crate::service::jobs::claimed_job::ClaimedJob;
 use crate::service::jobs::duplicates::{self, by_id};
 use crate::service::jobs::position::JobPosition;
-use crate::service::jobs::recoveries;
 use crate::service::jobs::steps::{retried, step};
 use crate::service::jobs::unrestricted::Unrestricted;
+use crate::service::jobs::{inheritance, recoveries};
 use crate::service::paths::place::Place;
 use crate::service::{id_bytes, required};
 
@@ -112,7 +113,13 @@ impl StagedCopy<'_> {
     async fn propose_link(&self, moved: MoveEntry) -> Result<(), Failure> {
         let (service, target) = (self.running.service(), &self.endpoints.target);
         let (from, root) = (self.endpoints.source.subject().datasource(), moved.expected.clone());
+        let position = &self.running.position();
         let mark_shared = &|view: &SystemView, command: &mut Command| -> Result<(), Failure> {
+            if position.predecessor.is_some() {
+                inheritance::check_source(view, self.endpoints, position, self.source)?;
+            }
+            command.is_arrival |=
+                self.endpoints.removal.is_some() && service.metadata().level() >= Level::FOUR;
             if self.keeps_versions
                 && !is_folder(self.source)
                 && view.is_root(from, entry_id(self.source))?
@@ -122,7 +129,10 @@ impl StagedCopy<'_> {
             Ok(())
         };
         let what = &tree_command::What::MoveEntry(moved);
-        let linked = retried(&self.running.commit_context(), |context| async move {
+        let mut context = self.running.commit_context();
+        context.save_step_at =
+            position.may_inherit.then(|| inheritance::requested_at(self.running));
+        let linked = retried(&context, |context| async move {
             service.propose_jointly(target, what.clone(), &context, mark_shared).await
         })
         .await;

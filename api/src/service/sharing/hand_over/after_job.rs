@@ -7,7 +7,7 @@ use skep_metadata::wire::meta::v1::{
 use skep_placement::ids::{GroupId, RecordId};
 
 use super::fates::{Parties, left_open};
-use super::{home_of, in_part, overtaken};
+use super::{home_of, in_part, overtaken, public_buckets};
 use crate::error_code::Failure;
 use crate::limits;
 use crate::request::context::RequestContext;
@@ -54,6 +54,7 @@ pub(in crate::service) async fn give_shares(
     let parties = Parties { service, view: &view, user: &user, heir: &heir, keeps_links };
     let judged = parties.judge().await?;
     step.kept_shares = left_open(&judged);
+    step.public_buckets = public_buckets::ids(&view, &user.id)?;
     let what = Some(workspace_command::What::HandOver(step));
     let what = command::What::Workspace(WorkspaceCommand { what });
     loop {

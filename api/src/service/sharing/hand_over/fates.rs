@@ -15,7 +15,7 @@ use skep_metadata::wire::meta::v1::{
 };
 use skep_placement::ids::{DatasourceId, EntryId, RecordId};
 
-use super::{ask, home_of, in_part};
+use super::{ask, home_of, in_part, public_buckets};
 use crate::error_code::Failure;
 use crate::service::Service;
 use crate::service::people::identity::record_id;
@@ -293,9 +293,9 @@ pub(super) async fn strayed_of_heir(
     Ok(strayed)
 }
 
-/// Returns a user's cells and links.
+/// Returns a user's cells, links and public buckets.
 pub(super) fn shares_of(view: &SystemView, user: &[u8]) -> Result<Vec<WorkspaceRecord>, Failure> {
-    let mut shares = Vec::new();
+    let mut shares = public_buckets::as_links(view, user)?;
     for kind in [OwnedKind::Cell, OwnedKind::Link] {
         for id in view.owned(record_id(user), kind)? {
             shares.extend(view.workspace(id)?);

@@ -46,7 +46,7 @@ pub(super) async fn set_up(office: &Office, line: &str) -> Result<RecordId, Stri
 }
 
 /// Sends `METHOD address` with a key whose secret is `password`.
-async fn signed(office: &Office, key: &str, call: &str, body: &str) -> TestResponse {
+pub(super) async fn signed(office: &Office, key: &str, call: &str, body: &str) -> TestResponse {
     let (method, address) = call.split_once(' ').expect("a method");
     let expires = now_micros() / 1_000_000 + 600;
     let secret = hmac::Key::new(hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, b"password");

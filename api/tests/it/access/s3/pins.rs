@@ -137,6 +137,37 @@ async fn an_upload_outlasts_the_changes_that_give_it_no_other_readers() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_pruned_history_does_not_pass_for_an_unchanged_path() {
+    let office = Office::with(&[]).await;
+    let kind = Kind::Parts;
+    office.steps(kind, "MKCOL ~ 201; PUT ~/old old 201").await;
+    for (name, during, is_stored) in [
+        ("unrestricted", "", true),
+        ("f", "PUT ~/f old 201; DENY ~/f; MOVE ~/f ~/g 201", false),
+        ("old", "PUT ~/old new 204", true),
+    ] {
+        let meanwhile = async {
+            office.steps(kind, during).await;
+            office.node.end_common_history().await;
+        };
+        let path = format!("{kind:?}/{name}");
+        assert_eq!(office.completes(kind, &path, meanwhile).await, is_stored, "{name}");
+    }
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn parts_in_a_datasource_with_future_stamps_keep_their_pin() {
+    let office = Office::with(&["personal-files/a.txt"]).await;
+    let kind = Kind::ChunksWithoutTarget;
+    office.node.date_ahead(office.node.home_group(&office.ana.id)).await;
+    office.steps(kind, "MKCOL ~ 201; PUT ~/f old 201; DENY ~/f").await;
+    let meanwhile = office.steps(kind, "MOVE ~/f ~/g 201");
+    assert!(!office.completes(kind, &format!("{kind:?}/f"), meanwhile).await);
+    office.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn only_a_key_may_fill_the_namesake_of_an_ordinary_folder() {
     let case = [["MKCOL ~/a 201", "a/f", "MOVE ~/a ~/a2 201; MKCOL ~/a 201"]];
     check(&[Kind::Chunks, Kind::ChunksWithoutTarget, Kind::Resumable], false, &case).await;

@@ -49,6 +49,8 @@ pub(super) struct Oracle {
     pub(super) is_locked: bool,
     pub(super) default_period: Option<Period>,
     pub(super) policy: Option<Policy>,
+    /// The user to whom a hand-over has passed the policy.
+    pub(super) heir: Option<User>,
     pub(super) rule: Option<Rule>,
     pub(super) members: BTreeSet<User>,
     pub(super) suspended: BTreeSet<User>,
@@ -105,10 +107,16 @@ impl Oracle {
             && (!self.hidden.contains(&content) || self.copied.contains(&content))
     }
 
+    pub(super) fn publisher(&self) -> User {
+        self.heir.unwrap_or(AUTHOR)
+    }
+
     /// Returns the content that a stranger may get for a key.
     pub(super) fn public(&self, key: Key) -> Option<Content> {
-        let is_open = self.policy?.prefix.covers(key) && !self.is_denied(AUTHOR, key);
-        self.current(key).filter(|content| is_open && self.may_read(AUTHOR, *content))
+        let is_open = self.policy?.prefix.covers(key)
+            && !self.is_denied(AUTHOR, key)
+            && !self.is_denied(self.publisher(), key);
+        self.current(key).filter(|content| is_open && self.may_read(self.publisher(), *content))
     }
 
     pub(super) fn hold_for(&self, period: Period) -> Hold {

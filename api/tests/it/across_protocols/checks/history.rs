@@ -18,8 +18,15 @@ use crate::across_protocols::snapshot::{self, Snapshot};
 use crate::across_protocols::steps::User;
 use crate::across_protocols::world::World;
 
+/// The permission for a restore or an undo to give something new readers.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::across_protocols) enum Consent {
+    Withheld,
+    Given,
+}
+
 /// The files of one area after a step.
-struct State {
+pub(in crate::across_protocols) struct State {
     step: usize,
     instant: u64,
     area: Area,
@@ -128,19 +135,29 @@ async fn restore(world: &World, oracle: &Oracle, state: &State) -> Result<String
         let through = logins[step % logins.len()];
         return OperatorPath::new(world, owner, through, &[]).restore(world, instant).await;
     }
-    let wanted = json!({"node": area.slug(), "at": instant::show(instant), "intoShares": true});
+    restore_by_job(world, state, Consent::Given).await
+}
+
+/// Lets the administrator restore a state, and returns the report.
+pub(in crate::across_protocols) async fn restore_by_job(
+    world: &World,
+    state: &State,
+    consent: Consent,
+) -> Result<String, String> {
+    let at = instant::show(state.instant);
+    let into_shares = consent == Consent::Given;
+    let wanted = json!({"node": state.area.slug(), "at": at, "intoShares": into_shares});
     let task = world.admin(Protocol::Rest).job("restore-instant", &wanted).await;
     let report = task.get("StatusMessage").unwrap_or(&task).to_string();
     if task["Status"] == "Finished" { Ok(report) } else { Err(report) }
 }
 
-/// Restores each state, in a shuffled order. The oracle does not follow, so this ends a run.
-pub(in crate::across_protocols) async fn check_restores(
+/// Returns the states that somebody can restore, in a shuffled order.
+pub(in crate::across_protocols) fn restorable(
     world: &World,
     oracle: &Oracle,
     snapshots: &[Snapshot],
-    retention: &Retention,
-) -> Result<(), Fault> {
+) -> Vec<State> {
     let mut states = states(world, snapshots);
     states.retain(|state| match state.area {
         Area::Home(owner) => !logins_for(world, oracle, owner, state.instant).is_empty(),
@@ -151,6 +168,17 @@ pub(in crate::across_protocols) async fn check_restores(
     while !states.is_empty() {
         shuffled.push(states.swap_remove(dice.below(states.len())));
     }
+    shuffled
+}
+
+/// Restores each state, in a shuffled order. The oracle does not follow, so this ends a run.
+pub(in crate::across_protocols) async fn check_restores(
+    world: &World,
+    oracle: &Oracle,
+    snapshots: &[Snapshot],
+    retention: &Retention,
+) -> Result<(), Fault> {
+    let mut shuffled = restorable(world, oracle, snapshots);
     // Inner homes come first, because an heir's earlier states do not have them.
     let depth = |area: Area| match area {
         Area::Home(owner) => oracle.depth(owner),
@@ -164,25 +192,36 @@ pub(in crate::across_protocols) async fn check_restores(
             world.unwatch_home(owner).await;
         }
         let said = restore(world, oracle, &state).await;
-        let is_finished = said.is_ok();
-        let (Ok(report) | Err(report)) = said;
-        let State { step, area, tree, .. } = state;
-        now = Snapshot::take(world, &[area], &now).await;
-        let missing = difference(&tree, &now.tree());
-        let extra = difference(&now.tree(), &tree);
-        let are_excused = missing.iter().all(|(at, content)| {
-            let is_gone =
-                retention.may_lack(area, *content) || retention.has_departed(area, *content);
-            (is_gone && is_named(&report, at))
-                || (retention.has_lost_folder(area) && is_named(&report, &at.parent()))
-        });
-        // A skipped file may stay where it is, and so may whatever has its name now.
-        let strays =
-            extra.keys().filter(|at| !is_named(&report, at) && !is_set_aside(&report, at)).count();
-        let holds = is_finished && are_excused && strays <= missing.len();
-        Property::Restore.require(holds, || {
-            format!("the restore to step {step} lacks {missing:?}, leaves {extra:?}, says {report}")
-        })?;
+        now = Snapshot::take(world, &[state.area], &now).await;
+        check_restored(state, said, &now, retention)?;
     }
     Ok(())
+}
+
+/// Compares the result of a restore with its state and its report.
+pub(in crate::across_protocols) fn check_restored(
+    state: State,
+    said: Result<String, String>,
+    now: &Snapshot,
+    retention: &Retention,
+) -> Result<(), Fault> {
+    let is_finished = said.is_ok();
+    let (Ok(report) | Err(report)) = said;
+    let State { step, area, tree, .. } = state;
+    let mut found = now.tree();
+    found.retain(|at, _| at.area == area);
+    let missing = difference(&tree, &found);
+    let extra = difference(&found, &tree);
+    let are_excused = missing.iter().all(|(at, content)| {
+        let is_gone = retention.may_lack(area, *content) || retention.has_departed(area, *content);
+        (is_gone && is_named(&report, at))
+            || (retention.has_lost_folder(area) && is_named(&report, &at.parent()))
+    });
+    // A skipped file may stay where it is, and so may whatever has its name now.
+    let strays =
+        extra.keys().filter(|at| !is_named(&report, at) && !is_set_aside(&report, at)).count();
+    let holds = is_finished && are_excused && strays <= missing.len();
+    Property::Restore.require(holds, || {
+        format!("the restore to step {step} lacks {missing:?}, leaves {extra:?}, says {report}")
+    })
 }

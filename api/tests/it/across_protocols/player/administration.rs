@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::handed_shares::Watched;
 use super::{Played, Player};
 use crate::across_protocols::checks::Property;
 use crate::across_protocols::checks::readers::Entrance;
 use crate::across_protocols::oracle::Reader;
-use crate::across_protocols::places::{Area, BIN, Place, Spot, View};
+use crate::across_protocols::places::{Area, BANNED_NAME, BIN, Place, Spot, View};
 use crate::across_protocols::protocols::{Protocol, elements};
 use crate::across_protocols::steps::{Actor, Pause, User};
 use crate::people_fixtures::new_uuid;
@@ -65,14 +65,46 @@ impl Player<'_> {
     async fn add_denial(&mut self, place: &Place, role: &str, members: &[User]) -> Played {
         let Some(uuid) = self.world.uuid(place).await else { return Ok(false) };
         self.world.deny(role, &uuid).await;
+        self.denied(place, &uuid, members);
+        Ok(true)
+    }
+
+    pub(super) async fn ban_folder(&mut self, place: &Place, whom: User) -> Played {
+        let Some(uuid) = self.world.uuid(place).await else { return Ok(false) };
+        self.add_rule(whom, &format!("acl:{uuid}"), json!({})).await;
+        self.denied(place, &uuid, &[whom]);
+        Ok(true)
+    }
+
+    pub(super) async fn ban_name(&mut self, whom: User) -> Played {
+        let options = json!({"matches": format!("^{BANNED_NAME}")}).to_string();
+        let condition = json!({"type": "StringMatchCondition", "jsonOptions": options});
+        self.add_rule(whom, "acl", json!({"NodeMetaName": condition})).await;
+        self.oracle.ban_name(whom);
+        Ok(true)
+    }
+
+    async fn add_rule(&self, whom: User, resource: &str, conditions: Value) {
+        let rule = json!({
+            "effect": "deny",
+            "subjects": [format!("user:{}", whom.login())],
+            "resources": [resource],
+            "actions": ["read", "write", "upload"],
+            "conditions": conditions,
+        });
+        let group = json!({"Uuid": new_uuid(), "ResourceGroup": "acl", "Policies": [rule]});
+        self.world.administer("PUT", "/a/policy", group).await;
+    }
+
+    /// Records an acknowledged denial.
+    fn denied(&mut self, place: &Place, uuid: &str, members: &[User]) {
         for &whom in members {
-            self.denials.entry(whom).or_default().insert(uuid.clone());
+            self.denials.entry(whom).or_default().insert(uuid.to_owned());
             self.oracle.deny(place, whom);
             for upload in &mut self.uploads {
                 upload.opening.deny(place, whom);
             }
         }
-        Ok(true)
     }
 
     /// Changes an access while the user's desktop client syncs.

@@ -90,10 +90,8 @@ impl Player<'_> {
             // Without a pause, these would be the very requests of `Recipe::DeleteAndRename`.
             self.wait(Pause::SixteenSeconds).await?;
         }
-        // For a sync client, a move out of a cell is a copy and a deletion.
-        let is_copied = from.view == View::Cell
-            && to.view != View::Cell
-            && matches!(by.via, Protocol::Sync | Protocol::Desktop);
+        // By WebDAV, a move out of a cell is a copy and a deletion.
+        let is_copied = from.view == View::Cell && to.view != View::Cell && by.via.is_webdav();
         let kind = if is_file { Transfer::Move } else { Transfer::Rename };
         if (is_copied && !is_file) || !self.transfer(by, kind, from, to).await? {
             return Ok(false);
@@ -147,6 +145,25 @@ impl Player<'_> {
         self.removed(&place);
         if by.via.is_webdav() {
             self.deleted.insert(place);
+        }
+        Ok(true)
+    }
+
+    pub(super) async fn recreate(&mut self, by: Actor, at: Spot, aside: Option<Spot>) -> Played {
+        let folder = Spot { name: at.name.top(), ..at };
+        let places = [folder, at].map(|spot| spot.place(by.user));
+        let denied = places.each_ref().map(|place| self.oracle.denied_at(place));
+        let has_left = match aside {
+            Some(aside) => self.relocate(by, folder, aside).await?,
+            None => self.delete(by, folder).await?,
+        };
+        if !has_left || !self.write(by, at).await? {
+            return Ok(has_left);
+        }
+        for (place, users) in places.iter().zip(denied) {
+            for user in users {
+                self.oracle.deny(place, user);
+            }
         }
         Ok(true)
     }

@@ -45,6 +45,7 @@ async fn without_the_home_layout_only_apps_get_new_ids() {
 
     let layout = json!({"Top": "workspaces"});
     node.call_as(&node.admin().await, "PUT", "/a/skep/user/ana/sync-layout", layout).await;
+    let ana = Phone { node: &node, person: node.with_new_token(&ana.person).await };
     assert_eq!(file_id(&ana, LIBRARY, "~/common-files/f").await, released);
     for app in APPS {
         assert_eq!(file_id(&ana, app, "~/common-files/f").await, new, "{app}");

@@ -5,7 +5,7 @@ use serde_json::json;
 use super::{BucketPlayer, judged};
 use crate::across_protocols::bucket::steps::{AUTHOR, Key, Period, Policy, Rule, Who};
 use crate::across_protocols::oracle::set_member;
-use crate::across_protocols::places::View;
+use crate::across_protocols::places::{Area, View};
 use crate::across_protocols::player::Played;
 use crate::across_protocols::protocols::{Client, Protocol};
 use crate::across_protocols::steps::{Pause, User};
@@ -86,6 +86,12 @@ impl BucketPlayer<'_> {
         } else {
             let url = format!("/a/skep/user/{login}/hand-over");
             self.world.administer("POST", &url, json!({"Heir": heir, "KeepLinks": true})).await;
+        }
+        let view = self.world.node.metadata.system_stale();
+        let bucket = view.workspace_by_slug(&Area::Bucket.slug()).expect("a view");
+        // A restriction of the author may end the policy.
+        if bucket.is_some_and(|it| it.public_reading.is_some()) {
+            self.oracle.heir = Some(User::Bob);
         }
         self.oracle.suspended.insert(AUTHOR);
         Ok(true)

@@ -6,7 +6,7 @@ use http::Request;
 use skep_api::service::instant;
 
 use super::BucketPlayer;
-use crate::across_protocols::bucket::steps::{AUTHOR, Key, Prefix, Who};
+use crate::across_protocols::bucket::steps::{Key, Prefix, Who};
 use crate::across_protocols::checks::readers::visit;
 use crate::across_protocols::checks::{Fault, Property};
 use crate::across_protocols::places::Area;
@@ -53,7 +53,8 @@ impl BucketPlayer<'_> {
             }
             Property::Readers
                 .require(got.is_empty(), || format!("anybody gets {got:?} at {key:?}"))?;
-            let is_open = self.oracle.may_use(Who::User(AUTHOR), key) == Some(true);
+            let is_open =
+                self.oracle.may_use(Who::User(self.oracle.publisher()), key) == Some(true);
             Property::Public.require(!is_open, || format!("{key:?} is not served"))?;
         }
         Ok(())

@@ -1,0 +1,51 @@
+//! Tests the dates of tokens and links when clocks and stamps disagree.
+//!
+//! Invariant: doubt closes. A start is compared with the earliest time that may be right, and an
+//! end with the latest. That time is never stored, so a refused token works again afterwards.
+
+use std::sync::Arc;
+
+use skep_metadata::system_view::SystemView;
+use skep_metadata::wire::meta::v1::WorkspaceRecord;
+use skep_raft::handle::Metadata;
+
+use super::authenticator::{SignedIn, by_token_hash};
+use crate::error_code::Failure;
+use crate::ports::Clock;
+use crate::service::Service;
+
+/// Returns a clock that keeps up with the stamps by which tokens are dated.
+pub(crate) fn stamp_clock(clock: Arc<dyn Clock>, metadata: Metadata) -> Arc<dyn Clock> {
+    Arc::new(move || clock.now_micros().max(metadata.next_system_stamp()))
+}
+
+/// Returns the latest time that may be right.
+pub(crate) fn latest(service: &Service, view: &SystemView) -> Result<u64, Failure> {
+    let stamp = view.stamp()?.max(service.metadata().next_system_stamp());
+    let doubtful = service.metadata().doubtful_time_max().unwrap_or(0);
+    Ok(service.now_micros().max(stamp).max(doubtful))
+}
+
+/// Returns true if a link has certainly begun, and has certainly not ended.
+pub(crate) fn is_in_period(
+    service: &Service,
+    view: &SystemView,
+    link: &WorkspaceRecord,
+) -> Result<bool, Failure> {
+    let has_begun = link.access_start <= service.now_micros();
+    Ok(has_begun && !(1..=latest(service, view)?).contains(&link.access_end))
+}
+
+/// Refuses a token that has expired by a clock that may yet prove right.
+pub(crate) fn check_token(
+    service: &Service,
+    view: &SystemView,
+    who: &SignedIn,
+) -> Result<(), Failure> {
+    if let Some(hash) = who.token_hash()
+        && let Some(doubtful) = service.metadata().doubtful_time_max()
+    {
+        by_token_hash(view, hash, doubtful)?;
+    }
+    Ok(())
+}

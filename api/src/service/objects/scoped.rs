@@ -1,0 +1,108 @@
+//! Serves a key whose scopes name folders or files inside a bucket.
+//!
+//! Invariant: a listing that no scope permits is refused. A sync would take an empty one for the
+//! truth, and delete its local files.
+
+use bytes::Bytes;
+use skep_metadata::level::Level;
+use skep_metadata::state::rights::{bits, scoped_ids};
+use skep_metadata::wire::meta::v1::{EntryPath, LocateAnswer, LocateManyQuery, answer, query};
+
+use super::KeyRoot;
+use crate::app::Caller;
+use crate::error_code::{ErrorCode, Failure};
+use crate::service::files::tree::is_folder;
+use crate::service::id_bytes;
+use crate::service::paths::place::Place;
+
+/// Returns the roots in which a scope covers keys with this prefix, with the ways to those scopes.
+pub(super) async fn permitted(
+    caller: &Caller,
+    roots: Vec<KeyRoot>,
+    prefix: &str,
+) -> Result<Vec<KeyRoot>, Failure> {
+    let mut kept = Vec::new();
+    for mut root in roots {
+        if let Some(ways) = ways_in(caller, &mut root, prefix).await? {
+            kept.push(KeyRoot { ways, ..root });
+        }
+    }
+    if kept.is_empty() {
+        let why = format!("the key's scopes cover nothing with the prefix {prefix:?}");
+        return Err(Failure::new(ErrorCode::Forbidden, why));
+    }
+    if caller.view().level()? < Level::FOUR && kept.iter().any(|root| !root.ways.is_empty()) {
+        let why = "a key for a folder can list it once the cluster's upgrade is finished";
+        return Err(Failure::new(ErrorCode::Forbidden, why));
+    }
+    Ok(kept)
+}
+
+/// Returns the folders that lead to the matching scopes, or `None` if no scope matches. The list is
+/// empty if one covers the whole root.
+async fn ways_in(
+    caller: &Caller,
+    root: &mut KeyRoot,
+    prefix: &str,
+) -> Result<Option<Vec<Bytes>>, Failure> {
+    let of_scopes = root.proof.reach().and_then(|reach| reach.layers.last());
+    if of_scopes.is_none_or(|layer| layer.rights & bits::READ != 0) {
+        return Ok(Some(Vec::new()));
+    }
+    let top = located(caller, root.proof.subject()).await?;
+    let Some(own) = &top.entry else { return Ok(None) };
+    if top.ancestors.iter().chain([&own.entry]).any(|id| is_scope(caller, id)) {
+        return Ok(Some(Vec::new()));
+    }
+    let depth = top.ancestors.len();
+    let mut ways = Vec::new();
+    for scope in readable_scopes(caller, root).await? {
+        if scope.ancestors.get(depth) != Some(&own.entry) || scope.is_of_bin() {
+            continue;
+        }
+        let below = scope.names.get(depth..).unwrap_or_default().join("/");
+        let has_members = scope.entry.as_ref().is_some_and(is_folder);
+        let key = format!("{}{below}{}", root.key, if has_members { "/" } else { "" });
+        if key.starts_with(prefix) || (has_members && prefix.starts_with(&key)) {
+            ways.extend(scope.ancestors.into_iter().skip(depth));
+        }
+    }
+    Ok((!ways.is_empty()).then_some(ways))
+}
+
+async fn readable_scopes(
+    caller: &Caller,
+    root: &mut KeyRoot,
+) -> Result<Vec<LocateAnswer>, Failure> {
+    let paths = scoped_ids(&caller.identity().scopes)
+        .map(|id| EntryPath::new(id_bytes(id.0), Vec::new()))
+        .collect();
+    let asked = query::What::LocateMany(LocateManyQuery { paths, ..LocateManyQuery::default() });
+    let found = caller.service().ask(&mut root.proof, asked, &caller.context().continued()).await?;
+    let answer::What::LocateMany(all) = found else { return Ok(Vec::new()) };
+    Ok(all.found)
+}
+
+/// Refuses to delete the folder of the caller's own scope, after which the key would be useless.
+pub(super) async fn check_removal(caller: &Caller, folder: &Place) -> Result<(), Failure> {
+    let found = located(caller, folder).await?.entry;
+    if found.is_some_and(|it| is_folder(&it) && is_scope(caller, &it.entry)) {
+        let why = format!("{}: a key cannot delete the folder of its own scope", folder.path());
+        return Err(Failure::new(ErrorCode::Forbidden, why));
+    }
+    Ok(())
+}
+
+pub(super) fn is_scope(caller: &Caller, entry: &[u8]) -> bool {
+    scoped_ids(&caller.identity().scopes).any(|id| id.0 == entry)
+}
+
+async fn located(caller: &Caller, place: &Place) -> Result<LocateAnswer, Failure> {
+    let context = caller.context().continued();
+    Ok(caller
+        .service()
+        .located_at(place, &[place.entry()], &context)
+        .await?
+        .pop()
+        .unwrap_or_default())
+}
